@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Admin, ConfigChange, Error, TOPIC_RESOURCE};
+use client::{Admin, ConfigChange, Error, Reassignments, TOPIC_RESOURCE};
 use wire::Str;
 
 use crate::layout::Move;
@@ -116,8 +116,22 @@ async fn alter_topic(
 pub async fn lift(admin: &Admin) -> Result<usize, Error> {
     let moving = admin.list_reassignments().await?;
     let topics = names(&admin.list_topics().await?);
+    if !uncover(admin, &topics, &moving).await? {
+        let delete =
+            |old: Option<&str>| old.is_some_and(is_own_rate).then_some(ConfigChange::Delete);
+        change_rates(admin, delete).await?;
+    }
+    Ok(moving.len())
+}
+
+/// Undoes [`cover`] for the partitions of these topics that are not `moving`. Returns true if some
+/// stay under the limit.
+///
+/// # Errors
+/// The cluster refuses or does not answer.
+pub async fn uncover(admin: &Admin, topics: &[Str], moving: &Reassignments) -> Result<bool, Error> {
     let mut is_needed = false;
-    for (topic, settings) in topic_settings(admin, &topics, &REPLICAS).await? {
+    for (topic, settings) in topic_settings(admin, topics, &REPLICAS).await? {
         let mut changes = Vec::new();
         for name in REPLICAS {
             let entries = settings.get(name).map_or("", |list| list);
@@ -136,12 +150,7 @@ pub async fn lift(admin: &Admin) -> Result<usize, Error> {
         }
         alter_topic(admin, &topic, changes).await?;
     }
-    if !is_needed {
-        let delete =
-            |old: Option<&str>| old.is_some_and(is_own_rate).then_some(ConfigChange::Delete);
-        change_rates(admin, delete).await?;
-    }
-    Ok(moving.len())
+    Ok(is_needed)
 }
 
 #[cfg(test)]

@@ -281,6 +281,40 @@ fn a_drained_node_leaves_with_nothing_and_may_come_back() {
 }
 
 #[test]
+fn a_move_ends_although_clients_write_more_than_the_throttle() {
+    let world = World::new(7);
+    world.run(async |admin, _nodes| {
+        let env = admin.cluster().env().clone();
+        create(admin, "t", &[1]).await;
+        create(admin, "empty", &[1]).await;
+        let record = "x".repeat(500_000);
+        for _ in 0..12 {
+            produce(admin.cluster(), &record).await;
+        }
+        let writing = async {
+            for _ in 0..240 {
+                produce(admin.cluster(), &record).await;
+                env.sleep(Duration::from_millis(500)).await;
+            }
+        };
+        let growing = async {
+            let mut command = world.command("grow --all --replicas 3 --execute --throttle 1MB");
+            command.says(&env, "new records alone take").await;
+            assert_eq!(setting(admin, TOPIC_RESOURCE, "empty", LEADERS).await, None);
+            assert!(setting(admin, TOPIC_RESOURCE, "t", LEADERS).await.is_some());
+            command.finished().await
+        };
+        tokio::select! {
+            biased;
+            (code, said) = growing => assert_eq!(code, 0, "{said}"),
+            () = writing => panic!("the new replicas do not catch up"),
+        }
+        assert_eq!(partition(admin, "t").await.isr_nodes.len(), 3);
+        assert_eq!(setting(admin, BROKER, "", RATE).await, None);
+    });
+}
+
+#[test]
 fn an_interrupted_command_leaves_no_throttle_but_the_operators() {
     let world = World::new(3);
     world.run(async |admin, _nodes| {

@@ -4,6 +4,7 @@
 mod balance;
 mod drain;
 mod grow;
+mod inflow;
 mod moving;
 mod nodes;
 mod pace;
@@ -73,7 +74,8 @@ struct Speed {
     execute: bool,
     /// The bytes per second that each node may send or receive for the moves. They are slower
     /// while clients suffer: while a broker takes four times as long to answer as before (and more
-    /// than 20 ms), or while partitions that are not moved lose replicas in sync.
+    /// than 20 ms), or while partitions that are not moved lose replicas in sync. If new records
+    /// take more than half of it, the throttle rises so far that half is left for the old ones.
     #[arg(long, value_name = "BYTES", default_value = "50MB", value_parser = parse_rate)]
     throttle: u64,
 }

@@ -12,6 +12,7 @@ use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopi
 
 use super::super::Context;
 use super::super::show::counted;
+use super::inflow::Inflow;
 use super::pace::{Pace, Signs};
 use super::{PATIENCE, size, span};
 use crate::error::Error;
@@ -29,13 +30,18 @@ const ADAPT: Duration = Duration::from_secs(2);
 /// Progress is printed so often.
 const REPORT: Duration = Duration::from_secs(5);
 
-type Key = (Str, i32);
+pub(super) type Key = (Str, i32);
 
 struct Moving<'a> {
     env: Env,
     admin: Admin,
     terminal: &'a mut Terminal,
     pace: Pace,
+    inflow: Inflow,
+    /// The bytes per second that brokers were last told.
+    limit: u64,
+    /// Topics with partitions that have moved and are still throttled.
+    arrived: BTreeSet<Str>,
     waiting: VecDeque<Move>,
     under_way: BTreeMap<Key, Move>,
     /// Since when partitions under way have no leader, without which nothing is copied.
@@ -105,6 +111,9 @@ impl<'a> Moving<'a> {
             admin,
             terminal: &mut *context.terminal,
             pace: Pace::new(rate, calm),
+            inflow: Inflow::default(),
+            limit: rate,
+            arrived: BTreeSet::new(),
             waiting: moves.into(),
             under_way,
             leaderless: BTreeMap::new(),
@@ -147,6 +156,9 @@ impl<'a> Moving<'a> {
             if let Some(change) = self.under_way.remove(&key) {
                 self.progress.partitions_done += 1;
                 self.progress.bytes_done += change.bytes_copied();
+                if change.copies_records() {
+                    self.arrived.insert(change.topic.clone());
+                }
                 if change.from.first() != change.to.first() {
                     self.elections.push(key);
                 }
@@ -159,22 +171,42 @@ impl<'a> Moving<'a> {
         let now = self.env.now();
         if now - *adapted >= ADAPT {
             *adapted = now;
-            let Seen { signs, leaderless } =
-                look(&self.env, &self.admin, &self.brokers, &self.under_way).await?;
-            self.give_up(leaderless, now);
-            let complaint = self.pace.complaint(signs);
-            if let Some(rate) = self.pace.adapt(signs) {
-                throttle::limit(&self.admin, rate).await?;
-                if let Some(complaint) = complaint {
-                    let rate = size(rate);
-                    self.terminal.complain(format!("slower, at {rate}/s: {complaint}"));
-                }
-            }
+            // Their new records would go on using up the throttle of the others.
+            let arrived: Vec<Str> = self.arrived.iter().cloned().collect();
+            throttle::uncover(&self.admin, &arrived, &running).await?;
+            self.arrived.clear();
+            self.adapt().await?;
         }
         if now - self.progress.reported >= REPORT {
             self.report().await?;
         }
         Ok(false)
+    }
+
+    /// Fits the throttle to how clients fare, and to how much they write.
+    async fn adapt(&mut self) -> Result<(), Error> {
+        let Seen { signs, leaders } =
+            look(&self.env, &self.admin, &self.brokers, &self.under_way).await?;
+        let leaderless = leaders.iter().filter(|(_, leader)| **leader < 0);
+        self.give_up(leaderless.map(|(key, _)| key.clone()).collect(), self.env.now());
+        let sizes = sizes(&self.admin, &self.under_way).await;
+        self.inflow.note(&sizes.whole, self.env.now());
+        let inflow = self.inflow.largest(&self.under_way, &leaders);
+        let complaint = self.pace.adapt(signs).and(self.pace.complaint(signs));
+        let limit = self.pace.limit(inflow);
+        if limit == self.limit {
+            return Ok(());
+        }
+        throttle::limit(&self.admin, limit).await?;
+        let before = std::mem::replace(&mut self.limit, limit);
+        let (rate, inflow) = (size(limit), size(inflow));
+        if (before..limit).contains(&self.pace.asked()) {
+            self.terminal
+                .complain(format!("faster, at {rate}/s: new records alone take {inflow}/s"));
+        } else if let Some(complaint) = complaint.filter(|_| limit < before) {
+            self.terminal.complain(format!("slower, at {rate}/s: {complaint}"));
+        }
+        Ok(())
     }
 
     async fn begin_more(&mut self) -> Result<(), Error> {
@@ -246,9 +278,7 @@ impl<'a> Moving<'a> {
         let nearer = per_second(self.progress.left.saturating_sub(left));
         let ahead = match left.checked_div(nearer) {
             Some(seconds) => format!(", {} left", span(seconds)),
-            None if left > 0 && rate > 0 => {
-                "; clients write as much meanwhile: a higher --throttle ends it".to_owned()
-            }
+            None if left > 0 && rate > 0 => "; clients write as much meanwhile".to_owned(),
             None => String::new(),
         };
         let Progress { partitions, partitions_done, .. } = self.progress;
@@ -263,29 +293,7 @@ impl<'a> Moving<'a> {
     /// Returns what new replicas of partitions under way have by now. Notes how large those
     /// partitions are meanwhile.
     async fn copied(&mut self) -> u64 {
-        let mut by_broker: BTreeMap<i32, Vec<Key>> = BTreeMap::new();
-        for (key, change) in &self.under_way {
-            for id in change.from.iter().copied().chain(change.added()) {
-                by_broker.entry(id).or_default().push(key.clone());
-            }
-        }
-        let (mut whole, mut parts) = (BTreeMap::<Key, u64>::new(), Vec::new());
-        for (id, keys) in by_broker {
-            // Who does not answer now is counted next time.
-            let dirs = self.admin.describe_log_dirs(id, Some(keys)).await.unwrap_or_default();
-            for topic in dirs.into_iter().flat_map(|dir| dir.topics) {
-                for replica in topic.partitions {
-                    let key = (topic.name.clone(), replica.partition_index);
-                    let size = u64::try_from(replica.partition_size).unwrap_or(0);
-                    if self.under_way.get(&key).is_some_and(|change| change.from.contains(&id)) {
-                        let whole = whole.entry(key).or_default();
-                        *whole = size.max(*whole);
-                    } else {
-                        parts.push((key, size));
-                    }
-                }
-            }
-        }
+        let Sizes { whole, parts } = sizes(&self.admin, &self.under_way).await;
         for (key, size) in whole {
             if let Some(change) = self.under_way.get_mut(&key) {
                 change.bytes = size;
@@ -294,6 +302,42 @@ impl<'a> Moving<'a> {
         let counted = |(key, size): (Key, u64)| Some(size.min(self.under_way.get(&key)?.bytes));
         parts.into_iter().filter_map(counted).sum()
     }
+}
+
+/// The bytes in the replicas of partitions that are being copied.
+#[derive(Default)]
+struct Sizes {
+    /// The largest old replica of each partition.
+    whole: BTreeMap<Key, u64>,
+    /// Each new replica.
+    parts: Vec<(Key, u64)>,
+}
+
+async fn sizes(admin: &Admin, under_way: &BTreeMap<Key, Move>) -> Sizes {
+    let mut by_broker: BTreeMap<i32, Vec<Key>> = BTreeMap::new();
+    for (key, change) in under_way.iter().filter(|(_, change)| change.copies_records()) {
+        for id in change.from.iter().copied().chain(change.added()) {
+            by_broker.entry(id).or_default().push(key.clone());
+        }
+    }
+    let mut sizes = Sizes::default();
+    for (id, keys) in by_broker {
+        // A broker that does not answer now is counted next time.
+        let dirs = admin.describe_log_dirs(id, Some(keys)).await.unwrap_or_default();
+        for topic in dirs.into_iter().flat_map(|dir| dir.topics) {
+            for replica in topic.partitions {
+                let key = (topic.name.clone(), replica.partition_index);
+                let size = u64::try_from(replica.partition_size).unwrap_or(0);
+                if under_way.get(&key).is_some_and(|change| change.from.contains(&id)) {
+                    let whole = sizes.whole.entry(key).or_default();
+                    *whole = size.max(*whole);
+                } else {
+                    sizes.parts.push((key, size));
+                }
+            }
+        }
+    }
+    sizes
 }
 
 /// Makes the first replica of each partition the leader. Where it leads already, or is not in sync,
@@ -308,8 +352,8 @@ pub(super) async fn elect_preferred(admin: &Admin, partitions: &[Key]) -> Result
 /// What is seen of the cluster between two steps.
 struct Seen {
     signs: Signs,
-    /// Partitions under way that have no leader.
-    leaderless: BTreeSet<Key>,
+    /// The leader of each partition under way, or -1.
+    leaders: BTreeMap<Key, i32>,
 }
 
 /// Looks whether clients suffer, and whether moves can go on.
@@ -319,7 +363,7 @@ async fn look(
     brokers: &[i32],
     under_way: &BTreeMap<Key, Move>,
 ) -> Result<Seen, Error> {
-    let (mut behind, mut led, mut leaderless) = (0, BTreeMap::new(), BTreeSet::new());
+    let (mut behind, mut led, mut leaders) = (0, BTreeMap::new(), BTreeMap::new());
     for topic in admin.list_topics().await? {
         let name = topic.name.unwrap_or_default();
         for partition in topic.partitions {
@@ -327,8 +371,8 @@ async fn look(
             let lacks = partition.isr_nodes.len() < partition.replica_nodes.len();
             let is_under_way = under_way.contains_key(&key);
             behind += usize::from(lacks && !is_under_way);
-            if partition.leader_id < 0 && is_under_way {
-                leaderless.insert(key.clone());
+            if is_under_way {
+                leaders.insert(key.clone(), partition.leader_id);
             }
             led.insert(partition.leader_id, key);
         }
@@ -339,7 +383,7 @@ async fn look(
             answer = answer.max(quickest_answer(env, admin, *id, key).await?);
         }
     }
-    Ok(Seen { signs: Signs { answer, behind }, leaderless })
+    Ok(Seen { signs: Signs { answer, behind }, leaders })
 }
 
 /// Measures how long a broker takes to tell the end of a partition, which waits in the same queue as

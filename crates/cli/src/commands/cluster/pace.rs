@@ -54,6 +54,16 @@ impl Pace {
         };
         (std::mem::replace(&mut self.rate, rate) != rate).then_some(rate)
     }
+
+    /// Returns the limit for brokers that need `inflow` bytes per second for new records. Old
+    /// records always get half of the throttle, so every move ends.
+    pub(super) fn limit(&self, inflow: u64) -> u64 {
+        self.rate.max(inflow.saturating_add(self.rate.div_ceil(2)))
+    }
+
+    pub(super) fn asked(&self) -> u64 {
+        self.asked
+    }
 }
 
 #[cfg(test)]
@@ -77,6 +87,15 @@ mod tests {
         let rates: Vec<u64> = (0..40).filter_map(|_| pace.adapt(CALM)).collect();
         assert!(rates.is_sorted() && rates.len() > 10);
         assert_eq!(rates.last(), Some(&64_000));
+    }
+
+    #[test]
+    fn old_records_keep_half_of_the_throttle() {
+        let mut pace = Pace::new(1_000, CALM);
+        let limits = [0, 500, 501, 9_000].map(|inflow| pace.limit(inflow));
+        assert_eq!(limits, [1_000, 1_000, 1_001, 9_500]);
+        pace.adapt(Signs { behind: 3, ..CALM });
+        assert_eq!(pace.limit(9_000), 9_250);
     }
 
     #[test]
