@@ -212,10 +212,15 @@ impl LogDirs {
             (!is_metadata).then_some((entry.name, name))
         });
         let names: VecDeque<_> = names.collect();
-        let current = names.iter().filter(|(_, name)| name.kind == ReplicaKind::Current);
+        let of_kind = |kind| {
+            let names = names.iter().filter(move |(_, name)| name.kind == kind);
+            names.map(|(_, name)| &name.topic_partition)
+        };
+        let future: HashSet<_> = of_kind(ReplicaKind::Future).collect();
+        let current = of_kind(ReplicaKind::Current).filter(|name| future.contains(name));
         Ok(Work {
             dir: dir.clone(),
-            current: current.map(|(_, name)| name.topic_partition.clone()).collect(),
+            current: current.cloned().collect(),
             names,
             recovery_points: dir.read_offsets(OffsetCheckpoint::RecoveryPoint)?,
             log_start_offsets: dir.read_offsets(OffsetCheckpoint::LogStartOffset)?,
@@ -413,7 +418,7 @@ impl LogDirs {
 struct Work {
     dir: LogDir,
     names: VecDeque<(String, ReplicaDirName)>,
-    /// The partitions with a log in use here.
+    /// The partitions that have both a log in use and a future one here.
     current: HashSet<TopicPartition>,
     recovery_points: HashMap<TopicPartition, i64>,
     log_start_offsets: HashMap<TopicPartition, i64>,

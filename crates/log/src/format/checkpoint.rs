@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::fmt::Write;
+use std::sync::Arc;
 
 use crate::TopicPartition;
 
@@ -62,11 +63,16 @@ impl Malformed {
 /// [`Malformed`] for another version, a count that differs, or a line that is no entry.
 pub fn decode_offsets(bytes: &[u8]) -> Result<HashMap<TopicPartition, i64>, Malformed> {
     let mut offsets = HashMap::new();
+    // Partitions of a topic mostly follow each other, and then share its name.
+    let mut name: Arc<str> = Arc::default();
     decode(bytes, |line| {
         let mut words = line.split_ascii_whitespace();
         let (topic, partition, offset) = (words.next()?, words.next()?, words.next()?);
         let partition = partition.parse().ok()?;
-        offsets.insert(TopicPartition::new(topic, partition), offset.parse().ok()?);
+        if *name != *topic {
+            name = topic.into();
+        }
+        offsets.insert(TopicPartition::new(Arc::clone(&name), partition), offset.parse().ok()?);
         words.next().is_none().then_some(())
     })?;
     Ok(offsets)

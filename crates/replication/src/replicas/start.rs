@@ -23,11 +23,7 @@ impl Replicas {
             logs.into_iter().filter_map(|loaded| self.check_placed(image, loaded)).collect()
         };
         let (current, mut future) = (placed(loaded.logs), placed(loaded.future));
-        let (found, undecided) = self.one_of_each(image, current);
-        for (topic, loaded) in found {
-            let index = loaded.log.topic_partition().partition;
-            self.admit(image, topic, index, loaded.log, loaded.high_watermark);
-        }
+        let undecided = self.admit_one_of_each(image, current);
         self.take_back_strays(image, &loaded.strays);
         future.retain(|loaded| !undecided.contains(loaded.log.topic_partition()));
         future.sort_by_cached_key(|loaded| self.rank(image, loaded));
@@ -63,15 +59,14 @@ impl Replicas {
         }
     }
 
-    /// The log of each partition that is to be served, and the partitions for which nobody knows
-    /// which one that is.
-    fn one_of_each<'a>(
+    /// Takes one log of each partition into use. Returns the partitions for which nobody knows which
+    /// one that should be.
+    fn admit_one_of_each(
         &self,
-        image: &'a Image,
+        image: &Image,
         mut logs: Vec<LoadedLog>,
-    ) -> (Vec<(&'a Topic, LoadedLog)>, HashSet<TopicPartition>) {
+    ) -> HashSet<TopicPartition> {
         logs.sort_by_cached_key(|loaded| self.rank(image, loaded));
-        let mut found: Vec<(&Topic, LoadedLog)> = Vec::with_capacity(logs.len());
         let mut undecided = HashSet::new();
         let mut logs = logs.into_iter().peekable();
         while let Some(first) = logs.next() {
@@ -85,14 +80,16 @@ impl Replicas {
                 self.leave_out_lost(&mut same);
             }
             match self.choose_log(same) {
-                Some(log) => found.push((topic, log)),
+                Some(LoadedLog { log, high_watermark }) => {
+                    self.admit(image, topic, name.partition, log, high_watermark);
+                }
                 None => {
                     self.set(&topic.name, name.partition, Slot::Offline);
                     undecided.insert(name);
                 }
             }
         }
-        (found, undecided)
+        undecided
     }
 
     /// Of several logs, those do not count that are in directories that were given up
