@@ -2,7 +2,7 @@
 
 Two nodes join the first one. `ottla cluster grow` is interrupted and started again, `balance` spreads the leaders, and
 `drain` takes one node after the other away. An idempotent producer writes meanwhile and a group reads and commits: nothing
-that was acknowledged may be lost or doubled, no call may fail, and what the group read is what the log holds.
+that was acknowledged may be lost or doubled, no call may fail, the producer may not stand still, and what the group read is what the log holds.
 """
 
 import json
@@ -18,12 +18,15 @@ sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent), str(pathlib
 
 import nodes  # noqa: E402
 from cluster import until  # noqa: E402
+from confluent_kafka import KafkaError, Message  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log  # noqa: E402
 
 OLD = "old"
 #: Megabytes in the topic that is there before the others join, and megabytes per second to copy.
 OLD_MB, RATE = 60, "8MB"
+#: The producer may go without an acknowledgement for so many seconds.
+GAP_MAX = 5
 WITHOUT = ["metrics.listeners=", "schema.registry.listeners=", "rest.proxy.listeners=", "console.listeners=",
            "connect.listeners=", "group.initial.rebalance.delay.ms=0"]
 
@@ -42,6 +45,18 @@ class Joining(nodes.Ottla):
         for setting in [f"log.dirs={self.folder}/data", *WITHOUT]:
             words += ["--override", setting]
         return words
+
+
+class TimedSender(Sender):
+    """A sender that knows the longest time between two of its acknowledgements, in seconds."""
+
+    gap = 0.0
+    last: float | None = None
+
+    def delivered(self, error: KafkaError | None, message: Message) -> None:
+        super().delivered(error, message)
+        now = time.monotonic()
+        self.gap, self.last = max(self.gap, now - (self.last or now)), now
 
 
 def ottla(through: nodes.Node, *words: str) -> str:
@@ -102,7 +117,7 @@ def scenario(three: list[nodes.Node]) -> bool:
             "--num-records", str(OLD_MB * 1000), "--record-size", "1000", "--throughput", "-1"]
     subprocess.run(fill, check=True, stdout=subprocess.DEVNULL)
     stop_sending, stop_reading = threading.Event(), threading.Event()
-    sender, member = Sender(first.bootstrap, "anna", stop_sending), Member(first.bootstrap, "carl", stop_reading)
+    sender, member = TimedSender(first.bootstrap, "anna", stop_sending), Member(first.bootstrap, "carl", stop_reading)
     sender.pause = 0.05
     sender.start()
     member.start()
@@ -124,6 +139,9 @@ def scenario(three: list[nodes.Node]) -> bool:
     member.join(60)
     wrong, acknowledged = judge([sender], [member], log)
     print(f"growth: from one node to three and back, {acknowledged} records acknowledged, {sum(ends.values())} there")
+    print(f"growth: at most {sender.gap:.2f} s without an acknowledgement")
+    if sender.gap > GAP_MAX:
+        wrong.append("the producer stood still")
     for line in wrong:
         print(f"growth: WRONG {line}")
     return not wrong

@@ -315,6 +315,26 @@ fn a_move_ends_although_clients_write_more_than_the_throttle() {
 }
 
 #[test]
+fn an_only_replica_takes_records_while_new_ones_copy() {
+    let world = World::new(8);
+    world.run(async |admin, _nodes| {
+        let env = admin.cluster().env().clone();
+        create(admin, "t", &[1]).await;
+        set(admin, BROKER, "", "min.insync.replicas", "2").await;
+        for _ in 0..12 {
+            produce(admin.cluster(), &"x".repeat(500_000)).await;
+        }
+        let mut command = world.command("grow t --execute --throttle 500KB");
+        command.says(&env, "0 of 1 partitions").await;
+        assert_eq!(produce(admin.cluster(), "meanwhile").await, 12);
+        let moving = partition(admin, "t").await;
+        assert_eq!((moving.replica_nodes.len(), moving.isr_nodes.len()), (3, 1));
+        let (code, said) = command.finished().await;
+        assert_eq!(code, 0, "{said}");
+    });
+}
+
+#[test]
 fn an_interrupted_command_leaves_no_throttle_but_the_operators() {
     let world = World::new(3);
     world.run(async |admin, _nodes| {

@@ -117,9 +117,18 @@ impl Leader {
         }
     }
 
-    /// Returns `min.insync.replicas`, capped at the number of replicas (kafka-semantics 38).
+    pub(crate) fn set_copying(&mut self, copying: &[i32]) {
+        for remote in &mut self.remotes {
+            remote.is_copying = copying.contains(&remote.broker_id);
+        }
+    }
+
+    /// Returns `min.insync.replicas`, capped at the number of replicas (kafka-semantics 38). Unlike
+    /// in Kafka, replicas that make their first copy do not count: a partition with fewer replicas
+    /// than the setting would refuse all records until they are done.
     pub(crate) fn effective_min_isr(&self, rules: &ReplicationRules) -> usize {
-        rules.min_insync_replicas.min(self.remotes.len() + 1)
+        let followers = self.remotes.iter().filter(|remote| !remote.is_copying).count();
+        rules.min_insync_replicas.min(followers + 1)
     }
 
     pub(crate) fn is_under_min_isr(&self, rules: &ReplicationRules) -> bool {
@@ -273,6 +282,9 @@ impl Leader {
             AlterPartitionAnswer::Committed { leader_epoch, partition_epoch, isr } => {
                 if leader_epoch == self.epoch && partition_epoch >= self.partition_epoch {
                     self.partition_epoch = partition_epoch;
+                    for remote in &mut self.remotes {
+                        remote.is_copying &= !isr.contains(&remote.broker_id);
+                    }
                     self.isr.commit(isr);
                 }
                 None

@@ -29,6 +29,8 @@ pub struct RemoteReplica {
     /// The time of the last fetch, and the leader's log end at that time.
     last_fetch_ms: Option<i64>,
     last_fetch_leader_end_offset: i64,
+    /// True while a reassignment adds it, until it is in sync for the first time.
+    pub(crate) is_copying: bool,
 }
 
 impl RemoteReplica {
@@ -42,6 +44,7 @@ impl RemoteReplica {
             last_caught_up_ms: None,
             last_fetch_ms: None,
             last_fetch_leader_end_offset: -1,
+            is_copying: false,
         }
     }
 

@@ -103,6 +103,18 @@ impl ReplicaState {
         log: LogOffsets,
         context: &Context<'_>,
     ) -> Transition {
+        self.on_reassignment(assignment, &[], log, context)
+    }
+
+    /// Does the same for a partition to which the replicas `copying` are being added. None of them
+    /// may be in the ISR or the ELR: records are committed without them.
+    pub fn on_reassignment(
+        &mut self,
+        assignment: &Assignment,
+        copying: &[i32],
+        log: LogOffsets,
+        context: &Context<'_>,
+    ) -> Transition {
         if assignment.partition_epoch < self.partition_epoch() {
             return Transition::Stale;
         }
@@ -115,13 +127,17 @@ impl ReplicaState {
             return Transition::Follower { is_new_epoch };
         }
         let end = log.log_end_offset;
-        match &mut self.leading {
-            Some(leader) => leader.continue_with(assignment, end, context.now_ms),
+        let leader = match &mut self.leading {
+            Some(leader) => {
+                leader.continue_with(assignment, end, context.now_ms);
+                leader
+            }
             None => {
                 let leader = Leader::begin(self.local_id, assignment, end, context.now_ms);
-                self.leading = Some(Box::new(leader));
+                self.leading.insert(Box::new(leader))
             }
-        }
+        };
+        leader.set_copying(copying);
         Transition::Leader {
             epoch_start_offset: is_new_epoch.then_some(end),
             high_watermark_advanced: self.advance_high_watermark(log, context),

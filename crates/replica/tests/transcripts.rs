@@ -167,8 +167,9 @@ impl World {
             replicas: words.list("replicas"),
             isr: words.list("isr"),
         };
-        let transition = self
-            .with_context(|replica, log, context| replica.on_assignment(&assignment, log, context));
+        let transition = self.with_context(|replica, log, context| {
+            replica.on_reassignment(&assignment, &words.list("copying"), log, context)
+        });
         match transition {
             Transition::Stale => "stale\n".to_owned(),
             Transition::Follower { is_new_epoch } => {

@@ -178,6 +178,12 @@ impl Partition {
         !self.removing_replicas.is_empty() || !self.adding_replicas.is_empty()
     }
 
+    /// Returns the replicas that a reassignment adds, and that no clean election can choose yet.
+    pub fn copying_replicas(&self) -> BrokerIds {
+        let is_eligible = |id| self.isr.contains(id) || self.eligible_leader_replicas.contains(id);
+        self.adding_replicas.iter().filter(|id| !is_eligible(*id)).copied().collect()
+    }
+
     /// Returns the log directory of the replica on `broker`, if there is one.
     pub fn directory(&self, broker: i32) -> Option<Uuid> {
         let index = self.replicas.iter().position(|replica| *replica == broker)?;
@@ -245,6 +251,16 @@ mod tests {
         assert!(matches!(error, ReplayError::DirectoryCount { replicas: 3, directories: 1 }));
         assert_eq!(partition().directory(2), Some(Uuid([2; 16])));
         assert_eq!(partition().directory(3), None);
+    }
+
+    #[test]
+    fn added_replicas_that_may_lead_are_not_copying() {
+        let partition = Partition {
+            adding_replicas: BrokerIds::from([2, 3, 4]),
+            eligible_leader_replicas: BrokerIds::from([3]),
+            ..partition()
+        };
+        assert_eq!(&*partition.copying_replicas(), [4]);
     }
 
     #[test]

@@ -226,13 +226,14 @@ impl Cluster {
     fn lead(&mut self, leader: i32) {
         self.epoch += 1;
         for world in &self.worlds {
-            world.partition.assign(&Assignment {
+            let assignment = Assignment {
                 leader,
                 leader_epoch: self.epoch,
                 partition_epoch: self.epoch,
                 replicas: BROKERS.into(),
                 isr: BROKERS.into(),
-            });
+            };
+            world.partition.assign(&assignment, &[]);
         }
     }
 
@@ -380,13 +381,14 @@ fn a_follower_asks_as_much_and_as_often_as_the_node_says() {
             settings: Arc::new(move || settings),
         };
         let _fetchers = world.env.spawn("fetchers", fetchers.run(changes));
-        world.partition.assign(&Assignment {
+        let assignment = Assignment {
             leader: 1,
             leader_epoch: 1,
             partition_epoch: 1,
             replicas: BROKERS.into(),
             isr: BROKERS.into(),
-        });
+        };
+        world.partition.assign(&assignment, &[]);
         world.env.sleep(Duration::from_secs(10)).await;
         let asked = leader.asked.lock().unwrap_or_else(PoisonError::into_inner);
         let (_, request, timeout) = &asked[0];

@@ -224,7 +224,8 @@ fn records_deleted_while_the_log_changes_its_directory_stay_deleted() {
     let (leader_epoch, partition_epoch) = (0, 0);
     let (replicas, isr) = (vec![1], vec![1]);
     world.append(5, 0);
-    partition.assign(&Assignment { leader: 1, leader_epoch, partition_epoch, replicas, isr });
+    let assignment = Assignment { leader: 1, leader_epoch, partition_epoch, replicas, isr };
+    partition.assign(&assignment, &[]);
     world.copy_all();
     let deleted = world.sim.block_on(async {
         let deletion = crate::delete_records(&world.env, vec![(Arc::clone(partition), 3)]);

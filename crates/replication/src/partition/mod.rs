@@ -457,13 +457,14 @@ impl Partition {
         self.traffic.count_rejected(bytes);
     }
 
-    /// Takes up the role the metadata log gives.
-    pub(crate) fn assign(&self, assignment: &Assignment) {
+    /// Takes up the role the metadata log gives. `copying` are new replicas on their first copy.
+    pub(crate) fn assign(&self, assignment: &Assignment, copying: &[i32]) {
         let mut guard = self.lock();
         let state = &mut *guard;
         let offsets = state.offsets();
-        let transition =
-            self.context.with(|context| state.replica.on_assignment(assignment, offsets, context));
+        let transition = self
+            .context
+            .with(|context| state.replica.on_reassignment(assignment, copying, offsets, context));
         if let Transition::Leader { epoch_start_offset: Some(_), .. } = transition {
             state.log.begin_leader_epoch(assignment.leader_epoch);
         }

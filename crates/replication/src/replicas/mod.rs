@@ -345,13 +345,14 @@ impl Replicas {
         }
         if let Slot::Online(replica) = self.slot(&topic.name, index) {
             self.tell_directory(partition, &replica);
-            replica.assign(&Assignment {
+            let assignment = Assignment {
                 leader: partition.leader,
                 leader_epoch: partition.leader_epoch,
                 partition_epoch: partition.partition_epoch,
                 replicas: partition.replicas.to_vec(),
                 isr: partition.isr.to_vec(),
-            });
+            };
+            replica.assign(&assignment, &partition.copying_replicas());
         }
     }
 

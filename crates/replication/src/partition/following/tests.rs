@@ -28,13 +28,14 @@ impl Pair {
     fn lead(&self, leader: i32, leader_epoch: i32) {
         self.leader.sim.block_on(async {
             for world in [&self.leader, &self.follower] {
-                world.partition.assign(&Assignment {
+                let assignment = Assignment {
                     leader,
                     leader_epoch,
                     partition_epoch: leader_epoch,
                     replicas: vec![1, 2],
                     isr: vec![1, 2],
-                });
+                };
+                world.partition.assign(&assignment, &[]);
             }
         });
     }
