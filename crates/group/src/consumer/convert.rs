@@ -62,19 +62,21 @@ impl ConsumerGroup {
     /// Converts the group to a classic one if all members but these use the classic protocol.
     /// Returns whether it did.
     pub(super) fn downgrade_without(&self, leaving: &[Str], ctx: &mut Context<'_>) -> bool {
-        let stays: Vec<Convert> = self
-            .members
-            .iter()
-            .filter(|(member_id, ..)| !leaving.contains(member_id))
+        let staying = || self.members.iter().filter(|(member_id, ..)| !leaving.contains(member_id));
+        // This runs for each member that leaves, and as a rule ends at the first one that stays.
+        if !ctx.settings.consumer.can_downgrade
+            || staying().any(|(_, _, subscription)| subscription.classic.is_none())
+        {
+            return false;
+        }
+        let stays: Vec<Convert> = staying()
             .map(|(member_id, _, subscription)| Convert {
                 member_id: member_id.clone(),
                 subscription: Arc::clone(subscription),
                 assignment: self.targets.get(member_id).cloned().unwrap_or_default(),
             })
             .collect();
-        let all_classic = stays.iter().all(|convert| convert.subscription.classic.is_some());
-        let is_allowed = ctx.settings.consumer.can_downgrade;
-        if stays.is_empty() || !all_classic || !is_allowed || stays.len() > ctx.settings.max_size {
+        if stays.is_empty() || stays.len() > ctx.settings.max_size {
             return false;
         }
         let (id, cluster) = (self.id.clone(), &**ctx.cluster);
