@@ -47,7 +47,7 @@ const PARTITIONS_FREE: usize = 100;
 /// Appends what the request holds, in its order, before it first waits; only transactions wait for
 /// their coordinator first, and new schemas for their registry.
 pub(crate) fn handle(
-    request: Request,
+    mut request: Request,
     mut message: ProduceRequest,
 ) -> Handled<ProduceResponse, impl Future<Output = Reply<ProduceResponse>> + Send> {
     message.topic_data.retain(|topic| !topic.partition_data.is_empty());
@@ -65,6 +65,8 @@ pub(crate) fn handle(
             Handled::Waits(appended) => Rest::Acknowledgements(appended),
         },
     };
+    // Names are slices of the frame, and would keep all its records in memory during the wait.
+    request.context.client_id = request.client_id.detach();
     Handled::Waits(async move {
         let _extra = &extra;
         let appended = match rest {
@@ -141,10 +143,12 @@ fn append(
         });
     }
     let node_endpoints = hints.produce_endpoints(request);
-    let response = ProduceResponse { responses, node_endpoints, ..ProduceResponse::default() };
+    let mut response = ProduceResponse { responses, node_endpoints, ..ProduceResponse::default() };
     if waiting.is_empty() {
         return Handled::Done(reply(request, response));
     }
+    // The frame is freed with its last slice, and the next request gets memory that is in the cache.
+    response.responses.iter_mut().for_each(|topic| topic.name = topic.name.detach());
     let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
     Handled::Waits(Unacknowledged { waiting, timeout, response })
 }
