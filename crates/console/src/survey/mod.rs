@@ -56,7 +56,7 @@ struct Inner {
     known: watch::Sender<Known>,
     is_running: AtomicBool,
     /// When somebody last looked.
-    looked: Mutex<Instant>,
+    looked: Mutex<Option<Instant>>,
     look: Notify,
     /// Something was changed, so the next survey begins at once.
     change: Notify,
@@ -77,7 +77,7 @@ impl Survey {
             cluster: cluster.clone(),
             known: watch::Sender::new(Known::default()),
             is_running: AtomicBool::new(false),
-            looked: Mutex::new(cluster.env().now()),
+            looked: Mutex::default(),
             look: Notify::new(),
             change: Notify::new(),
             has_changed: AtomicBool::new(false),
@@ -139,8 +139,7 @@ impl Survey {
     /// Lets go of a picture that takes much memory if nobody looks at it. The next one who does waits
     /// for a new one.
     pub(crate) fn forget_large(&self) {
-        let now = self.0.cluster.env().now();
-        if now.saturating_duration_since(*lock(&self.0.looked)) <= INTEREST {
+        if self.is_looked_at() {
             return;
         }
         self.0.known.send_if_modified(|known| {
@@ -153,9 +152,14 @@ impl Survey {
         });
     }
 
+    fn is_looked_at(&self) -> bool {
+        let now = self.0.cluster.env().now();
+        lock(&self.0.looked).is_some_and(|looked| now.saturating_duration_since(looked) <= INTEREST)
+    }
+
     async fn taken_since(&self, when: Option<Instant>) -> Result<View, Error> {
         let env = self.0.cluster.env();
-        *lock(&self.0.looked) = env.now();
+        *lock(&self.0.looked) = Some(env.now());
         self.0.look.notify_one();
         if !self.0.is_running.swap(true, Ordering::AcqRel) {
             drop(env.spawn("console survey", self.clone().run()));
@@ -194,7 +198,7 @@ impl Survey {
                 () = env.sleep(pause) => {}
                 () = self.0.change.notified() => {}
             }
-            while env.now().saturating_duration_since(*lock(&self.0.looked)) > INTEREST {
+            while !self.is_looked_at() {
                 self.0.look.notified().await;
             }
         }
@@ -277,6 +281,10 @@ mod tests {
             let survey = Survey::new(&Cluster::new(&env, config));
             let topic = |nth| Topic::with_records(&format!("t{nth}"), 1);
             let picture = |count| Picture::of_topics(0, (0..count).map(topic).collect());
+            survey.publish(picture(KEPT_MAX + 1));
+            survey.forget_large();
+            assert!(survey.known().is_none(), "nobody has ever looked");
+            *lock(&survey.0.looked) = Some(env.now());
             survey.publish(picture(KEPT_MAX + 1));
             survey.forget_large();
             assert!(survey.known().is_some(), "somebody has just looked");

@@ -15,9 +15,9 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<Picture,
     let metadata = cluster.metadata(None).await?;
     let brokers = metadata.brokers.into_iter().map(|broker| Broker {
         id: broker.node_id,
-        host: broker.host,
+        host: broker.host.detach(),
         port: broker.port,
-        rack: broker.rack,
+        rack: broker.rack.map(|rack| rack.detach()),
         dirs: Vec::new(),
     });
     let mut brokers: Vec<Broker> = brokers.collect();
@@ -29,7 +29,7 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<Picture,
     Ok(Picture {
         began,
         time_ms,
-        cluster_id: metadata.cluster_id.unwrap_or_default(),
+        cluster_id: metadata.cluster_id.unwrap_or_default().detach(),
         brokers,
         topics,
         groups: None,
