@@ -506,6 +506,7 @@ async fn write_frame(writer: &mut SocketWriter, frame: Frame) -> io::Result<()> 
 /// Returns the next frame without its length; `None` at the end of the stream.
 async fn read_frame(reader: &mut SocketReader, buffer: &mut BytesMut) -> io::Result<Option<Bytes>> {
     loop {
+        let mut missing = 0;
         if let Some(prefix) = buffer.first_chunk::<4>() {
             let length = usize::try_from(i32::from_be_bytes(*prefix)).unwrap_or(usize::MAX);
             if length > RESPONSE_BYTES_MAX {
@@ -515,11 +516,12 @@ async fn read_frame(reader: &mut SocketReader, buffer: &mut BytesMut) -> io::Res
                 buffer.advance(4);
                 return Ok(Some(buffer.split_to(length).freeze()));
             }
-            buffer.reserve(4 + length - buffer.len());
+            missing = 4 + length - buffer.len();
+            buffer.reserve(missing);
         } else {
             buffer.reserve(64 << 10);
         }
-        if reader.read(buffer).await? == 0 {
+        if std::future::poll_fn(|cx| reader.poll_read_rest(cx, buffer, missing)).await? == 0 {
             return Ok(None);
         }
     }

@@ -121,8 +121,10 @@ impl Input {
         if self.buffer.is_empty() {
             ready!(reader.poll_readable(cx))?;
         }
-        self.make_room(length.map_or(0, |length| PREFIX + length));
-        let read = reader.poll_read(cx, &mut self.buffer);
+        let total = length.map_or(0, |length| PREFIX + length);
+        self.make_room(total);
+        let missing = total.saturating_sub(self.buffer.len());
+        let read = reader.poll_read_rest(cx, &mut self.buffer, missing);
         if self.buffer.is_empty() {
             self.release();
         }

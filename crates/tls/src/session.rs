@@ -4,7 +4,7 @@
 //! brings both forward.
 
 use std::fmt;
-use std::io::{self, IoSlice, Read, Write};
+use std::io::{self, BufRead, IoSlice, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
@@ -15,8 +15,10 @@ use rustls::{Connection, InvalidMessage};
 use crate::mapping::Mapping;
 use crate::name::subject;
 
-/// The room for one read: the longest record of TLS.
-const INPUT: usize = 17 * 1024;
+/// The longest record of TLS fits into so many bytes (RFC 5246, 6.2.3).
+const RECORD_MAX: usize = 19 * 1024;
+/// The most room for one read, within a large message.
+const INPUT_MAX: usize = 256 * 1024;
 
 /// TLS on one connection.
 pub(crate) struct Session {
@@ -25,9 +27,6 @@ pub(crate) struct Session {
     writer: SocketWriter,
     /// Bytes from the connection that TLS has not taken yet.
     input: BytesMut,
-    /// Bytes for the connection; those before `sent` have left.
-    output: Vec<u8>,
-    sent: usize,
     /// Bytes of the user that were taken while their records had not left yet.
     accepted: usize,
     /// Bytes for the user that can be read at once.
@@ -75,8 +74,6 @@ impl Session {
             reader,
             writer,
             input: BytesMut::new(),
-            output: Vec::new(),
-            sent: 0,
             accepted: 0,
             readable: 0,
             is_over: false,
@@ -94,22 +91,17 @@ impl Session {
 
     /// Sends what TLS has to say.
     fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        loop {
-            while self.tls.wants_write() {
-                self.tls.write_tls(&mut self.output)?;
+        while self.tls.wants_write() {
+            match self.tls.write_tls(&mut Sending { writer: &mut self.writer, cx }) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Poll::Pending,
+                sent => _ = sent?,
             }
-            if self.sent == self.output.len() {
-                self.output.clear();
-                self.sent = 0;
-                return Poll::Ready(Ok(()));
-            }
-            let rest = [IoSlice::new(&self.output[self.sent..])];
-            self.sent += ready!(self.writer.poll_write_vectored(cx, &rest, false))?;
         }
+        Poll::Ready(Ok(()))
     }
 
     /// Waits until there are bytes for the user, or the stream is over.
-    fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    fn poll_fill(&mut self, cx: &mut Context<'_>, missing: usize) -> Poll<io::Result<()>> {
         loop {
             if let Poll::Ready(Err(error)) = self.poll_flush(cx) {
                 return Poll::Ready(Err(error));
@@ -117,7 +109,7 @@ impl Session {
             if self.readable > 0 || self.is_over {
                 return Poll::Ready(Ok(()));
             }
-            ready!(self.poll_more(cx))?;
+            ready!(self.poll_more(cx, missing))?;
         }
     }
 
@@ -132,19 +124,24 @@ impl Session {
                 let text = "closed during the TLS handshake; does the server expect TLS?";
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, text)));
             }
-            ready!(self.poll_more(cx))?;
+            ready!(self.poll_more(cx, 0))?;
         }
     }
 
-    /// Takes in what the connection has.
-    fn poll_more(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    /// Takes in what the connection has. The user expects at least `missing` more bytes.
+    fn poll_more(&mut self, cx: &mut Context<'_>, missing: usize) -> Poll<io::Result<()>> {
         if self.input.is_empty() {
-            ready!(self.reader.poll_readable(cx))?;
-            self.input.reserve(INPUT);
-            if ready!(self.reader.poll_read(cx, &mut self.input))? == 0 {
+            if missing == 0 {
+                ready!(self.reader.poll_readable(cx))?;
+            }
+            let mut input = BytesMut::with_capacity((missing + RECORD_MAX).min(INPUT_MAX));
+            // TLS may have a part of those bytes already, in a record that is not complete.
+            let to_come = missing.saturating_sub(RECORD_MAX);
+            if ready!(self.reader.poll_read_rest(cx, &mut input, to_come))? == 0 {
                 self.is_over = true;
                 return Poll::Ready(Ok(()));
             }
+            self.input = input;
         }
         let taken = self.tls.read_tls(&mut &self.input[..])?;
         self.input.advance(taken);
@@ -198,15 +195,28 @@ impl Session {
 
 impl Layer for Session {
     fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_fill(cx)
+        self.poll_fill(cx, 0)
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>, buf: &mut BytesMut) -> Poll<io::Result<usize>> {
-        ready!(self.poll_fill(cx))?;
-        let start = buf.len();
-        let count = self.readable.min(buf.capacity() - start);
-        buf.resize(start + count, 0);
-        self.tls.reader().read_exact(&mut buf[start..])?;
+        self.poll_read_rest(cx, buf, 0)
+    }
+
+    fn poll_read_rest(
+        &mut self,
+        cx: &mut Context<'_>,
+        buf: &mut BytesMut,
+        missing: usize,
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.poll_fill(cx, missing))?;
+        if self.readable == 0 {
+            return Poll::Ready(Ok(0));
+        }
+        let mut plain = self.tls.reader();
+        let record = plain.fill_buf()?;
+        let count = record.len().min(buf.capacity() - buf.len());
+        buf.extend_from_slice(&record[..count]);
+        plain.consume(count);
         self.readable -= count;
         Poll::Ready(Ok(count))
     }
@@ -227,6 +237,29 @@ impl Layer for Session {
     fn poll_shutdown(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.tls.send_close_notify();
         self.poll_flush(cx)
+    }
+}
+
+/// Lets TLS write its records to the connection without a copy.
+struct Sending<'a, 'cx> {
+    writer: &'a mut SocketWriter,
+    cx: &'a mut Context<'cx>,
+}
+
+impl Write for Sending<'_, '_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_vectored(&[IoSlice::new(bytes)])
+    }
+
+    fn write_vectored(&mut self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+        match self.writer.poll_write_vectored(self.cx, pieces, false) {
+            Poll::Ready(sent) => sent,
+            Poll::Pending => Err(io::ErrorKind::WouldBlock.into()),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::io::{ErrorKind, IoSlice};
 use std::net::SocketAddr;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -55,6 +56,49 @@ fn bytes_go_both_ways_and_end() {
         assert_eq!(read_exact(&mut client_in, 4).await[..], *b"late");
         drop((server_in, server_out));
         assert_eq!(client_in.read(&mut BytesMut::with_capacity(8)).await.unwrap(), 0);
+    });
+}
+
+/// Begins to wait for the rest of a message, of which nothing has been sent.
+async fn await_rest(reader: &mut SocketReader, missing: usize) {
+    let mut buf = BytesMut::with_capacity(missing);
+    let read = poll_fn(|cx| Poll::Ready(reader.poll_read_rest(cx, &mut buf, missing))).await;
+    assert!(read.is_pending());
+}
+
+#[test]
+fn a_small_message_does_not_wait_behind_a_large_one() {
+    on_both(|env| async move {
+        let (client, server) = pair(&env).await;
+        let (_client_in, mut client_out) = client.split();
+        let (mut server_in, _server_out) = server.split();
+        for size in [40_000, 1, 3_000_000, 1] {
+            await_rest(&mut server_in, size).await;
+            let (sent, mut buf) = (vec![7; size], BytesMut::with_capacity(size + 1));
+            let reading = async {
+                while let missing @ 1.. = size - buf.len() {
+                    let read = poll_fn(|cx| server_in.poll_read_rest(cx, &mut buf, missing));
+                    assert_ne!(read.await.unwrap(), 0);
+                }
+            };
+            let both = async { tokio::join!(client_out.write_all(&sent), reading).0.unwrap() };
+            tokio::time::timeout(Duration::from_secs(30), both).await.unwrap();
+            assert_eq!(buf, sent);
+        }
+    });
+}
+
+#[test]
+fn the_end_of_the_stream_ends_the_wait_for_the_rest_of_a_message() {
+    on_both(|env| async move {
+        let (client, server) = pair(&env).await;
+        let (_client_in, mut client_out) = client.split();
+        let (mut server_in, _server_out) = server.split();
+        await_rest(&mut server_in, 1_000_000).await;
+        client_out.write_all(b"cut").await.unwrap();
+        client_out.shutdown().await.unwrap();
+        let read = tokio::time::timeout(Duration::from_secs(30), read_exact(&mut server_in, 3));
+        assert_eq!(read.await.unwrap()[..], *b"cut");
     });
 }
 

@@ -20,6 +20,17 @@ pub trait Layer: fmt::Debug + Send {
     /// The connection failed, or the layer refuses what came over it.
     fn poll_read(&mut self, cx: &mut Context<'_>, buf: &mut BytesMut) -> Poll<io::Result<usize>>;
 
+    /// # Errors
+    /// The same as [`poll_read`](Self::poll_read).
+    fn poll_read_rest(
+        &mut self,
+        cx: &mut Context<'_>,
+        buf: &mut BytesMut,
+        _missing: usize,
+    ) -> Poll<io::Result<usize>> {
+        self.poll_read(cx, buf)
+    }
+
     /// After [`Poll::Pending`] the next call has to begin with the same bytes.
     ///
     /// # Errors

@@ -4,6 +4,7 @@ mod datagrams;
 mod layer;
 mod listen;
 mod os;
+mod os_reader;
 mod sim;
 mod socket;
 

@@ -3,18 +3,19 @@
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::BytesMut;
-use tokio::io::{AsyncReadExt, AsyncWrite};
+use bytes::{Buf, BytesMut};
+use tokio::io::AsyncWrite;
 use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::net::tcp::OwnedWriteHalf;
 use wire::FileRange;
 
 use super::layer::Shared;
 use super::os;
+use super::os_reader::OsReader;
 use super::sim::{SimReader, SimSocket, SimWriter};
 use crate::files::OsFile;
 
@@ -79,6 +80,7 @@ impl Socket {
         match self.kind {
             Kind::Os(stream) => {
                 let (reader, writer) = stream.into_split();
+                let reader = OsReader::new(reader);
                 (SocketReader(ReaderKind::Os(reader)), SocketWriter(WriterKind::Os(writer)))
             }
             Kind::Sim(socket) => {
@@ -134,7 +136,7 @@ pub struct SocketReader(ReaderKind);
 
 #[derive(Debug)]
 enum ReaderKind {
-    Os(OwnedReadHalf),
+    Os(OsReader),
     Sim(SimReader),
     Layered(Shared),
 }
@@ -150,7 +152,7 @@ impl SocketReader {
     /// The thread's event queue is closed.
     pub fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut self.0 {
-            ReaderKind::Os(reader) => reader.as_ref().poll_read_ready(cx),
+            ReaderKind::Os(reader) => reader.poll_readable(cx),
             ReaderKind::Sim(reader) => reader.poll_readable(cx).map(Ok),
             ReaderKind::Layered(shared) => shared.lock().poll_readable(cx),
         }
@@ -166,17 +168,24 @@ impl SocketReader {
         cx: &mut Context<'_>,
         buf: &mut BytesMut,
     ) -> Poll<io::Result<usize>> {
+        self.poll_read_rest(cx, buf, 0)
+    }
+
+    /// Does the same within a message of which at least `missing` bytes are still to come. The task
+    /// may sleep until that many are there, or the stream ends.
+    ///
+    /// # Errors
+    /// The connection was reset, or failed otherwise.
+    pub fn poll_read_rest(
+        &mut self,
+        cx: &mut Context<'_>,
+        buf: &mut BytesMut,
+        missing: usize,
+    ) -> Poll<io::Result<usize>> {
         match &mut self.0 {
-            // If a read does not fill the buffer, tokio knows that the socket is empty. This saves
-            // another read to find out. The future holds no state between polls.
-            ReaderKind::Os(reader) => {
-                if buf.capacity() == buf.len() {
-                    return Poll::Ready(Ok(0));
-                }
-                pin!(reader.read_buf(buf)).poll(cx)
-            }
+            ReaderKind::Os(reader) => reader.poll_read(cx, buf, missing),
             ReaderKind::Sim(reader) => reader.poll_read(cx, buf),
-            ReaderKind::Layered(shared) => shared.lock().poll_read(cx, buf),
+            ReaderKind::Layered(shared) => shared.lock().poll_read_rest(cx, buf, missing),
         }
     }
 
@@ -303,8 +312,12 @@ impl SocketWriter {
 
 /// Reads the next bytes of a range into a buffer of limited size, for sockets to which the kernel
 /// cannot send a file directly.
-fn copied(range: &FileRange, offset: u64, len: u64) -> io::Result<Vec<u8>> {
-    let mut buf = vec![0; len.min(64 * 1024) as usize];
+fn copied(range: &FileRange, offset: u64, len: u64) -> io::Result<BytesMut> {
+    /// TLS copies the bytes behind a header of five, in buffers that are aligned like this one. AMD's
+    /// Zen 3 copies many times slower if the target is just ahead of the source within a page.
+    const SHIFT: usize = 512;
+    let mut buf = BytesMut::zeroed(SHIFT + len.min(64 * 1024) as usize);
+    buf.advance(SHIFT);
     range.source.read_range(offset, &mut buf)?;
     Ok(buf)
 }
