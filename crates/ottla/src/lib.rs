@@ -17,6 +17,7 @@ pub mod doctor;
 mod error;
 mod follower;
 mod foundation;
+mod free_memory;
 mod growth;
 mod http_access;
 mod http_address;

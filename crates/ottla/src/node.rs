@@ -8,7 +8,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use broker::Loggers;
 use config::ServerConfig;
-use env::{Env, Task};
+use env::{Env, Executor, Task};
 use net::Server;
 
 use crate::cluster_metadata::ClusterMetadata;
@@ -44,6 +44,8 @@ pub struct Node {
     watch: Watch,
     /// Makes a node that has joined a voter.
     growth: Option<Task<()>>,
+    /// The data threads and that of the quorum.
+    pub(crate) threads: Vec<Executor>,
 }
 
 impl Node {
@@ -58,6 +60,7 @@ impl Node {
         let data_threads = env.data_threads(data_threads).map_err(StartError::Thread)?;
         // The quorum has a thread of its own: no client can cost an election.
         let quorum_thread = env.data_threads(1).map_err(StartError::Thread)?.swap_remove(0);
+        let threads = data_threads.iter().chain([&quorum_thread]).cloned().collect();
         let mut foundation =
             Foundation::lay(env, &config, cluster_id, &data_threads, &quorum_thread).await?;
         let cluster_id = foundation.dirs.cluster_id().to_owned();
@@ -79,7 +82,7 @@ impl Node {
             newcomer(env, &config.load(), &foundation, &cluster, broker.server.addresses())
         });
         let growth = newcomer.map(|newcomer| env.spawn("become a voter", newcomer.become_voter()));
-        Ok(Self { env: env.clone(), cluster_id, cluster, broker, dirs, watch, growth })
+        Ok(Self { env: env.clone(), cluster_id, cluster, broker, dirs, watch, growth, threads })
     }
 
     /// Waits until the node cannot go on, and says why: without its metadata, or without any log

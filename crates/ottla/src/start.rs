@@ -19,7 +19,8 @@ use crate::secure::{self, Chosen, Secure};
 use crate::systemd::Systemd;
 use crate::watch::Life;
 use crate::{
-    connect_beside, console, container, join, logging, refusals, rest_proxy, schema_registry,
+    connect_beside, console, container, free_memory, join, logging, refusals, rest_proxy,
+    schema_registry,
 };
 
 /// Starts a Kafka node.
@@ -190,6 +191,7 @@ fn serve(beginning: Beginning) -> Result<(), StartError> {
         };
         systemd.ready("serves clients");
         let life = node.life();
+        let giving_back = free_memory::give_back(&serving, node.threads.clone());
         tokio::select! {
             signal = termination => match signal {
                 Ok(reason) => tracing::info!(?reason, "stopping"),
@@ -197,6 +199,7 @@ fn serve(beginning: Beginning) -> Result<(), StartError> {
             },
             reason = node.failed() => return Err(StartError::Failed(reason)),
             () = tell_of(&life, &systemd) => {}
+            never = giving_back => match never {},
         }
         systemd.stopping();
         node.keep_replicas_in_memory();
