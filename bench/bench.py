@@ -1,6 +1,6 @@
 """Ottla and Apache Kafka side by side in one run, with the same clients and settings.
 
-bench.py [--quick] [--only ottla|apache] [--page] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--tails] [--tools] [--transactions N]
+bench.py [--quick] [--only ottla|apache] [--page [TABLE ...]] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--size] [--tails] [--tools] [--transactions N]
 
 Prints one table, or writes the page of figures with --page. The other switches measure something else each: three
 nodes, compaction, groups, HTTP, changes of databases, connectors for files and programs, what the disk does, what
@@ -30,6 +30,7 @@ import many  # noqa: E402
 import nodes  # noqa: E402
 import page  # noqa: E402
 import security  # noqa: E402
+import size  # noqa: E402
 import tails  # noqa: E402
 import three_nodes  # noqa: E402
 from batched import consume, produce  # noqa: E402
@@ -41,10 +42,10 @@ from confluent_kafka import Producer  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 
 
-def produced(node, topic, count, size):
+def produced(node, topic, count, length):
     """What produce() measures, on memory that is in use."""
-    use_memory(node.folder, 1)
-    return produce(node, topic, count, size)
+    use_memory(2)
+    return produce(node, topic, count, length)
 
 
 def paced(node, topic, rate, seconds):
@@ -111,9 +112,9 @@ def measure(node_class, quick):
         figures["resident when idle, MiB"] = node.resident_mib()
         figures["CPU when idle, ms per s"] = idle(node, 5 if quick else 20)
         produce(node, "warm", 1_000_000 // scale, 1000)
-        for name, topic, count, size in [("1 KB", "large", 600_000, 1000), ("100 B", "small", 2_000_000, 100)]:
+        for name, topic, count, length in [("1 KB", "large", 600_000, 1000), ("100 B", "small", 2_000_000, 100)]:
             figures |= repeated([f"produce {name}: broker CPU per record, µs", f"produce {name}: of it in the system, µs",
-                                 f"produce {name}: records/s"], lambda run: produced(node, f"{topic}-{run}", count // scale, size))
+                                 f"produce {name}: records/s"], lambda run: produced(node, f"{topic}-{run}", count // scale, length))
         figures |= repeated(["consume 1 KB: broker CPU per record, µs", "consume 1 KB: records/s"],
                             lambda run: consume(node, f"large-{run}", 600_000 // scale))
         figures |= repeated(["paced 2,000/s: broker CPU per record, µs", "paced 2,000/s: p50, ms", "paced 2,000/s: p99, ms",
@@ -174,7 +175,9 @@ def measure_part(part, options):
     if part == "changes":
         return changes.measure(options.quick, options.only)
     if part == "budget":
-        return budget.measure(options.quick, use_memory)
+        return budget.measure(options.quick)
+    if part == "size":
+        return size.measure(options.quick)
     if part == "tails":
         return tails.measure(options.quick)
     if part == "connectors":
@@ -188,9 +191,10 @@ def measure_part(part, options):
         "disk": lambda node: disk.measure(node, options.disk or "all", options.quick, options.gigabytes),
         "many": lambda node: many.measure(node, options.quick),
         "security": lambda node: security.measure(node, options.quick, options.security or "all"),
+        "tls": lambda node: security.tls(node, options.quick),
         "transactions": lambda node: only_transactions(node, options.transactions),
         "gaps": lambda node: gaps.measure(node, 1 if options.quick else 5, list(gaps.CLIENTS)),
-        "all": lambda node: many_and_all(node, options),
+        "records": lambda node: many_and_all(node, options),
     }
     columns = {}
     for node_class in (nodes.Ottla, nodes.Apache):
@@ -204,7 +208,7 @@ def main():
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--quick", action="store_true", help="a tenth of the load")
     arguments.add_argument("--only", choices=["ottla", "apache"])
-    arguments.add_argument("--page", action="store_true", help="write docs/figures.md from this run")
+    arguments.add_argument("--page", nargs="*", metavar="TABLE", help=f"write docs/figures.md, or these of its tables: {', '.join(page.PARTS)}")
     arguments.add_argument("--budget", action="store_true", help="where the time of a record goes; needs perf")
     arguments.add_argument("--cluster", action="store_true", help="three nodes only")
     arguments.add_argument("--compaction", action="store_true", help="compaction only")
@@ -213,11 +217,12 @@ def main():
     arguments.add_argument("--changes", action="store_true", help="changes of a database, beside Debezium")
     arguments.add_argument("--connectors", choices=["all", *connectors.PARTS], nargs="?", const="all", help="files and programs, Ottla alone")
     arguments.add_argument("--disk", choices=["all", *disk.PIECES], nargs="?", const="all", help="what the disk does to latency")
-    arguments.add_argument("--gaps", action="store_true", help="for how long producers wait while one of three nodes goes")
+    arguments.add_argument("--gaps", action="store_true", help="for how long producers and groups wait while one of three nodes goes")
     arguments.add_argument("--gigabytes", type=float, default=20, help="what --disk restart writes")
     arguments.add_argument("--console", action="store_true", help="the console of Ottla in a browser only")
     arguments.add_argument("--many", action="store_true", help="many connections and partitions")
     arguments.add_argument("--security", nargs="?", const="all", choices=["all", *security.PARTS], help="TLS, rights, logins and strangers")
+    arguments.add_argument("--size", action="store_true", help="100,000 partitions, Ottla alone")
     arguments.add_argument("--tails", action="store_true", help="what the slowest records wait for; needs perf")
     arguments.add_argument("--tools", action="store_true", help="command line tools only")
     arguments.add_argument("--partitions", type=int, default=10_000)
@@ -228,18 +233,17 @@ def main():
         import browser
         print(browser.text())
         return
-    if options.page:
-        if options.only:
-            arguments.error("--page compares both brokers, so it does not go with --only")
-        tables = {}
-        for part in page.PARTS:
-            tables[part] = measure_part(part, options)
-            # A later part may fail.
-            page.write(tables, options.quick)
+    parts = ("tools", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "changes", "connectors", "disk", "security", "transactions")
+    if options.page is None:
+        part = next((part for part in parts if getattr(options, part)), "records")
+        print(page.as_text(measure_part(part, options)))
         return
-    parts = ("tools", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "changes", "connectors", "disk", "security", "transactions")
-    part = next((part for part in parts if getattr(options, part)), "all")
-    print(page.as_text(measure_part(part, options)))
+    if options.only:
+        arguments.error("--page compares both brokers, so it does not go with --only")
+    if unknown := set(options.page) - set(page.PARTS):
+        arguments.error(f"the page has no table {min(unknown)}, but {', '.join(page.PARTS)}")
+    for part in options.page or page.PARTS:
+        page.write({part: measure_part(part, options)}, options.quick)
 
 
 main()

@@ -3,91 +3,158 @@
 A step's time has all that the system does for its call: also the sender's part of TCP, which loopback does at once.
 """
 
+import collections
+import contextlib
 import pathlib
 import re
+import signal
 import subprocess
 import time
+import urllib.request
+from collections.abc import Callable, Iterator
 
 import nodes
+import three_nodes
 from batched import consume, produce
-from nodes import CACHE, ROOT
+from nodes import CACHE, ROOT, Node
 from paced import Paced, create
+from runs import use_memory
 
-# What the system does for one call each; no call is within another.
+# The system calls of each step.
 CALLS = {
-    "from the socket into memory": ["__sys_recvfrom"],
-    "from memory into the file's pages": ["do_pwritev"],
-    "from the file's pages to the socket": ["__x64_sys_sendfile64"],
-    "from memory to the socket": ["__sys_sendmsg"],
-    "waiting for sockets": ["__x64_sys_epoll_wait", "__x64_sys_epoll_pwait2"],
-    "waking other threads": ["__x64_sys_futex", "__x64_sys_write"],
-    "flushing closed segments": ["__x64_sys_fdatasync", "__x64_sys_fsync"],
-    "looking up offsets": ["__x64_sys_pread64"],
+    "from the socket into memory": "recvfrom",
+    "from memory into the file's pages": "pwrite",
+    "from the file's pages to the socket": "sendfile",
+    "from memory to the socket": "sendmsg|sendto",
+    "waiting for sockets": "epoll",
+    "waking other threads": "futex|write",
+    "flushing": "fdatasync|fsync|fadvise",
+    "reading indexes and small batches": "pread",
 }
-OWN = {"checksum": r"crc", "checking records": r"RecordCheck|varint"}
+# The program's own functions, by their names.
+OWN = {"checksum": "crc", "checking records": "RecordCheck|ProducedBatch|varint", "allocating memory": "^_?mi_"}
+SYSTEM, BROKER = "the system besides", "the broker's code besides"
+PROBE = "ottla_budget:allocation"
+EVENTS = {"system calls": "raw_syscalls:sys_enter", "times a thread left its core": "context-switches",
+          "waits for locks and threads": "syscalls:sys_enter_futex", "page faults": "page-faults", "allocations": PROBE}
 
 
-def report(profile, *options):
-    """Lines of a report: percent, and what it is about."""
-    command = ["perf", "report", "-i", str(profile), "-g", "none", "--percent-limit", "0", "--stdio", *options]
-    lines = subprocess.run(command, check=True, capture_output=True, text=True).stdout.splitlines()
-    found = (re.match(r"\s*([\d.]+)%\s+(?:[\d.]+%\s+)?(?:\[[.k]\] )?(.*\S)", line) for line in lines)
-    return [(float(line[1]), line[2]) for line in found if line]
-
-
-def steps(profile, cost):
-    """µs per record of each step, out of what a record costs in all."""
-    calls = {name: share for share, name in report(profile, "--children", "--sort", "sym")}
-    own = report(profile, "--no-children", "--sort", "sym", "--dso", pathlib.Path(nodes.Ottla.binary()).name)
-    system = sum(share for share, name in report(profile, "--no-children", "--sort", "dso") if name.startswith("[kernel"))
-    shares = {name: sum(calls.get(call, 0) for call in of) for name, of in CALLS.items()}
-    shares["the system besides"] = system - sum(shares.values())
-    shares |= {name: sum(share for share, symbol in own if re.search(pattern, symbol)) for name, pattern in OWN.items()}
-    shares["the broker's code besides"] = 100 - sum(shares.values())
-    return {"all": cost} | {name: share * cost / 100 for name, share in shares.items()}
-
-
-def profiled(node, count, work):
-    """The steps of some work on so many records."""
-    profile = node.folder / "perf.data"
-    perf = subprocess.Popen(["perf", "record", "-F", "1999", "-e", "cpu-clock", "-g", "-o", profile, "-p", str(node.process.pid)],
-                            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+@contextlib.contextmanager
+def perf(watched: list[Node], *words: str | pathlib.Path) -> Iterator[None]:
+    """Has perf watch the nodes meanwhile."""
+    process = subprocess.Popen(["perf", *words, "-p", ",".join(str(node.process.pid) for node in watched)])
     time.sleep(1)
-    ran = node.running_ms()
-    work()
-    cost = (node.running_ms() - ran) * 1e3 / count
-    perf.terminate()
-    perf.wait()
-    return steps(profile, cost)
+    try:
+        yield
+    finally:
+        process.send_signal(signal.SIGINT)
+        process.wait()
+
+
+def step_of(stack: str) -> str:
+    """The step of one sample, whose lines are address and function, the innermost first."""
+    address, function = stack.splitlines()[0].split(maxsplit=1)
+    if int(address, 16) >> 63:
+        return next((step for step, calls in CALLS.items() if re.search(f"sys_({calls})", stack)), SYSTEM)
+    return next((step for step, pattern in OWN.items() if re.search(pattern, function)), BROKER)
+
+
+def steps(watched: list[Node], count: int, work: Callable[[], object]) -> dict[str, float]:
+    """µs per record of each step of some work on so many records."""
+    profile = watched[0].folder / "perf.data"
+    with perf(watched, "record", "-q", "-N", "-F", "1999", "-e", "cpu-clock", "-g", "-o", profile):
+        ran = sum(node.running_ms() for node in watched)
+        work()
+        cost = (sum(node.running_ms() for node in watched) - ran) * 1e3 / count
+    text = subprocess.run(["perf", "script", "--no-inline", "-F", "ip,sym", "-i", profile], check=True, capture_output=True, text=True).stdout
+    samples = collections.Counter(step_of(stack.strip()) for stack in text.split("\n\n") if stack.strip())
+    costs = {step: samples[step] * cost / samples.total() for step in [*CALLS, SYSTEM, *OWN, BROKER]}
+    return {"all": cost, "of it in the system": sum(costs[step] for step in [*CALLS, SYSTEM])} | costs
+
+
+def requests(watched: list[Node]) -> float:
+    """The Produce and Fetch requests that the nodes have answered."""
+    answered = 0.0
+    for node in watched:
+        with urllib.request.urlopen(f"{node.settings['metrics.listeners']}/metrics") as page:
+            found = re.findall(r'requestmetrics_requests_total\{.*request="(?:Produce|Fetch)".* (\S+)', page.read().decode())
+        answered += sum(map(float, found))
+    return answered
+
+
+def counts(watched: list[Node], count: int, work: Callable[[], object]) -> dict[str, float]:
+    """Events per request. To count them takes time, so this is a pass of its own."""
+    table, before = watched[0].folder / "perf.csv", requests(watched)
+    with perf(watched, "stat", "-x,", "-e", ",".join(EVENTS.values()), "-o", table):
+        work()
+    answered = requests(watched) - before
+    found = {event: float(number) for number, event in re.findall(r"^(\d+),,([^,]+)", table.read_text(), re.MULTILINE)}
+    per_request = {f"per request: {name}": found[event] / answered for name, event in EVENTS.items()}
+    return {"requests per 1,000 records": answered * 1000 / count} | per_request
+
+
+def column(watched: list[Node], count: int, work: Callable[[], object]) -> dict[str, float]:
+    use_memory(1 + len(watched))
+    return steps(watched, count, work) | counts(watched, count, work)
 
 
 def floor(folder):
     """µs for each KB of what no broker can leave out."""
     subprocess.run(["cargo", "build", "--release", "--quiet", "-p", "records", "--example", "floor"], cwd=ROOT, check=True)
+    use_memory(2)
     told = subprocess.run([ROOT / "target" / "release" / "examples" / "floor", folder], check=True, capture_output=True, text=True).stdout
     cost = {name: float(value) for name, value in (line.split(": ") for line in told.splitlines())}
     return {"from the socket into memory": cost["socket to memory"], "from memory into the file's pages": cost["memory to a new file"],
             "from the file's pages to the socket": cost["file to socket"], "checksum": cost["checksum"]}
 
 
-def measure(quick, use_memory):
-    """One column for each kind of work."""
-    scale = 10 if quick else 1
-    node = nodes.Ottla(nodes.fresh(CACHE / "bench" / "budget")).start().wait_ready()
+def with_metrics() -> dict[str, str]:
+    return {"metrics.listeners": f"http://127.0.0.1:{nodes.free_port()}"}
+
+
+def lone(count: int) -> dict[str, dict[str, float]]:
+    node = nodes.Ottla(nodes.fresh(CACHE / "bench" / "budget"), with_metrics()).start().wait_ready()
+    topics = (f"records-{number}" for number in range(4))
     try:
-        produce(node, "warm", 300_000, 1000)
-        columns = {}
-        for name, topic, count, size in [("1 KB produced", "large", 1_000_000 // scale, 1000), ("100 B produced", "small", 3_000_000 // scale, 100)]:
-            use_memory(node.folder, 2)
-            columns[name] = profiled(node, count, lambda: produce(node, topic, count, size))
-        columns["1 KB consumed"] = profiled(node, 1_000_000 // scale, lambda: consume(node, "large", 1_000_000 // scale))
+        produce(node, "warm", count, 1000)
+        columns = {"1 KB produced": column([node], count, lambda: produce(node, next(topics), count, 1000)),
+                   "100 B produced": column([node], 3 * count, lambda: produce(node, next(topics), 3 * count, 100)),
+                   "1 KB consumed": column([node], count, lambda: consume(node, "warm", count))}
         create(node, "paced")
-        client, seconds = Paced(node, "paced", 2000), 2 if quick else 10
+        client = Paced(node, "paced", 2000)
         client.run(1)
-        columns["one by one"] = profiled(node, 2000 * seconds, lambda: client.run(seconds))
+        columns["one by one"] = column([node], 2000 * 5, lambda: client.run(5))
         client.close()
-        use_memory(node.folder, 2)
-        return columns | {"least for 1 KB": floor(node.folder)}
+        return columns
     finally:
         node.stop()
         nodes.fresh(node.folder)
+
+
+def replicated(count: int) -> dict[str, float]:
+    cluster = three_nodes.Cluster(nodes.Ottla)
+    for node in cluster.nodes:
+        node.settings |= with_metrics()
+    try:
+        create(cluster.start(), "records", 3, replicas=3)
+        return column(cluster.nodes, count, lambda: three_nodes.write(cluster, "records", count))
+    finally:
+        cluster.stop()
+
+
+def add_probe(program: str) -> None:
+    """Makes calls of the allocator an event. By name, perf finds the function only with debug information."""
+    code = subprocess.run(["objdump", "-F", "--disassemble=mi_malloc_aligned", program], check=True, capture_output=True, text=True).stdout
+    offset = re.findall(r"<mi_malloc_aligned> \(File Offset: (\w+)\):", code)[0]
+    subprocess.run(["perf", "probe", "-q", "-x", program, "--add", f"{PROBE}={offset}"], check=True)
+
+
+def measure(quick: bool) -> dict[str, dict[str, float]]:
+    """One column for each kind of work."""
+    count = 60_000 if quick else 600_000
+    add_probe(nodes.Ottla.binary())
+    try:
+        columns = lone(count) | {"1 KB, three replicas": replicated(count)}
+    finally:
+        subprocess.run(["perf", "probe", "-q", "--del", f"{PROBE}*"], check=True)
+    return columns | {"least for 1 KB": floor(CACHE / "bench")}

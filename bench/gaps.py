@@ -1,8 +1,9 @@
-"""How long producers get no acknowledgement while a node of three goes: gaps.py [--only ottla|apache] [--rounds N] [--clients NAME,...]
+"""How long producers and consumer groups wait while a node of three goes: gaps.py [--only ottla|apache] [--rounds N] [--clients NAME,...]
 
-A producer of each language sends a record every 5 ms, with the default settings of its client, to a partition with three
-replicas. The node that leads the partition and the quorum is killed with kill -9, or stopped in order, and started again.
-A gap is the longest time between two acknowledgements around that; "back" is the one around the node's return.
+A producer of each language sends a record every 5 ms to a partition with three replicas, and a group of each language
+reads and commits; timeouts and retries are the clients' defaults. The node that leads the partition, the groups and the
+quorum is killed with kill -9, or stopped in order, and started again. A gap is the longest time between two
+acknowledgements or commits around that; "return" is the one around the node's start.
 """
 
 import argparse
@@ -19,12 +20,15 @@ sys.path[:0] = [str(ROOT / "interop")]
 
 import cluster  # noqa: E402
 import nodes  # noqa: E402
+import page  # noqa: E402
 import run  # noqa: E402
 from cluster import Cluster, until  # noqa: E402
 from nodes import CACHE, HERE, Node  # noqa: E402
 
 Command = list[str | pathlib.Path]
 TOPIC = "steady"
+#: Both have one partition here.
+LED = (TOPIC, "__consumer_offsets")
 
 
 def python() -> Command:
@@ -55,13 +59,13 @@ CLIENTS: dict[str, Callable[[], Command]] = {
 
 
 class Client(threading.Thread):
-    """A producer, with the times of its acknowledgements in ms."""
+    """A producer or a group, with the times of its acknowledgements or commits in ms."""
 
-    def __init__(self, name: str, bootstrap: str, log: pathlib.Path) -> None:
+    def __init__(self, name: str, command: Command, folder: pathlib.Path) -> None:
         super().__init__(name=name, daemon=True)
         self.times: list[int] = []
         self.failed: list[str] = []
-        command = [str(word) for word in [*CLIENTS[name](), bootstrap, TOPIC]]
+        log = folder / f"{name}.err"
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log.open("wb"), text=True)
 
     def run(self) -> None:
@@ -90,31 +94,37 @@ def now() -> float:
     return time.time() * 1000
 
 
-def all_in_sync(three: Cluster) -> int | None:
+def all_in_sync(three: Cluster, topic: str) -> int | None:
     """The leader of the partition, once all replicas are in sync."""
-    text = cluster.run(cluster.TOPICS, "--bootstrap-server", three.bootstrap(), "--describe", "--topic", TOPIC)
+    text = cluster.run(cluster.TOPICS, "--bootstrap-server", three.bootstrap(), "--describe", "--topic", topic)
     fields = dict(part.split(": ", 1) for part in text.splitlines()[-1].strip().split("\t") if ": " in part)
     return int(fields["Leader"]) if fields["Isr"].count(",") == 2 else None
 
 
+def lead(three: Cluster, topic: str, node: Node) -> None:
+    """Makes a node the leader of a topic."""
+    if until("all in sync", lambda: all_in_sync(three, topic)) != node.id:
+        cluster.move_leadership(three, topic, node)
+        until("the leader", lambda: all_in_sync(three, topic) == node.id)
+
+
 def one_round(three: Cluster, clients: list[Client], kill: bool) -> dict[str, tuple[int, int]]:
     """The gaps of each client, when the node goes and when it comes back."""
-    until("all in sync", lambda: all_in_sync(three))
     leader = three.leader(three.nodes)
-    if all_in_sync(three) != leader.id:
-        cluster.move_leadership(three, TOPIC, leader)
-        until("the leader", lambda: all_in_sync(three) == leader.id)
-    time.sleep(1)
+    for topic in LED:
+        lead(three, topic, leader)
 
     def quiet_again(since: float) -> None:
-        until("records of all", lambda: all(client.times[-1] > since + 1500 for client in clients), 90)
+        for client in clients:
+            until(f"progress of the {client.name}", lambda client=client: client.times[-1] > since + 1500, 90)
 
+    quiet_again(now())
     went = now() - 20
     leader.stop(kill=kill)
     quiet_again(gone := now())
     starts = now()
     leader.start().wait_ready(180)
-    until("all in sync", lambda: all_in_sync(three))
+    until("all in sync", lambda: all(all_in_sync(three, topic) for topic in LED))
     # Leaders go back to it by then, where that is not left to the next round of balancing.
     time.sleep(3)
     quiet_again(now())
@@ -123,7 +133,7 @@ def one_round(three: Cluster, clients: list[Client], kill: bool) -> dict[str, tu
 
 def measure(kind: type[Node], rounds: int, names: list[str]) -> dict[str, float]:
     """Figures by what was done and by client."""
-    three = Cluster(f"gaps-{kind.__name__.lower()}", [kind] * 3, cluster.replicated)
+    three = Cluster(f"gaps-{kind.__name__.lower()}", [kind] * 3, lambda members: cluster.replicated(members) | {"offsets.topic.num.partitions": 1})
     figures: dict[str, float] = {}
     clients: list[Client] = []
     try:
@@ -131,23 +141,22 @@ def measure(kind: type[Node], rounds: int, names: list[str]) -> dict[str, float]
         make = ("--bootstrap-server", three.bootstrap(), "--create", "--topic", TOPIC, "--partitions", 1, "--if-not-exists")
         until("a topic", lambda: cluster.run(cluster.TOPICS, *make))
         folder = three.nodes[0].folder.parent
-        clients = [Client(name, three.bootstrap(), folder / f"{name}.err") for name in names]
+        for name in names:
+            command = [*CLIENTS[name](), three.bootstrap(), TOPIC]
+            clients += [Client(f"{name} producer", command, folder), Client(f"{name} group", [*command, name], folder)]
         for client in clients:
             client.start()
         until("records of all", lambda: all(len(client.times) > 100 for client in clients))
-        for what, kill in {"kill -9": True, "stop": False}.items():
-            found = [one_round(three, clients, kill) for _ in range(rounds)]
+        found = {what: [one_round(three, clients, kill) for _ in range(rounds)] for what, kill in {"kill -9": True, "stop": False}.items()}
+        for what, ones, way in [*((what, ones, 0) for what, ones in found.items()), ("return", found["kill -9"] + found["stop"], 1)]:
             for client in clients:
-                for way, when in enumerate((what, f"back after {what}")):
-                    gaps = sorted(one[client.name][way] for one in found)
-                    figures[f"{when}, {client.name}: median, ms"] = gaps[len(gaps) // 2]
-                    figures[f"{when}, {client.name}: longest, ms"] = gaps[-1]
-        for client in clients:
-            figures[f"errors, {client.name}"] = len(client.failed)
-            if client.failed:
-                print(f"{client.name}: {client.failed[:3]}", file=sys.stderr)
+                figures[f"{what}: {client.name}, ms"] = page.Middle([one[client.name][way] for one in ones])
+        for role in ("producer", "group"):
+            figures[f"errors that {role}s saw"] = sum(len(client.failed) for client in clients if client.name.endswith(role))
     finally:
         for client in clients:
+            if client.failed:
+                print(f"{client.name}: {client.failed[:3]}", file=sys.stderr)
             client.end()
         three.stop()
     return figures
@@ -162,7 +171,7 @@ def main() -> None:
     for kind in (nodes.Ottla, nodes.Apache):
         if options.only in (None, kind.__name__.lower()):
             for name, figure in measure(kind, options.rounds, options.clients.split(",")).items():
-                print(f"{kind.name}: {name}: {figure}", flush=True)
+                print(f"{kind.name}: {name}: {page.cell(figure)}", flush=True)
 
 
 if __name__ == "__main__":

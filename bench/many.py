@@ -11,6 +11,7 @@ from confluent_kafka import Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions
 from paced import create
 from requests_by_hand import commit_requests, produce_requests, read_answers
+from runs import repeated
 
 USUAL, MANY = 50, 5_000
 PARTITIONS = 10_000
@@ -27,6 +28,15 @@ def spread(node, links, requests, topic, count):
             read_answers(link, topic, 1)
         sent += len(links)
     return (node.cpu_seconds() - ran) * 1e6 / sent
+
+
+def by_turns(node, count, loads):
+    """What spread() measures for each of these loads. The first turn is not counted."""
+    def turn(_):
+        return [spread(node, *load, count) for load in loads.values()]
+
+    turn(0)
+    return repeated([f"{name}: broker CPU, µs" for name in loads], turn)
 
 
 def grow(node, topic, partitions):
@@ -66,19 +76,17 @@ def measure(node_class, quick):
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     node = node_class(nodes.fresh(CACHE / "bench" / f"{node_class.__name__}-many-of-all")).start().wait_ready()
-    count, links = 20_000 if quick else 200_000, []
+    count, links = 5_000 if quick else 40_000, []
     try:
         create(node, "few", 10)
         few = produce_requests("few", 10)
         links = [socket.create_connection(("127.0.0.1", node.port)) for _ in range(MANY)]
-        spread(node, links, few, "few", count // 4)
-        figures = {f"one record, {USUAL} connections, 10 partitions: broker CPU, µs": spread(node, links[:USUAL], few, "few", count),
-                   f"the same, {MANY:,} connections": spread(node, links, few, "few", count)}
+        usual = links[:USUAL]
+        figures = by_turns(node, count, {f"one record, {USUAL} connections": (usual, few, "few"),
+                                         f"one record, {MANY:,} connections": (links, few, "few")})
         take_up_groups(node)
-        for groups in (10, GROUPS):
-            commits = commit_requests("few", groups)
-            spread(node, links[:USUAL], commits, "few", GROUPS)
-            figures[f"an offset committed, {groups:,} groups: broker CPU, µs"] = spread(node, links[:USUAL], commits, "few", count // 2)
+        figures |= by_turns(node, count // 2, {f"an offset committed, {groups:,} groups": (usual, commit_requests("few", groups), "few")
+                                               for groups in (10, GROUPS)})
         # Last, since the files of so many partitions keep the disk busy for a while.
         create(node, "many", PARTITIONS // 2)
         # Neither broker makes so many in one request.
@@ -86,10 +94,10 @@ def measure(node_class, quick):
         settle(node)
         many = produce_requests("many", PARTITIONS)
         # Each partition gets its files with its first record.
-        spread(node, links[:USUAL], many, "many", PARTITIONS)
+        spread(node, usual, many, "many", PARTITIONS)
         settle(node)
-        figures[f"one record, {USUAL} connections, {PARTITIONS:,} partitions: broker CPU, µs"] = spread(node, links[:USUAL], many, "many", count)
-        return figures
+        return figures | by_turns(node, count, {"one record, 10 partitions": (usual, few, "few"),
+                                                f"one record, {PARTITIONS:,} partitions": (usual, many, "many")})
     finally:
         [link.close() for link in links]
         node.stop()

@@ -9,14 +9,22 @@ PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "figures.md"
 
 # The tables of the page, each with its heading, the switch that measures it alone, and its method.
 PARTS: dict[str, tuple[str, str, str]] = {
-    "all": ("Records, memory, start", "",
+    "records": ("Records, memory, start", "",
             "librdkafka through confluent-kafka, one producer and one partition, acks=all, batches of up to 1 MB; *paced* is one record "
-            "at a time at a fixed rate, its latency from the producer to a consumer. Where there is a spread, the figure is the middle of five runs. Transactions come from one Java producer."),
+            "at a time at a fixed rate, its latency from the producer to a consumer. Transactions come from one Java producer."),
+    "tls": ("TLS", "--security tls", "The batches of the first table, over a listener with TLS."),
     "cluster": ("Three nodes", "--cluster",
                 "Three replicas of three partitions, acks=all, min.insync.replicas=2; all nodes run on the same cores. CPU is that of all "
                 "three together, memory and idle CPU those of the largest node. Each µs per record is a core for a million records a second."),
+    "gaps": ("When a node goes", "--gaps",
+             "The longest time between two acknowledgements of a producer that sends every 5 ms, and between two commits of a group that "
+             "reads those records every 20 ms. The node that goes leads the partition, the groups and the quorum; *return* is its next start. "
+             "Timeouts and retries are the clients' defaults."),
+    "size": ("100,000 partitions", "--size",
+             "100 topics of 1,000 partitions without records, Ottla alone. A partition is *served* when a new client gets its end offset."),
     "many": ("Many connections, partitions, groups", "--many",
-             "Requests made by hand, with one record or one offset each. The first round is not counted, in which partitions get their files."),
+             "Requests made by hand, with one record or one offset each. Each pair of rows is measured by turns, with 50 connections and 10 partitions "
+             "unless it says otherwise."),
     "groups": ("Groups", "--groups",
                "A Java program plays all members by requests of its own, so that no client library slows them down."),
     "changes": ("Changes of a database", "--changes",
@@ -25,10 +33,15 @@ PARTS: dict[str, tuple[str, str, str]] = {
                 "of single rows."),
     "tools": ("Command line tools", "--tools",
               "The same command lines, each program started anew, against one node."),
-    # It needs perf, which some machines lack; all others are written before.
+    # These need perf, which some machines lack; all others are written before.
+    "tails": ("What the slowest records wait for", "--tails",
+              "1,000 single records a second, alone and beside 20 MB/s of batches in segments of 64 MB, while `perf sched` records who runs. "
+              "A wait counts from 0.3 ms on."),
     "budget": ("Where the time goes", "--budget",
                "Processor time of Ottla for each record, in µs, by what it was spent on, as `perf` samples it during the work of the first "
-               "table. The last column is what a program takes that does only that step, for 1 KB out of a batch of 1 MB."),
+               "table. The last column is what a program takes that does only that step, for 1 KB out of a batch of 1 MB. A record is copied "
+               "twice on each replica, in the first two steps, and not at all when batches are fetched. The counts are from a second pass, "
+               "for each Produce or Fetch request."),
 }
 
 Columns = dict[str, dict[str, float]]
@@ -50,7 +63,7 @@ def cell(value: float | None) -> str:
     """A figure as text, with the spread of its runs if there were several."""
     if value is None:
         return "–"
-    text = f"{value:,.3f}" if value < 10 else f"{value:,.0f}"
+    text = f"{value:,.3f}" if value < 10 and not isinstance(value, int) else f"{value:,.0f}"
     return f"{text} ({cell(value.smallest)}–{cell(value.largest)})" if isinstance(value, Middle) else text
 
 
@@ -93,7 +106,7 @@ def processor() -> str:
 
 
 def write(tables: dict[str, Columns], quick: bool) -> None:
-    """Writes the page."""
+    """Writes these tables into the page; its other tables stay."""
     build = "cargo xtask optimize" if "optimized" in os.environ.get("OTTLA", "") else "cargo build --release"
     switch = " --quick" if quick else ""
     cold = "With `--quick` the Java machine is still compiling its code, so Apache Kafka looks slower than it is.\n" if quick else ""
@@ -108,9 +121,15 @@ Machine: {os.cpu_count()} cores of {processor()}, {memory:.0f} GiB of memory, Li
 Broker CPU is user and system time of the broker's process. Ottla is what `{build}` builds.
 {cold}
 `cargo xtask bench --page{switch}` measures all of it and writes this page; the command under a heading prints one table.
+Each table is from one run. A figure with a spread is the middle of five measurements.
+Before batches are written, the benchmark touches the free memory that they will fill: in a virtual machine, memory that was given back to the host costs either broker several times as much.
 """
-    for part, columns in tables.items():
-        heading, own_switch, method = PARTS[part]
+    sections = PAGE.read_text(encoding="utf-8").split("\n## ")[1:] if PAGE.exists() else []
+    before = {section.partition("\n")[0]: f"\n## {section}" for section in sections}
+    for part, (heading, own_switch, method) in PARTS.items():
+        if part not in tables:
+            text += before.get(heading, "")
+            continue
         command = " ".join(filter(None, ["cargo xtask bench", switch.strip(), own_switch]))
-        text += f"\n## {heading}\n\n`{command}`\n\n{method}\n\n{as_markdown(columns)}\n"
+        text += f"\n## {heading}\n\n`{command}`\n\n{method}\n\n{as_markdown(tables[part])}\n"
     PAGE.write_text(text, encoding="utf-8")

@@ -1,25 +1,27 @@
 """Several runs of the same work, on memory that is in use."""
 
-import tempfile
+import mmap
 
 import page
 
 #: How often a figure with a spread is measured.
 RUNS = 5
+#: One page of each such block stays with the benchmark.
+BLOCK = 2 << 20
+HELD: list[mmap.mmap] = []
 
 
-def use_memory(folder, gib):
-    """Fills the page cache with a file that has no data.
+def use_memory(gib: int) -> None:
+    """Leaves so much free memory that has been written to before.
 
-    A virtual machine pays several times as much for writing to memory that it never had or gave back as for
-    memory in use, and which of both a broker gets is chance. On a machine that has run for a while it is in use.
+    A virtual machine gives large free blocks back to its host, and the next write to them costs ten times as much.
+    Which kind of memory a broker gets would be chance; on a machine that has run for a while all of it is in use.
+    Blocks of which one page is held are not given back, and the page cache takes their other pages first.
     """
-    folder.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryFile(dir=folder) as file:
-        file.truncate(gib << 30)
-        buffer = bytearray(1 << 22)
-        while file.readinto(buffer):
-            pass
+    memory = mmap.mmap(-1, gib << 30, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE)
+    for start in range(0, len(memory), BLOCK):
+        memory.madvise(mmap.MADV_DONTNEED, start + mmap.PAGESIZE, BLOCK - mmap.PAGESIZE)
+    HELD[:] = [memory]
 
 
 def repeated(names, work):

@@ -19,8 +19,8 @@ from certificates import Authority
 from nodes import CACHE, Ottla
 from paced import Paced, at, create
 from requests_by_hand import produce_requests, read_answers
+from runs import repeated, use_memory
 
-from confluent_kafka import Producer
 from confluent_kafka.admin import (
     AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient, ResourcePatternType, ResourceType,
 )
@@ -47,18 +47,22 @@ def start(node_class, part, **settings):
 
 
 def tls(node_class, quick):
-    """The same records over TLS and without."""
-    node, count = start(node_class, "tls"), 100_000 if quick else 1_000_000
+    """Batches of records over TLS."""
+    node, count = start(node_class, "tls"), 60_000 if quick else 600_000
     client = {"bootstrap_servers": f"127.0.0.1:{node.ports['TLS']}", "security_protocol": "SSL", "ssl_ca_location": str(node.authority)}
+
+    def flow(run):
+        use_memory(2)
+        written, _, rate = produce(node, f"encrypted-{run}", count, 1000, **client)
+        return written, rate, *consume(node, f"encrypted-{run}", count, **client)
+
     try:
-        produce(node, "warm", count, 1000)
-        plain, _, _ = produce(node, "plain", count, 1000)
-        encrypted, _, rate = produce(node, "encrypted", count, 1000, **client)
-        read, _ = consume(node, "encrypted", count, **client)
-        return {"produce 1 KB: broker CPU per record, µs": plain, "the same over TLS, µs": encrypted, "over TLS: records/s": rate,
-                "consume 1 KB over TLS: broker CPU per record, µs": read}
+        flow("warm")
+        return repeated([f"{what} 1 KB over TLS: {figure}" for what in ("produce", "consume")
+                         for figure in ("broker CPU per record, µs", "records/s")], flow)
     finally:
         node.stop()
+        nodes.fresh(node.folder)
 
 
 def bursts(node, link, count, size=64):

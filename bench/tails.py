@@ -5,7 +5,6 @@ import pathlib
 import re
 import subprocess
 import tempfile
-import time
 
 import nodes
 from nodes import CACHE

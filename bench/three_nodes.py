@@ -48,8 +48,8 @@ class Cluster:
         return sum(node.cpu_seconds() for node in self.nodes)
 
 
-def flow(cluster, topic, count):
-    """CPU of the three nodes in µs per record of 1 KB, and records per second, written and read."""
+def write(cluster, topic, count):
+    """CPU of the three nodes in µs per record of 1 KB that is written, and records per second."""
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 5, "batch.size": 1_000_000,
                          "batch.num.messages": 10_000, "queue.buffering.max.messages": 200_000, "log_level": 0})
     value, cpu, began = bytes(1000), cluster.cpu_seconds(), time.perf_counter()
@@ -64,7 +64,11 @@ def flow(cluster, topic, count):
             producer.poll(0)
     if left := producer.flush(120):
         raise RuntimeError(f"{left} records were not acknowledged")
-    written = (cluster.cpu_seconds() - cpu) * 1e6 / count, count / (time.perf_counter() - began)
+    return (cluster.cpu_seconds() - cpu) * 1e6 / count, count / (time.perf_counter() - began)
+
+
+def read(cluster, topic, count):
+    """The same for records that are read."""
     consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "bench", "enable.auto.commit": False,
                          "auto.offset.reset": "earliest", "queued.max.messages.kbytes": 200_000,
                          "fetch.queue.backoff.ms": 5, "log_level": 0})
@@ -73,17 +77,16 @@ def flow(cluster, topic, count):
     cpu, began, until = cluster.cpu_seconds(), time.perf_counter(), time.perf_counter() + 120
     while seen < count and time.perf_counter() < until:
         seen += len(consumer.consume(10_000, 1.0))
-    read = (cluster.cpu_seconds() - cpu) * 1e6 / max(seen, 1), seen / (time.perf_counter() - began)
+    figures = (cluster.cpu_seconds() - cpu) * 1e6 / max(seen, 1), seen / (time.perf_counter() - began)
     consumer.close()
-    return written, read
+    return figures
 
 
 def flowed(cluster, topic, count):
-    """What flow() measures, with a new topic and on memory that is in use."""
-    use_memory(cluster.folder, 3)
+    """What write() and read() measure, with a new topic and on memory that is in use."""
+    use_memory(3)
     create(cluster, topic, 3, replicas=3)
-    written, read = flow(cluster, topic, count)
-    return *written, *read
+    return *write(cluster, topic, count), *read(cluster, topic, count)
 
 
 def idle(cluster, partitions, seconds):

@@ -62,6 +62,8 @@ class Node:
     """A broker process with its folder. In settings, {port} stands for the port of its clients' listener."""
 
     name = "?"
+    #: Its node.id, once it is part of a cluster.
+    id: int
 
     def __init__(self, folder, settings=None):
         self.folder = pathlib.Path(folder)
@@ -120,12 +122,13 @@ class Node:
 
     def cpu_seconds(self):
         """User and system time of the broker so far."""
-        return sum(self.cpu_times())
+        # Linux derives the id of a process's CPU clock from the pid like this (clock_getcpuclockid). The clock has
+        # nanoseconds, and includes threads that have ended.
+        return time.clock_gettime(~self.process.pid << 3 | 2)
 
     def running_ms(self):
-        """How long the broker's threads of now have run, finer than the ticks of the other figures."""
-        tasks = pathlib.Path(f"/proc/{self.process.pid}/task").iterdir()
-        return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks) / 1e6
+        """The same in ms."""
+        return self.cpu_seconds() * 1e3
 
     def resident_mib(self):
         for line in pathlib.Path(f"/proc/{self.process.pid}/status").read_text().splitlines():

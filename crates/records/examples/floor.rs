@@ -4,7 +4,7 @@
 #![expect(clippy::print_stdout, reason = "its output is what it measures")]
 
 use std::fs::File;
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -32,17 +32,18 @@ fn main() -> io::Result<()> {
         (0..TOTAL / BATCH).for_each(|_| _ = std::hint::black_box(records::crc32c(&buffer)));
         Ok(())
     })?;
-    for name in ["memory to a new file", "memory to a file in the page cache"] {
-        per_kb(name, || {
-            (0..TOTAL / BATCH).try_for_each(|i| file.write_all_at(&buffer, (i * BATCH) as u64))
-        })?;
-    }
+    per_kb("memory to a new file", || {
+        // A file system that cannot set room aside takes the writes all the same.
+        _ = rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, TOTAL as u64);
+        (0..TOTAL / BATCH).try_for_each(|i| file.write_all_at(&buffer, (i * BATCH) as u64))
+    })?;
 
-    let (mut here, mut there) = connection()?;
+    let (here, there) = connection()?;
+    let mut there = io::BufReader::with_capacity(BATCH, there);
     let reader = thread::spawn(move || io::copy(&mut there, &mut io::sink()));
     per_kb("file to socket", || {
-        (&file).rewind()?;
-        io::copy(&mut &file, &mut here).map(drop)
+        while rustix::fs::sendfile(&here, &file, None, BATCH)? > 0 {}
+        Ok(())
     })?;
     drop(here);
     reader.join().expect("the reader does not panic").map(drop)
