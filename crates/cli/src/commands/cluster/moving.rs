@@ -192,7 +192,7 @@ impl<'a> Moving<'a> {
         let sizes = sizes(&self.admin, &self.under_way).await;
         self.inflow.note(&sizes.whole, self.env.now());
         let inflow = self.inflow.largest(&self.under_way, &leaders);
-        let complaint = self.pace.adapt(signs).and(self.pace.complaint(signs));
+        let complaint = self.pace.adapt(signs).and_then(|_| self.pace.complaint(signs));
         let limit = self.pace.limit(inflow);
         if limit == self.limit {
             return Ok(());
