@@ -5,7 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use bson::spec::BinarySubtype;
 use bson::{Binary, Bson, Document, doc};
 use md5::{Digest, Md5};
-use ring::{digest, hmac, pbkdf2};
+use aws_lc_rs::{digest, hmac, pbkdf2};
 use subtle::ConstantTimeEq as _;
 
 use crate::wire::{Wire, refusal, whole};

@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use client::{Admin, ClientConfig, Cluster, Error, Security};
 use env::{Env, ListenOptions, Sim};
-use ring::signature::{Ed25519KeyPair, KeyPair};
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::json;
 use web::{Answering, Handler, Method, Request, Response, ready};
 use wire::{ErrorCode, Str};

@@ -52,7 +52,7 @@ impl Trust {
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
         let builder = builder
             .with_safe_default_protocol_versions()
-            .unwrap_or_else(|_| unreachable!("ring has the default versions"));
+            .unwrap_or_else(|_| unreachable!("the provider supports the default TLS versions"));
         let verifier = Arc::new(Anyone(provider));
         let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
         Self(Arc::new(builder.with_no_client_auth()))

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use metadata::{DelegationTokensImage, ScramCredential};
-use ring::hmac;
+use aws_lc_rs::hmac;
 use wire::{Bytes, Str};
 
 use crate::scram::{ITERATIONS_MIN, ScramHash};

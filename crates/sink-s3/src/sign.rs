@@ -1,7 +1,7 @@
 //! Signatures of requests to S3: AWS Signature Version 4.
 
 use remote::{Method, encode};
-use ring::{digest, hmac};
+use aws_lc_rs::{digest, hmac};
 
 use crate::time::Moment;
 

@@ -1,6 +1,6 @@
 //! Java's own format for stores of keys and certificates (JKS).
 
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::der::{OCTETS, SEQUENCE, Values};

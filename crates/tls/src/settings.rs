@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ::ring::digest::{Context, SHA256};
+use ::aws_lc_rs::digest::{Context, SHA256};
 use env::Files;
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::CertificateDer;
 use rustls::{RootCertStore, SupportedCipherSuite, SupportedProtocolVersion, version};
 
@@ -207,7 +207,7 @@ impl Settings {
 #[allow(deprecated, reason = "the other provider takes three times as long to build")]
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
+    Arc::new(aws_lc_rs::default_provider())
 }
 
 pub(crate) fn unusable(error: impl ToString) -> TlsError {

@@ -113,8 +113,8 @@ fn bad(reason: impl Into<String>) -> NotValid {
 #[cfg(test)]
 mod tests {
     use base64::Engine;
-    use ring::rand::SystemRandom;
-    use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
+    use aws_lc_rs::rand::SystemRandom;
+    use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
     use serde_json::{Value, json};
 
     use super::*;

@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use connector::{Refused, Schema, Settings, SinkRecord};
 use convert::{Answer, Converter, ConverterPlugin, Error, Question, SchemaType, Side};
-use ring::digest;
+use aws_lc_rs::digest;
 
 use super::Writer;
 
