@@ -100,7 +100,7 @@ def column(watched: list[Node], count: int, work: Callable[[], object]) -> dict[
 
 
 def example(name: str) -> pathlib.Path:
-    subprocess.run(["cargo", "build", "--release", "--quiet", "-p", "records", "--example", name], cwd=ROOT, check=True)
+    subprocess.run(["cargo", "build", "--release", "--quiet", "-p", "ottla-records", "--example", name], cwd=ROOT, check=True)
     return ROOT / "target" / "release" / "examples" / name
 
 

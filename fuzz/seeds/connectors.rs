@@ -8,7 +8,7 @@ fn main() -> std::io::Result<()> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let folder = root.join("corpus/connector_protocols");
     fs::create_dir_all(&folder)?;
-    let messages = fs::read_to_string(root.join("../crates/syslog/src/messages.txt"))?;
+    let messages = fs::read_to_string(root.join("../crates/connector-syslog/src/messages.txt"))?;
     for (at, line) in messages.lines().filter(|line| line.contains('<')).enumerate() {
         fs::write(folder.join(format!("seed-syslog-{at}")), format!("\0{line}\n"))?;
     }

@@ -8,8 +8,8 @@ use libfuzzer_sys::fuzz_target;
 fuzz_target!(|data: &[u8]| {
     let [kind, bytes @ ..] = data else { return };
     match kind % 3 {
-        0 => _ = syslog::read_stream(bytes),
-        1 => _ = rabbitmq::read_stream(bytes),
-        _ => sink_cassandra::read_answer(bytes),
+        0 => _ = connector_syslog::read_stream(bytes),
+        1 => _ = connector_rabbitmq::read_stream(bytes),
+        _ => connector_cassandra::read_answer(bytes),
     }
 });

@@ -7,27 +7,27 @@ use crate::workspace::{self, Crate};
 
 const FILE: &str = "layers.txt";
 
-/// The crates that belong to no floor.
+/// The crates that belong to no layer.
 const SIDE: &[&str] = &["xtask", "bench", "interop", "fuzz"];
 
 /// The content of `layers.txt`.
 #[derive(Debug, Default)]
 struct Layers {
-    floors: Vec<Floor>,
+    layers: Vec<Layer>,
 }
 
 #[derive(Debug)]
-struct Floor {
+struct Layer {
     name: String,
-    /// The external crates that the crates of this floor must not use.
+    /// The external crates that the crates of this layer must not use.
     without: Vec<String>,
-    crates: Vec<Room>,
+    crates: Vec<Member>,
 }
 
 #[derive(Debug)]
-struct Room {
+struct Member {
     name: String,
-    /// The crates of the same floor that it may use.
+    /// The crates of the same layer that it may use.
     beside: Vec<String>,
 }
 
@@ -49,53 +49,53 @@ impl Layers {
     fn read(text: &str) -> Result<Layers, String> {
         let mut layers = Layers::default();
         for line in text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty()) {
-            if let Some(floor) = line.strip_prefix("floor ") {
-                let mut words = floor.split_whitespace().map(str::to_owned);
-                let name = words.next().ok_or("a floor without name")?;
+            if let Some(layer) = line.strip_prefix("layer ") {
+                let mut words = layer.split_whitespace().map(str::to_owned);
+                let name = words.next().ok_or("a layer without name")?;
                 let without = words.skip_while(|word| word == "without").collect();
-                layers.floors.push(Floor { name, without, crates: Vec::new() });
+                layers.layers.push(Layer { name, without, crates: Vec::new() });
                 continue;
             }
-            let floor = layers.floors.last_mut().ok_or("a crate before the first floor")?;
+            let layer = layers.layers.last_mut().ok_or("a crate before the first layer")?;
             let (name, beside) = line.split_once("->").unwrap_or((line, ""));
             let beside: Vec<String> = beside.split_whitespace().map(str::to_owned).collect();
-            // A crate may only use those listed before it, so that no two crates of a floor depend
+            // A crate may only use those listed before it, so that no two crates of a layer depend
             // on each other.
             for other in &beside {
-                if !floor.crates.iter().any(|room| room.name == *other) {
-                    return Err(format!("{FILE}: {other} does not stand above {}", name.trim()));
+                if !layer.crates.iter().any(|member| member.name == *other) {
+                    return Err(format!("{FILE}: {other} is not listed before {}", name.trim()));
                 }
             }
-            floor.crates.push(Room { name: name.trim().to_owned(), beside });
+            layer.crates.push(Member { name: name.trim().to_owned(), beside });
         }
         Ok(layers)
     }
 
-    fn floor_of(&self, name: &str) -> Option<usize> {
-        self.floors.iter().position(|floor| floor.crates.iter().any(|room| room.name == name))
+    fn layer_of(&self, name: &str) -> Option<usize> {
+        self.layers.iter().position(|layer| layer.crates.iter().any(|member| member.name == name))
     }
 
     fn complaints(&self, crates: &[Crate]) -> Vec<String> {
         let mut complaints = Vec::new();
         for krate in crates.iter().filter(|krate| !SIDE.contains(&krate.name.as_str())) {
-            let Some(at) = self.floor_of(&krate.name) else {
-                complaints.push(format!("{} has no floor", krate.name));
+            let Some(at) = self.layer_of(&krate.name) else {
+                complaints.push(format!("{} has no layer", krate.name));
                 continue;
             };
-            let floor = &self.floors[at];
-            let beside = floor.crates.iter().find(|room| room.name == krate.name);
+            let layer = &self.layers[at];
+            let beside = layer.crates.iter().find(|member| member.name == krate.name);
             for dependency in &krate.dependencies {
-                let allowed = match self.floor_of(dependency) {
+                let allowed = match self.layer_of(dependency) {
                     Some(other) if other == at => {
-                        beside.is_some_and(|room| room.beside.contains(dependency))
+                        beside.is_some_and(|member| member.beside.contains(dependency))
                     }
                     Some(other) => other < at,
                     None if SIDE.contains(&dependency.as_str()) => false,
-                    None => !floor.without.contains(dependency),
+                    None => !layer.without.contains(dependency),
                 };
                 if !allowed {
-                    let (name, floor) = (&krate.name, &floor.name);
-                    complaints.push(format!("{name} (floor {floor}) must not use {dependency}"));
+                    let (name, layer) = (&krate.name, &layer.name);
+                    complaints.push(format!("{name} (layer {layer}) must not use {dependency}"));
                 }
             }
         }
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     const LAYERS: &str =
-        "floor words without tokio\n  wire\n  records -> wire\nfloor engines\n  log";
+        "layer foundations without tokio\n  wire\n  records -> wire\nlayer engines\n  log";
 
     fn complaints(name: &str, dependencies: &[&str]) -> Vec<String> {
         let dependencies = dependencies.iter().map(ToString::to_string).collect();
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crate_may_use_lower_floors_and_what_stands_beside_it() {
+    fn a_crate_may_use_lower_layers_and_what_stands_beside_it() {
         assert!(complaints("log", &["wire", "records", "tokio"]).is_empty());
         assert!(complaints("records", &["wire", "bytes"]).is_empty());
     }
@@ -125,13 +125,13 @@ mod tests {
     #[test]
     fn other_dependencies_are_named() {
         let upward = complaints("records", &["log"]);
-        assert_eq!(upward, ["records (floor words) must not use log"]);
+        assert_eq!(upward, ["records (layer foundations) must not use log"]);
         assert_eq!(complaints("wire", &["records", "tokio"]).len(), 2);
-        assert_eq!(complaints("new", &[]), ["new has no floor"]);
+        assert_eq!(complaints("new", &[]), ["new has no layer"]);
     }
 
     #[test]
-    fn two_crates_of_a_floor_cannot_use_each_other() {
-        assert!(Layers::read("floor words\n  a -> b\n  b -> a").is_err());
+    fn two_crates_of_a_layer_cannot_use_each_other() {
+        assert!(Layers::read("layer foundations\n  a -> b\n  b -> a").is_err());
     }
 }

@@ -156,7 +156,7 @@ fn build(root: &Path, target: &Path, dev: bool) -> Result<PathBuf, Box<dyn std::
     let profile = if dev { "dev" } else { "sim" };
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
     let status = Command::new(cargo)
-        .args(["build", "--quiet", "--package", "sim", "--profile", profile])
+        .args(["build", "--quiet", "--package", "ottla-sim", "--profile", profile])
         .env("CARGO_TARGET_DIR", target)
         .current_dir(root)
         .status()?;

@@ -38,13 +38,15 @@ pub(crate) fn crates() -> Result<Vec<Crate>, Box<dyn Error>> {
 fn read_crate(package: &Value) -> Crate {
     // A normal dependency has no kind; those of tests have `dev`.
     let normal = list(&package["dependencies"]).filter(|dependency| dependency["kind"].is_null());
-    Crate { name: text(&package["name"]), dependencies: normal.map(|d| text(&d["name"])).collect() }
+    Crate { name: short_name(package), dependencies: normal.map(short_name).collect() }
 }
 
 fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
+/// Returns the name of a package without `ottla-`, which is also the name of its directory.
+fn short_name(package: &Value) -> String {
+    let name = package["name"].as_str().unwrap_or_default();
+    name.strip_prefix("ottla-").unwrap_or(name).to_owned()
 }

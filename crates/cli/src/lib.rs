@@ -1,268 +1,257 @@
-//! Kafka's command line tools, with the names, options, output and exit codes of Apache Kafka's.
-//!
-//! Each tool has its own file or folder. It gets an [`Env`], its parsed command line, and a
-//! terminal to write to.
+//! The commands of `ottla`, such as `ottla topic`. They show the most important facts as a table,
+//! or as JSON for programs.
 
-mod acls;
-mod arguments;
-mod broker_api_versions;
-mod client_metrics;
-mod clients;
+mod advice;
+mod client_file;
 mod cluster;
-pub mod commands;
-mod configs;
-mod connect;
-mod console_consumer;
-mod console_producer;
-mod console_share_consumer;
-mod consumer_groups;
-mod consumer_perf;
-mod definitions;
-mod delegation_tokens;
-mod delete_records;
-mod dump_log;
-mod e2e_latency;
-mod error;
-mod events;
-mod exception;
-mod features;
-mod get_offsets;
-mod group_tool;
-mod groups;
-mod input;
-mod java;
-mod json;
-mod leader_election;
-mod log_dirs;
-mod metadata_quorum;
-mod metadata_shell;
-mod metrics;
-mod options;
-mod pattern;
-mod producer_perf;
-mod properties;
-mod reassign_partitions;
-mod replica_verification;
-mod server_stop;
-mod share_consumer_perf;
-mod share_groups;
-mod storage;
-mod streams_groups;
-mod table;
-mod terminal;
-mod throughput;
-mod time;
-mod topics;
-mod transactions;
-mod verifiable_consumer;
-mod verifiable_producer;
-mod verifiable_share_consumer;
+mod config;
+pub mod doctor;
+mod group;
+mod lag;
+mod reach;
+mod record;
+mod rights;
+mod show;
+mod top;
+mod topic;
+mod user;
 
+use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::{Args, Subcommand, ValueEnum};
+use client::Admin;
 use env::{Env, OsOptions};
+use kafka_tools::error::Error;
+use kafka_tools::properties::Properties;
+use kafka_tools::terminal::Terminal;
 
-use arguments::{Arguments, Stopped};
-use error::Error;
-use options::{Given, Options, Refusal};
-use terminal::Terminal;
-
-pub use definitions::definitions;
-
-/// The kind of a tool's command line.
-enum Syntax {
-    /// Only options, as for most tools.
-    Options(&'static Options),
-    /// Subcommands with flags.
-    Arguments(&'static Arguments),
+/// The commands.
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Lists, shows, creates and deletes topics.
+    ///
+    /// Example: ottla topic create invoices --partitions 6
+    Topic {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<topic::TopicCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Lists, shows and deletes groups of all kinds, with their lag.
+    ///
+    /// Example: ottla group show billing
+    Group {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<group::GroupCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Reads and writes records.
+    ///
+    /// Example: ottla record read orders --follow
+    Record {
+        /// The command.
+        #[command(subcommand)]
+        command: record::RecordCommand,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Shows and changes the settings of topics, brokers and groups.
+    ///
+    /// Example: ottla config set topic orders retention.ms=86400000
+    Config {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<config::ConfigCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Lists, creates and deletes users with their passwords, rights and quotas.
+    ///
+    /// Example: ottla user create billing --prefix billing.
+    User {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<user::UserCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Lists who may do something, and which rule allows it.
+    ///
+    /// Example: ottla who-can write orders
+    WhoCan {
+        /// What they may do.
+        #[command(flatten)]
+        question: rights::Question,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Explains why a user may not do something, and how to allow it.
+    ///
+    /// Example: ottla why-denied ann read group:billing
+    WhyDenied {
+        /// The user, and what it wants to do.
+        #[command(flatten)]
+        denied: rights::Denial,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Shows busy topics, the lag of groups, and connections, live.
+    ///
+    /// Example: ottla top --once
+    Top {
+        /// The options.
+        #[command(flatten)]
+        arguments: top::TopArguments,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Shows the nodes of the cluster, and moves partitions between them.
+    ///
+    /// Example: ottla cluster --format json
+    Cluster {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<cluster::NodesCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
 }
 
-/// Lists every tool with the kind of its command line and its module.
-macro_rules! tools {
-    ($($variant:ident, $name:literal, $syntax:ident, $module:ident;)*) => {
-        #[derive(Debug, Clone, Copy)]
-        enum Tool {
-            $($variant,)*
+impl ClusterCommand {
+    fn to(&self) -> &ClusterOptions {
+        match self {
+            Self::Topic { to, .. }
+            | Self::Group { to, .. }
+            | Self::Record { to, .. }
+            | Self::Config { to, .. }
+            | Self::User { to, .. }
+            | Self::WhoCan { to, .. }
+            | Self::WhyDenied { to, .. }
+            | Self::Top { to, .. }
+            | Self::Cluster { to, .. } => to,
         }
-
-        impl Tool {
-            const NAMES: &[&str] = &[$($name,)*];
-
-            fn of(name: &str) -> Option<Self> {
-                match name {
-                    $($name => Some(Self::$variant),)*
-                    _ => None,
-                }
-            }
-
-            fn syntax(self) -> Syntax {
-                match self {
-                    $(Self::$variant => Syntax::$syntax(&$module::OPTIONS),)*
-                }
-            }
-
-            async fn run(
-                self,
-                env: &Env,
-                given: &Given,
-                terminal: &mut Terminal,
-            ) -> Result<(), Error> {
-                match self {
-                    $(Self::$variant => Box::pin($module::run(env, given, terminal)).await,)*
-                }
-            }
-        }
-    };
+    }
 }
 
-tools! {
-    Acls, "kafka-acls", Options, acls;
-    BrokerApiVersions, "kafka-broker-api-versions", Options, broker_api_versions;
-    ClientMetrics, "kafka-client-metrics", Options, client_metrics;
-    Cluster, "kafka-cluster", Arguments, cluster;
-    Configs, "kafka-configs", Options, configs;
-    ConsoleConsumer, "kafka-console-consumer", Options, console_consumer;
-    ConsoleProducer, "kafka-console-producer", Options, console_producer;
-    ConsoleShareConsumer, "kafka-console-share-consumer", Options, console_share_consumer;
-    ConsumerGroups, "kafka-consumer-groups", Options, consumer_groups;
-    ConsumerPerfTest, "kafka-consumer-perf-test", Options, consumer_perf;
-    DelegationTokens, "kafka-delegation-tokens", Options, delegation_tokens;
-    DeleteRecords, "kafka-delete-records", Options, delete_records;
-    DumpLog, "kafka-dump-log", Options, dump_log;
-    EndToEndLatency, "kafka-e2e-latency", Options, e2e_latency;
-    Features, "kafka-features", Arguments, features;
-    GetOffsets, "kafka-get-offsets", Options, get_offsets;
-    Groups, "kafka-groups", Options, groups;
-    LeaderElection, "kafka-leader-election", Options, leader_election;
-    LogDirs, "kafka-log-dirs", Options, log_dirs;
-    MetadataQuorum, "kafka-metadata-quorum", Arguments, metadata_quorum;
-    MetadataShell, "kafka-metadata-shell", Arguments, metadata_shell;
-    ProducerPerfTest, "kafka-producer-perf-test", Arguments, producer_perf;
-    ReassignPartitions, "kafka-reassign-partitions", Options, reassign_partitions;
-    ReplicaVerification, "kafka-replica-verification", Options, replica_verification;
-    ServerStop, "kafka-server-stop", Options, server_stop;
-    ShareConsumerPerfTest, "kafka-share-consumer-perf-test", Options, share_consumer_perf;
-    ShareGroups, "kafka-share-groups", Options, share_groups;
-    Storage, "kafka-storage", Arguments, storage;
-    StreamsGroups, "kafka-streams-groups", Options, streams_groups;
-    Topics, "kafka-topics", Options, topics;
-    Transactions, "kafka-transactions", Arguments, transactions;
-    VerifiableConsumer, "kafka-verifiable-consumer", Arguments, verifiable_consumer;
-    VerifiableProducer, "kafka-verifiable-producer", Arguments, verifiable_producer;
-    VerifiableShareConsumer, "kafka-verifiable-share-consumer", Arguments, verifiable_share_consumer;
+/// The cluster, and the output format.
+#[derive(Debug, Args)]
+pub struct ClusterOptions {
+    /// The address of any broker of the cluster, HOST:PORT (or OTTLA_SERVER). By default that of
+    /// `--config`, or localhost:9092.
+    #[arg(long, global = true, env = "OTTLA_SERVER", hide_env = true, value_name = "ADDRESS")]
+    server: Option<String>,
+    /// A file with the properties of a client, as for `--command-config` of Kafka's tools (or
+    /// OTTLA_CONFIG). By default, without a server, the one that `ottla start --secure` wrote on
+    /// this machine.
+    #[arg(long, global = true, env = "OTTLA_CONFIG", hide_env = true, value_name = "FILE")]
+    config: Option<String>,
+    /// The output format.
+    #[arg(long, global = true, value_enum, default_value_t = Format::Table)]
+    format: Format,
 }
 
-/// Returns the names of all tools.
-pub fn tools() -> impl Iterator<Item = &'static str> {
-    Tool::NAMES.iter().copied()
+/// The output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Format {
+    /// A table.
+    Table,
+    /// A list of JSON objects.
+    Json,
 }
 
-/// Tells whether a tool has this name (without `.sh`).
-pub fn is_tool(name: &str) -> bool {
-    Tool::of(name).is_some()
+/// The data that all commands need.
+struct Context<'a> {
+    env: Env,
+    /// How this command connects.
+    properties: Properties,
+    admin: Admin,
+    terminal: &'a mut Terminal,
+    format: Format,
 }
 
-/// Runs a tool with its arguments. As with Apache Kafka's tools, the exit code is 1 after any
-/// error, and after `--help` of most tools.
-pub fn run(name: &str, arguments: &[String]) -> ExitCode {
+/// The timeout of a call with all its retries. It is short because a user is waiting.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+pub fn run(command: ClusterCommand) -> ExitCode {
     let mut terminal = Terminal::process();
-    let Some(tool) = Tool::of(name) else {
-        terminal.complain(format!("there is no tool '{name}'"));
-        return ExitCode::FAILURE;
+    let env = match Env::os(&OsOptions::default()) {
+        Ok(env) => env,
+        Err(error) => {
+            terminal.complain(format!("ottla: {error}"));
+            return ExitCode::FAILURE;
+        }
     };
-    let result = start(tool, arguments, &mut terminal);
-    let result = result.and_then(|()| Ok(terminal.flush()?));
+    let code = env.block_on(run_on(&env, command, &mut terminal));
+    env.shutdown(Duration::ZERO);
+    ExitCode::from(code)
+}
+
+/// Runs a command in any environment, such as a simulation, and writes to `out` and `err`. Returns the
+/// exit code.
+pub async fn run_in(
+    env: &Env,
+    command: ClusterCommand,
+    out: Box<dyn Write + Send>,
+    err: Box<dyn Write + Send>,
+) -> u8 {
+    run_on(env, command, &mut Terminal::new(out, err)).await
+}
+
+async fn run_on(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> u8 {
+    let result = serve(env, command, terminal).await.and_then(|()| Ok(terminal.flush()?));
     match result {
-        Ok(()) => return ExitCode::SUCCESS,
+        Ok(()) => 0,
         // The program that reads our output has ended, which is not an error.
-        Err(Error::Io(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => {}
-        Err(Error::AlreadyReported) => {}
+        Err(Error::Io(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
         Err(Error::Ended(code)) => {
             let _ = terminal.flush();
-            return ExitCode::from(code);
+            code
         }
-        Err(Error::Usage(refused)) => match tool.syntax() {
-            Syntax::Options(options) => {
-                terminal.complain(format!("{refused}\n{}", options.help()));
-            }
-            Syntax::Arguments(_) => terminal.complain(refused.to_string()),
-        },
-        Err(error) => terminal.complain(error.to_string()),
+        Err(error) => {
+            terminal.complain(format!("ottla: {}", advice::shown(&error)));
+            1
+        }
     }
-    // Without this, output before an error would be lost when the terminal is dropped.
-    let _ = terminal.flush();
-    ExitCode::FAILURE
 }
 
-fn start(tool: Tool, arguments: &[String], terminal: &mut Terminal) -> Result<(), Error> {
-    let modern;
-    let arguments = match tool {
-        Tool::EndToEndLatency => {
-            modern = e2e_latency::modern(arguments, terminal)?;
-            &modern
+async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> Result<(), Error> {
+    let to = command.to();
+    let properties = client_file::properties(env, to)?;
+    let config = client_file::connection(to, &properties)?;
+    let format = to.format;
+    let admin = Admin::new(&reach::connect(env, config).await?);
+    let mut context = Context { env: env.clone(), properties, admin, terminal, format };
+    match command {
+        ClusterCommand::Topic { command, .. } => {
+            topic::run(command.unwrap_or(topic::TopicCommand::List), &mut context).await
         }
-        _ => arguments,
-    };
-    let given = match tool.syntax() {
-        Syntax::Options(options) => by_options((tool, options), arguments, terminal)?,
-        Syntax::Arguments(known) => by_arguments(known, arguments, terminal)?,
-    };
-    let Some(given) = given else { return Ok(()) };
-    let env = Env::os(&OsOptions::default())?;
-    let result = env.block_on(tool.run(&env, &given, terminal));
-    // A thread may still be waiting for standard input.
-    env.shutdown(Duration::ZERO);
-    result
-}
-
-/// Parses the command line; `None` if there is nothing more to do.
-fn by_options(
-    (tool, options): (Tool, &'static Options),
-    arguments: &[String],
-    terminal: &mut Terminal,
-) -> Result<Option<Given>, Error> {
-    let given = options.parse(arguments).map_err(|refused| match options.refusal {
-        Refusal::WithHelp => Error::Usage(refused),
-        Refusal::Alone => Error::Refused(refused.0),
-        Refusal::After(words) => Error::Refused(format!("{words}{refused}")),
-    })?;
-    // Only one tool works without any option.
-    let says_nothing = arguments.is_empty() && !matches!(tool, Tool::ServerStop);
-    if says_nothing || given.has("help") {
-        terminal.complain(format!("{}\n{}", options.about, options.help()));
-        return Err(Error::AlreadyReported);
-    }
-    if given.has("version") {
-        terminal.say(env!("CARGO_PKG_VERSION"))?;
-        return Ok(None);
-    }
-    Ok(Some(given))
-}
-
-fn by_arguments(
-    known: &'static Arguments,
-    arguments: &[String],
-    terminal: &mut Terminal,
-) -> Result<Option<Given>, Error> {
-    if arguments.is_empty() && known.empty_asks_for_help {
-        write!(terminal.out(), "{}", known.help_of_all())?;
-        return Ok(None);
-    }
-    match known.parse(arguments) {
-        Ok(given) => Ok(Some(given)),
-        Err(Stopped::Help(text)) => {
-            write!(terminal.out(), "{text}")?;
-            if known.help_fails { Err(Error::AlreadyReported) } else { Ok(None) }
+        ClusterCommand::Group { command, .. } => {
+            group::run(command.unwrap_or(group::GroupCommand::List), &mut context).await
         }
-        Err(Stopped::Version) => {
-            terminal.say(env!("CARGO_PKG_VERSION"))?;
-            Ok(None)
+        ClusterCommand::Record { command, .. } => record::run(command, &mut context).await,
+        ClusterCommand::Config { command, .. } => {
+            config::run(command.unwrap_or(config::ConfigCommand::List), &mut context).await
         }
-        Err(Stopped::Refused { usage, reason }) => Err(Error::Refused(match known.refusal {
-            Refusal::After(words) => format!("{words}{reason}. Type --help for help."),
-            Refusal::Alone => reason,
-            Refusal::WithHelp => format!("{usage}{}: error: {reason}", known.name),
-        })),
+        ClusterCommand::User { command, .. } => {
+            user::run(command.unwrap_or(user::UserCommand::List), &mut context).await
+        }
+        ClusterCommand::WhoCan { question, .. } => rights::who_can(&question, &mut context).await,
+        ClusterCommand::WhyDenied { denied, .. } => denied.run(&mut context).await,
+        ClusterCommand::Top { arguments, .. } => top::run(arguments, &mut context).await,
+        ClusterCommand::Cluster { command, .. } => cluster::run(command, &mut context).await,
     }
 }

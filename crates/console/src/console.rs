@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use client::{ClientConfig, Cluster, Producer, ProducerConfig};
 use env::Env;
-use rest::SchemaRegistry;
+use schema_client::SchemaRegistry;
 use web::api::{Found, describe, find};
 use web::url::{self, Query};
 use web::{Answering, Credentials, Handler, Request, Response};
@@ -50,7 +50,7 @@ pub struct Console(Arc<Inner>);
 struct Inner {
     cluster: Cluster,
     producer: Producer,
-    registry: rest::Registry,
+    registry: schema_client::Registry,
     survey: Survey,
     writers: Writers,
     /// One for all users.
@@ -123,7 +123,7 @@ impl Console {
         };
         Self(Arc::new(Inner {
             producer: Producer::new(&cluster, producing),
-            registry: rest::Registry::new(cluster.env(), settings.schema_registry.clone()),
+            registry: schema_client::Registry::new(cluster.env(), settings.schema_registry.clone()),
             survey: Survey::new(&cluster),
             writers: Writers::default(),
             keeper,
@@ -140,7 +140,7 @@ impl Console {
         &self.0.producer
     }
 
-    pub(crate) fn registry(&self) -> &rest::Registry {
+    pub(crate) fn registry(&self) -> &schema_client::Registry {
         &self.0.registry
     }
 

@@ -34,12 +34,12 @@ const SCHEMA_MAGIC: u8 = 0;
 
 /// Shows bytes, and remembers which schemas do not exist.
 pub(crate) struct Decoder<'a> {
-    registry: &'a rest::Registry,
+    registry: &'a schema_client::Registry,
     unknown: HashSet<i32>,
 }
 
 impl<'a> Decoder<'a> {
-    pub(crate) fn new(registry: &'a rest::Registry) -> Self {
+    pub(crate) fn new(registry: &'a schema_client::Registry) -> Self {
         Self { registry, unknown: HashSet::new() }
     }
 

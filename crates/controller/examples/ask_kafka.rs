@@ -1,5 +1,5 @@
 //! Asks the controller listener of a real Apache Kafka what the test `apache_kafka` asks ours, and
-//! writes its answers: `cargo run -p controller --example ask_kafka -- 127.0.0.1:19093
+//! writes its answers: `cargo run -p ottla-controller --example ask_kafka -- 127.0.0.1:19093
 //! admin crates/controller/tests/golden`. The broker must be new, with one node of id 1.
 
 #[path = "../tests/admin/mod.rs"]

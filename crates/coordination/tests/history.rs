@@ -1,17 +1,15 @@
 //! What clients were told holds, whatever happens to the log and the leader.
 
-mod support;
-
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use coordination::{Linger, LogError, Settings};
-use env::{Env, Random, Task};
-use support::{
+use crate::support::{
     GroupCoordinator, MemoryLog, PARTITION, commit, coordinator, fetch, linger, simulate_seed,
     until_loaded,
 };
+use coordination::{Linger, LogError, Settings};
+use env::{Env, Random, Task};
 
 const GROUPS: [&str; 3] = ["g0", "g1", "g2"];
 const PARTITIONS: u64 = 4;

@@ -1,11 +1,9 @@
 //! Members that mean no good, or know no better: what they do stays with them.
 
-mod support;
-
+use crate::support::{MemoryLog, commit, fetch, join, serving, simulate};
 use bytes::Bytes;
 use coordination::{Error, Settings};
 use group::SyncGroup;
-use support::{MemoryLog, commit, fetch, join, serving, simulate};
 use wire::Str;
 
 /// A subscription of megabytes does not fit into a record: its group comes to nothing, and the

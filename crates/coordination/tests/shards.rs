@@ -1,18 +1,16 @@
 //! Shards of groups on a log in memory, in virtual time.
 
-mod support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{
+    MemoryLog, PARTITION, commit, consume, coordinator, fetch, heartbeat, join, linger, look,
+    serving, settle, simulate, stable_member, until_loaded,
+};
 use coordination::{Error, Linger, LogError, Settings, ShardLog, Status};
 use coordinator::StoredRecord;
 use group::{ConsumerHeartbeat, DeleteGroups, ListGroups, TopicsDeleted};
 use records::{BatchBuilder, EndTxnMarker, Producer};
-use support::{
-    MemoryLog, PARTITION, commit, consume, coordinator, fetch, heartbeat, join, linger, look,
-    serving, settle, simulate, stable_member, until_loaded,
-};
 use wire::Str;
 
 #[test]

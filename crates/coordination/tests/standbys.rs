@@ -1,17 +1,15 @@
 //! Followers replay the log before they are elected.
 
-mod support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordination::{Error, Settings, ShardLog, Status};
-use env::Env;
-use group::DeleteGroups;
-use support::{
+use crate::support::{
     GroupCoordinator, MemoryLog, PARTITION, commit, coordinator, fetch, heartbeat, look, serving,
     settle, simulate, stable_member, until_loaded,
 };
+use coordination::{Error, Settings, ShardLog, Status};
+use env::Env;
+use group::DeleteGroups;
 use wire::Str;
 
 /// Longer than standbys sleep between two looks.

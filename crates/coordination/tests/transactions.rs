@@ -1,6 +1,6 @@
 //! Transactional writes and their ends in the shard of a group coordinator (kafka-semantics 153).
 
-mod support;
+use crate::support;
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use group::TxnCommitOffsets;
 use records::{BatchView, EndTxnMarker};
 use replica::{TransactionEnd, Verified};
 
-use support::{MemoryLog, PARTITION, commit, coordinator, fetch, linger, serving, simulate};
+use crate::support::{MemoryLog, PARTITION, commit, coordinator, fetch, linger, serving, simulate};
 
 const PRODUCER: InTransaction = InTransaction {
     producer_id: 7,

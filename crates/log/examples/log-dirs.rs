@@ -2,7 +2,7 @@
 //! found; with `--append N`, appends N batches to each log and closes everything cleanly.
 //!
 //! ```sh
-//! cargo run -p log --example log-dirs -- [--append N] NODE_ID DIR...
+//! cargo run -p ottla-log --example log-dirs -- [--append N] NODE_ID DIR...
 //! ```
 //!
 //! For trying directories that Apache Kafka wrote, and for letting Apache Kafka read ours. It

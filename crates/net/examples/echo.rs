@@ -1,6 +1,6 @@
 //! Answers every request with itself: what the server alone costs, for `strace -f -c` and `perf`.
 //!
-//! `cargo run --release -p net --example echo -- [port] [data threads]`
+//! `cargo run --release -p ottla-net --example echo -- [port] [data threads]`
 
 use std::error::Error;
 use std::net::SocketAddr;

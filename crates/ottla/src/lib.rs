@@ -1,50 +1,5 @@
-//! The node that the one binary runs, and the commands around it.
+//! The `ottla` binary: it launches a node, the services beside it, and the commands.
 
-mod active_controller;
-mod backlog;
-mod cluster_metadata;
-pub mod completions;
-mod connect_beside;
-mod connect_loggers;
-mod connect_users;
-pub mod connect_worker;
-pub mod connector;
-mod connectors;
-pub mod console;
-pub mod container;
-mod data_dirs;
-pub mod doctor;
-mod error;
-mod follower;
-mod foundation;
-mod free_memory;
-mod growth;
-mod http_access;
-mod http_address;
-mod http_users;
-pub mod install_tools;
-mod join;
-mod leader_connections;
-mod log_care;
-mod logging;
-pub mod manual;
-pub mod mcp;
-mod node;
-mod products;
-mod refusals;
-pub mod rest_proxy;
-mod running_broker;
-mod schema_checks;
-pub mod schema_registry;
-mod secure;
-pub mod server_start;
-mod settings;
-pub mod start;
-mod systemd;
-mod watch;
-
-pub use broker::Loggers;
-pub use error::StartError;
-pub use join::join;
-pub use node::{Node, NodeOptions};
-pub use watch::Life;
+pub mod commands;
+pub mod launch;
+pub mod services;

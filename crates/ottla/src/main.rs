@@ -8,19 +8,20 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
-use ottla::completions::{self, CompletionArguments};
-use ottla::connect_worker;
-use ottla::connector::{self, ConnectorArguments};
-use ottla::console::{self, ConsoleArguments};
-use ottla::doctor::{self, DoctorArguments};
-use ottla::install_tools::{self, InstallArguments};
-use ottla::manual::{self, ManualArguments};
-use ottla::mcp::{self, McpArguments};
-use ottla::rest_proxy::{self, RestArguments};
-use ottla::schema_registry::{self, RegistryArguments};
-use ottla::server_start;
-use ottla::start::{self, StartArguments};
-use ottla::{StartError, container};
+use node::StartError;
+use ottla::commands::completions::{self, CompletionArguments};
+use ottla::commands::connector::{self, ConnectorArguments};
+use ottla::commands::doctor::{self, DoctorArguments};
+use ottla::commands::install_tools::{self, InstallArguments};
+use ottla::commands::manual::{self, ManualArguments};
+use ottla::launch::container;
+use ottla::launch::server_start;
+use ottla::launch::start::{self, StartArguments};
+use ottla::services::connect_worker;
+use ottla::services::console::{self, ConsoleArguments};
+use ottla::services::mcp::{self, McpArguments};
+use ottla::services::rest_proxy::{self, RestArguments};
+use ottla::services::schema_registry::{self, RegistryArguments};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -73,7 +74,7 @@ enum Command {
     Completions(CompletionArguments),
     Man(ManualArguments),
     #[command(flatten)]
-    ClusterCommand(cli::commands::ClusterCommand),
+    ClusterCommand(cli::ClusterCommand),
     /// One of Kafka's command line tools.
     #[command(external_subcommand)]
     Tool(Vec<String>),
@@ -87,7 +88,7 @@ fn tools() -> String {
 
 /// The names of all tools.
 fn all_tools() -> impl Iterator<Item = &'static str> {
-    cli::tools().chain([server_start::NAME]).chain(connect_worker::NAMES)
+    kafka_tools::tools().chain([server_start::NAME]).chain(connect_worker::NAMES)
 }
 
 /// Runs a tool, if there is one of this name.
@@ -98,7 +99,7 @@ fn run_tool(name: &str, words: &[String]) -> Option<ExitCode> {
     if connect_worker::NAMES.contains(&name) {
         return Some(connect_worker::run(name, words));
     }
-    cli::is_tool(name).then(|| cli::run(name, words))
+    kafka_tools::is_tool(name).then(|| kafka_tools::run(name, words))
 }
 
 fn main() -> ExitCode {
@@ -153,7 +154,7 @@ fn main() -> ExitCode {
                 ExitCode::FAILURE
             }
         },
-        Command::ClusterCommand(command) => cli::commands::run(command),
+        Command::ClusterCommand(command) => cli::run(command),
         Command::Tool(words) => {
             let name = words.first().map(|name| tool_name(name)).unwrap_or_default();
             if let Some(code) = run_tool(&name, words.get(1..).unwrap_or_default()) {

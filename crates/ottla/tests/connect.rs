@@ -17,10 +17,9 @@ use connector::{
 use env::{Env, ListenOptions, Sim, SimNode, Task};
 use wire::Str;
 
-mod support;
+use crate::support;
 #[allow(dead_code, reason = "only requests are needed")]
-#[path = "support/transcript.rs"]
-mod transcript;
+use crate::transcript;
 
 const PORT: u16 = 8083;
 const BROKER: &[(&str, &str)] =

@@ -8,15 +8,13 @@ use std::time::Duration;
 use client::{Producer, ProducerConfig, ProducerRecord};
 use console::{Console, Settings};
 use env::{Env, Sim, SimNode};
-use ottla::{Loggers, Node, NodeOptions};
+use node::{Loggers, Node, NodeOptions};
 use serde_json::Value;
 use web::Handler;
 
-#[path = "support/process.rs"]
-mod process;
-mod support;
-#[path = "support/transcript.rs"]
-mod transcript;
+use crate::process;
+use crate::support;
+use crate::transcript;
 
 /// Nothing listens here.
 const NOBODY: (&str, u16) = ("127.0.0.1", 1);

@@ -3,10 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-#[path = "support/process.rs"]
-mod process;
-
-use process::{BINARY, Process};
+use crate::process::{BINARY, Process};
 
 /// What is found with this configuration, as lines of level, area and finding, and the exit code.
 fn look(place: &Path, settings: &str, server: Option<&str>) -> (Vec<String>, Option<i32>) {

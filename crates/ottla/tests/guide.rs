@@ -5,10 +5,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-#[path = "support/process.rs"]
-mod process;
-
-use process::{BINARY, Process};
+use crate::process::{BINARY, Process};
 
 /// Between the outputs of two blocks.
 const MARK: &str = "==== block ";
@@ -77,7 +74,7 @@ impl Node {
             std::os::unix::fs::symlink(BINARY, tools.join(name)).expect("a link");
         };
         link("ottla");
-        cli::tools().for_each(|name| link(&format!("{name}.sh")));
+        kafka_tools::tools().for_each(|name| link(&format!("{name}.sh")));
         let mut script = String::from("set -e -o pipefail\n");
         for (index, block) in blocks.iter().enumerate() {
             let _ = writeln!(script, "echo '{MARK}{index}'\n{}", block.commands);

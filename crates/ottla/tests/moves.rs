@@ -7,22 +7,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use clap::Parser;
-use cli::commands::{ClusterCommand, run_in};
+use cli::{ClusterCommand, run_in};
 use client::{
     Admin, ClientConfig, Cluster, ConfigChange, Producer, ProducerConfig, ProducerRecord,
     TOPIC_RESOURCE,
 };
 use env::{Env, Sim, SimNode};
-use ottla::{Loggers, Node, NodeOptions};
+use node::{Loggers, Node, NodeOptions};
 use wire::Str;
 use wire::messages::{
     CreateTopicsRequest, create_topics_request::CreatableReplicaAssignment,
     create_topics_request::CreatableTopic, metadata_response::MetadataResponsePartition,
 };
 
-mod support;
-
-use support::*;
+use crate::support::*;
 
 const VOTERS: &str = "1@n1:9093,2@n2:9093,3@n3:9093";
 const SERVERS: &str = "n1:9092,n2:9092,n3:9092";

@@ -9,9 +9,8 @@ use env::{ListenOptions, Sim};
 use registry::Registry;
 use rest::{Proxy, SchemaRegistry};
 
-mod support;
-#[path = "support/transcript.rs"]
-mod transcript;
+use crate::support;
+use crate::transcript;
 
 /// Stands for the id of the cluster, which is another one each time.
 const CLUSTER: &str = "CLUSTER";

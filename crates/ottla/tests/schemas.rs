@@ -11,9 +11,8 @@ use env::{Env, ListenOptions, Sim};
 use registry::{Registry, Settings};
 use wire::Str;
 
-mod support;
-#[path = "support/transcript.rs"]
-mod transcript;
+use crate::support;
+use crate::transcript;
 
 /// Everything in the topic, a record a line.
 async fn topic(cluster: &Cluster) -> String {

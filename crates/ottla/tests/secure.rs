@@ -5,10 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-#[path = "support/process.rs"]
-mod process;
-
-use process::{BINARY, Process};
+use crate::process::{BINARY, Process};
 use socket2::{Domain, Socket, Type};
 
 const FILES: [&str; 3] = ["client.properties", "node.properties", "node.pem"];

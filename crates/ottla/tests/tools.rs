@@ -6,10 +6,7 @@ use std::io::{Read, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-#[path = "support/process.rs"]
-mod process;
-
-use process::{BINARY, Process};
+use crate::process::{BINARY, Process};
 
 /// A node, and what the command lines and outputs of a transcript call its addresses and folder.
 struct Node(Process);

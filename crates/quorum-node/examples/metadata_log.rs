@@ -1,6 +1,6 @@
 //! Runs a quorum of one on a data directory, of this program or of Apache Kafka, and prints what
 //! is in its metadata log:
-//! `cargo run -p quorum-node --example metadata_log -- DIR NODE_ID [append N] [snapshot]`.
+//! `cargo run -p ottla-quorum-node --example metadata_log -- DIR NODE_ID [append N] [snapshot]`.
 //!
 //! An empty directory is formatted. `append N` adds N records that change nothing (NoOp), and
 //! `snapshot` writes everything committed so far into a snapshot.

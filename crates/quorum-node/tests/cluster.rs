@@ -2,21 +2,21 @@
 
 #![allow(clippy::unwrap_used, reason = "clippy does not see that all of this is a test")]
 
-mod support;
+use crate::support;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::support::net::{Net, Sender};
+use crate::support::{commit, endpoint, record, records, replay_up_to, start_node};
 use bytes::Bytes;
 use env::{Env, Sim, SimNode};
 use quorum_node::{
     Handle, InitialVoters, QuorumEvent, QuorumNode, Settings, SnapshotImage, SnapshotSource,
     static_voters,
 };
-use support::net::{Net, Sender};
-use support::{commit, endpoint, record, records, replay_up_to, start_node};
 use wire::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest, add_raft_voter_request};
 use wire::{ErrorCode, Request, Response};
 

@@ -2,18 +2,16 @@
 
 #![allow(clippy::unwrap_used, reason = "clippy does not see that all of this is a test")]
 
-mod support;
-
 use std::path::{Path, PathBuf};
 
+use crate::support::{
+    NODE_ID, commit, dirs_options, endpoint, format_options, leads, record, replay, start,
+};
 use bytes::Bytes;
 use env::{DiskFault, DiskOperation, Env, Sim};
 use log::LogDirs;
 use quorum_node::{
     Endpoint, Error, FormatOptions, InitialVoters, METADATA_LOG_DIR, bootstrap, format,
-};
-use support::{
-    NODE_ID, commit, dirs_options, endpoint, format_options, leads, record, replay, start,
 };
 use wire::stored::metadata::MetadataRecord;
 

@@ -2,18 +2,16 @@
 
 #![allow(clippy::unwrap_used, reason = "clippy does not see that all of this is a test")]
 
-mod support;
-
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::support::{commit, endpoint, format_options, leads, record, replay};
 use env::Env;
 use log::{LogDirs, LogDirsOptions};
 use quorum_node::{
     Handle, InitialVoters, NoPeers, QuorumNode, Settings, SnapshotId, format, snapshot,
     static_voters,
 };
-use support::{commit, endpoint, format_options, leads, record, replay};
 use wire::stored::metadata::MetadataRecord;
 
 const DIR: &str = "/kafka";

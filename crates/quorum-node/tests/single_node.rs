@@ -1,12 +1,10 @@
 //! A quorum of one, on the simulated environment and on the machine's own.
 
-mod support;
-
 use std::path::Path;
 
+use crate::support::{commit, leads, metadata_dir, record, records, replay, start};
 use env::{Env, OsOptions, Sim, TempDir};
 use quorum_node::{AppendError, CommittedBatch, QuorumEvent};
-use support::{commit, leads, metadata_dir, record, records, replay, start};
 
 const DIR: &str = "/data";
 

@@ -1,58 +1,15 @@
 //! What records hold, and the JSON that stands for it.
 
-mod checks;
-mod known;
-mod registry;
 mod text;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use schema_client::{Format, Registry, compact};
 use serde_json::value::RawValue;
 
 use crate::error::Error;
-pub use checks::{Expected, RecordChecks, SubjectNames, Unanswered};
-pub use known::Known;
-pub(crate) use known::Wanted;
-pub(crate) use registry::Place;
-pub use registry::Registry;
-pub(crate) use text::{Splitter, compact};
-
-/// How a key or value is written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Format {
-    Binary,
-    Json,
-    /// The text itself, without quotes.
-    Text,
-    Avro,
-    JsonSchema,
-    Protobuf,
-}
-
-impl Format {
-    const ALL: [(&'static str, Self); 6] = [
-        ("BINARY", Self::Binary),
-        ("JSON", Self::Json),
-        ("STRING", Self::Text),
-        ("AVRO", Self::Avro),
-        ("JSONSCHEMA", Self::JsonSchema),
-        ("PROTOBUF", Self::Protobuf),
-    ];
-
-    pub(crate) fn named(name: &str) -> Option<Self> {
-        let mut all = Self::ALL.into_iter();
-        all.find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, format)| format)
-    }
-
-    pub(crate) fn name(self) -> &'static str {
-        Self::ALL.into_iter().find(|(_, format)| *format == self).map_or("", |(name, _)| name)
-    }
-
-    pub(crate) fn has_schema(self) -> bool {
-        matches!(self, Self::Avro | Self::JsonSchema | Self::Protobuf)
-    }
-}
+pub(crate) use text::Splitter;
 
 /// Makes bytes of JSON that needs no schema; `null` is no value.
 pub(crate) fn plain(format: Format, data: &RawValue) -> Result<Option<Bytes>, Error> {

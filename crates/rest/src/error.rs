@@ -35,6 +35,12 @@ impl Error {
     }
 }
 
+impl From<schema_client::Error> for Error {
+    fn from(error: schema_client::Error) -> Self {
+        Self::new(error.code, error.message)
+    }
+}
+
 impl From<Arc<client::Error>> for Error {
     fn from(error: Arc<client::Error>) -> Self {
         Self::from(&*error)

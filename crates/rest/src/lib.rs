@@ -2,8 +2,7 @@
 //!
 //! `v3` shows and changes a cluster, and produces records singly or as a stream. `v2` produces
 //! lists of records, and has consumers that live here between requests. `data` turns JSON into what
-//! records hold, and back; for that it asks a registry of schemas. With
-//! it, brokers check what they are sent ([`RecordChecks`]).
+//! records hold, and back; with the schemas of a Schema Registry.
 
 mod answer;
 mod call;
@@ -13,6 +12,5 @@ mod proxy;
 mod v2;
 mod v3;
 
-pub use data::{Expected, Known, RecordChecks, Registry, SubjectNames, Unanswered};
 pub use error::Error;
-pub use proxy::{Proxy, SchemaRegistry, Settings};
+pub use proxy::{Proxy, Settings};

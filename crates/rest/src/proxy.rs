@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Admin, Cluster, Producer, ProducerConfig};
+use schema_client::{Registry, SchemaRegistry};
 use tokio::sync::OnceCell;
 use web::api::{Found, Route, describe, find};
 use web::url::{self, Query};
-use web::{Answering, Credentials, Handler, Request, Response};
+use web::{Answering, Handler, Request, Response};
 
 use crate::answer::JSON;
 use crate::call::{Action, Call};
-use crate::data::Registry;
 use crate::error::Error;
 use crate::v2::{self, Consumers};
 use crate::v3;
@@ -20,24 +20,6 @@ use crate::v3;
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub schema_registry: SchemaRegistry,
-}
-
-/// Where schemas are (`schema.registry.url`).
-#[derive(Clone, Debug)]
-pub struct SchemaRegistry {
-    pub host: String,
-    pub port: u16,
-    /// Makes it `https`.
-    pub tls: Option<Arc<tls::Connector>>,
-    /// The name and the password that it wants.
-    pub credentials: Option<Credentials>,
-}
-
-impl From<(String, u16)> for SchemaRegistry {
-    /// One that needs neither TLS nor a login.
-    fn from((host, port): (String, u16)) -> Self {
-        Self { host, port, tls: None, credentials: None }
-    }
 }
 
 /// Kafka over HTTP. It connects to its cluster with the first request.

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use metadata::{DelegationTokensImage, ScramCredential};
-use aws_lc_rs::hmac;
 use wire::{Bytes, Str};
 
 use crate::scram::{ITERATIONS_MIN, ScramHash};

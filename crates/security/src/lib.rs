@@ -12,7 +12,6 @@ mod kerberos_names;
 mod plain;
 mod principal;
 pub mod quota;
-mod replacement;
 mod resource;
 mod rules;
 mod sasl;
@@ -28,7 +27,6 @@ pub use jaas::{JaasError, LoginModule};
 pub use kerberos::{Accepted, KerberosContext};
 pub use kerberos_names::{InvalidRule, KerberosNames};
 pub use principal::{InvalidPrincipal, Principal};
-pub use replacement::Replacement;
 pub use resource::{Operation, Resource};
 pub use rules::AclRules;
 pub use sasl::{

@@ -2,10 +2,10 @@
 
 use std::num::NonZeroU32;
 
+use aws_lc_rs::{digest, hmac, pbkdf2};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use metadata::ScramCredential;
-use aws_lc_rs::{digest, hmac, pbkdf2};
 use subtle::ConstantTimeEq;
 use wire::Bytes;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, SimNode, Task, TaskError};
-use ottla::{Loggers, Node, NodeOptions};
+use node::{Loggers, Node, NodeOptions};
 
 use crate::faults::{self, ProcessFault};
 use crate::history::{Event, History};

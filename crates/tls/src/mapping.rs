@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use security::Replacement;
+use config::Replacement;
 
 /// The rules; the first that matches counts.
 #[derive(Debug)]

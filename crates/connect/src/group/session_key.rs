@@ -1,9 +1,9 @@
 //! The secret with which workers sign what they send each other. The leader makes it and stores it
 //! with the settings, so only who can read that topic has it.
 
+use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use aws_lc_rs::hmac;
 use serde::{Deserialize, Serialize};
 
 pub(crate) const SIGNATURE_HEADER: &str = "x-connect-authorization";

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Admin, Reassignments};
-use moves::{Move, Survey, throttle};
+use reassignment::{Move, Survey, throttle};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use web::Response;
@@ -73,9 +73,9 @@ pub(crate) async fn start(mut call: Call) -> Result<Response, Error> {
 
 fn plan(survey: &Survey, aim: Aim) -> Result<Vec<Move>, Error> {
     match aim {
-        Aim::Spread => Ok(moves::balance(&survey.layout)),
+        Aim::Spread => Ok(reassignment::balance(&survey.layout)),
         Aim::Empty(broker) => {
-            let drained = moves::drain(&survey.layout, broker);
+            let drained = reassignment::drain(&survey.layout, broker);
             match drained.stuck.first() {
                 None => Ok(drained.moves),
                 Some((topic, index)) => Err(Error::bad_request(format!(
@@ -88,7 +88,7 @@ fn plan(survey: &Survey, aim: Aim) -> Result<Vec<Move>, Error> {
             if !(1..=most).contains(&count) {
                 return Err(Error::bad_request(format!("there can be 1 to {most} copies")));
             }
-            Ok(moves::resize(&survey.layout, count, |partition| *partition.topic == *topic))
+            Ok(reassignment::resize(&survey.layout, count, |partition| *partition.topic == *topic))
         }
     }
 }

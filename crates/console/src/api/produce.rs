@@ -48,7 +48,7 @@ async fn bytes(console: &Console, data: Option<Data>) -> Result<Option<Bytes>, E
             Some(decoded.map_err(|error| Error::bad_request(format!("base64: {error}")))?.into())
         }
         Some(Data::Schema { id, json }) => {
-            let refused = |error: rest::Error| Error::bad_request(error.to_string());
+            let refused = |error: schema_client::Error| Error::bad_request(error.to_string());
             let known = console.registry().by_id(id).await.map_err(refused)?;
             let json = RawValue::from_string(json);
             let json = json.map_err(|error| Error::bad_request(format!("no JSON: {error}")))?;

@@ -1,7 +1,7 @@
 //! Sequences of requests, and what becomes of them as text: the response, and the metadata records
 //! that were written meanwhile.
 //!
-//! `cargo run -p controller --example ask_kafka` asks a real Apache Kafka the same and writes its
+//! `cargo run -p ottla-controller --example ask_kafka` asks a real Apache Kafka the same and writes its
 //! answers to `tests/golden/`; the test compares them with ours.
 
 mod brokers;

@@ -1,7 +1,7 @@
 //! Transcripts: the events of one machine and its commands, as text in `transcripts/`.
 //!
 //! Lines that begin with `>` are events, `@` sets the time, and `machine` starts a machine at time
-//! 0. The `<` lines after an event are its commands. `UPDATE_TRANSCRIPTS=1 cargo test -p quorum
+//! 0. The `<` lines after an event are its commands. `UPDATE_TRANSCRIPTS=1 cargo test -p ottla-quorum
 //! --test transcripts` writes the actual commands into the files, for review.
 
 #![allow(

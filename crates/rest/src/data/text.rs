@@ -2,23 +2,6 @@
 
 use bytes::BytesMut;
 
-/// Leaves out the space between the parts of valid JSON.
-pub(crate) fn compact(json: &str) -> String {
-    let mut compact = String::with_capacity(json.len());
-    let (mut in_text, mut is_escaped) = (false, false);
-    for character in json.chars() {
-        match character {
-            _ if is_escaped => is_escaped = false,
-            '\\' if in_text => is_escaped = true,
-            '"' => in_text = !in_text,
-            ' ' | '\t' | '\n' | '\r' if !in_text => continue,
-            _ => {}
-        }
-        compact.push(character);
-    }
-    compact
-}
-
 /// Cuts a stream of JSON objects, however its pieces come, into objects.
 #[derive(Debug, Default)]
 pub(crate) struct Splitter {

@@ -7,11 +7,11 @@ use client::{Cluster, ConsumedRecord, Consumer, ConsumerConfig, OffsetReset, Top
 use env::Instant;
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::{Anchored, Input};
+use schema_client::Format;
 use serde::Deserialize;
 use wire::Str;
 
 use super::media;
-use crate::data::Format;
 use crate::error::Error;
 use crate::proxy::Proxy;
 

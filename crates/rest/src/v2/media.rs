@@ -1,6 +1,6 @@
 //! `application/vnd.kafka.avro.v2+json` and its kin say what records hold.
 
-use crate::data::Format;
+use schema_client::Format;
 
 const ALL: [(&str, Format, &str); 5] = [
     ("binary", Format::Binary, "application/vnd.kafka.binary.v2+json"),

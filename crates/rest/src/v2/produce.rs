@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use client::ProducerRecord;
+use schema_client::{Format, Known, Wanted};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -11,7 +12,7 @@ use wire::Bytes;
 
 use super::{json as answer, media};
 use crate::call::Call;
-use crate::data::{self, Format, Known, Wanted};
+use crate::data;
 use crate::error::Error;
 
 #[derive(Deserialize)]
@@ -70,7 +71,7 @@ impl Side {
         let Some(data) = data else { return Ok(None) };
         match self {
             Self::Plain(format) => data::plain(*format, data),
-            Self::Known(known) => known.write(data),
+            Self::Known(known) => Ok(known.write(data)?),
         }
     }
 

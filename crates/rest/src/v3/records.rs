@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use client::{Delivered, Delivery, ProducerRecord};
 use records::Header;
+use schema_client::{Format, Place, Wanted};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use wire::{Bytes, Str};
 
 use super::time;
-use crate::data::{self, Format, Place, Wanted};
+use crate::data;
 use crate::error::Error;
 use crate::proxy::Proxy;
 

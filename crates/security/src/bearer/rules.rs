@@ -112,9 +112,11 @@ fn bad(reason: impl Into<String>) -> NotValid {
 
 #[cfg(test)]
 mod tests {
-    use base64::Engine;
     use aws_lc_rs::rand::SystemRandom;
-    use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
+    use aws_lc_rs::signature::{
+        ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair,
+    };
+    use base64::Engine;
     use serde_json::{Value, json};
 
     use super::*;

@@ -1,0 +1,240 @@
+//! `ottla cluster drain`: a node leaves the cluster for good.
+
+use clap::Args;
+use client::{Admin, ConfigChange, Partitions};
+use kafka_tools::error::Error;
+use kafka_tools::terminal::Terminal;
+use reassignment::{Drained, Layout, Move, Partition, Survey, throttle, topics_of};
+use wire::{ErrorCode, Str, Uuid};
+
+use super::super::Context;
+use super::super::show::{Cell, counted, table};
+use super::moving::carry_out;
+use super::{PAUSE, Speed, cost_of, listed, patiently, quorum_of, say, size};
+
+const BROKER: i8 = 4;
+/// Keeps new replicas away from a broker (KIP-1066).
+const CORDONED: Str = Str::from_static("cordoned.log.dirs");
+
+/// Which node leaves.
+#[derive(Debug, Args)]
+pub struct Drain {
+    /// The id of the node.
+    node: i32,
+    /// Removes the node even if it is down and has the only copy of some records. What other nodes
+    /// have of these partitions is used from then on.
+    #[arg(long)]
+    accept_data_loss: bool,
+    #[command(flatten)]
+    pub(super) speed: Speed,
+}
+
+impl Drain {
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Error> {
+        let (node, Speed { execute, throttle }) = (self.node, self.speed);
+        let survey = Survey::of(&context.admin).await?;
+        if !survey.brokers.iter().any(|broker| broker.broker_id == node) {
+            return Err(Error::Refused(format!(
+                "there is no broker {node}; ottla cluster lists them"
+            )));
+        }
+        let voters = quorum_of(&context.admin).await?.map(|quorum| quorum.state.current_voters);
+        if voters.is_some_and(|voters| voters.iter().all(|voter| voter.replica_id == node)) {
+            return Err(Error::Refused(format!(
+                "node {node} is the only voter of the quorum; make another one a voter first, with \
+                 kafka-metadata-quorum add-controller"
+            )));
+        }
+        let drained = reassignment::drain(&survey.layout, node);
+        show(context, &drained)?;
+        self.check(&drained)?;
+        say(context, &cost_of(&drained.moves, throttle))?;
+        if !drained.reduced.is_empty() {
+            let topics = counted(drained.reduced.len() as i64, "topic");
+            say(context, &format!("Too few nodes remain: {topics} will have fewer replicas."))?;
+        }
+        let lost = self.lost(&survey);
+        if !lost.is_empty() {
+            say(context, &format!("Only node {node} has all records of: {}.", listed(&lost)))?;
+        }
+        if !execute {
+            return say(context, "Nothing has changed yet; --execute carries this out.");
+        }
+        context.terminal.flush()?;
+        cordon(&context.admin, node, context.terminal).await;
+        self.empty(context).await
+    }
+
+    /// Moves partitions until the node has none and is down, then removes it. Each round begins with
+    /// a look at the cluster, since somebody may have made topics meanwhile.
+    async fn empty(&self, context: &mut Context<'_>) -> Result<(), Error> {
+        let (env, admin, node) = (context.env.clone(), context.admin.clone(), self.node);
+        let mut has_given_up = false;
+        loop {
+            let survey = patiently(&env, async || Survey::of(&admin).await).await?;
+            let broker = survey.brokers.iter().find(|broker| broker.broker_id == node);
+            let Some(broker) = broker else { return Ok(()) };
+            let drained = reassignment::drain(&survey.layout, node);
+            self.check(&drained)?;
+            let begun = survey.begun();
+            let leaves = |change: &Move| change.from.contains(&node) || change.to.contains(&node);
+            if !drained.moves.is_empty() || begun.values().any(leaves) {
+                carry_out(context, &survey, drained.moves, self.speed.throttle).await?;
+                continue;
+            }
+            if !broker.is_fenced {
+                throttle::lift(&admin).await?;
+                remove_voter(&admin, node).await?;
+                context.terminal.complain(format!(
+                    "node {node} has no partitions any more. Stop it now; then this command removes \
+                     it from the cluster (so does the same command later)"
+                ));
+                self.wait_until_down(context).await;
+                continue;
+            }
+            let lost = self.lost(&survey);
+            if lost.is_empty() || has_given_up {
+                return self.remove(context).await;
+            }
+            if !self.accept_data_loss {
+                return Err(Error::Refused(format!(
+                    "node {node} is down, and nobody else has all records of {}. Start it and repeat \
+                     the command; if it will never start again, --accept-data-loss removes it all the \
+                     same",
+                    listed(&lost)
+                )));
+            }
+            give_up(&admin, &survey, lost, node).await?;
+            has_given_up = true;
+        }
+    }
+
+    fn check(&self, drained: &Drained) -> Result<(), Error> {
+        let Some((topic, index)) = drained.stuck.first() else { return Ok(()) };
+        Err(Error::Refused(format!(
+            "no other node can take {topic}-{index}, of which node {} has the only replica",
+            self.node
+        )))
+    }
+
+    /// Returns the partitions that have no leader because of this node.
+    fn lost(&self, survey: &Survey) -> Vec<Partition> {
+        let leaderless = survey.leaderless.iter();
+        leaderless.filter(|partition| partition.replicas.contains(&self.node)).cloned().collect()
+    }
+
+    /// Waits until the node does not send heartbeats any more, or is removed by somebody else.
+    async fn wait_until_down(&self, context: &Context<'_>) {
+        loop {
+            // While the node stops, requests may fail.
+            if let Ok(cluster) = context.admin.describe_cluster(true).await {
+                let mut brokers = cluster.brokers.into_iter();
+                if !brokers.any(|broker| broker.broker_id == self.node && !broker.is_fenced) {
+                    return;
+                }
+            }
+            context.env.sleep(PAUSE).await;
+        }
+    }
+
+    /// Removes the node from the voters and from the brokers.
+    async fn remove(&self, context: &mut Context<'_>) -> Result<(), Error> {
+        let (node, admin) = (self.node, context.admin.clone());
+        // It may have become a voter again by itself.
+        if !remove_voter(&admin, node).await? {
+            context.terminal.complain(format!(
+                "node {node} stays among the voters, since they stand in the configuration files: \
+                 remove it from controller.quorum.voters on all nodes"
+            ));
+        }
+        uncordon(&admin, node, context.terminal).await;
+        admin.unregister_broker(node).await?;
+        context.terminal.complain(format!("node {node} is no longer part of the cluster"));
+        Ok(())
+    }
+}
+
+/// Lets other brokers go on with partitions whose records are lost with a node.
+async fn give_up(
+    admin: &Admin,
+    survey: &Survey,
+    lost: Vec<Partition>,
+    node: i32,
+) -> Result<(), Error> {
+    let layout = Layout::new(survey.layout.brokers().cloned().collect(), lost);
+    let moves = reassignment::drain(&layout, node).moves;
+    let asked = moves.into_iter().map(|mut change| {
+        // The first one that is up will lead, so those that have some records come before new ones.
+        change.to.sort_by_key(|id| !change.from.contains(id));
+        ((change.topic, change.index), Some(change.to))
+    });
+    let asked: Partitions<Option<Vec<i32>>> = asked.collect();
+    let reassign = async || {
+        let results = admin.alter_partition_reassignments(asked.clone(), true).await?;
+        results.into_values().collect::<Result<(), client::Error>>()
+    };
+    reassign().await?;
+    admin.elect_leaders(true, Some(asked.keys().cloned().collect())).await?;
+    // Only a further change has the controller see that the new replicas are in sync.
+    Ok(reassign().await?)
+}
+
+fn show(context: &mut Context<'_>, drained: &Drained) -> Result<(), Error> {
+    let rows = topics_of(&drained.moves).into_iter().map(|topic| {
+        let moves = drained.moves.iter().filter(|change| change.topic == *topic);
+        let bytes = moves.clone().map(Move::bytes_copied).sum();
+        let fewest = moves.clone().map(|change| change.to.len()).min();
+        vec![
+            Cell::from(topic.as_str()),
+            Cell::Number(moves.count() as i64),
+            Cell::Number(fewest.unwrap_or(0) as i64),
+            Cell::Measure(size(bytes)),
+        ]
+    });
+    table(context, &["topic", "partitions", "replicas then", "to copy"], rows.collect())
+}
+
+/// Has the controller place no new replicas on a node. One that is down gets none anyway. Servers before
+/// Kafka 4.3 cannot do that.
+async fn cordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
+    let change = vec![(CORDONED, ConfigChange::Set(Str::from_static("*")))];
+    match admin.alter_configs(BROKER, &Str::from(node.to_string()), change).await {
+        Ok(()) => {}
+        Err(client::Error::Refused { code: ErrorCode::BrokerNotAvailable, .. }) => {}
+        Err(client::Error::Refused { message, .. }) => terminal.complain(format!(
+            "new topics may still get replicas on node {node}, since it refuses \
+             cordoned.log.dirs: {message}"
+        )),
+        // It has gone down a moment ago.
+        Err(error) => tracing::debug!("node {node} is not cordoned: {error}"),
+    }
+}
+
+/// Removes what [`cordon`] has set, so that a node with this id gets replicas if there is one again.
+async fn uncordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
+    let change = vec![(CORDONED, ConfigChange::Delete)];
+    match admin.alter_configs_of_absent_broker(node, change).await {
+        // Servers that refuse this have not cordoned it either.
+        Ok(()) | Err(client::Error::Refused { code: ErrorCode::InvalidConfig, .. }) => {}
+        Err(error) => terminal.complain(format!(
+            "a node with the id {node} will get no replicas until `ottla config unset broker {node} \
+             cordoned.log.dirs`, since no controller can be asked from here: {error}"
+        )),
+    }
+}
+
+/// Takes the vote from a node that has one. Returns false if it stays a voter, since the voters stand in
+/// the configuration files.
+async fn remove_voter(admin: &Admin, node: i32) -> Result<bool, Error> {
+    let Some(quorum) = quorum_of(admin).await? else { return Ok(true) };
+    let voters = &quorum.state.current_voters;
+    let Some(voter) = voters.iter().find(|voter| voter.replica_id == node) else { return Ok(true) };
+    // Only voters that can be removed have the id of their directory there.
+    if voter.replica_directory_id == Uuid::ZERO {
+        return Ok(false);
+    }
+    match admin.remove_voter(node, voter.replica_directory_id).await {
+        Err(client::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }) => Ok(false),
+        done => Ok(done.map(|()| true)?),
+    }
+}

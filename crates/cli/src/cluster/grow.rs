@@ -1,0 +1,202 @@
+//! `ottla cluster grow`: from one node to three.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clap::Args;
+use client::{ConfigChange, TOPIC_RESOURCE};
+use kafka_tools::error::Error;
+use reassignment::{MIN_IN_SYNC, Move, Survey, is_unknown_topic, min_in_sync, names, topics_of};
+use wire::Str;
+
+use super::super::show::{Cell, counted, table};
+use super::super::topic::no_such_topic;
+use super::super::{Context, Format};
+use super::moving::carry_out;
+use super::{Speed, cost_of, say, size, tell_leaderless};
+
+/// What grows, and how far.
+#[derive(Debug, Args)]
+pub struct Grow {
+    /// The topics that get more replicas.
+    topics: Vec<String>,
+    /// All topics get more replicas.
+    #[arg(long, conflicts_with = "topics")]
+    all: bool,
+    /// The number of replicas. Topics with more keep them.
+    #[arg(long, value_name = "COUNT", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
+    replicas: u16,
+    /// How many replicas must have a record before it is acknowledged. The default is the majority
+    /// of the replicas. Topics that ask for more keep that.
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    min_in_sync: Option<u16>,
+    #[command(flatten)]
+    pub(super) speed: Speed,
+}
+
+/// The plan for a topic.
+#[derive(Debug, Default)]
+struct Growth {
+    /// Its fewest replicas, now and afterwards.
+    replicas: (usize, usize),
+    min_in_sync: (usize, usize),
+    bytes: u64,
+}
+
+impl Growth {
+    fn is_done(&self) -> bool {
+        self.replicas.0 == self.replicas.1 && self.min_in_sync.0 == self.min_in_sync.1
+    }
+}
+
+impl Grow {
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Error> {
+        let survey = Survey::of(&context.admin).await?;
+        let (count, min) = self.counts()?;
+        let up = survey.layout.brokers().filter(|broker| broker.is_up).count();
+        if up < count {
+            let (count, up) = (counted(count as i64, "replica"), counted(up as i64, "broker"));
+            return Err(Error::Refused(format!(
+                "{count} need as many brokers, and {up} can be reached; on another machine, `ottla \
+                 start --join HOST:PORT` adds one"
+            )));
+        }
+        tell_leaderless(context, &survey)?;
+        let chosen = self.chosen(&survey)?;
+        let is_chosen = |partition: &reassignment::Partition| chosen.contains(&partition.topic);
+        let moves = reassignment::raise(&survey.layout, count, is_chosen);
+        let minimums =
+            min_in_sync(&context.admin, &chosen.iter().cloned().collect::<Vec<_>>()).await?;
+        let plan = plan(&survey, &chosen, &moves, &minimums, min);
+        let to_do: Vec<(&Str, &Growth)> = plan.iter().filter(|(_, of)| !of.is_done()).collect();
+        if to_do.is_empty() && survey.begun().is_empty() {
+            if context.format == Format::Json {
+                show(context, &to_do)?;
+            }
+            return say(context, "Nothing is left to do: all of them have enough replicas.");
+        }
+        show(context, &to_do)?;
+        if !survey.begun().is_empty() {
+            let partitions = counted(survey.begun().len() as i64, "partition");
+            say(context, &format!("On their way already: {partitions}."))?;
+        }
+        say(context, &cost_of(&moves, self.speed.throttle))?;
+        if !self.speed.execute {
+            return say(context, "Nothing has changed yet; --execute carries this out.");
+        }
+        context.terminal.flush()?;
+        carry_out(context, &survey, moves, self.speed.throttle).await?;
+        raise_minimums(context, &plan).await
+    }
+
+    /// Returns the number of replicas, and how many of them must have a record.
+    fn counts(&self) -> Result<(usize, usize), Error> {
+        let min = self.min_in_sync.unwrap_or(self.replicas / 2 + 1).min(self.replicas);
+        if self.min_in_sync.is_some_and(|asked| asked > self.replicas) {
+            return Err(Error::Refused(format!(
+                "--min-in-sync may be at most {}, the number of replicas",
+                self.replicas
+            )));
+        }
+        Ok((self.replicas.into(), min.into()))
+    }
+
+    fn chosen(&self, survey: &Survey) -> Result<BTreeSet<Str>, Error> {
+        let known = names(&survey.topics);
+        if let Some(unknown) =
+            self.topics.iter().find(|name| !known.iter().any(|it| **it == ***name))
+        {
+            return Err(no_such_topic(unknown));
+        }
+        let is_chosen = |name: &Str| {
+            self.all || name.starts_with('_') || self.topics.iter().any(|it| **name == **it)
+        };
+        Ok(known.into_iter().filter(is_chosen).collect())
+    }
+}
+
+fn plan(
+    survey: &Survey,
+    chosen: &BTreeSet<Str>,
+    moves: &[Move],
+    minimums: &BTreeMap<Str, usize>,
+    min: usize,
+) -> BTreeMap<Str, Growth> {
+    let fewest = |layout: &reassignment::Layout| {
+        let mut fewest: BTreeMap<Str, usize> = BTreeMap::new();
+        for partition in layout.partitions() {
+            let count = fewest.entry(partition.topic.clone()).or_insert(usize::MAX);
+            *count = partition.replicas.len().min(*count);
+        }
+        fewest
+    };
+    let (now, then) = (fewest(&survey.layout), fewest(&survey.layout.after(moves)));
+    let growth = |topic: &Str| {
+        let of = |counts: &BTreeMap<Str, usize>| counts.get(topic).copied().unwrap_or(0);
+        let current = minimums.get(topic).copied().unwrap_or(1);
+        let of_topic = moves.iter().filter(|change| change.topic == *topic);
+        let growth = Growth {
+            replicas: (of(&now), of(&then)),
+            min_in_sync: (current, current.max(min.min(of(&then)))),
+            bytes: of_topic.map(Move::bytes_copied).sum(),
+        };
+        (topic.clone(), growth)
+    };
+    debug_assert!(topics_of(moves).iter().all(|topic| chosen.contains(*topic)));
+    chosen.iter().map(growth).collect()
+}
+
+fn show(context: &mut Context<'_>, plan: &[(&Str, &Growth)]) -> Result<(), Error> {
+    let count = |count: usize| Cell::Number(i64::try_from(count).unwrap_or(i64::MAX));
+    let rows = plan.iter().map(|(topic, growth)| {
+        vec![
+            Cell::from(topic.as_str()),
+            count(growth.replicas.0),
+            count(growth.replicas.1),
+            count(growth.min_in_sync.0),
+            count(growth.min_in_sync.1),
+            Cell::Measure(size(growth.bytes)),
+        ]
+    });
+    let header = ["topic", "replicas", "will have", "min in sync", "will need", "to copy"];
+    table(context, &header, rows.collect())
+}
+
+/// Raises `min.insync.replicas` where all partitions have enough replicas in sync by now: earlier,
+/// producers would be refused.
+async fn raise_minimums(
+    context: &mut Context<'_>,
+    plan: &BTreeMap<Str, Growth>,
+) -> Result<(), Error> {
+    let mut in_sync: BTreeMap<Str, usize> = BTreeMap::new();
+    for topic in context.admin.list_topics().await? {
+        let fewest = topic.partitions.iter().map(|partition| partition.isr_nodes.len()).min();
+        in_sync.insert(topic.name.unwrap_or_default(), fewest.unwrap_or(0));
+    }
+    let mut lacking = Vec::new();
+    for (topic, growth) in plan {
+        let (old, new) = growth.min_in_sync;
+        if old == new {
+            continue;
+        }
+        // A topic that was deleted meanwhile needs nothing.
+        let Some(count) = in_sync.get(topic) else { continue };
+        if *count < new {
+            lacking.push(topic.to_string());
+            continue;
+        }
+        let value = ConfigChange::Set(Str::from(new.to_string()));
+        let change = vec![(Str::from_static(MIN_IN_SYNC), value)];
+        match context.admin.alter_configs(TOPIC_RESOURCE, topic, change).await {
+            Err(error) if is_unknown_topic(&error) => {}
+            changed => changed?,
+        }
+    }
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    let lacking = lacking.join(", ");
+    Err(Error::Refused(format!(
+        "not all replicas are in sync yet, so min.insync.replicas stays as it is for {lacking}; run \
+         the same command again"
+    )))
+}

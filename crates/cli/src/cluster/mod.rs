@@ -1,0 +1,228 @@
+//! `ottla cluster`: shows the nodes, and moves partitions between them. It speaks only Kafka's
+//! protocol, so it also serves clusters of Apache Kafka.
+
+mod balance;
+mod drain;
+mod grow;
+mod inflow;
+mod moving;
+mod nodes;
+mod pace;
+mod restart_safe;
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use client::{Admin, Quorum};
+use env::Env;
+use kafka_tools::error::Error;
+use reassignment::{Cost, Move, Survey, throttle};
+
+use super::show::{bytes, counted};
+use super::user::parse_bytes;
+use super::{Context, Format};
+
+/// For so long the cluster may fail to answer, such as when a node restarts.
+const PATIENCE: Duration = Duration::from_mins(2);
+/// Pause between two such questions.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// The commands for the nodes of a cluster.
+#[derive(Debug, Subcommand)]
+pub enum NodesCommand {
+    /// Lists the nodes: who leads, who lags, and why. This is the default command.
+    List,
+    /// Tells which nodes may be stopped now without harm to clients, and what speaks against it.
+    ///
+    /// The exit code is 1 if the node, or any node without a NODE, should wait.
+    ///
+    /// Example: ottla cluster restart-safe
+    RestartSafe {
+        /// The id of the node to stop next.
+        node: Option<i32>,
+    },
+    /// Gives topics more replicas, after nodes have joined.
+    ///
+    /// Internal topics, whose names begin with _, always belong to it. Without `--execute` it only shows the plan. When all
+    /// replicas of a topic are in sync, its min.insync.replicas is raised. The command can be
+    /// interrupted and started again: it goes on where it was.
+    ///
+    /// Example: ottla cluster grow --all --replicas 1
+    Grow(grow::Grow),
+    /// Takes all partitions from a node, then removes it from the cluster.
+    ///
+    /// Without `--execute` it only shows the plan. The command can be interrupted and started
+    /// again: it goes on where it was.
+    Drain(drain::Drain),
+    /// Spreads leaders, disk space and replicas evenly over nodes and racks.
+    ///
+    /// Without `--execute` it only shows the plan. The command can be interrupted and started
+    /// again: it makes a new plan for what is left.
+    ///
+    /// Example: ottla cluster balance
+    Balance(balance::Balance),
+}
+
+/// How moves are carried out.
+#[derive(Debug, Clone, Copy, Args)]
+struct Speed {
+    /// Carries out the plan.
+    #[arg(long)]
+    execute: bool,
+    /// The bytes per second that each node may send or receive for the moves. They are slower
+    /// while clients suffer: while a broker takes four times as long to answer as before (and more
+    /// than 20 ms), or while partitions that are not moved lose replicas in sync. If new records
+    /// take more than half of it, the throttle rises so far that half is left for the old ones.
+    #[arg(long, value_name = "BYTES", default_value = "50MB", value_parser = parse_rate)]
+    throttle: u64,
+}
+
+fn parse_rate(text: &str) -> Result<u64, String> {
+    parse_bytes(text).map(|rate| rate as u64)
+}
+
+impl NodesCommand {
+    /// Tells whether the command moves replicas, rather than only showing something.
+    fn is_executed(&self) -> bool {
+        match self {
+            Self::List | Self::RestartSafe { .. } => false,
+            Self::Grow(grow::Grow { speed, .. })
+            | Self::Drain(drain::Drain { speed, .. })
+            | Self::Balance(balance::Balance { speed }) => speed.execute,
+        }
+    }
+
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Error> {
+        match self {
+            Self::List => nodes::run(context).await,
+            Self::RestartSafe { node } => restart_safe::run(node, context).await,
+            Self::Grow(grow) => grow.run(context).await,
+            Self::Drain(drain) => drain.run(context).await,
+            Self::Balance(balance) => balance.run(context).await,
+        }
+    }
+}
+
+pub(super) async fn run(
+    command: Option<NodesCommand>,
+    context: &mut Context<'_>,
+) -> Result<(), Error> {
+    let command = command.unwrap_or(NodesCommand::List);
+    if !command.is_executed() {
+        return command.run(context).await;
+    }
+    let (env, admin) = (context.env.clone(), context.admin.clone());
+    let work = async {
+        let done = command.run(context).await;
+        (done, patiently(&env, async || throttle::lift(&admin).await).await)
+    };
+    let (done, lifted) = tokio::select! {
+        biased;
+        (done, lifted) = work => (Some(done), lifted),
+        signal = env.termination() => {
+            signal?;
+            (None, throttle::lift(&admin).await)
+        }
+    };
+    let interrupted = |rest: &str| Err(Error::Refused(format!("interrupted; {rest}")));
+    match (done, lifted) {
+        (Some(done), Ok(_)) => done,
+        (None, Ok(0)) => interrupted("the same command goes on with the rest"),
+        (None, Ok(moving)) => interrupted(&format!(
+            "{} will still arrive, throttled; the same command goes on with the rest and lifts the \
+             throttle",
+            counted(moving as i64, "partition")
+        )),
+        (done, Err(error)) => {
+            context.terminal.complain(format!(
+                "the throttle of the moves is still set; the next such command lifts it: {error}"
+            ));
+            done.unwrap_or_else(|| interrupted("the same command goes on"))
+        }
+    }
+}
+
+/// Asks again while the cluster fails to answer.
+async fn patiently<T>(
+    env: &Env,
+    ask: impl AsyncFn() -> Result<T, client::Error>,
+) -> Result<T, client::Error> {
+    let began = env.now();
+    loop {
+        match ask().await {
+            Err(error) if error.may_pass() && env.now() - began < PATIENCE => {
+                tracing::debug!("asking again: {error}");
+                env.sleep(PAUSE).await;
+            }
+            answer => return answer,
+        }
+    }
+}
+
+/// Returns the quorum that keeps the metadata; `None` for servers before Kafka 3.3, which cannot tell.
+async fn quorum_of(admin: &Admin) -> Result<Option<Quorum>, client::Error> {
+    match admin.describe_quorum().await {
+        Ok(quorum) => Ok(Some(quorum)),
+        Err(client::Error::Unsupported(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Names partitions, but not hundreds of them.
+fn listed(partitions: &[reassignment::Partition]) -> String {
+    const NAMED_MAX: usize = 5;
+    let name =
+        |partition: &reassignment::Partition| format!("{}-{}", partition.topic, partition.index);
+    let mut names: Vec<String> = partitions.iter().take(NAMED_MAX).map(name).collect();
+    if partitions.len() > NAMED_MAX {
+        names.push(format!("and {} more", partitions.len() - NAMED_MAX));
+    }
+    names.join(", ")
+}
+
+/// Tells which partitions no plan can move.
+fn tell_leaderless(context: &mut Context<'_>, survey: &Survey) -> Result<(), Error> {
+    if survey.leaderless.is_empty() {
+        return Ok(());
+    }
+    let names = listed(&survey.leaderless);
+    say(context, &format!("Without a leader, and so left where they are: {names}."))
+}
+
+/// Prints a line of text after a table. With JSON it goes to standard error.
+fn say(context: &mut Context<'_>, line: &str) -> Result<(), Error> {
+    match context.format {
+        Format::Json => context.terminal.complain(line),
+        Format::Table => context.terminal.say(line)?,
+    }
+    Ok(())
+}
+
+/// Tells what moves cost.
+fn cost_of(moves: &[Move], throttle: u64) -> String {
+    let Cost { bytes: copied, time } = Cost::of(moves, throttle);
+    let partitions = moves.iter().filter(|change| change.copies_records()).count();
+    if partitions == 0 {
+        return "No records have to be copied.".to_owned();
+    }
+    let copied = size(copied);
+    let partitions = match partitions {
+        1 => "1 partition gets".to_owned(),
+        count => format!("{count} partitions get"),
+    };
+    let (rate, time) = (size(throttle), span(time.as_secs()));
+    format!("{partitions} new replicas: {copied} to copy, at {rate}/s at least {time}.")
+}
+
+fn size(count: u64) -> String {
+    bytes(i64::try_from(count).unwrap_or(i64::MAX))
+}
+
+/// Formats seconds for people.
+fn span(seconds: u64) -> String {
+    match seconds {
+        ..=119 => format!("{seconds} s"),
+        120..=7_199 => format!("{} min", seconds.div_ceil(60)),
+        _ => format!("{:.1} h", seconds as f64 / 3_600.0),
+    }
+}

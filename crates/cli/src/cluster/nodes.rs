@@ -1,0 +1,124 @@
+//! `ottla cluster`: the nodes, who leads, who lags and why.
+
+use std::collections::BTreeMap;
+
+use client::{Admin, LogDirs, Quorum};
+use kafka_tools::error::Error;
+use wire::messages::describe_cluster_response::DescribeClusterBroker;
+use wire::{ErrorCode, Str};
+
+use super::super::show::{Cell, Tint, bytes, number, table};
+use super::Context;
+
+const HEADER: [&str; 9] =
+    ["broker", "address", "rack", "state", "quorum", "leads", "lagging", "why", "cluster"];
+
+/// The partitions of a broker.
+#[derive(Debug, Default)]
+struct Replicas {
+    /// How many it leads.
+    leads: i64,
+    /// Those whose leader does not count it as in sync.
+    lagging: Vec<(Str, i32)>,
+}
+
+pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
+    let cluster = context.admin.describe_cluster(true).await?;
+    // Servers before Kafka 3.3 do not know the request.
+    let quorum = context.admin.describe_quorum().await.ok();
+    let mut replicas = replicas_by_broker(&context.admin).await?;
+    let mut rows = Vec::new();
+    for broker in &cluster.brokers {
+        let own = replicas.remove(&broker.broker_id).unwrap_or_default();
+        let why = why_it_lags(&context.admin, broker, &own.lagging).await;
+        let lagging = Cell::Number(own.lagging.len() as i64);
+        let state = match broker.is_fenced {
+            true => Cell::from("down").tinted(Some(Tint::Bad)),
+            false => Cell::from("up").tinted(Some(Tint::Good)),
+        };
+        rows.push(vec![
+            Cell::Number(broker.broker_id.into()),
+            Cell::Text(format!("{}:{}", broker.host, broker.port)),
+            broker.rack.as_ref().map_or(Cell::Unknown, |rack| Cell::from(&**rack)),
+            state,
+            quorum
+                .as_ref()
+                .map_or(Cell::Unknown, |quorum| part_in_quorum(quorum, broker.broker_id)),
+            number(Some(own.leads)),
+            lagging.tinted((!own.lagging.is_empty()).then_some(Tint::Warning)),
+            why.map_or(Cell::Unknown, Cell::Text),
+            Cell::from(&*cluster.cluster_id),
+        ]);
+    }
+    table(context, &HEADER, rows)
+}
+
+async fn replicas_by_broker(admin: &Admin) -> Result<BTreeMap<i32, Replicas>, Error> {
+    let mut found: BTreeMap<i32, Replicas> = BTreeMap::new();
+    for topic in admin.list_topics().await? {
+        let name = topic.name.unwrap_or_default();
+        for partition in topic.partitions {
+            found.entry(partition.leader_id).or_default().leads += 1;
+            for id in partition.replica_nodes {
+                if !partition.isr_nodes.contains(&id) {
+                    let lagging = &mut found.entry(id).or_default().lagging;
+                    lagging.push((name.clone(), partition.partition_index));
+                }
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Tells what a node is in the quorum that keeps the metadata.
+fn part_in_quorum(quorum: &Quorum, id: i32) -> Cell {
+    let is_voter = quorum.state.current_voters.iter().any(|voter| voter.replica_id == id);
+    match is_voter {
+        _ if quorum.state.leader_id == id => Cell::from("leader"),
+        true => Cell::from("voter"),
+        false => Cell::from("observer"),
+    }
+}
+
+/// Tells why a broker lags behind the leaders of its partitions; `None` if it does not.
+async fn why_it_lags(
+    admin: &Admin,
+    broker: &DescribeClusterBroker,
+    lagging: &[(Str, i32)],
+) -> Option<String> {
+    if broker.is_fenced {
+        return Some("sends no heartbeats".to_owned());
+    }
+    let (topic, index) = lagging.first()?;
+    let dirs = match admin.describe_log_dirs(broker.broker_id, Some(lagging.to_vec())).await {
+        Ok(dirs) => dirs,
+        Err(error) => return Some(error.to_string()),
+    };
+    if let Some(failed) = dirs.iter().find(|dir| dir.error_code != ErrorCode::None.code()) {
+        return Some(format!("the disk of {} has failed", failed.log_dir));
+    }
+    let Some(own) = size_of(&dirs, topic, *index) else {
+        return Some(format!("has no log of {topic}-{index} yet"));
+    };
+    let led = size_at_leader(admin, topic, *index).await.unwrap_or(own);
+    Some(match led - own {
+        ..=0 => "has just caught up".to_owned(),
+        missing => format!("lacks {} of {topic}-{index}", bytes(missing)),
+    })
+}
+
+/// Returns the size of a partition's log at its leader, in bytes.
+async fn size_at_leader(admin: &Admin, topic: &Str, index: i32) -> Option<i64> {
+    let partitions = admin.cluster().partitions(topic, false).await.ok()?;
+    let partition = partitions.iter().find(|partition| partition.partition_index == index)?;
+    let asked = vec![(topic.clone(), index)];
+    let dirs = admin.describe_log_dirs(partition.leader_id, Some(asked)).await.ok()?;
+    size_of(&dirs, topic, index)
+}
+
+fn size_of(dirs: &LogDirs, topic: &Str, index: i32) -> Option<i64> {
+    let topics = dirs.iter().flat_map(|dir| &dir.topics).filter(|found| found.name == *topic);
+    let mut partitions = topics.flat_map(|topic| &topic.partitions);
+    let found = partitions.find(|found| found.partition_index == index && !found.is_future_key)?;
+    Some(found.partition_size)
+}

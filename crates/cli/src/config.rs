@@ -1,0 +1,247 @@
+//! `ottla config`.
+
+use clap::{Subcommand, ValueEnum};
+use client::{ConfigChange, ConfigEntry};
+use kafka_tools::error::Error;
+use wire::Str;
+
+use super::Context;
+use super::show::{Cell, Tint, table};
+
+/// The commands for settings.
+#[derive(Debug, Subcommand)]
+pub enum ConfigCommand {
+    /// Lists everything that was set in the cluster. This is the default command.
+    List,
+    /// Shows the settings of a topic, a broker or a group that differ from their defaults.
+    ///
+    /// Example: ottla config show topic orders --all
+    Show {
+        /// The topic, broker or group.
+        #[command(flatten)]
+        of: Of,
+        /// Shows all settings.
+        #[arg(long)]
+        all: bool,
+    },
+    /// Prints the value of one setting.
+    ///
+    /// Example: ottla config get topic orders retention.ms
+    Get {
+        /// The topic, broker or group.
+        #[command(flatten)]
+        of: Of,
+        /// The name of the setting.
+        setting: String,
+    },
+    /// Changes settings.
+    ///
+    /// Example: ottla config set topic orders retention.ms=86400000
+    Set {
+        /// The topic, broker or group.
+        #[command(flatten)]
+        of: Of,
+        /// The settings and their new values.
+        #[arg(required = true, value_name = "NAME=VALUE")]
+        settings: Vec<String>,
+    },
+    /// Resets settings to their defaults.
+    ///
+    /// Example: ottla config unset topic orders retention.ms
+    Unset {
+        /// The topic, broker or group.
+        #[command(flatten)]
+        of: Of,
+        /// The names of the settings.
+        #[arg(required = true)]
+        settings: Vec<String>,
+    },
+}
+
+/// The resource that has the settings.
+#[derive(Debug, clap::Args)]
+pub struct Of {
+    /// The type of the resource.
+    #[arg(value_enum)]
+    kind: Kind,
+    /// The name or id of the resource. `all` stands for all brokers.
+    name: String,
+}
+
+/// The type of a resource, with its number in the protocol.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Kind {
+    /// A topic.
+    Topic = 2,
+    /// A broker.
+    Broker = 4,
+    /// A group.
+    Group = 32,
+}
+
+const KINDS: [(Kind, &str); 3] =
+    [(Kind::Topic, "topic"), (Kind::Broker, "broker"), (Kind::Group, "group")];
+
+impl Of {
+    fn resource(&self) -> Result<(i8, Str), Error> {
+        let name = match (self.kind, self.name.as_str()) {
+            (Kind::Broker, "all") => "",
+            (Kind::Broker, id) if id.parse::<i32>().is_err() => {
+                let text =
+                    format!("{id} is no broker: name one by its id, or all of them with all");
+                return Err(Error::Refused(text));
+            }
+            (_, name) => name,
+        };
+        Ok((self.kind as i8, Str::copy_from(name)))
+    }
+}
+
+/// The names of config sources. The index is the number in the protocol.
+const SOURCES: [&str; 9] = [
+    "unknown",
+    "topic",
+    "broker",
+    "all brokers",
+    "file",
+    "default",
+    "broker logger",
+    "client metrics",
+    "group",
+];
+const DEFAULT: i8 = 5;
+
+pub(super) async fn run(command: ConfigCommand, context: &mut Context<'_>) -> Result<(), Error> {
+    match command {
+        ConfigCommand::List => list(context).await,
+        ConfigCommand::Show { of, all } => show(context, &of, all).await,
+        ConfigCommand::Get { of, setting } => get(context, &of, &setting).await,
+        ConfigCommand::Set { of, settings } => {
+            let mut changes = Vec::new();
+            for setting in &settings {
+                let Some((name, value)) = setting.split_once('=') else {
+                    return Err(Error::Refused(format!("{setting} is not NAME=VALUE")));
+                };
+                changes.push((Str::copy_from(name), ConfigChange::Set(Str::copy_from(value))));
+            }
+            alter(context, &of, changes).await
+        }
+        ConfigCommand::Unset { of, settings } => {
+            let changes = settings.iter().map(|name| (Str::copy_from(name), ConfigChange::Delete));
+            alter(context, &of, changes.collect()).await
+        }
+    }
+}
+
+async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let mut rows = Vec::new();
+    for (kind, word) in KINDS {
+        let known = context.admin.list_config_resources(&[kind as i8]).await?;
+        let mut names: Vec<Str> = known.into_iter().map(|resource| resource.name).collect();
+        if kind == Kind::Broker && !names.contains(&Str::new()) {
+            names.push(Str::new());
+        }
+        names.sort();
+        for name in names {
+            // The topic may have been deleted since it was listed.
+            let Ok(entries) = context.admin.describe_config_synonyms(kind as i8, &name).await
+            else {
+                continue;
+            };
+            let own = entries.iter().filter(|entry| is_own(kind, &name, entry));
+            rows.extend(own.map(|entry| {
+                let name = if name.is_empty() { "all" } else { &name };
+                vec![Cell::from(word), Cell::from(name), Cell::from(&*entry.name), value(entry)]
+            }));
+        }
+    }
+    table(context, &["of", "name", "setting", "value"], rows)
+}
+
+/// Tells whether the value was set for this very resource.
+fn is_own(kind: Kind, name: &Str, entry: &ConfigEntry) -> bool {
+    let own: &[i8] = match kind {
+        Kind::Topic => &[1],
+        Kind::Broker if name.is_empty() => &[3],
+        Kind::Broker => &[2],
+        Kind::Group => &[8],
+    };
+    own.contains(&entry.config_source)
+}
+
+async fn show(context: &mut Context<'_>, of: &Of, all: bool) -> Result<(), Error> {
+    let (kind, name) = of.resource()?;
+    let mut entries = context.admin.describe_config_synonyms(kind, &name).await?;
+    entries.sort_by(|a, b| a.name.cmp(&b.name));
+    let entries = entries.iter().filter(|entry| all || entry.config_source != DEFAULT);
+    let rows = entries.map(|entry| {
+        let source = usize::try_from(entry.config_source).ok().and_then(|at| SOURCES.get(at));
+        let is_set = entry.config_source != DEFAULT;
+        vec![
+            Cell::from(&*entry.name),
+            value(entry).tinted(is_set.then_some(Tint::Warning)),
+            Cell::from(*source.unwrap_or(&SOURCES[0])),
+            default(entry),
+        ]
+    });
+    let rows = rows.collect();
+    table(context, &["setting", "value", "from", "default"], rows)
+}
+
+/// Returns the default, which may come from a setting with another unit, such as
+/// `log.retention.hours`.
+fn default(entry: &ConfigEntry) -> Cell {
+    let Some(synonym) = entry.synonyms.iter().find(|synonym| synonym.source == DEFAULT) else {
+        return Cell::Unknown;
+    };
+    let value = synonym.value.as_deref().unwrap_or_default();
+    let unit = synonym.name.rsplit('.').next().unwrap_or_default();
+    let is_other = matches!(unit, "hours" | "minutes") && !entry.name.ends_with(unit);
+    Cell::Text(if is_other { format!("{value} {unit}") } else { value.to_owned() })
+}
+
+fn value(entry: &ConfigEntry) -> Cell {
+    match &entry.value {
+        Some(value) => Cell::from(&**value),
+        None if entry.is_sensitive => Cell::from("(secret)"),
+        None => Cell::Unknown,
+    }
+}
+
+async fn get(context: &mut Context<'_>, of: &Of, setting: &str) -> Result<(), Error> {
+    let (kind, name) = of.resource()?;
+    let entries = context.admin.describe_config_synonyms(kind, &name).await?;
+    let found = entries.iter().find(|entry| entry.name == *setting);
+    let Some(entry) = found else {
+        return Err(Error::Refused(format!(
+            "there is no setting {setting} there; ottla config show --all lists them"
+        )));
+    };
+    if context.format == super::Format::Json {
+        return table(
+            context,
+            &["setting", "value"],
+            vec![vec![Cell::from(setting), value(entry)]],
+        );
+    }
+    context.terminal.say(entry.value.as_deref().unwrap_or_default())?;
+    Ok(())
+}
+
+async fn alter(
+    context: &mut Context<'_>,
+    of: &Of,
+    changes: Vec<(Str, ConfigChange)>,
+) -> Result<(), Error> {
+    let (kind, name) = of.resource()?;
+    let told = changes.iter().map(|(name, change)| match change {
+        ConfigChange::Set(value) => format!("{name} is {value}"),
+        _ => format!("{name} has its default"),
+    });
+    let told: Vec<String> = told.collect();
+    context.admin.alter_configs(kind, &name, changes).await?;
+    for line in told {
+        context.terminal.complain(line);
+    }
+    Ok(())
+}

@@ -1,0 +1,201 @@
+//! `ottla doctor`: finds problems in a configuration, on this machine and in a running node, and
+//! names the remedies.
+
+mod disk;
+mod limits;
+mod node;
+mod ports;
+mod settings;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use config::ServerConfig;
+use env::{Env, OsOptions};
+use kafka_tools::error::Error;
+use kafka_tools::terminal::Terminal;
+
+use super::Format;
+use super::show::{Tint, is_coloured, painted, printable};
+
+/// The options of `ottla doctor`.
+#[derive(Debug, clap::Args)]
+pub struct DoctorOptions {
+    /// The address of the broker to check, HOST:PORT (or OTTLA_SERVER). By default, it is taken
+    /// from the configuration.
+    #[arg(long, env = "OTTLA_SERVER", hide_env = true, value_name = "ADDRESS")]
+    server: Option<String>,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Table)]
+    format: Format,
+}
+
+/// The severity of a finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Level {
+    Good,
+    Warning,
+    Bad,
+}
+
+impl Level {
+    const fn word(self) -> &'static str {
+        match self {
+            Self::Good => "good",
+            Self::Warning => "warning",
+            Self::Bad => "bad",
+        }
+    }
+
+    const fn tint(self) -> Tint {
+        match self {
+            Self::Good => Tint::Good,
+            Self::Warning => Tint::Warning,
+            Self::Bad => Tint::Bad,
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Finding {
+    level: Level,
+    /// The area that was checked.
+    area: &'static str,
+    text: String,
+    /// What the user can do about it.
+    remedy: Option<String>,
+}
+
+/// The findings of one area.
+struct Findings {
+    area: &'static str,
+    all: Vec<Finding>,
+}
+
+impl Findings {
+    fn of(area: &'static str) -> Self {
+        Self { area, all: Vec::new() }
+    }
+
+    fn add(&mut self, level: Level, text: impl Into<String>, remedy: Option<String>) {
+        self.all.push(Finding { level, area: self.area, text: text.into(), remedy });
+    }
+
+    fn good(&mut self, text: impl Into<String>) {
+        self.add(Level::Good, text, None);
+    }
+
+    fn warning(&mut self, text: impl Into<String>, remedy: impl Into<String>) {
+        self.add(Level::Warning, text, Some(remedy.into()));
+    }
+
+    fn bad(&mut self, text: impl Into<String>, remedy: impl Into<String>) {
+        self.add(Level::Bad, text, Some(remedy.into()));
+    }
+
+    /// Adds an error with the text that all commands use.
+    fn failed(&mut self, error: &Error) {
+        let text = super::advice::shown(error);
+        let (text, remedy) = match text.split_once("\n  ") {
+            Some((text, remedy)) => (text.to_owned(), Some(remedy.to_owned())),
+            None => (text, None),
+        };
+        self.add(Level::Bad, text, remedy);
+    }
+}
+
+/// Makes the second half of an error message a sentence.
+fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next().map(|letter| letter.to_ascii_uppercase());
+    first.into_iter().chain(letters).chain(['.']).collect()
+}
+
+/// Runs all checks. `configuration` is the one that a start would use, or the reason why a start
+/// would fail. `cluster_id` is the cluster in the node's configuration, if it has one.
+///
+/// The exit code tells whether there is a serious problem.
+pub fn run(
+    options: &DoctorOptions,
+    configuration: Result<ServerConfig, String>,
+    cluster_id: Option<&str>,
+) -> ExitCode {
+    let mut terminal = Terminal::process();
+    let result = Env::os(&OsOptions::default()).map_err(Error::from).and_then(|env| {
+        let findings = env.block_on(look(&env, options, configuration, cluster_id));
+        env.shutdown(Duration::ZERO);
+        show(options.format, &findings, &mut terminal)?;
+        terminal.flush()?;
+        Ok(findings.iter().any(|finding| finding.level == Level::Bad))
+    });
+    match result {
+        Ok(false) => ExitCode::SUCCESS,
+        Ok(true) => ExitCode::FAILURE,
+        Err(error) => {
+            terminal.complain(format!("ottla: {error}"));
+            ExitCode::FAILURE
+        }
+    }
+}
+
+async fn look(
+    env: &Env,
+    options: &DoctorOptions,
+    configuration: Result<ServerConfig, String>,
+    cluster_id: Option<&str>,
+) -> Vec<Finding> {
+    let mut findings = settings::look(&configuration);
+    findings.extend(limits::look(env));
+    let mut runs_here = false;
+    let mut configured = None;
+    let is_usable = configuration.is_ok();
+    if let Ok(configuration) = &configuration {
+        let disks = disk::look(env, configuration, cluster_id);
+        runs_here = disks.node.is_some();
+        findings.extend(disks.findings);
+        if !runs_here {
+            findings.extend(ports::look(env, configuration).await);
+        }
+        configured = ports::for_clients(configuration);
+    }
+    let server = match (&options.server, configured) {
+        (Some(server), _) => server.clone(),
+        (None, Some(server)) if runs_here => server,
+        (None, _) => {
+            let mut none = Findings::of("node");
+            if is_usable {
+                none.good("no node runs with this configuration; `ottla start` starts one");
+            }
+            findings.extend(none.all);
+            return findings;
+        }
+    };
+    findings.extend(node::look(env, &server).await);
+    findings
+}
+
+fn show(format: Format, findings: &[Finding], terminal: &mut Terminal) -> Result<(), Error> {
+    if format == Format::Json {
+        let object = |finding: &Finding| {
+            serde_json::json!({
+                "level": finding.level.word(),
+                "area": finding.area,
+                "finding": finding.text,
+                "remedy": finding.remedy,
+            })
+        };
+        let list: serde_json::Value = findings.iter().map(object).collect();
+        terminal.say(format!("{list:#}"))?;
+        return Ok(());
+    }
+    let is_coloured = is_coloured();
+    for Finding { level, area, text, remedy } in findings {
+        let word = format!("{:7}", level.word());
+        let word = if is_coloured { painted(level.tint(), &word) } else { word };
+        terminal.say(format!("{word}  {area:8}  {}", printable(text)))?;
+        if let Some(remedy) = remedy {
+            terminal.say(format!("{:19}{}", "", printable(remedy)))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,30 @@
+//! `ottla record`.
+
+mod begin;
+mod read;
+mod write;
+
+use clap::Subcommand;
+use kafka_tools::error::Error;
+
+use super::Context;
+
+/// The commands for records.
+#[derive(Debug, Subcommand)]
+pub enum RecordCommand {
+    /// Prints the records of a topic. With --follow, it then waits for new ones.
+    ///
+    /// Example: ottla record read orders --from 10m --follow
+    Read(read::ReadArguments),
+    /// Writes records to a topic. Each value is a record, or else each line of the standard input.
+    ///
+    /// Example: ottla record write orders --key anna apples
+    Write(write::WriteArguments),
+}
+
+pub(super) async fn run(command: RecordCommand, context: &mut Context<'_>) -> Result<(), Error> {
+    match command {
+        RecordCommand::Read(arguments) => read::run(arguments, context).await,
+        RecordCommand::Write(arguments) => write::run(arguments, context).await,
+    }
+}

@@ -1,0 +1,181 @@
+//! `ottla record write`.
+
+use std::io::IsTerminal;
+
+use bytes::Bytes;
+use client::{Delivery, Producer, ProducerConfig, ProducerRecord};
+use kafka_tools::error::Error;
+use kafka_tools::input::Input;
+use records::Header;
+use wire::Str;
+
+use crate::show::counted;
+use crate::{Context, Format};
+
+/// The options of `ottla record write`.
+#[derive(Debug, clap::Args)]
+pub struct WriteArguments {
+    /// The name of the topic.
+    topic: String,
+    /// The values of the records. By default, each line of the standard input is a value.
+    values: Vec<String>,
+    /// The key of these records.
+    #[arg(long, short)]
+    key: Option<String>,
+    /// The text after the key in each line, such as : in anna:apples.
+    #[arg(long, value_name = "TEXT", conflicts_with_all = ["key", "tombstone"])]
+    key_until: Option<String>,
+    /// A header of these records. This option can be repeated.
+    #[arg(long = "header", value_name = "NAME=VALUE")]
+    headers: Vec<String>,
+    /// The partition. By default, it depends on the key.
+    #[arg(long)]
+    partition: Option<i32>,
+    /// Writes the key without a value, which deletes it from a compacted topic.
+    #[arg(long, requires = "key", conflicts_with = "values")]
+    tombstone: bool,
+}
+
+/// The maximum number of records that wait for their delivery.
+const WAITING_MAX: usize = 10_000;
+
+pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) -> Result<(), Error> {
+    let template = template(&arguments)?;
+    let cluster = context.admin.cluster().clone();
+    let known = cluster.partitions(&template.topic, true).await?;
+    if let Some(partition) = arguments.partition
+        && !known.iter().any(|known| known.partition_index == partition)
+    {
+        return Err(Error::Refused(format!("{} has no partition {partition}", arguments.topic)));
+    }
+    let producer = Producer::new(&cluster, ProducerConfig::default());
+    let mut writing = Writing { producer, waiting: Vec::new(), written: 0 };
+    if arguments.tombstone {
+        writing.send(template, context).await?;
+    } else if arguments.values.is_empty() {
+        lines(&arguments, &template, &mut writing, context).await?;
+    } else {
+        for value in &arguments.values {
+            let record = record(&template, &arguments, Bytes::copy_from_slice(value.as_bytes()))?;
+            writing.send(record, context).await?;
+        }
+    }
+    writing.settle(context).await?;
+    if context.format == Format::Table {
+        let records = counted(writing.written, "record");
+        context.terminal.complain(format!("wrote {records} to {}", arguments.topic));
+    }
+    writing.producer.close().await;
+    Ok(())
+}
+
+/// Returns the parts that all records have in common.
+fn template(arguments: &WriteArguments) -> Result<ProducerRecord, Error> {
+    let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
+    let mut headers = Vec::new();
+    for header in &arguments.headers {
+        let Some((key, value)) = header.split_once('=') else {
+            return Err(Error::Refused(format!("--header {header} is not NAME=VALUE")));
+        };
+        headers.push(Header { key: bytes(key), value: Some(bytes(value)) });
+    }
+    Ok(ProducerRecord {
+        topic: Str::copy_from(&arguments.topic),
+        partition: arguments.partition,
+        timestamp: None,
+        key: arguments.key.as_deref().map(bytes),
+        value: None,
+        headers,
+    })
+}
+
+fn record(
+    template: &ProducerRecord,
+    arguments: &WriteArguments,
+    line: Bytes,
+) -> Result<ProducerRecord, Error> {
+    let mut record = template.clone();
+    let Some(separator) = arguments.key_until.as_deref().filter(|text| !text.is_empty()) else {
+        record.value = Some(line);
+        return Ok(record);
+    };
+    let mut windows = line.windows(separator.len());
+    let Some(end) = windows.position(|window| window == separator.as_bytes()) else {
+        let line = String::from_utf8_lossy(&line).into_owned();
+        return Err(Error::Refused(format!("there is no {separator} in: {line}")));
+    };
+    record.key = Some(line.slice(..end));
+    record.value = Some(line.slice(end + separator.len()..));
+    Ok(record)
+}
+
+/// Sends the lines of standard input as they arrive.
+async fn lines(
+    arguments: &WriteArguments,
+    template: &ProducerRecord,
+    writing: &mut Writing,
+    context: &mut Context<'_>,
+) -> Result<(), Error> {
+    let is_typed = std::io::stdin().is_terminal();
+    if is_typed {
+        context.terminal.complain("Each line becomes a record; Ctrl-D ends.");
+    }
+    let mut input = Input::stdin();
+    loop {
+        let work = move || {
+            let lines = input.lines();
+            (input, lines)
+        };
+        let (rest, lines) = context.admin.cluster().env().blocking(work).await;
+        input = rest;
+        let lines = lines?;
+        if lines.is_empty() {
+            return Ok(());
+        }
+        for line in lines {
+            writing.send(record(template, arguments, line)?, context).await?;
+        }
+        if is_typed {
+            writing.settle(context).await?;
+        }
+    }
+}
+
+/// The records that wait for their delivery.
+struct Writing {
+    producer: Producer,
+    waiting: Vec<Delivery>,
+    written: u64,
+}
+
+impl Writing {
+    async fn send(
+        &mut self,
+        record: ProducerRecord,
+        context: &mut Context<'_>,
+    ) -> Result<(), Error> {
+        if self.waiting.len() >= WAITING_MAX {
+            self.settle(context).await?;
+        }
+        self.waiting.push(Box::pin(self.producer.send(record)).await?);
+        Ok(())
+    }
+
+    /// Waits until all records are written. With JSON output, prints their offsets.
+    async fn settle(&mut self, context: &mut Context<'_>) -> Result<(), Error> {
+        self.producer.flush().await;
+        for delivery in self.waiting.drain(..) {
+            let delivered = delivery.settled().await.map_err(|error| (*error).clone())?;
+            self.written += 1;
+            if context.format == Format::Json {
+                let stored = serde_json::json!({
+                    "topic": &*delivered.topic,
+                    "partition": delivered.partition,
+                    "offset": delivered.offset,
+                });
+                context.terminal.say(stored.to_string())?;
+            }
+        }
+        Ok(context.terminal.flush()?)
+    }
+}

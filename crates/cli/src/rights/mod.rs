@@ -1,0 +1,153 @@
+//! `ottla who-can` and `ottla why-denied`: what the ACLs of a cluster mean. The decisions are made
+//! by the same code as in a broker.
+
+mod question;
+mod who_can;
+mod why_denied;
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use client::Error as ClientError;
+use kafka_tools::error::Error;
+use metadata::Acl;
+use security::{AclRules, Asked, Authorizer, Decision, Operation, Principal, Resource};
+use wire::{ErrorCode, Str};
+
+use super::Context;
+
+pub(super) use question::Question;
+pub(super) use who_can::run as who_can;
+pub(super) use why_denied::Denial;
+
+/// The type of brokers in requests about settings.
+const BROKER: i8 = 4;
+/// The permission of an ACL that allows.
+const ALLOW: i8 = 3;
+const PREFIXED: i8 = 4;
+
+/// The rules of a cluster.
+struct Rights {
+    authorizer: Authorizer,
+    acls: Vec<Arc<Acl>>,
+    rules: AclRules,
+    super_users: Vec<Principal>,
+    /// Whether `super.users` and the default are known. Brokers of Apache Kafka hide them if they
+    /// are set.
+    knows_settings: bool,
+}
+
+impl Rights {
+    /// Reads them from the cluster.
+    ///
+    /// # Errors
+    /// There is no authorizer, or the user of this command may not see the ACLs.
+    async fn read(context: &Context<'_>) -> Result<Self, Error> {
+        let listed = match context.admin.describe_acls(None).await {
+            Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
+                let text = "the cluster has no authorizer, so everybody may do everything";
+                return Err(Error::Refused(text.to_owned()));
+            }
+            listed => listed?,
+        };
+        let acls = listed.into_iter().map(|(pattern, rule)| {
+            Arc::new(Acl {
+                resource_type: pattern.resource_type,
+                resource_name: pattern.name,
+                pattern_type: pattern.pattern_type,
+                principal: rule.principal,
+                host: rule.host,
+                operation: rule.operation,
+                permission_type: rule.permission,
+            })
+        });
+        let acls: Vec<_> = acls.collect();
+        let Settings { super_users: users, allows_without_acls, is_complete } =
+            Settings::read(context).await?;
+        let authorizer = Authorizer::new(&users, allows_without_acls);
+        let authorizer = authorizer.map_err(|error| Error::Refused(error.to_string()))?;
+        let users = users.split(';').filter_map(|user| user.trim().parse().ok());
+        Ok(Self {
+            authorizer,
+            rules: AclRules::new(&acls),
+            acls,
+            super_users: users.collect(),
+            knows_settings: is_complete,
+        })
+    }
+
+    fn decide(
+        &self,
+        principal: &Principal,
+        operation: Operation,
+        resource: Resource<'_>,
+        host: IpAddr,
+    ) -> Decision<'_> {
+        let asked = Asked { principal, host, operation, resource };
+        // The decision is about the rules only, not about the question.
+        match self.authorizer.decide(&self.rules, &asked) {
+            Decision::SuperUser => Decision::SuperUser,
+            Decision::WithoutAcls { allowed } => Decision::WithoutAcls { allowed },
+            Decision::NotAllowed => Decision::NotAllowed,
+            Decision::Acl(acl) => match self.acls.iter().find(|known| ***known == *acl) {
+                Some(known) => Decision::Acl(known),
+                None => Decision::NotAllowed,
+            },
+        }
+    }
+}
+
+/// The settings of the authorizer.
+struct Settings {
+    super_users: String,
+    allows_without_acls: bool,
+    is_complete: bool,
+}
+
+impl Settings {
+    /// Asks one of the brokers.
+    async fn read(context: &Context<'_>) -> Result<Self, Error> {
+        let brokers = context.admin.describe_cluster(false).await?.brokers;
+        let id = brokers.first().map_or(-1, |broker| broker.broker_id);
+        let id = Str::from(id.to_string());
+        let entries = context.admin.describe_config_synonyms(BROKER, &id).await?;
+        let mut is_complete = true;
+        let mut value = |name: &str| {
+            let found = entries.iter().find(|entry| entry.name == name);
+            let value = found.and_then(|entry| entry.value.as_ref());
+            is_complete &= found.is_some() == value.is_some();
+            value.map(Str::to_string).unwrap_or_default()
+        };
+        let super_users = value("super.users");
+        let allows = value("allow.everyone.if.no.acl.found");
+        let allows_without_acls = allows.trim().eq_ignore_ascii_case("true");
+        Ok(Self { super_users, allows_without_acls, is_complete })
+    }
+}
+
+/// An address that no ACL names.
+const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+
+/// Says why, in words.
+fn reason(decision: &Decision<'_>) -> String {
+    match decision {
+        Decision::SuperUser => "super.users names it".to_owned(),
+        Decision::Acl(acl) => described(acl),
+        Decision::WithoutAcls { allowed: true } => {
+            "no ACL is about it, and allow.everyone.if.no.acl.found is true".to_owned()
+        }
+        Decision::WithoutAcls { allowed: false } => "no ACL is about it".to_owned(),
+        Decision::NotAllowed => "the ACLs about it allow this to others only".to_owned(),
+    }
+}
+
+/// Describes an ACL: `ALLOW User:ann READ on topic orders*`.
+fn described(acl: &Acl) -> String {
+    let permission = if acl.permission_type == ALLOW { "ALLOW" } else { "DENY" };
+    let operation = question::operation_name(acl.operation);
+    let kind = question::kind_name(acl.resource_type);
+    let end = if acl.pattern_type == PREFIXED { "*" } else { "" };
+    let from = if acl.host == "*" { String::new() } else { format!(" from {}", acl.host) };
+    let Acl { principal, resource_name, .. } = acl;
+    format!("{permission} {principal} {operation} on {kind} {resource_name}{end}{from}")
+}

@@ -1,0 +1,90 @@
+//! Collects the state of a cluster at one moment.
+
+use std::collections::BTreeMap;
+
+use client::{Admin, Partitions};
+use env::{Env, Instant};
+use kafka_tools::error::Error;
+use wire::Str;
+
+use super::scrape::{Page, Scraper};
+use crate::lag::{GroupPosition, Times, positions};
+use crate::topic::{END, offsets};
+
+/// The state of a group at one moment.
+#[derive(Debug, Clone)]
+pub(super) struct GroupAt {
+    pub(super) state: String,
+    /// The positions of the group; `None` for kinds of groups that do not commit offsets.
+    pub(super) positions: Option<Vec<GroupPosition>>,
+    /// The age of the oldest unread record, in milliseconds.
+    pub(super) behind_ms: Option<i64>,
+}
+
+/// The state of a cluster at one moment.
+#[derive(Debug)]
+pub(super) struct Sample {
+    pub(super) at: Instant,
+    pub(super) brokers: usize,
+    /// The ends of partitions.
+    pub(super) ends: Partitions<i64>,
+    pub(super) groups: BTreeMap<Str, GroupAt>,
+    /// The data from the metrics port, if it can be reached.
+    pub(super) page: Option<Page>,
+}
+
+/// Collects samples.
+pub(super) struct Sampler {
+    env: Env,
+    admin: Admin,
+    times: Times,
+    scraper: Scraper,
+}
+
+impl Sampler {
+    /// Creates a sampler.
+    ///
+    /// # Errors
+    /// The address of the metrics is invalid.
+    pub(super) fn new(admin: &Admin, metrics: Option<&str>) -> Result<Self, Error> {
+        let env = admin.cluster().env().clone();
+        let scraper = Scraper::new(&env, admin.cluster().config(), metrics)?;
+        Ok(Self { env, admin: admin.clone(), times: Times::default(), scraper })
+    }
+
+    /// Collects a sample.
+    ///
+    /// # Errors
+    /// The cluster does not answer.
+    pub(super) async fn take(&mut self) -> Result<Sample, Error> {
+        let answer = self.admin.cluster().metadata(None).await?;
+        let keys = answer.topics.iter().flat_map(|topic| {
+            let name = topic.name.clone().unwrap_or_default();
+            topic.partitions.iter().map(move |partition| (name.clone(), partition.partition_index))
+        });
+        let ends = offsets(&self.admin, keys, END).await?;
+        let at = self.env.now();
+        let mut groups = BTreeMap::new();
+        for group in self.admin.list_groups(&[], &[]).await? {
+            let positions = positions(&self.admin, &group.group_id).await.ok();
+            let state = group.group_state.to_string();
+            groups.insert(group.group_id, GroupAt { state, positions, behind_ms: None });
+        }
+        let all: Vec<GroupPosition> =
+            groups.values().filter_map(|group| group.positions.clone()).flatten().collect();
+        self.times.look_up(&self.admin, &all).await?;
+        let now = self.env.clock().wall_ms();
+        for group in groups.values_mut() {
+            let Some(positions) = &group.positions else { continue };
+            group.behind_ms =
+                match positions.iter().map(|position| position.lag()).sum::<Option<i64>>() {
+                    Some(0) => Some(0),
+                    _ => self.times.oldest(positions).map(|oldest| (now - oldest).max(0)),
+                };
+        }
+        let brokers: Vec<String> =
+            answer.brokers.iter().map(|it| format!("{}:{}", it.host, it.port)).collect();
+        let page = self.scraper.page(&brokers).await;
+        Ok(Sample { at, brokers: brokers.len(), ends, groups, page })
+    }
+}

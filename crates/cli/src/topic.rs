@@ -1,0 +1,165 @@
+//! `ottla topic`.
+
+use clap::Subcommand;
+use client::{Admin, NewTopic, Partitions};
+use kafka_tools::error::Error;
+use wire::Str;
+use wire::messages::metadata_response::MetadataResponseTopic;
+
+use super::Context;
+use super::show::{Cell, Tint, number, table};
+
+/// The commands for topics.
+#[derive(Debug, Subcommand)]
+pub enum TopicCommand {
+    /// Lists all topics with their number of records. This is the default command.
+    List,
+    /// Shows the partitions of a topic.
+    Show {
+        /// The name of the topic.
+        name: String,
+    },
+    /// Creates a topic.
+    Create {
+        /// The name of the topic.
+        name: String,
+        /// The number of partitions. The default is `num.partitions` of the broker.
+        #[arg(long)]
+        partitions: Option<i32>,
+        /// The number of replicas. The default is `default.replication.factor` of the broker.
+        #[arg(long)]
+        replicas: Option<i16>,
+        /// A setting of the topic. This option can be repeated.
+        #[arg(long = "set", value_name = "KEY=VALUE")]
+        settings: Vec<String>,
+    },
+    /// Deletes topics with all their records.
+    Delete {
+        /// The names of the topics.
+        #[arg(required = true)]
+        names: Vec<String>,
+    },
+}
+
+/// The timestamps of a log's end and start in ListOffsets.
+pub(super) const END: i64 = -1;
+pub(super) const BEGINNING: i64 = -2;
+
+pub(super) async fn run(command: TopicCommand, context: &mut Context<'_>) -> Result<(), Error> {
+    match command {
+        TopicCommand::List => list(context).await,
+        TopicCommand::Show { name } => show(context, &name).await,
+        TopicCommand::Create { name, partitions, replicas, settings } => {
+            create(context, &name, partitions, replicas, &settings).await
+        }
+        TopicCommand::Delete { names } => delete(context, &names).await,
+    }
+}
+
+async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let topics = context.admin.list_topics().await?;
+    let keys = || topics.iter().flat_map(partitions_of);
+    let begins = offsets(&context.admin, keys(), BEGINNING).await?;
+    let ends = offsets(&context.admin, keys(), END).await?;
+    let rows = topics.iter().map(|topic| {
+        let records = partitions_of(topic).map(|key| Some(ends.get(&key)? - begins.get(&key)?));
+        let replicas = topic.partitions.first().map(|first| first.replica_nodes.len() as i64);
+        let name: &str = topic.name.as_ref().map_or("", Str::as_str);
+        vec![
+            Cell::from(name),
+            Cell::Number(topic.partitions.len() as i64),
+            number(replicas),
+            number(records.sum()),
+        ]
+    });
+    table(context, &["topic", "partitions", "replicas", "records"], rows.collect())
+}
+
+async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
+    let topics = context.admin.list_topics().await?;
+    let wanted =
+        |topic: &&MetadataResponseTopic| topic.name.as_ref().is_some_and(|it| *it == *name);
+    let Some(topic) = topics.iter().find(wanted) else { return Err(no_such_topic(name)) };
+    let begins = offsets(&context.admin, partitions_of(topic), BEGINNING).await?;
+    let ends = offsets(&context.admin, partitions_of(topic), END).await?;
+    let mut partitions: Vec<_> = topic.partitions.iter().collect();
+    partitions.sort_by_key(|partition| partition.partition_index);
+    let ids =
+        |ids: &[i32]| Cell::Text(ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
+    let rows = partitions.into_iter().map(|partition| {
+        let key = (Str::copy_from(name), partition.partition_index);
+        let is_behind = partition.isr_nodes.len() < partition.replica_nodes.len();
+        vec![
+            Cell::Number(partition.partition_index.into()),
+            leader(partition.leader_id),
+            ids(&partition.replica_nodes),
+            ids(&partition.isr_nodes).tinted(is_behind.then_some(Tint::Bad)),
+            number(begins.get(&key).copied()),
+            number(ends.get(&key).copied()),
+        ]
+    });
+    table(context, &["partition", "leader", "replicas", "in sync", "first", "end"], rows.collect())
+}
+
+pub(super) fn no_such_topic(name: &str) -> Error {
+    Error::Refused(format!("there is no topic {name}; ottla topic lists them"))
+}
+
+fn leader(id: i32) -> Cell {
+    match id {
+        0.. => Cell::Number(id.into()),
+        _ => Cell::from("none").tinted(Some(Tint::Bad)),
+    }
+}
+
+async fn create(
+    context: &mut Context<'_>,
+    name: &str,
+    partitions: Option<i32>,
+    replication_factor: Option<i16>,
+    settings: &[String],
+) -> Result<(), Error> {
+    let mut configs = Vec::new();
+    for setting in settings {
+        let Some((key, value)) = setting.split_once('=') else {
+            return Err(Error::Refused(format!("--set {setting} is not KEY=VALUE")));
+        };
+        configs.push((Str::copy_from(key), Str::copy_from(value)));
+    }
+    let name = Str::copy_from(name);
+    let topic = NewTopic { name, partitions, replication_factor, assignment: Vec::new(), configs };
+    for (name, result) in context.admin.create_topics(vec![topic]).await? {
+        result?;
+        context.terminal.complain(format!("created {name}"));
+    }
+    Ok(())
+}
+
+async fn delete(context: &mut Context<'_>, names: &[String]) -> Result<(), Error> {
+    let names: Vec<Str> = names.iter().map(|name| Str::copy_from(name)).collect();
+    for (name, result) in context.admin.delete_topics(&names).await? {
+        result?;
+        context.terminal.complain(format!("deleted {name}"));
+    }
+    Ok(())
+}
+
+fn partitions_of(topic: &MetadataResponseTopic) -> impl Iterator<Item = (Str, i32)> {
+    let name = topic.name.clone().unwrap_or_default();
+    topic.partitions.iter().map(move |partition| (name.clone(), partition.partition_index))
+}
+
+/// Returns the offsets of partitions. Leaves out those that cannot be determined.
+pub(super) async fn offsets(
+    admin: &Admin,
+    keys: impl Iterator<Item = (Str, i32)>,
+    of: i64,
+) -> Result<Partitions<i64>, Error> {
+    let wanted: Partitions<i64> = keys.map(|key| (key, of)).collect();
+    if wanted.is_empty() {
+        return Ok(Partitions::new());
+    }
+    let found = admin.list_offsets(wanted, false).await?;
+    let known = found.into_iter().filter_map(|(key, found)| Some((key, found.ok()?.offset)));
+    Ok(known.collect())
+}

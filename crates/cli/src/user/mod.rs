@@ -1,0 +1,124 @@
+//! `ottla user`: users with a password, rights and quotas. It speaks only Kafka's protocol, so it
+//! also serves clusters of Apache Kafka.
+
+mod connection;
+mod create;
+mod rights;
+
+use clap::Subcommand;
+use client::{QuotaMatch, QuotaOp, ScramChange};
+use create::Create;
+use kafka_tools::error::Error;
+use wire::Str;
+
+use super::Context;
+use super::show::{Cell, table};
+
+pub(super) use create::parse_bytes;
+
+/// The commands for users.
+#[derive(Debug, Subcommand)]
+pub enum UserCommand {
+    /// Lists the users with a password, with their rights and quotas. This is the default command.
+    List,
+    /// Creates a user with a new password, and prints how to connect.
+    ///
+    /// The user may do everything with topics, groups and transactional ids whose names begin with
+    /// the prefix, and nothing else.
+    ///
+    /// To change a password without downtime: create a second user `--like` the first, give it to
+    /// the applications, then delete the first.
+    ///
+    /// Example: ottla user create billing --prefix billing. --produce-rate 10MB
+    Create(Create),
+    /// Deletes users, with their rights and quotas.
+    Delete {
+        /// The names of the users.
+        #[arg(required = true)]
+        names: Vec<String>,
+    },
+}
+
+/// SCRAM-SHA-256 and SCRAM-SHA-512.
+const MECHANISMS: [(i8, &str); 2] = [(1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
+
+/// The quotas of a user, as columns and by their names in the protocol.
+const QUOTAS: [(&str, &str); 4] = [
+    ("produce/s", "producer_byte_rate"),
+    ("consume/s", "consumer_byte_rate"),
+    ("request %", "request_percentage"),
+    ("mutations/s", "controller_mutation_rate"),
+];
+
+pub(super) async fn run(command: UserCommand, context: &mut Context<'_>) -> Result<(), Error> {
+    match command {
+        UserCommand::List => list(context).await,
+        UserCommand::Create(create) => create.run(context).await,
+        UserCommand::Delete { names } => {
+            for name in names {
+                delete(context, &Str::from(name)).await?;
+            }
+            Ok(())
+        }
+    }
+}
+
+fn principal(name: &str) -> Str {
+    Str::from(format!("User:{name}"))
+}
+
+/// Returns the quotas that are only about this user.
+async fn quotas(context: &Context<'_>, name: &Str) -> Result<Vec<(Str, f64)>, Error> {
+    let filter = [("user", QuotaMatch::Exact(name.clone()))];
+    let entries = context.admin.describe_quotas(&filter, true).await?;
+    Ok(entries.into_iter().flat_map(|entry| entry.values).collect())
+}
+
+async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let mut users = context.admin.describe_scram(None).await?;
+    users.sort();
+    let rules = rights::all(context).await?;
+    let mut rows = Vec::new();
+    for (name, mechanisms) in users {
+        let has = |code| mechanisms.iter().any(|(mechanism, _)| *mechanism == code);
+        let known = MECHANISMS.iter().filter(|(code, _)| has(*code)).map(|(_, word)| *word);
+        let quotas = quotas(context, &name).await?;
+        let quota = |key: &str| {
+            let found = quotas.iter().find(|(known, _)| known == key);
+            found.map_or(Cell::Unknown, |(_, value)| Cell::Measure(value.to_string()))
+        };
+        let mut row = vec![
+            Cell::from(&*name),
+            Cell::Text(known.collect::<Vec<_>>().join(",")),
+            Cell::Text(rights::summary(&rules, &principal(&name))),
+        ];
+        row.extend(QUOTAS.map(|(_, key)| quota(key)));
+        rows.push(row);
+    }
+    let header: Vec<&str> =
+        ["user", "login", "rights"].into_iter().chain(QUOTAS.map(|(column, _)| column)).collect();
+    table(context, &header, rows)
+}
+
+/// Deletes the password first: then nobody can log in any more, whatever fails afterwards.
+async fn delete(context: &mut Context<'_>, name: &Str) -> Result<(), Error> {
+    let known = context.admin.describe_scram(Some(std::slice::from_ref(name))).await?;
+    let mechanisms: Vec<i8> =
+        known.iter().flat_map(|(_, all)| all.iter().map(|(mechanism, _)| *mechanism)).collect();
+    let rules = rights::of(&rights::all(context).await?, &principal(name));
+    if mechanisms.is_empty() && rules.is_empty() {
+        return Err(Error::Refused(format!("there is no user {name}; ottla user lists them")));
+    }
+    for mechanism in mechanisms {
+        context.admin.alter_scram(name, vec![ScramChange::Delete { mechanism }]).await?;
+    }
+    rights::remove(context, &rules).await?;
+    let quotas = quotas(context, name).await?;
+    if !quotas.is_empty() {
+        let ops = quotas.into_iter().map(|(key, _)| QuotaOp { key, value: None }).collect();
+        let entity = vec![(Str::from_static("user"), Some(name.clone()))];
+        context.admin.alter_quotas(entity, ops).await?;
+    }
+    context.terminal.complain(format!("deleted {name}"));
+    Ok(())
+}

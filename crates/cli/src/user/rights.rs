@@ -1,0 +1,108 @@
+//! The ACLs of a user.
+
+use client::{AclRule, Error as ClientError, ResourcePattern};
+use kafka_tools::error::Error;
+use wire::{ErrorCode, Str};
+
+use super::super::Context;
+
+const LITERAL: i8 = 3;
+const PREFIXED: i8 = 4;
+const ALL: i8 = 2;
+const ALLOW: i8 = 3;
+
+/// The numbers of topics, groups and transactional ids in the protocol.
+const TYPES: [i8; 3] = [2, 3, 5];
+
+/// ACLs with the resources that they are for.
+pub(super) type Rules = Vec<(ResourcePattern, AclRule)>;
+
+/// Returns all ACLs; none if the cluster has no authorizer.
+pub(super) async fn all(context: &Context<'_>) -> Result<Rules, Error> {
+    match context.admin.describe_acls(None).await {
+        Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => Ok(Vec::new()),
+        described => Ok(described?),
+    }
+}
+
+pub(super) fn of(rules: &Rules, principal: &Str) -> Rules {
+    rules.iter().filter(|(_, rule)| rule.principal == *principal).cloned().collect()
+}
+
+/// The rights to everything with names that begin with `prefix`.
+pub(super) fn on_prefix(prefix: &str, principal: &Str) -> Rules {
+    let rule = AclRule {
+        principal: principal.clone(),
+        host: Str::from_static("*"),
+        operation: ALL,
+        permission: ALLOW,
+    };
+    let pattern = |resource_type| ResourcePattern {
+        resource_type,
+        name: Str::copy_from(prefix),
+        pattern_type: PREFIXED,
+    };
+    TYPES.map(|of_type| (pattern(of_type), rule.clone())).into()
+}
+
+/// Adds ACLs.
+///
+/// # Errors
+/// The cluster has no authorizer, so they would limit nobody.
+pub(super) async fn add(context: &Context<'_>, rules: &Rules) -> Result<(), Error> {
+    for (pattern, rule) in rules {
+        match context.admin.create_acls(pattern, std::slice::from_ref(rule)).await {
+            Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
+                return Err(Error::Refused(
+                    "the cluster has no authorizer, so every user may do everything: set \
+                     authorizer.class.name, or start the node with --secure"
+                        .to_owned(),
+                ));
+            }
+            added => added?,
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn remove(context: &Context<'_>, rules: &Rules) -> Result<(), Error> {
+    for (pattern, rule) in rules {
+        context.admin.delete_acls(pattern, std::slice::from_ref(rule)).await?;
+    }
+    Ok(())
+}
+
+/// Returns the names that a user has rights on, such as `team.*`, or `-`.
+pub(super) fn summary(rules: &Rules, principal: &Str) -> String {
+    let mut names: Vec<String> = Vec::new();
+    for (pattern, rule) in rules.iter().filter(|(_, rule)| rule.principal == *principal) {
+        let end = if pattern.pattern_type == LITERAL { "" } else { "*" };
+        let sign = if rule.permission == ALLOW { "" } else { "not " };
+        let name = format!("{sign}{}{end}", pattern.name);
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    if names.is_empty() { "-".to_owned() } else { names.join(" ") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rights_are_shown_by_name() {
+        let ann = Str::from_static("User:ann");
+        let mut rules = on_prefix("team.", &ann);
+        assert_eq!(summary(&rules, &ann), "team.*");
+        rules[1].0 = ResourcePattern {
+            resource_type: 2,
+            name: Str::from_static("secret"),
+            pattern_type: LITERAL,
+        };
+        rules[1].1.permission = 2;
+        assert_eq!(summary(&rules, &ann), "team.* not secret");
+        assert_eq!(summary(&rules, &Str::from_static("User:bob")), "-");
+        assert_eq!(of(&rules, &ann).len(), 3);
+    }
+}

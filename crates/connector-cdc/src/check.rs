@@ -1,0 +1,84 @@
+//! What the tests of all databases have in common.
+
+use std::time::Duration;
+
+use connector::{Record, Report};
+use env::Env;
+use tokio::time::error::Elapsed;
+
+/// A whole test ends within this time.
+pub(crate) const LIMIT: Duration = Duration::from_secs(9);
+/// How long a host may take to accept a connection.
+const REACH_LIMIT: Duration = Duration::from_secs(5);
+/// How many tables are named.
+const NAMES_MAX: usize = 10;
+/// How many rows are shown.
+pub(crate) const SAMPLES: usize = 3;
+/// How many tables are asked for rows; those before may be empty.
+pub(crate) const SAMPLE_TABLES: usize = 20;
+
+/// Completes a report whose steps have these names: an error belongs to the first step that was not
+/// noted, and those after it were skipped.
+pub(crate) fn complete(
+    mut report: Report,
+    names: &[&'static str],
+    tested: Result<Result<(), String>, Elapsed>,
+) -> Report {
+    let at = |report: &Report| report.steps.len().min(names.len());
+    if let Err(reason) = tested.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
+        let name = names.get(at(&report)).or_else(|| names.last()).copied().unwrap_or_default();
+        report.bad(name, reason);
+    }
+    let done = at(&report);
+    report.skipped(&names[done..]);
+    report
+}
+
+/// Notes whether something accepts connections at an address.
+pub(crate) async fn address(
+    env: &Env,
+    (host, port): (&str, u16),
+    report: &mut Report,
+) -> Result<(), String> {
+    let reached = connector_io::connect(env, host, port, REACH_LIMIT).await;
+    drop(reached.map_err(|error| error.to_string())?);
+    report.good("address", format!("{host}:{port} accepts connections"));
+    Ok(())
+}
+
+/// Notes the tables that would be followed; their names have this form.
+pub(crate) fn tables(names: &[String], form: &str, report: &mut Report) -> Result<(), String> {
+    if names.is_empty() {
+        return Err(format!("no table fits; is table.include.list written as {form}?"));
+    }
+    let shown = names.iter().take(NAMES_MAX).cloned().collect::<Vec<_>>().join(", ");
+    let more = if names.len() > NAMES_MAX { ", …" } else { "" };
+    report.good("tables", format!("{}: {shown}{more}", names.len()));
+    Ok(())
+}
+
+/// Notes the records that the connector would write for the first rows.
+pub(crate) fn samples(records: Vec<Record>, report: &mut Report) {
+    match records.len() {
+        0 => report.good("samples", "the tables have no rows yet"),
+        count => report.good("samples", format!("{count} rows were read")),
+    }
+    report.samples = records;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_belongs_to_the_step_that_was_under_way() {
+        let mut report = Report::default();
+        report.good("address", "it answers".to_owned());
+        let names = ["address", "login", "tables"];
+        let report = complete(report, &names, Ok(Err("wrong password".to_owned())));
+        let shown = report.steps.iter().map(|step| format!("{} {}", step.name, step.detail));
+        let shown: Vec<String> = shown.collect();
+        assert_eq!(shown[..2], ["address it answers", "login wrong password"]);
+        assert!(shown.len() == 3 && !report.passed());
+    }
+}

@@ -1,0 +1,106 @@
+//! Where the database is, who logs in, and how much the connection is protected.
+
+use std::time::Duration;
+
+use connector::{SettingError, Settings};
+use connector_io::Trust;
+use env::Env;
+
+use super::settings as s;
+use crate::settings as common;
+
+/// What a connection needs.
+#[derive(Clone)]
+pub(crate) struct Address {
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    pub(crate) user: String,
+    pub(crate) password: String,
+    pub(crate) database: String,
+    pub(crate) encryption: Encryption,
+    /// For each step of connecting.
+    pub(crate) timeout: Duration,
+}
+
+/// Leaves the password out.
+impl std::fmt::Debug for Address {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}@{}:{}/{}", self.user, self.host, self.port, self.database)
+    }
+}
+
+/// Whether TLS is used.
+#[derive(Clone, Debug)]
+pub(crate) enum Encryption {
+    Never,
+    /// Only if the server refuses a login without it.
+    IfRefused(Trust),
+    IfOffered(Trust),
+    Always(Trust),
+}
+
+impl Encryption {
+    /// What to try after the server refused a login.
+    pub(crate) fn other(&self) -> Option<Encryption> {
+        match self {
+            Encryption::IfRefused(trust) => Some(Encryption::Always(trust.clone())),
+            Encryption::IfOffered(_) => Some(Encryption::Never),
+            Encryption::Never | Encryption::Always(_) => None,
+        }
+    }
+}
+
+impl Address {
+    pub(crate) fn read(env: &Env, settings: &Settings) -> Result<Self, SettingError> {
+        let port = settings.integer(&s::PORT)?;
+        Ok(Address {
+            host: settings.required(&common::HOSTNAME)?.trim().to_owned(),
+            port: u16::try_from(port).map_err(|_| SettingError::new(s::PORT.name, "is no port"))?,
+            user: settings.required(&common::USER)?.to_owned(),
+            password: settings.text(&common::PASSWORD)?.unwrap_or_default().to_owned(),
+            database: settings.required(&s::DBNAME)?.to_owned(),
+            encryption: encryption(env, settings)?,
+            timeout: Duration::from_secs(10),
+        })
+    }
+}
+
+fn encryption(env: &Env, settings: &Settings) -> Result<Encryption, SettingError> {
+    let mode = settings.required(&s::SSL_MODE)?.to_ascii_lowercase();
+    let root = settings.text(&s::SSL_ROOT_CERT)?.filter(|path| !path.trim().is_empty());
+    let trust = match mode.as_str() {
+        "disable" => return Ok(Encryption::Never),
+        "verify-ca" | "verify-full" => checked(env, settings, mode == "verify-full")?,
+        // As PostgreSQL's own clients: with a root certificate the server is checked.
+        "require" if root.is_some() => checked(env, settings, false)?,
+        _ => Trust::anyone(),
+    };
+    Ok(match mode.as_str() {
+        "allow" => Encryption::IfRefused(trust),
+        "prefer" => Encryption::IfOffered(trust),
+        _ => Encryption::Always(trust),
+    })
+}
+
+/// Trust in the authorities of the settings, or of this machine, with the own certificate.
+fn checked(env: &Env, settings: &Settings, with_name: bool) -> Result<Trust, SettingError> {
+    let content = |setting: &connector::Setting| match settings.text(setting)? {
+        None | Some("") => Ok(None),
+        Some(path) => match env.files().read(path).map(String::from_utf8) {
+            Ok(Ok(text)) => Ok(Some(text)),
+            Ok(Err(_)) => Err(SettingError::new(setting.name, format!("{path} is no PEM file"))),
+            Err(error) => Err(SettingError::new(setting.name, format!("{path}: {error}"))),
+        },
+    };
+    let (root, chain) = (content(&s::SSL_ROOT_CERT)?, content(&s::SSL_CERT)?);
+    let key = content(&s::SSL_KEY)?;
+    let get = |name: &str| match name {
+        "ssl.truststore.certificates" => root.clone(),
+        "ssl.keystore.certificate.chain" => chain.clone(),
+        "ssl.keystore.key" => key.clone(),
+        "ssl.endpoint.identification.algorithm" if !with_name => Some(String::new()),
+        _ => None,
+    };
+    let trust = Trust::settings(env.files(), get);
+    trust.map_err(|error| SettingError::new(s::SSL_MODE.name, error.to_string()))
+}

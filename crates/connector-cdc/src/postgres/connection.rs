@@ -1,0 +1,345 @@
+//! A connection to PostgreSQL: login, queries with bound texts, and replication.
+//!
+//! Values come as text, both from queries and from replication, so that one decoder serves both.
+
+use std::io;
+use std::task::Poll;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes, BytesMut};
+use connector_io::Stream;
+use env::Env;
+use postgres_protocol::authentication::{md5_hash, sasl};
+use postgres_protocol::message::frontend;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::address::{Address, Encryption};
+use super::error::PgError;
+
+/// A longer message is none: PostgreSQL's own limit for a value is 1 GB.
+const MESSAGE_BYTES_MAX: usize = (1 << 30) + (64 << 20);
+/// The number of bytes to read at a time.
+const READ: usize = 64 << 10;
+
+/// How values look, whatever the server's settings are.
+const SESSION: &[(&str, &str)] = &[
+    ("client_encoding", "UTF8"),
+    ("DateStyle", "ISO, YMD"),
+    ("IntervalStyle", "iso_8601"),
+    ("TimeZone", "UTC"),
+    ("extra_float_digits", "3"),
+    ("bytea_output", "hex"),
+    ("xmlbinary", "base64"),
+    ("lc_monetary", "C"),
+    ("application_name", "Ottla CDC"),
+];
+
+/// One connection.
+#[derive(Debug)]
+pub(crate) struct Connection {
+    stream: Stream,
+    input: BytesMut,
+    /// The version as a number, such as 150018.
+    pub(crate) version: u32,
+}
+
+/// A message of the server.
+pub(crate) struct Message {
+    pub(crate) tag: u8,
+    pub(crate) body: Bytes,
+}
+
+/// One row: its values as text, `None` for null.
+pub(crate) type Row = Vec<Option<Bytes>>;
+
+impl Connection {
+    /// Connects and logs in; with `replication`, for commands of replication as well.
+    pub(crate) async fn open(
+        env: &Env,
+        address: &Address,
+        replication: bool,
+    ) -> Result<Self, PgError> {
+        match Self::try_open(env, address, replication, &address.encryption).await {
+            // `prefer` and `allow` try the other way if the server wants that.
+            Err(PgError::Server { code, .. })
+                if code == "28000" && address.encryption.other().is_some() =>
+            {
+                let other = address.encryption.other().unwrap_or(Encryption::Never);
+                Self::try_open(env, address, replication, &other).await
+            }
+            opened => opened,
+        }
+    }
+
+    async fn try_open(
+        env: &Env,
+        address: &Address,
+        replication: bool,
+        encryption: &Encryption,
+    ) -> Result<Self, PgError> {
+        let limit = address.timeout;
+        let stream = connector_io::connect(env, &address.host, address.port, limit).await?;
+        let stream = encrypted(stream, address, encryption, limit).await?;
+        let mut connection = Connection { stream, input: BytesMut::new(), version: 0 };
+        let login = connection.log_in(address, replication);
+        let late = || PgError::Broken("no answer to the login in time".to_owned());
+        tokio::time::timeout(limit, login).await.unwrap_or_else(|_| Err(late()))?;
+        Ok(connection)
+    }
+
+    async fn log_in(&mut self, address: &Address, replication: bool) -> Result<(), PgError> {
+        let mut out = BytesMut::new();
+        let own = [("user", address.user.as_str()), ("database", address.database.as_str())];
+        let kind = replication.then_some(("replication", "database"));
+        let parameters = own.into_iter().chain(kind).chain(SESSION.iter().copied());
+        frontend::startup_message(parameters, &mut out)?;
+        self.send(&out).await?;
+        loop {
+            let message = self.message().await?;
+            match message.tag {
+                b'R' => self.authenticate(address, message.body).await?,
+                b'S' => self.note_parameter(&message.body),
+                b'Z' => return Ok(()),
+                _ => {}
+            }
+        }
+    }
+
+    fn note_parameter(&mut self, body: &[u8]) {
+        let mut parts = body.split(|byte| *byte == 0);
+        if parts.next() == Some(b"server_version") {
+            let text = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
+            let digits = |part: &str| part.chars().take_while(char::is_ascii_digit).collect();
+            let mut numbers = text.split('.').map(digits).map(|part: String| part.parse().ok());
+            let major: u32 = numbers.next().flatten().unwrap_or_default();
+            let minor: u32 = numbers.next().flatten().unwrap_or_default();
+            self.version = major * 10_000 + minor;
+        }
+    }
+
+    async fn authenticate(&mut self, address: &Address, mut body: Bytes) -> Result<(), PgError> {
+        let password = address.password.as_bytes();
+        let mut out = BytesMut::new();
+        match take_u32(&mut body)? {
+            0 => return Ok(()),
+            3 => frontend::password_message(password, &mut out)?,
+            5 => {
+                let salt = body.get(..4).and_then(|salt| salt.try_into().ok());
+                let salt = salt.ok_or_else(|| PgError::malformed("login"))?;
+                let hash = md5_hash(address.user.as_bytes(), password, salt);
+                frontend::password_message(hash.as_bytes(), &mut out)?;
+            }
+            10 => return self.scram(password, &body).await,
+            other => return Err(PgError::Login(other)),
+        }
+        self.send(&out).await
+    }
+
+    /// Proves the password by SCRAM-SHA-256, which also proves that the server knows it.
+    async fn scram(&mut self, password: &[u8], mechanisms: &[u8]) -> Result<(), PgError> {
+        let name = sasl::SCRAM_SHA_256;
+        if !mechanisms.split(|byte| *byte == 0).any(|offered| offered == name.as_bytes()) {
+            return Err(PgError::Login(10));
+        }
+        let mut scram = sasl::ScramSha256::new(password, sasl::ChannelBinding::unsupported());
+        let mut out = BytesMut::new();
+        frontend::sasl_initial_response(name, scram.message(), &mut out)?;
+        self.send(&out).await?;
+        let mut body = self.message().await?.body;
+        if take_u32(&mut body)? != 11 {
+            return Err(PgError::malformed("login"));
+        }
+        scram.update(&body)?;
+        out.clear();
+        frontend::sasl_response(scram.message(), &mut out)?;
+        self.send(&out).await?;
+        let mut body = self.message().await?.body;
+        if take_u32(&mut body)? != 12 {
+            return Err(PgError::malformed("login"));
+        }
+        Ok(scram.finish(&body)?)
+    }
+
+    pub(crate) async fn send(&mut self, bytes: &[u8]) -> Result<(), PgError> {
+        self.stream.write_all(bytes).await?;
+        Ok(self.stream.flush().await?)
+    }
+
+    /// Waits for the next message. Nothing is lost if the future is dropped.
+    pub(crate) async fn message(&mut self) -> Result<Message, PgError> {
+        loop {
+            if let Some(message) = self.ready()? {
+                return Ok(message);
+            }
+            self.input.reserve(READ);
+            if self.stream.read_buf(&mut self.input).await? == 0 {
+                return Err(PgError::Broken("the server closed the connection".to_owned()));
+            }
+        }
+    }
+
+    /// Returns the next message if it has come, without waiting for it.
+    pub(crate) async fn arrived(&mut self) -> Result<Option<Message>, PgError> {
+        let mut message = std::pin::pin!(self.message());
+        std::future::poll_fn(|cx| match message.as_mut().poll(cx) {
+            Poll::Ready(message) => Poll::Ready(message.map(Some)),
+            Poll::Pending => Poll::Ready(Ok(None)),
+        })
+        .await
+    }
+
+    /// Returns a message that was read already. What the server calls an error is returned as
+    /// one; notices are logged.
+    fn ready(&mut self) -> Result<Option<Message>, PgError> {
+        while let Some(message) = self.buffered()? {
+            match message.tag {
+                b'E' => return Err(PgError::server(&message.body)),
+                b'N' => tracing::debug!("{}", PgError::server(&message.body)),
+                _ => return Ok(Some(message)),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Cuts the next message out of what has come.
+    fn buffered(&mut self) -> Result<Option<Message>, PgError> {
+        let Some(head) = self.input.first_chunk::<5>() else { return Ok(None) };
+        let (tag, length) = (head[0], u32::from_be_bytes([head[1], head[2], head[3], head[4]]));
+        let length = length as usize;
+        if !(4..=MESSAGE_BYTES_MAX).contains(&length) {
+            return Err(PgError::malformed("message"));
+        }
+        if self.input.len() <= length {
+            // Most of a large value comes in few reads.
+            self.input.reserve((length + 1 - self.input.len()).min(8 << 20));
+            return Ok(None);
+        }
+        let mut body = self.input.split_to(length + 1).freeze();
+        body.advance(5);
+        Ok(Some(Message { tag, body }))
+    }
+
+    /// Runs a command and returns its rows.
+    pub(crate) async fn simple(&mut self, sql: &str) -> Result<Vec<Row>, PgError> {
+        let mut out = BytesMut::new();
+        frontend::query(sql, &mut out)?;
+        self.send(&out).await?;
+        self.rows().await
+    }
+
+    /// Runs a query with bound texts, and returns its rows.
+    pub(crate) async fn query(&mut self, sql: &str, texts: &[&str]) -> Result<Vec<Row>, PgError> {
+        self.begin_query(sql, texts).await?;
+        self.rows().await
+    }
+
+    /// Sends a query with bound texts, whose types follow from the query; [`next_row`](Self::next_row) gets the rows.
+    pub(crate) async fn begin_query(&mut self, sql: &str, texts: &[&str]) -> Result<(), PgError> {
+        let mut out = BytesMut::new();
+        frontend::parse("", sql, texts.iter().map(|_| 0), &mut out)?;
+        let bound = frontend::bind(
+            "",
+            "",
+            [0],
+            texts,
+            |text, out| {
+                out.extend_from_slice(text.as_bytes());
+                Ok(postgres_protocol::IsNull::No)
+            },
+            [0],
+            &mut out,
+        );
+        bound.map_err(|_| PgError::malformed("parameter"))?;
+        frontend::execute("", 0, &mut out)?;
+        frontend::sync(&mut out);
+        self.send(&out).await
+    }
+
+    /// Waits for a row; `None` after the last one.
+    pub(crate) async fn next_row(&mut self) -> Result<Option<Row>, PgError> {
+        loop {
+            let message = match self.message().await {
+                Ok(message) => message,
+                Err(error @ PgError::Server { .. }) => {
+                    // After an error the server is ready again, unless it ended the session.
+                    while self.message().await.is_ok_and(|message| message.tag != b'Z') {}
+                    return Err(error);
+                }
+                Err(error) => return Err(error),
+            };
+            match message.tag {
+                b'D' => return read_row(message.body).map(Some),
+                b'Z' => return Ok(None),
+                _ => {}
+            }
+        }
+    }
+
+    async fn rows(&mut self) -> Result<Vec<Row>, PgError> {
+        let mut rows = Vec::new();
+        while let Some(row) = self.next_row().await? {
+            rows.push(row);
+        }
+        Ok(rows)
+    }
+
+    /// Starts a stream in both directions, as replication does.
+    pub(crate) async fn copy_both(&mut self, sql: &str) -> Result<(), PgError> {
+        let mut out = BytesMut::new();
+        frontend::query(sql, &mut out)?;
+        self.send(&out).await?;
+        loop {
+            match self.message().await?.tag {
+                b'W' => return Ok(()),
+                b'Z' => return Err(PgError::malformed("answer to START_REPLICATION")),
+                _ => {}
+            }
+        }
+    }
+
+    pub(crate) fn is_encrypted(&self) -> bool {
+        matches!(self.stream, Stream::Secure(_))
+    }
+}
+
+async fn encrypted(
+    mut stream: Stream,
+    address: &Address,
+    encryption: &Encryption,
+    limit: Duration,
+) -> Result<Stream, PgError> {
+    let (trust, required) = match encryption {
+        Encryption::Never | Encryption::IfRefused(_) => return Ok(stream),
+        Encryption::IfOffered(trust) => (trust, false),
+        Encryption::Always(trust) => (trust, true),
+    };
+    let mut out = BytesMut::new();
+    frontend::ssl_request(&mut out);
+    stream.write_all(&out).await?;
+    stream.flush().await?;
+    let answer = tokio::time::timeout(limit, stream.read_u8()).await;
+    match answer.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?? {
+        b'S' => Ok(stream.secure(trust, &address.host, limit).await?),
+        _ if required => Err(PgError::NoTls),
+        _ => Ok(stream),
+    }
+}
+
+fn take_u32(body: &mut Bytes) -> Result<u32, PgError> {
+    body.try_get_u32().map_err(|_| PgError::malformed("message"))
+}
+
+fn read_row(mut body: Bytes) -> Result<Row, PgError> {
+    let malformed = || PgError::malformed("row");
+    let count = body.try_get_u16().map_err(|_| malformed())?;
+    let mut row = Vec::with_capacity(count.into());
+    for _ in 0..count {
+        let length = body.try_get_i32().map_err(|_| malformed())?;
+        row.push(match usize::try_from(length) {
+            Err(_) => None,
+            Ok(length) if length <= body.len() => Some(body.split_to(length)),
+            Ok(_) => return Err(malformed()),
+        });
+    }
+    Ok(row)
+}

@@ -1,0 +1,95 @@
+//! What PostgreSQL refuses, and what that means for the task.
+
+use std::io;
+
+use connector::{Error, SettingError};
+use connector_io::Unreachable;
+
+/// Texts are for people; they contain no password.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PgError {
+    #[error(transparent)]
+    Unreachable(#[from] Unreachable),
+    /// The connection broke.
+    #[error("the connection to PostgreSQL broke: {0}")]
+    Broken(String),
+    /// The server has no TLS, but the settings want it.
+    #[error("the server does not offer TLS; set database.sslmode=prefer or switch ssl on there")]
+    NoTls,
+    /// The server wants a login that is not supported, such as Kerberos.
+    #[error("the server wants a login of kind {0}; use a password with scram-sha-256 or md5")]
+    Login(u32),
+    /// The server refuses a command.
+    #[error("PostgreSQL says: {message} (SQLSTATE {code})")]
+    Server { code: String, message: String },
+    /// The server sent what its protocol does not have.
+    #[error("PostgreSQL sent a malformed {0}")]
+    Malformed(String),
+    /// A value that the connector cannot make a record of.
+    #[error("{0}")]
+    Value(String),
+    #[error(transparent)]
+    Setting(#[from] SettingError),
+}
+
+impl From<io::Error> for PgError {
+    fn from(error: io::Error) -> Self {
+        PgError::Broken(error.to_string())
+    }
+}
+
+impl PgError {
+    pub(crate) fn malformed(what: &str) -> Self {
+        PgError::Malformed(what.to_owned())
+    }
+
+    /// Reads the fields of an ErrorResponse.
+    pub(crate) fn server(body: &[u8]) -> Self {
+        let (mut code, mut message) = (String::new(), String::new());
+        for field in body.split(|byte| *byte == 0) {
+            let Some((kind, text)) = field.split_first() else { continue };
+            let text = || String::from_utf8_lossy(text).into_owned();
+            match kind {
+                b'C' => code = text(),
+                b'M' => message = text(),
+                b'D' | b'H' => message = format!("{message}; {}", text()),
+                _ => {}
+            }
+        }
+        PgError::Server { code, message }
+    }
+
+    /// Returns whether the server refused with this SQLSTATE.
+    pub(crate) fn is(&self, state: &str) -> bool {
+        matches!(self, PgError::Server { code, .. } if code == state)
+    }
+
+    /// Returns whether the server refuses this very command, and would do so again.
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(self, PgError::Server { .. }) && !self.passes()
+    }
+
+    /// Returns whether it may work later without anybody doing something: the server is away,
+    /// starts, stops, or has no room now.
+    pub(crate) fn passes(&self) -> bool {
+        match self {
+            PgError::Unreachable(Unreachable::Tls { .. }) => false,
+            PgError::Unreachable(_) | PgError::Broken(_) => true,
+            // Classes 08 connection, 53 resources, 57P0x shutdown; 55006 the slot is in use.
+            PgError::Server { code, .. } => {
+                ["08", "53", "57P", "55006", "40"].iter().any(|class| code.starts_with(class))
+            }
+            _ => false,
+        }
+    }
+}
+
+impl From<PgError> for Error {
+    fn from(error: PgError) -> Self {
+        match error {
+            PgError::Setting(error) => Error::Setting(error),
+            error if error.passes() => Error::Retry(error.to_string()),
+            error => Error::Failed(error.to_string()),
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! A task: a request for each record, or for some of them together.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use connector::{Error, Errors, Progress, Refused, SinkRecord, SinkTask, TopicPartition, Value};
+use connector_io::{Http, Method, Request, Response};
+use convert::java_text;
+use env::Env;
+
+use super::plan::{Format, Nulls, Plan, Refusals};
+use crate::json::Json;
+use crate::login::Session;
+use crate::retries::Retries;
+use crate::trouble::Trouble;
+
+/// How long a batch may be tried before the runtime hears of it. Its consumer would lose its place
+/// after `max.poll.interval.ms`, 5 minutes.
+const PUT_MAX: Duration = Duration::from_secs(60);
+
+pub(crate) struct Task {
+    plan: Plan,
+    http: Http,
+    session: Session,
+    json: Json,
+    errors: Arc<dyn Errors>,
+    progress: Progress,
+    retries: Retries,
+}
+
+/// What a record asks for.
+enum Wanted {
+    Nothing,
+    Refusal(Refused),
+    Deletion { target: String },
+    Request { target: String, value: Bytes },
+}
+
+impl Task {
+    pub(crate) fn new(env: &Env, plan: Plan, errors: Arc<dyn Errors>) -> Result<Self, Error> {
+        let http = plan.address.connection(env, &plan.tls, plan.limit).map_err(Error::Failed)?;
+        let session = Session::new(env, plan.login.clone(), &plan.tls, plan.limit);
+        let (json, retries) =
+            (Json::new().map_err(Error::Failed)?, Retries::new(env, plan.retries));
+        Ok(Task { plan, http, session, json, errors, progress: Progress::default(), retries })
+    }
+
+    fn wanted(&mut self, record: &SinkRecord) -> Wanted {
+        match self.find_wanted(record) {
+            Ok(wanted) => wanted,
+            Err(refused) => Wanted::Refusal(refused),
+        }
+    }
+
+    fn find_wanted(&mut self, record: &SinkRecord) -> Result<Wanted, Refused> {
+        let data = &record.record.value;
+        if data.value.is_null() {
+            return match self.plan.nulls {
+                Nulls::Ignore => Ok(Wanted::Nothing),
+                Nulls::Log => {
+                    let TopicPartition { topic, partition } = &record.origin;
+                    tracing::info!(%topic, partition, offset = record.offset, "there is no value");
+                    Ok(Wanted::Nothing)
+                }
+                Nulls::Delete => Ok(Wanted::Deletion { target: self.plan.address.target(record)? }),
+                Nulls::Refuse => Err(Refused("the record has no value".to_owned())),
+            };
+        }
+        let target = self.plan.address.target(record)?;
+        let value = match (&data.value, self.plan.format) {
+            (Value::String(text), Format::TextOrJson) => Bytes::copy_from_slice(text.as_bytes()),
+            (Value::Bytes(bytes), Format::TextOrJson | Format::JavaText) => bytes.clone(),
+            (_, Format::JavaText) => java_text(data).into(),
+            _ => self.json.write(&record.record.topic, data).map_err(Refused)?,
+        };
+        Ok(Wanted::Request { target, value })
+    }
+
+    async fn request(
+        &mut self,
+        method: Method,
+        target: String,
+        body: Bytes,
+    ) -> Result<(), Trouble> {
+        let mut request = Request { method, target, headers: self.plan.headers.clone(), body };
+        let mut answer = self.send(&mut request).await?;
+        // A token lasts for a while only.
+        if answer.status == 401 && self.session.forget() {
+            answer = self.send(&mut request).await?;
+        }
+        Trouble::of_status(&self.plan.address.host, &answer).map_or(Ok(()), Err)
+    }
+
+    async fn send(&mut self, request: &mut Request) -> Result<Response, Trouble> {
+        if let Some(value) = self.session.header().await? {
+            request.headers.retain(|(name, _)| name != "authorization");
+            request.headers.push(("authorization".to_owned(), value));
+        }
+        Ok(self.http.send(request).await?)
+    }
+
+    /// Sends a request for some records, and says what the runtime should know.
+    async fn deliver(
+        &mut self,
+        method: Method,
+        target: String,
+        body: Bytes,
+        records: &[SinkRecord],
+    ) -> Result<(), Error> {
+        let reason = match self.request(method, target, body).await {
+            Ok(()) => {
+                self.retries.worked();
+                return Ok(());
+            }
+            Err(Trouble::Away(reason)) => return Err(self.retries.failed(reason)),
+            Err(Trouble::Hopeless(reason)) => return Err(Error::Failed(reason)),
+            Err(Trouble::Refused(reason)) => reason,
+        };
+        self.retries.worked();
+        match self.plan.refusals {
+            Refusals::Ignore => {}
+            Refusals::Log => tracing::warn!(records = records.len(), "not taken: {reason}"),
+            Refusals::Report => {
+                for record in records {
+                    self.errors.report(record, Refused(reason.clone())).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Does what the first of these records asks for, with as many others as fit into the same
+    /// request. Returns how many that are.
+    async fn take_some(&mut self, records: &[SinkRecord]) -> Result<usize, Error> {
+        let Some(first) = records.first() else { return Ok(0) };
+        match self.wanted(first) {
+            Wanted::Nothing => {}
+            Wanted::Refusal(refused) => self.errors.report(first, refused).await?,
+            Wanted::Deletion { target } => {
+                self.deliver(Method::DELETE, target, Bytes::new(), &records[..1]).await?;
+            }
+            Wanted::Request { target, value } => {
+                let mut values = vec![value];
+                while values.len() < self.plan.batch.size
+                    && let Some(next) = records.get(values.len())
+                    && let Wanted::Request { target: other, value } = self.wanted(next)
+                    && other == target
+                {
+                    values.push(value);
+                }
+                let body = self.plan.batch.body(&values);
+                let (method, together) = (self.plan.method.clone(), &records[..values.len()]);
+                self.deliver(method, target, body, together).await?;
+                return Ok(values.len());
+            }
+        }
+        Ok(1)
+    }
+}
+
+#[async_trait]
+impl SinkTask for Task {
+    async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
+        let mut done = self.progress.begin(records);
+        if done < records.len() {
+            self.retries.wait().await;
+        }
+        let (mut failed_at, until) = (done, self.retries.now() + PUT_MAX);
+        while done < records.len() {
+            match self.take_some(&records[done..]).await {
+                Ok(count) => done += count,
+                // The other side took records since it was busy last, so it will soon take more. The
+                // runtime would wait longer each time.
+                Err(Error::Retry(_)) if done > failed_at && self.retries.now() < until => {
+                    failed_at = done;
+                    self.retries.wait().await;
+                }
+                Err(error) => return Err(error),
+            }
+            self.progress.reached(done);
+        }
+        self.progress.finish();
+        Ok(())
+    }
+
+    async fn flush(
+        &mut self,
+        read: &BTreeMap<TopicPartition, i64>,
+    ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
+        Ok(read.clone())
+    }
+
+    /// What comes next may begin alike and be another batch.
+    async fn close(&mut self, _: &[TopicPartition]) {
+        self.progress.finish();
+    }
+}
+
+#[cfg(test)]
+#[path = "tests.rs"]
+mod tests;

@@ -1,0 +1,399 @@
+//! PostgreSQL.
+//!
+//! Every column travels as an array of texts, and the server reads each text as the column's type.
+//! So one prepared statement serves batches of any size, and every type that PostgreSQL can read
+//! from text works, also those of extensions.
+
+use std::collections::HashMap;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use connector_io::{Stream, Trust, Unreachable};
+use env::Env;
+use futures_core::Stream as _;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::{Client, Column, Config, Error, NoTls, SimpleQueryMessage, Statement};
+
+use crate::address::{Server, Tls};
+use crate::database::{Database, Rows, Trouble, Verb};
+use crate::dialect::Dialect;
+use crate::meaning::Cell;
+use crate::source::{Form, PartSender, Query, ResultColumn};
+use crate::table::{Existing, TableName};
+use crate::written::{date, time, timestamp};
+use crate::zone::Zone;
+
+const LIMIT: Duration = Duration::from_secs(10);
+/// Prepared statements are forgotten when there are more.
+const STATEMENTS_MAX: usize = 200;
+const SQL: Dialect = Dialect::Postgres;
+
+pub(crate) struct Postgres {
+    client: Client,
+    statements: HashMap<String, Statement>,
+}
+
+impl Postgres {
+    pub(crate) async fn connect(env: &Env, server: &Server, zone: &Zone) -> Result<Self, Trouble> {
+        let mut failed = Trouble::Away("no host is named".to_owned());
+        for (host, port) in &server.hosts {
+            match Self::connect_to(env, server, host, *port, zone).await {
+                Ok(connected) => return Ok(connected),
+                Err(error) => failed = error,
+            }
+        }
+        Err(failed)
+    }
+
+    async fn connect_to(
+        env: &Env,
+        server: &Server,
+        host: &str,
+        port: u16,
+        zone: &Zone,
+    ) -> Result<Self, Trouble> {
+        let stream = connector_io::connect(env, host, port, LIMIT).await.map_err(away)?;
+        let stream = secure(env, stream, &server.tls, host).await?;
+        let mut config = Config::new();
+        config.user(&server.user).application_name("ottla");
+        if let Some(password) = &server.password {
+            config.password(password);
+        }
+        if let Some(database) = &server.database {
+            config.dbname(database);
+        }
+        let login = tokio::time::timeout(LIMIT, config.connect_raw(stream, NoTls)).await;
+        let late = || Trouble::Away(format!("{host}:{port} does not answer a login"));
+        let (client, connection) = login.map_err(|_| late())?.map_err(|error| trouble(&error))?;
+        // It ends with the client. Failures reach whoever waits for an answer.
+        drop(env.spawn("postgres connection", async { drop(connection.await) }));
+        let mut connected = Postgres { client, statements: HashMap::new() };
+        let quoted = zone.name.replace('\'', "''");
+        connected.execute(&format!("SET TimeZone = '{quoted}'")).await?;
+        if let Some(schema) = server.parameter("currentSchema") {
+            let schemas = SQL.list(schema.split(',').map(str::trim));
+            connected.execute(&format!("SET search_path = {schemas}")).await?;
+        }
+        Ok(connected)
+    }
+
+    /// Describes the columns of a result, also by what their tables say of them.
+    async fn result_columns(
+        &mut self,
+        statement: &Statement,
+    ) -> Result<Vec<ResultColumn>, Trouble> {
+        let facts = "SELECT coalesce(attnotnull, false), coalesce(attidentity <> '' OR
+                 pg_get_expr(d.adbin, d.adrelid) LIKE 'nextval(%', false)
+             FROM unnest($1::oid[], $2::int2[]) WITH ORDINALITY AS c(relation, number, place)
+             LEFT JOIN pg_attribute ON attrelid = relation AND attnum = number
+             LEFT JOIN pg_attrdef d ON d.adrelid = relation AND d.adnum = number ORDER BY place";
+        let facts = self.prepare(facts.to_owned()).await?;
+        let columns = statement.columns();
+        let tables: Vec<u32> = columns.iter().map(|at| at.table_oid().unwrap_or(0)).collect();
+        let numbers: Vec<i16> = columns.iter().map(|at| at.column_id().unwrap_or(0)).collect();
+        let found = self.client.query(&facts, &[&tables, &numbers]).await;
+        let found = found.map_err(|error| trouble(&error))?;
+        let described = columns.iter().zip(&found).map(|(column, row)| {
+            Ok(ResultColumn {
+                name: column.name().to_owned(),
+                form: form(column),
+                optional: !row.try_get::<_, bool>(0)?,
+                counts: row.try_get(1)?,
+            })
+        });
+        described.collect::<Result<_, Error>>().map_err(|error| trouble(&error))
+    }
+
+    async fn prepare(&mut self, text: String) -> Result<Statement, Trouble> {
+        if let Some(known) = self.statements.get(&text) {
+            return Ok(known.clone());
+        }
+        if self.statements.len() >= STATEMENTS_MAX {
+            self.statements.clear();
+        }
+        let statement = self.client.prepare(&text).await.map_err(|error| trouble(&error))?;
+        self.statements.insert(text, statement.clone());
+        Ok(statement)
+    }
+}
+
+/// What is in a column of a result.
+fn form(column: &Column) -> Form {
+    match *column.type_() {
+        Type::BOOL => Form::Boolean,
+        Type::INT2 => Form::Int16,
+        Type::INT4 => Form::Int32,
+        Type::INT8 | Type::OID => Form::Int64,
+        Type::FLOAT4 => Form::Float32,
+        Type::FLOAT8 => Form::Float64,
+        Type::NUMERIC => match column.type_modifier() - 4 {
+            ..0 => Form::Number { precision: 0, scale: None },
+            size => Form::Number {
+                precision: (size >> 16).unsigned_abs(),
+                // Eleven bits with a sign.
+                scale: Some(((size & 0x7ff) ^ 0x400) - 0x400),
+            },
+        },
+        Type::DATE => Form::Date,
+        Type::TIME => Form::Time,
+        Type::TIMESTAMP | Type::TIMESTAMPTZ => Form::Timestamp,
+        Type::BYTEA => Form::Hex,
+        _ => Form::Text,
+    }
+}
+
+/// Asks the server for TLS as the settings want it.
+async fn secure(env: &Env, mut stream: Stream, tls: &Tls, host: &str) -> Result<Stream, Trouble> {
+    const REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
+    if *tls == Tls::Never {
+        return Ok(stream);
+    }
+    let broken = |error: std::io::Error| Trouble::Away(format!("{host}: {error}"));
+    stream.write_all(&REQUEST).await.map_err(broken)?;
+    let answer = tokio::time::timeout(LIMIT, stream.read_u8()).await;
+    let late = || Trouble::Away(format!("{host} does not answer; is it PostgreSQL?"));
+    match answer.map_err(|_| late())?.map_err(broken)? {
+        b'S' => {}
+        b'N' if *tls == Tls::Prefer => return Ok(stream),
+        b'N' => return Err(Trouble::Tls(format!("{host} does not speak TLS"))),
+        _ => return Err(Trouble::Hopeless(format!("{host} is no PostgreSQL server"))),
+    }
+    let trust = trust(env, tls).map_err(Trouble::Tls)?;
+    stream.secure(&trust, host, LIMIT).await.map_err(|error| Trouble::Tls(error.to_string()))
+}
+
+fn trust(env: &Env, tls: &Tls) -> Result<Trust, String> {
+    let (root, any_name) = match tls {
+        Tls::Never | Tls::Prefer | Tls::Require => return Ok(Trust::anyone()),
+        Tls::Authority(root) => (root, true),
+        Tls::Full(root) => (root, false),
+    };
+    let get = |name: &str| match name {
+        "ssl.truststore.location" => root.clone(),
+        "ssl.endpoint.identification.algorithm" if any_name => Some(String::new()),
+        _ => None,
+    };
+    Trust::settings(env.files(), get).map_err(|error| error.to_string())
+}
+
+fn away(error: Unreachable) -> Trouble {
+    Trouble::Away(error.to_string())
+}
+
+fn trouble(error: &Error) -> Trouble {
+    let Some(answer) = error.as_db_error() else {
+        let source = std::error::Error::source(error).map(|source| format!(": {source}"));
+        return Trouble::Away(format!("{error}{}", source.unwrap_or_default()));
+    };
+    let detail = answer.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
+    let text = format!("PostgreSQL says: {}{detail}", answer.message());
+    let code = answer.code().code();
+    match &code[..2] {
+        // Connections, rolled back, resources, intervention, system; and a replica that took over.
+        "08" | "40" | "53" | "55" | "57" | "58" | "XX" => Trouble::Away(text),
+        _ if code == "25006" => Trouble::Away(text),
+        "21" | "22" | "23" | "42" if code != "42501" => Trouble::Refused(text),
+        _ => Trouble::Hopeless(text),
+    }
+}
+
+fn statement(rows: &Rows<'_>) -> String {
+    let Rows { verb, table, columns, keys, .. } = rows;
+    let table = SQL.table(table);
+    let quoted: Vec<String> = columns.iter().map(|column| SQL.quote(&column.name)).collect();
+    let arrays = (1..=columns.len()).map(|at| format!("${at}::text[]")).collect::<Vec<_>>();
+    let names = (1..=columns.len()).map(|at| format!("c{at}")).collect::<Vec<_>>();
+    let from = format!("unnest({}) AS u({})", arrays.join(", "), names.join(", "));
+    let read = |at: usize| format!("u.c{}::{}", at + 1, columns[at].type_name);
+    let matching = || {
+        let pairs = (0..*keys).map(|at| format!("t.{} = {}", quoted[at], read(at)));
+        pairs.collect::<Vec<_>>().join(" AND ")
+    };
+    match verb {
+        Verb::Delete => format!("DELETE FROM {table} AS t USING {from} WHERE {}", matching()),
+        Verb::Update => {
+            let set = (*keys..columns.len()).map(|at| format!("{} = {}", quoted[at], read(at)));
+            let set = set.collect::<Vec<_>>().join(", ");
+            format!("UPDATE {table} AS t SET {set} FROM {from} WHERE {}", matching())
+        }
+        Verb::Insert | Verb::Upsert => {
+            let values = (0..columns.len()).map(read).collect::<Vec<_>>().join(", ");
+            let insert =
+                format!("INSERT INTO {table} ({}) SELECT {values} FROM {from}", quoted.join(", "));
+            if *verb == Verb::Insert {
+                return insert;
+            }
+            let key = quoted[..*keys].join(", ");
+            let set = quoted[*keys..].iter().map(|name| format!("{name} = EXCLUDED.{name}"));
+            let set = set.collect::<Vec<_>>().join(", ");
+            match set.is_empty() {
+                true => format!("{insert} ON CONFLICT ({key}) DO NOTHING"),
+                false => format!("{insert} ON CONFLICT ({key}) DO UPDATE SET {set}"),
+            }
+        }
+    }
+}
+
+/// Writes a value as PostgreSQL reads it.
+fn text(cell: &Cell) -> Option<String> {
+    Some(match cell {
+        Cell::Null => return None,
+        Cell::Boolean(value) => value.to_string(),
+        Cell::Integer(value) => value.to_string(),
+        Cell::Float32(value) => format!("{value:?}"),
+        Cell::Float64(value) => format!("{value:?}"),
+        Cell::Text(text) => text.to_string(),
+        Cell::Bytes(bytes) => hex(bytes),
+        Cell::Decimal(text) => text.clone(),
+        Cell::Date(days) => date(*days),
+        Cell::Time(micros) => time(*micros),
+        Cell::Timestamp(micros) => timestamp(*micros),
+        Cell::Instant(micros) => match timestamp(*micros) {
+            text if text.ends_with(" BC") => text.replace(" BC", "+00 BC"),
+            text => format!("{text}+00"),
+        },
+        Cell::Array(cells) => {
+            let each = cells.iter().map(|cell| match (cell, text(cell)) {
+                (_, None) => "NULL".to_owned(),
+                (Cell::Array(_), Some(text)) => text,
+                (_, Some(text)) => {
+                    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+                }
+            });
+            format!("{{{}}}", each.collect::<Vec<_>>().join(","))
+        }
+    })
+}
+
+fn hex(bytes: &[u8]) -> String {
+    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+    let mut text = String::with_capacity(2 + bytes.len() * 2);
+    text.push_str("\\x");
+    for byte in bytes {
+        text.push(char::from(DIGITS[usize::from(byte >> 4)]));
+        text.push(char::from(DIGITS[usize::from(byte & 15)]));
+    }
+    text
+}
+
+#[async_trait]
+impl Database for Postgres {
+    async fn columns(&mut self, table: &TableName) -> Result<Vec<Existing>, Trouble> {
+        let query =
+            "SELECT a.attname::text, quote_ident(n.nspname) || '.' || quote_ident(t.typname)
+             FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+             JOIN pg_namespace n ON n.oid = t.typnamespace
+             WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped
+             ORDER BY a.attnum";
+        let statement = self.prepare(query.to_owned()).await?;
+        let rows = self.client.query(&statement, &[&SQL.table(table)]).await;
+        let rows = rows.map_err(|error| trouble(&error))?;
+        let read = |row: &tokio_postgres::Row| {
+            Ok(Existing { name: row.try_get(0)?, type_name: row.try_get(1)? })
+        };
+        let columns: Result<_, Error> = rows.iter().map(read).collect();
+        columns.map_err(|error| trouble(&error))
+    }
+
+    async fn execute(&mut self, statement: &str) -> Result<(), Trouble> {
+        self.client.batch_execute(statement).await.map_err(|error| trouble(&error))
+    }
+
+    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), Trouble> {
+        let statement = self.prepare(statement(rows)).await?;
+        let columns: Vec<Vec<Option<String>>> = (0..rows.columns.len())
+            .map(|at| rows.cells.iter().map(|row| text(&row[at])).collect())
+            .collect();
+        let values: Vec<&(dyn ToSql + Sync)> =
+            columns.iter().map(|column| column as &(dyn ToSql + Sync)).collect();
+        self.client.execute(&statement, &values).await.map_err(|error| trouble(&error))?;
+        Ok(())
+    }
+
+    /// The simple protocol gives texts, also of types that only extensions know.
+    async fn read(&mut self, query: &Query, mut result: PartSender) -> Result<(), Trouble> {
+        let wrong = |error: Error| trouble(&error);
+        let statement = self.client.prepare(&query.text).await.map_err(wrong)?;
+        let columns = self.result_columns(&statement).await?;
+        let count = columns.len();
+        result.columns(columns).await?;
+        let mut rows = pin!(self.client.simple_query_raw(&query.text).await.map_err(wrong)?);
+        while let Some(message) = poll_fn(|context| rows.as_mut().poll_next(context)).await {
+            if let SimpleQueryMessage::Row(row) = message.map_err(wrong)? {
+                let text = |at| row.get(at).map(|text: &str| text.as_bytes().to_vec());
+                result.row((0..count).map(text).collect()).await?;
+            }
+        }
+        result.end().await
+    }
+
+    async fn version(&mut self) -> Result<String, Trouble> {
+        let row = self.client.query_one("SELECT current_setting('server_version')", &[]).await;
+        let version = row.and_then(|row| row.try_get::<_, String>(0));
+        version.map(|v| format!("PostgreSQL {v}")).map_err(|error| trouble(&error))
+    }
+
+    async fn missing_rights(
+        &mut self,
+        table: &TableName,
+        exists: bool,
+    ) -> Result<Option<String>, Trouble> {
+        let (query, name) = match (exists, &table.schema) {
+            (true, _) => (
+                "SELECT has_table_privilege($1, 'INSERT') AND has_table_privilege($1, 'SELECT')",
+                SQL.table(table),
+            ),
+            (false, Some(schema)) => ("SELECT has_schema_privilege($1, 'CREATE')", schema.clone()),
+            (false, None) => (
+                "SELECT coalesce(has_schema_privilege(current_schema(), 'CREATE'), false)
+                    OR $1::text IS NULL",
+                String::new(),
+            ),
+        };
+        let row = self.client.query_one(query, &[&name]).await;
+        let allowed: Result<bool, Error> = row.and_then(|row| row.try_get(0));
+        Ok(match (allowed.map_err(|error| trouble(&error))?, exists) {
+            (true, _) => None,
+            (false, true) => {
+                Some(format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {name} is missing"))
+            }
+            (false, false) => Some("GRANT CREATE ON the schema is missing".to_owned()),
+        })
+    }
+
+    async fn close(&mut self) {
+        self.statements.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn names_and_values_stay_what_they_are() {
+        let table = TableName { schema: Some("s".to_owned()), name: "a\"; DROP".to_owned() };
+        let existing = |name: &str, type_name: &str| Existing {
+            name: name.to_owned(),
+            type_name: type_name.to_owned(),
+        };
+        let columns = [existing("id", "pg_catalog.int4"), existing("x\"y", "pg_catalog.text")];
+        let columns: Vec<&Existing> = columns.iter().collect();
+        let rows = |verb| Rows { verb, table: &table, columns: &columns, keys: 1, cells: &[] };
+        assert_eq!(
+            statement(&rows(Verb::Upsert)),
+            "INSERT INTO \"s\".\"a\"\"; DROP\" (\"id\", \"x\"\"y\") \
+             SELECT u.c1::pg_catalog.int4, u.c2::pg_catalog.text \
+             FROM unnest($1::text[], $2::text[]) AS u(c1, c2) \
+             ON CONFLICT (\"id\") DO UPDATE SET \"x\"\"y\" = EXCLUDED.\"x\"\"y\""
+        );
+        let array = Cell::Array(vec![Cell::Text(Arc::from("a\"\\,{")), Cell::Null]);
+        assert_eq!(text(&array).as_deref(), Some("{\"a\\\"\\\\,{\",NULL}"));
+        assert_eq!(text(&Cell::Bytes(vec![0, 255].into())).as_deref(), Some("\\x00ff"));
+    }
+}

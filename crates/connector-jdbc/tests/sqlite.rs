@@ -1,0 +1,180 @@
+//! Whole batches into a file of SQLite, which needs no server.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use async_trait::async_trait;
+use connector::{
+    Data, Error, Errors, Kind, Original, Outcome, Record, Refused, Schema, Settings, Sink,
+    SinkRecord, TopicPartition, Value,
+};
+use env::{Env, OsOptions};
+use rusqlite::Connection;
+
+/// A file that is deleted at the end.
+struct File(PathBuf);
+
+impl File {
+    fn new(name: &str) -> Self {
+        let name = format!("ottla-sink-{}-{name}.db", std::process::id());
+        let path = std::env::temp_dir().join(name);
+        drop(std::fs::remove_file(&path));
+        File(path)
+    }
+
+    fn rows(&self, query: &str) -> Vec<String> {
+        let connection = Connection::open(&self.0).expect("a database");
+        let mut query = connection.prepare(query).expect("a query");
+        let rows = query.query_map([], |row| row.get::<_, String>(0)).expect("rows");
+        rows.map(|row| row.expect("a text")).collect()
+    }
+}
+
+impl Drop for File {
+    fn drop(&mut self) {
+        drop(std::fs::remove_file(&self.0));
+    }
+}
+
+#[derive(Default)]
+struct Reported(Mutex<Vec<(i64, String)>>);
+
+#[async_trait]
+impl Errors for Reported {
+    async fn report(&self, record: &SinkRecord, reason: Refused) -> Result<(), Error> {
+        let mut reported = self.0.lock().expect("no panic");
+        reported.push((record.offset, reason.to_string()));
+        Ok(())
+    }
+}
+
+fn sink(env: &Env, class: &str) -> Box<dyn Sink> {
+    let mut sinks = connector_jdbc::sinks(env).into_iter();
+    sinks.find(|sink| sink.description().class == class).expect("a sink")
+}
+
+fn settings(file: &Path, more: &[(&str, &str)]) -> Settings {
+    let url = format!("jdbc:sqlite:{}", file.display());
+    let mut values = BTreeMap::from([("connection.url".to_owned(), url)]);
+    values.extend(more.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+    Settings::from(values)
+}
+
+fn key(id: i64) -> Data {
+    let schema = Schema::of_fields([("id", Schema::new(Kind::Int64))]);
+    Data::new(Arc::new(schema), Value::Struct(vec![Value::Int64(id)]))
+}
+
+fn record(offset: i64, key: Data, value: Data) -> SinkRecord {
+    SinkRecord {
+        record: Record {
+            topic: "orders".into(),
+            partition: Some(0),
+            key,
+            value,
+            headers: Vec::new(),
+            timestamp: None,
+        },
+        origin: TopicPartition { topic: "orders".into(), partition: 0 },
+        offset,
+        original: Original::default(),
+    }
+}
+
+const UPSERT: &[(&str, &str)] = &[
+    ("insert.mode", "upsert"),
+    ("pk.mode", "record_key"),
+    ("delete.enabled", "true"),
+    ("auto.create", "true"),
+    ("auto.evolve", "true"),
+];
+
+#[test]
+fn tables_are_created_and_follow_the_records() {
+    let (file, env) = (File::new("upsert"), Env::os(&OsOptions::default()).expect("threads"));
+    let sink = sink(&env, "io.confluent.connect.jdbc.JdbcSinkConnector");
+    let old = Arc::new(Schema::of_fields([
+        ("id", Schema::new(Kind::Int64)),
+        ("it's \"here\"", Schema::new(Kind::String).optional()),
+    ]));
+    let new = Arc::new(Schema::of_fields([
+        ("id", Schema::new(Kind::Int64)),
+        ("it's \"here\"", Schema::new(Kind::String).optional()),
+        ("more", Schema::new(Kind::Float64).optional()),
+    ]));
+    let row = |id: i64, text: &str| {
+        Data::new(Arc::clone(&old), Value::Struct(vec![Value::Int64(id), Value::text(text)]))
+    };
+    let longer = |id: i64, text: &str, more: f64| {
+        let values = vec![Value::Int64(id), Value::text(text), Value::Float64(more)];
+        Data::new(Arc::clone(&new), Value::Struct(values))
+    };
+    let reported = Arc::new(Reported::default());
+    env.block_on(async {
+        let settings = settings(&file.0, UPSERT);
+        let mut task = sink.start(settings, Arc::clone(&reported) as _).await.expect("a task");
+        let batch = [
+            record(0, key(1), row(1, "a'; DROP TABLE orders; --")),
+            record(1, key(2), row(2, "b")),
+            record(2, key(1), longer(1, "c", 0.5)),
+            record(3, key(2), Data::NULL),
+            record(4, Data::NULL, row(3, "no key")),
+            record(5, key(4), Data::plain(Value::text("no schema"))),
+        ];
+        // The same records come again after a failure, and change nothing more.
+        task.put(&batch).await.expect("written");
+        task.put(&batch).await.expect("written");
+        task.stop().await;
+    });
+    let rows = file.rows("SELECT id || ' ' || \"it's \"\"here\"\"\" || ' ' || more FROM orders");
+    assert_eq!(rows, ["1 c 0.5"]);
+    let reported = reported.0.lock().expect("no panic");
+    let offsets: Vec<i64> = reported.iter().map(|(offset, _)| *offset).collect();
+    assert_eq!(offsets, [4, 5, 4, 5]);
+    assert!(reported[0].1.contains("no key"), "{}", reported[0].1);
+    assert!(reported[1].1.contains("schemas.enable=true"), "{}", reported[1].1);
+}
+
+#[test]
+fn what_the_database_refuses_is_reported_alone() {
+    let (file, env) = (File::new("refused"), Env::os(&OsOptions::default()).expect("threads"));
+    let connection = Connection::open(&file.0).expect("a database");
+    let table = "CREATE TABLE orders (id INTEGER PRIMARY KEY, x INTEGER CHECK (x % 7 > 0)) STRICT";
+    connection.execute(table, []).expect("a table");
+    let sink = sink(&env, "io.debezium.connector.jdbc.JdbcSinkConnector");
+    let schema = Arc::new(Schema::of_fields([("x", Schema::new(Kind::Int64))]));
+    let batch: Vec<SinkRecord> = (0..50)
+        .map(|id| {
+            let value = Data::new(Arc::clone(&schema), Value::Struct(vec![Value::Int64(id)]));
+            record(id, key(id), value)
+        })
+        .collect();
+    let reported = Arc::new(Reported::default());
+    env.block_on(async {
+        let more = [("insert.mode", "insert"), ("primary.key.mode", "record_key")];
+        let settings = settings(&file.0, &more);
+        let mut task = sink.start(settings, Arc::clone(&reported) as _).await.expect("a task");
+        task.put(&batch).await.expect("written");
+        task.stop().await;
+    });
+    let reported = reported.0.lock().expect("no panic");
+    let offsets: Vec<i64> = reported.iter().map(|(offset, _)| *offset).collect();
+    assert_eq!(offsets, [0, 7, 14, 21, 28, 35, 42, 49]);
+    assert_eq!(file.rows("SELECT CAST(count(*) AS TEXT) FROM orders"), ["42"]);
+}
+
+#[test]
+fn the_test_of_a_connection_changes_nothing() {
+    let (file, env) = (File::new("test"), Env::os(&OsOptions::default()).expect("threads"));
+    let sink = sink(&env, "io.confluent.connect.jdbc.JdbcSinkConnector");
+    let outcomes = |settings: &Settings| {
+        let report = env.block_on(sink.test(settings));
+        report.steps.iter().map(|step| (step.name, step.outcome)).collect::<Vec<_>>()
+    };
+    let missing = settings(&file.0, &[("topics", "orders")]);
+    assert_eq!(outcomes(&missing), [("file", Outcome::Good), ("tables", Outcome::Bad)]);
+    assert!(!file.0.exists());
+    drop(Connection::open(&file.0).expect("a database").execute("CREATE TABLE x (y)", []));
+    assert_eq!(outcomes(&missing).last(), Some(&("tables", Outcome::Bad)));
+}

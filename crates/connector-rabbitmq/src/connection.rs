@@ -1,0 +1,408 @@
+//! A connection with its login and one channel.
+
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use connector::Refused;
+use connector_io::{Stream, Trust};
+use env::{Env, Instant};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
+
+use crate::frame::{self, Frame, Name, name, put_heartbeat, put_method};
+use crate::properties::Properties;
+use crate::settings::Address;
+use crate::trouble::Trouble;
+use crate::values::{Input, put_long, put_short, put_table};
+
+/// The number of bytes to read at a time.
+const READ: usize = 64 << 10;
+/// The largest frame that is offered; it is what RabbitMQ offers, too.
+const FRAME_MAX: u32 = 128 << 10;
+/// RabbitMQ takes no larger message, whatever its settings.
+const MESSAGE_BYTES_MAX: u64 = 512 << 20;
+/// The silence of a connection without heartbeats.
+const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
+/// How long a polite end may take.
+const CLOSE_MAX: Duration = Duration::from_secs(2);
+
+/// A message, or one that came back.
+#[derive(Debug)]
+pub(crate) struct Message {
+    /// The arguments of the method that brought it.
+    pub(crate) arguments: Bytes,
+    pub(crate) properties: Properties,
+    pub(crate) body: Bytes,
+}
+
+/// What the server says.
+#[derive(Debug)]
+pub(crate) enum Event {
+    Delivered(Message),
+    /// A message that no queue takes.
+    Returned(Message),
+    /// What became of a message, or of all up to it.
+    Confirmed {
+        tag: u64,
+        with_earlier: bool,
+        is_taken: bool,
+    },
+    /// Anything else, which answers a request.
+    Answer(Name, Bytes),
+}
+
+/// A message whose frames are still coming.
+#[derive(Debug)]
+struct Partial {
+    name: Name,
+    arguments: Bytes,
+    properties: Option<Properties>,
+    missing: u64,
+    body: BytesMut,
+}
+
+#[derive(Debug)]
+pub(crate) struct Connection {
+    env: Env,
+    reader: ReadHalf<Stream>,
+    writer: WriteHalf<Stream>,
+    input: BytesMut,
+    output: Vec<u8>,
+    /// Whether the last bytes may still wait in the layer of TLS.
+    is_unflushed: bool,
+    partial: Option<Partial>,
+    frame_max: usize,
+    /// After half of it something is sent; after twice without a byte the server is gone.
+    heartbeat: Duration,
+    heard_at: Instant,
+    sent_at: Instant,
+    published: u64,
+    /// Why the server takes no messages now.
+    pub(crate) blocked: Option<String>,
+}
+
+impl Connection {
+    /// Connects, logs in, and opens the channel.
+    pub(crate) async fn open(env: &Env, address: &Address) -> Result<Self, Trouble> {
+        let Address { host, port, connect_limit, .. } = address;
+        let away = |error: connector_io::Unreachable| Trouble::Away(error.to_string());
+        let mut stream =
+            connector_io::connect(env, host, *port, *connect_limit).await.map_err(away)?;
+        if let Some(get) = address.tls() {
+            let trust = Trust::settings(env.files(), get);
+            let trust = trust.map_err(|error| Trouble::Tls(error.to_string()))?;
+            let secured = stream.secure(&trust, host, *connect_limit).await;
+            stream = secured.map_err(|error| Trouble::Tls(error.to_string()))?;
+        }
+        let (reader, writer) = tokio::io::split(stream);
+        let mut connection = Connection {
+            env: env.clone(),
+            reader,
+            writer,
+            input: BytesMut::new(),
+            output: b"AMQP\x00\x00\x09\x01".to_vec(),
+            is_unflushed: false,
+            partial: None,
+            frame_max: FRAME_MAX as usize,
+            heartbeat: NEVER,
+            heard_at: env.now(),
+            sent_at: env.now(),
+            published: 0,
+            blocked: None,
+        };
+        let limit = address.handshake_limit;
+        let opened = tokio::time::timeout(limit, connection.log_in(address)).await;
+        let late =
+            || Trouble::Away(format!("{host} does not answer within {} ms", limit.as_millis()));
+        opened.map_err(|_| late())??;
+        Ok(connection)
+    }
+
+    async fn log_in(&mut self, address: &Address) -> Result<(), Trouble> {
+        let start = self.answer(name::START).await.map_err(|trouble| match trouble {
+            Trouble::Away(text) => Trouble::Away(format!("{text}; is {} its port?", address.port)),
+            other => other,
+        })?;
+        let mut start = Input(&start);
+        start.u16()?;
+        start.table()?;
+        let mechanisms = String::from_utf8_lossy(start.long()?).into_owned();
+        if !mechanisms.split(' ').any(|known| known == "PLAIN") {
+            let text = format!("RabbitMQ takes no passwords here, only {mechanisms}: enable PLAIN");
+            return Err(Trouble::Login(text));
+        }
+        self.send(name::START_OK, &credentials(address));
+        let tune = self.answer(name::TUNE).await.map_err(|trouble| match trouble {
+            Trouble::Refused { text, .. } => refused_login(address, &text),
+            other => other,
+        })?;
+        let mut tune = Input(&tune);
+        let (_, frame_max, heartbeat) = (tune.u16()?, tune.u32()?, tune.u16()?);
+        // Either side may ask for less; zero is no limit, and no heartbeats.
+        let least = |a: u32, b: u32| if a == 0 || b == 0 { a.max(b) } else { a.min(b) };
+        let frame_max = least(frame_max, FRAME_MAX);
+        let heartbeat = least(heartbeat.into(), address.heartbeat.into());
+        let mut arguments = Vec::new();
+        arguments.put_u16(1);
+        arguments.put_u32(frame_max);
+        arguments.put_u16(u16::try_from(heartbeat).unwrap_or(u16::MAX));
+        self.send(name::TUNE_OK, &arguments);
+        // The standard has no smaller frames.
+        self.frame_max = usize::try_from(frame_max).unwrap_or_default().max(4_096);
+        if heartbeat > 0 {
+            self.heartbeat = Duration::from_secs(heartbeat.into());
+        }
+        let mut arguments = Vec::new();
+        put_short(&mut arguments, &address.virtual_host);
+        arguments.put_slice(&[0, 0]);
+        self.call(name::OPEN, &arguments, name::OPEN_OK).await?;
+        self.call(name::CHANNEL_OPEN, &[0], name::CHANNEL_OPEN_OK).await?;
+        Ok(())
+    }
+
+    /// Leaves a method to be sent while the next event is awaited.
+    pub(crate) fn send(&mut self, name: Name, arguments: &[u8]) {
+        put_method(&mut self.output, name, arguments);
+    }
+
+    /// Sends a request and waits for its answer.
+    pub(crate) async fn call(
+        &mut self,
+        name: Name,
+        arguments: &[u8],
+        answer: Name,
+    ) -> Result<Bytes, Trouble> {
+        self.send(name, arguments);
+        self.answer(answer).await
+    }
+
+    async fn answer(&mut self, wanted: Name) -> Result<Bytes, Trouble> {
+        match self.event().await? {
+            Event::Answer(name, arguments) if name == wanted => Ok(arguments),
+            _ => Err(Trouble::strange()),
+        }
+    }
+
+    /// Leaves a message to be sent, and returns the number by which it will be confirmed. It comes
+    /// back if no queue takes it.
+    ///
+    /// # Errors
+    /// The message has no form in AMQP.
+    pub(crate) fn publish(
+        &mut self,
+        exchange: &str,
+        routing_key: &str,
+        properties: &Properties,
+        body: &[u8],
+    ) -> Result<u64, Refused> {
+        let at = self.output.len();
+        let mut arguments = vec![0, 0];
+        put_short(&mut arguments, exchange);
+        put_short(&mut arguments, routing_key);
+        // Mandatory, and not immediate.
+        arguments.put_u8(1);
+        self.send(name::PUBLISH, &arguments);
+        let frame_max = self.frame_max;
+        let put = frame::put_content(&mut self.output, body, frame_max, |out| {
+            let begins = out.len();
+            properties.write(out)?;
+            if out.len() - begins > frame_max - 64 {
+                let text = format!("its headers are larger than RabbitMQ's frame_max, {frame_max}");
+                return Err(Refused(text));
+            }
+            Ok(())
+        });
+        put.inspect_err(|_| self.output.truncate(at))?;
+        self.published += 1;
+        Ok(self.published)
+    }
+
+    /// How many bytes wait to be sent.
+    pub(crate) fn waiting(&self) -> usize {
+        self.output.len()
+    }
+
+    /// Sends what waits and returns what the server says next. Dropping the future loses nothing.
+    pub(crate) async fn event(&mut self) -> Result<Event, Trouble> {
+        loop {
+            while let Some(frame) = Frame::take(&mut self.input, self.frame_max)? {
+                if let Some(event) = self.accept(frame)? {
+                    return Ok(event);
+                }
+            }
+            self.exchange(true).await?;
+        }
+    }
+
+    /// Sends what waits, and heartbeats, but reads nothing. It ends only if the connection breaks.
+    pub(crate) async fn rest(&mut self) -> Trouble {
+        loop {
+            if let Err(trouble) = self.exchange(false).await {
+                return trouble;
+            }
+        }
+    }
+
+    /// Keeps a connection alive that nobody uses now: does what is due, and waits for nothing.
+    pub(crate) async fn tend(&mut self) -> Result<(), Trouble> {
+        tokio::select! {
+            biased;
+            event = self.event() => event.and_then(|_| Err(Trouble::strange())),
+            () = std::future::ready(()) => Ok(()),
+        }
+    }
+
+    /// Waits until something is sent, received, or due.
+    async fn exchange(&mut self, reads: bool) -> Result<(), Trouble> {
+        let broken =
+            |error: std::io::Error| Trouble::Away(format!("the connection broke: {error}"));
+        let beat_at = self.sent_at + self.heartbeat / 2;
+        if self.output.is_empty() && self.env.now() >= beat_at {
+            put_heartbeat(&mut self.output);
+        }
+        let writes = !self.output.is_empty() || self.is_unflushed;
+        let gone_at = self.heard_at + self.heartbeat * 2;
+        self.input.reserve(if reads { READ } else { 0 });
+        tokio::select! {
+            biased;
+            read = self.reader.read_buf(&mut self.input), if reads => match read.map_err(broken)? {
+                0 => return Err(Trouble::Away("RabbitMQ has closed the connection".to_owned())),
+                _ => self.heard_at = self.env.now(),
+            },
+            written = write(&mut self.writer, &self.output), if writes => {
+                let written = written.map_err(broken)?;
+                self.is_unflushed = written > 0;
+                self.output.drain(..written);
+                self.sent_at = self.env.now();
+            }
+            () = self.env.sleep_until(beat_at), if !writes => {}
+            () = self.env.sleep_until(gone_at), if reads => {
+                let seconds = (self.heartbeat * 2).as_secs();
+                return Err(Trouble::Away(format!("RabbitMQ has been silent for {seconds} s")));
+            }
+        }
+        Ok(())
+    }
+
+    fn accept(&mut self, frame: Frame) -> Result<Option<Event>, Trouble> {
+        match (frame, &mut self.partial) {
+            (Frame::Heartbeat, _) => return Ok(None),
+            (Frame::Method(name, arguments), None) => return self.method(name, arguments),
+            (Frame::Header(size, properties), Some(partial)) if partial.properties.is_none() => {
+                if size > MESSAGE_BYTES_MAX {
+                    return Err(Trouble::strange());
+                }
+                partial.properties = Some(Properties::read(&mut Input(&properties))?);
+                partial.missing = size;
+            }
+            (Frame::Body(piece), Some(partial)) if partial.properties.is_some() => {
+                let rest = partial.missing.checked_sub(piece.len() as u64);
+                partial.missing = rest.ok_or_else(Trouble::strange)?;
+                partial.body.extend_from_slice(&piece);
+            }
+            _ => return Err(Trouble::strange()),
+        }
+        let is_whole = |partial: &mut Partial| partial.properties.is_some() && partial.missing == 0;
+        let Some(whole) = self.partial.take_if(is_whole) else { return Ok(None) };
+        let Partial { name, arguments, properties, body, .. } = whole;
+        let properties = properties.unwrap_or_default();
+        let message = Message { arguments, properties, body: body.freeze() };
+        Ok(Some(match name {
+            name::RETURN => Event::Returned(message),
+            _ => Event::Delivered(message),
+        }))
+    }
+
+    fn method(&mut self, name: Name, arguments: Bytes) -> Result<Option<Event>, Trouble> {
+        let mut input = Input(&arguments);
+        match name {
+            name::CLOSE | name::CHANNEL_CLOSE => {
+                let (code, text) = (input.u16()?, input.short()?);
+                return Err(Trouble::closed(code, &text));
+            }
+            name::CANCEL => {
+                let queue = input.short()?;
+                let text =
+                    format!("RabbitMQ sends no more from queue {queue}: it was deleted or moved");
+                return Err(Trouble::Away(text));
+            }
+            name::BLOCKED => self.blocked = Some(input.short()?.to_string()),
+            name::UNBLOCKED => self.blocked = None,
+            name::DELIVER | name::RETURN => {
+                let (properties, missing, body) = (None, 0, BytesMut::new());
+                self.partial = Some(Partial { name, arguments, properties, missing, body });
+            }
+            name::ACK | name::NACK => {
+                let (tag, flags) = (input.u64()?, input.u8()?);
+                let is_taken = name == name::ACK;
+                return Ok(Some(Event::Confirmed { tag, with_earlier: flags & 1 != 0, is_taken }));
+            }
+            _ => return Ok(Some(Event::Answer(name, arguments))),
+        }
+        Ok(None)
+    }
+
+    /// Sends what waits, then says goodbye, so that the server has seen all of it.
+    pub(crate) async fn close(mut self) {
+        let mut arguments = Vec::new();
+        arguments.put_u16(200);
+        put_short(&mut arguments, "done");
+        arguments.put_u32(0);
+        self.send(name::CLOSE, &arguments);
+        let ended = async {
+            while !matches!(self.event().await, Err(_) | Ok(Event::Answer(name::CLOSE_OK, _))) {}
+        };
+        // Whoever does not answer is left.
+        _ = tokio::time::timeout(CLOSE_MAX, ended).await;
+    }
+}
+
+/// Writes some of the bytes, or flushes if there are none.
+async fn write(writer: &mut WriteHalf<Stream>, bytes: &[u8]) -> std::io::Result<usize> {
+    match bytes {
+        [] => writer.flush().await.map(|()| 0),
+        bytes => match writer.write(bytes).await? {
+            0 => Err(std::io::ErrorKind::WriteZero.into()),
+            written => Ok(written),
+        },
+    }
+}
+
+/// The arguments of the login: who asks, what it understands, and the password.
+fn credentials(address: &Address) -> Vec<u8> {
+    use connector::Value;
+    let able = [
+        "authentication_failure_close",
+        "basic.nack",
+        "connection.blocked",
+        "consumer_cancel_notify",
+        "publisher_confirms",
+    ];
+    let able = able.map(|name| (Value::text(name), Value::Boolean(true)));
+    let about = [
+        ("product", Value::text("Ottla")),
+        ("version", Value::text(env!("CARGO_PKG_VERSION"))),
+        ("capabilities", Value::Map(able.into())),
+    ];
+    let mut out = Vec::new();
+    // Texts and flags all have a form.
+    _ = put_table(&mut out, about.iter().map(|(name, value)| (*name, value, None)));
+    put_short(&mut out, "PLAIN");
+    let Ok(()) = put_long::<std::convert::Infallible>(&mut out, |out| {
+        for text in [&address.username, &address.password] {
+            out.put_u8(0);
+            out.put_slice(text.as_bytes());
+        }
+        Ok(())
+    });
+    put_short(&mut out, "en_US");
+    out
+}
+
+fn refused_login(address: &Address, text: &str) -> Trouble {
+    let user = &address.username;
+    let hint = match &**user {
+        "guest" => "by default guest can log in only on the server's own machine",
+        _ => "look at rabbitmq.username and rabbitmq.password",
+    };
+    Trouble::Login(format!("RabbitMQ refuses the login of {user}: {hint}. It says: {text}"))
+}

@@ -1,0 +1,182 @@
+//! Keys of a simulated server that speaks as much of the protocol as the sink needs.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use async_trait::async_trait;
+use bytes::BytesMut;
+use connector::{
+    Assigned, Data, Error, Errors, Original, Record, Refused, Settings, Sink, SinkRecord,
+    TopicPartition, Value,
+};
+use env::{ListenOptions, Sim};
+
+/// What the server has, and whether it dies instead of ending the next transaction.
+#[derive(Debug, Default)]
+struct Server {
+    keys: BTreeMap<String, String>,
+    dies: bool,
+}
+
+impl Server {
+    /// Returns the answer to a command; `None` if the server dies.
+    fn run(&mut self, command: &[String], waiting: &mut Vec<Vec<String>>) -> Option<String> {
+        let words: Vec<&str> = command.iter().map(String::as_str).collect();
+        Some(match *words {
+            ["EXEC"] if self.dies => return None,
+            ["EXEC"] => {
+                let all = std::mem::take(waiting);
+                for command in &all {
+                    match &**command {
+                        [_, key, value] => drop(self.keys.insert(key.clone(), value.clone())),
+                        [_, key] => drop(self.keys.remove(key)),
+                        _ => panic!("{command:?}"),
+                    }
+                }
+                format!("*{}\r\n{}", all.len(), "+OK\r\n".repeat(all.len()))
+            }
+            ["SET" | "DEL", ..] => {
+                waiting.push(command.to_vec());
+                "+QUEUED\r\n".to_owned()
+            }
+            ["MGET", ref keys @ ..] => {
+                let value = |key: &&str| match self.keys.get(*key) {
+                    Some(value) => format!("${}\r\n{value}\r\n", value.len()),
+                    None => "$-1\r\n".to_owned(),
+                };
+                format!("*{}\r\n{}", keys.len(), keys.iter().map(value).collect::<String>())
+            }
+            ["AUTH", "wrong"] => "-WRONGPASS invalid password\r\n".to_owned(),
+            _ => "+OK\r\n".to_owned(),
+        })
+    }
+}
+
+fn take(input: &mut BytesMut) -> Option<Vec<String>> {
+    let text = String::from_utf8(input.to_vec()).expect("text");
+    let mut lines = text.split_inclusive("\r\n");
+    let count = lines.next()?.strip_prefix('*')?.trim_end().parse().ok()?;
+    let words: Vec<&str> = lines.skip(1).step_by(2).take(count).collect();
+    let whole = words.len() == count && words.iter().all(|word| word.ends_with("\r\n"));
+    let end = text.split_inclusive("\r\n").take(1 + 2 * count).map(str::len).sum();
+    whole.then(|| drop(input.split_to(end)))?;
+    Some(words.into_iter().map(|word| word.trim_end().to_owned()).collect())
+}
+
+async fn serve(socket: env::Socket, server: Arc<Mutex<Server>>) {
+    let (mut reader, mut writer) = socket.split();
+    let (mut input, mut waiting) = (BytesMut::new(), Vec::new());
+    loop {
+        while let Some(command) = take(&mut input) {
+            let answer = server.lock().expect("not poisoned").run(&command, &mut waiting);
+            let Some(answer) = answer else { return };
+            if writer.write_all(answer.as_bytes()).await.is_err() {
+                return;
+            }
+        }
+        input.reserve(1 << 16);
+        if !matches!(reader.read(&mut input).await, Ok(1..)) {
+            return;
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Reported(Mutex<Vec<String>>);
+
+#[async_trait]
+impl Errors for Reported {
+    async fn report(&self, _record: &SinkRecord, reason: Refused) -> Result<(), Error> {
+        self.0.lock().expect("not poisoned").push(reason.0);
+        Ok(())
+    }
+}
+
+fn place() -> TopicPartition {
+    TopicPartition { topic: "prices".into(), partition: 0 }
+}
+
+fn record(offset: i64, key: Value, value: Value) -> SinkRecord {
+    SinkRecord {
+        record: Record {
+            topic: "prices".into(),
+            partition: Some(0),
+            key: Data::plain(key),
+            value: Data::plain(value),
+            headers: Vec::new(),
+            timestamp: None,
+        },
+        origin: place(),
+        offset,
+        original: Original::default(),
+    }
+}
+
+fn settings(password: &str) -> Settings {
+    let all = [("redis.hosts", "server:6379"), ("redis.password", password)];
+    let all = all.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    Settings::from(BTreeMap::from(all))
+}
+
+fn run(test: impl AsyncFnOnce(Box<dyn Sink>, Arc<Mutex<Server>>)) {
+    let sim = Sim::new(1);
+    let (node, client) = (sim.node("server"), sim.node("client"));
+    let server = Arc::<Mutex<Server>>::default();
+    sim.block_on(async {
+        let env = node.start();
+        let address = ([0, 0, 0, 0], 6379).into();
+        let port = env.network().bind(address, &ListenOptions::default()).expect("a port");
+        let listener = port.listen().expect("it listens");
+        let (inner, state) = (env.clone(), Arc::clone(&server));
+        let serving = env.spawn("server", async move {
+            loop {
+                let (socket, _) = listener.accept().await.expect("a connection");
+                drop(inner.spawn("connection", serve(socket, Arc::clone(&state))));
+            }
+        });
+        let sink = connector_redis::sinks(&client.start()).pop().expect("a sink");
+        test(sink, server).await;
+        drop(serving);
+    });
+}
+
+#[test]
+fn records_and_their_offsets_are_written_together() {
+    run(async |sink, server| {
+        let errors = Arc::<Reported>::default();
+        let mut task = sink.start(settings(""), errors.clone()).await.expect("it starts");
+        let mut partitions = Assigned::from([(place(), None)]);
+        task.open(&mut partitions).await.expect("it answers");
+        assert_eq!(partitions[&place()], None);
+
+        let records = [
+            record(3, Value::text("pear"), Value::text("1.50")),
+            record(4, Value::Null, Value::text("lost")),
+            record(5, Value::text("apple"), Value::text("2.00")),
+            record(6, Value::text("pear"), Value::Null),
+        ];
+        server.lock().expect("not poisoned").dies = true;
+        let error = task.put(&records).await.expect_err("the server dies");
+        assert!(matches!(error, Error::Retry(_)), "{error}");
+        assert_eq!(server.lock().expect("not poisoned").keys, BTreeMap::new());
+
+        server.lock().expect("not poisoned").dies = false;
+        task.put(&records).await.expect("it writes");
+        let keys = server.lock().expect("not poisoned").keys.clone();
+        let offset = r#"{"offset":6,"partition":0,"topic":"prices"}"#;
+        let wanted = [("__kafka.offset.prices.0", offset), ("apple", "2.00")];
+        assert_eq!(keys, wanted.map(|(key, value)| (key.to_owned(), value.to_owned())).into());
+        assert_eq!(errors.0.lock().expect("not poisoned").last().unwrap(), "the record has no key");
+
+        task.open(&mut partitions).await.expect("it answers");
+        assert_eq!(partitions[&place()], Some(7));
+    });
+}
+
+#[test]
+fn a_wrong_password_is_told() {
+    run(async |sink, _| {
+        let report = format!("{:?}", sink.test(&settings("wrong")).await);
+        assert!(report.contains("Redis says: WRONGPASS invalid password"), "{report}");
+    });
+}

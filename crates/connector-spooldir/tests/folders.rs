@@ -1,0 +1,244 @@
+//! Files as people have them, from a folder to records.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use connector::{Error, Settings, Source, SourceOffsets, SourceRecord};
+use convert::java_text;
+use env::{Env, OsOptions, TempDir};
+
+struct Folder {
+    env: Env,
+    folder: TempDir,
+}
+
+const CSV: &str = "SpoolDirCsvSourceConnector";
+const HEADER: (&str, &str) = ("csv.first.row.as.header", "true");
+
+impl Folder {
+    fn new(files: &[(&str, &[u8])]) -> Self {
+        let folder = TempDir::new().expect("a folder");
+        for name in ["in", "done", "bad"] {
+            fs::create_dir(folder.path().join(name)).expect("a folder");
+        }
+        for (name, content) in files {
+            fs::write(folder.path().join("in").join(name), content).expect("it is written");
+        }
+        Folder { env: Env::os(&OsOptions::default()).expect("threads start"), folder }
+    }
+
+    fn source(&self, class: &str) -> Box<dyn Source> {
+        let mut sources = connector_spooldir::sources(&self.env).into_iter();
+        sources.find(|source| source.description().class.ends_with(class)).expect("a source")
+    }
+
+    fn settings(&self, more: &[(&str, &str)]) -> Settings {
+        let path = |name: &str| self.folder.path().join(name).to_string_lossy().into_owned();
+        let mut all = BTreeMap::from([
+            ("topic".to_owned(), "t".to_owned()),
+            ("input.path".to_owned(), path("in")),
+            ("finished.path".to_owned(), path("done")),
+            ("error.path".to_owned(), path("bad")),
+        ]);
+        all.extend(more.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+        Settings::from(all)
+    }
+
+    /// The records of the first poll.
+    fn read(&self, class: &str, more: &[(&str, &str)]) -> Result<Vec<SourceRecord>, Error> {
+        self.env.block_on(async {
+            let source = self.source(class);
+            assert_eq!(source.validate(&self.settings(more)), []);
+            let started = source.start(self.settings(more), SourceOffsets::default());
+            started.await.expect("it starts").poll().await
+        })
+    }
+
+    fn names(&self, folder: &str) -> Vec<String> {
+        let entries = self.env.files().read_dir(self.folder.path().join(folder));
+        entries.expect("a folder").into_iter().map(|entry| entry.name).collect()
+    }
+}
+
+fn values(records: &[SourceRecord]) -> Vec<String> {
+    records.iter().map(|record| java_text(&record.record.value)).collect()
+}
+
+/// What a file's records are; they have two texts each.
+fn check(class: &str, more: &[(&str, &str)], content: &[u8]) {
+    let folder = Folder::new(&[("a", content)]);
+    let records = folder.read(class, more);
+    let records =
+        records.unwrap_or_else(|error| panic!("{}: {error}", String::from_utf8_lossy(content)));
+    let expected = ["Struct{id=1,name=Müller, \"A\"}", "Struct{id=2}"];
+    assert_eq!(values(&records), expected, "{}", String::from_utf8_lossy(content));
+}
+
+#[test]
+fn tables_are_read_however_they_were_saved() {
+    let plain = "id,name\n1,\"Müller, \"\"A\"\"\"\n2,\n";
+    let european = plain.replace("id,", "id;").replace("1,", "1;").replace("2,", "2;");
+    let latin = |text: &str| text.chars().map(|sign| sign as u8).collect::<Vec<_>>();
+    let wide = |text: &str| {
+        let units = "\u{feff}".encode_utf16().chain(text.encode_utf16());
+        units.flat_map(u16::to_le_bytes).collect::<Vec<_>>()
+    };
+    for content in [
+        plain.as_bytes().to_vec(),
+        european.clone().into_bytes(),
+        european.replace(';', "\t").into_bytes(),
+        plain.replace('\n', "\r\n").into_bytes(),
+        format!("\u{feff}{plain}").into_bytes(),
+        latin(plain),
+        wide(&european),
+        format!("sep=;\r\n{european}").into_bytes(),
+        format!("Customers of May\n\n{plain}").into_bytes(),
+        format!("Customers;;\n;;\n{}", european.replace('\n', ";\n")).into_bytes(),
+        plain.trim_end().as_bytes().to_vec(),
+    ] {
+        check(CSV, &[HEADER], &content);
+    }
+}
+
+#[test]
+fn values_get_the_types_of_the_schema() {
+    let schema = r#"{"type": "STRUCT", "name": "Row", "fieldSchemas": {
+        "id": {"type": "INT64"}, "at": {"type": "INT64", "name": "org.apache.kafka.connect.data.Timestamp"},
+        "price": {"type": "FLOAT64", "isOptional": true}}}"#;
+    let settings = [HEADER, ("value.schema", schema), ("schema.generation.key.fields", "id")];
+    let folder = Folder::new(&[("a.csv", b"At;ID;price;x\n2020-01-02 03:04:05;7;1.5;\n")]);
+    let records = folder.read(CSV, &settings).expect("a row");
+    let text = java_text(&records[0].record.value);
+    assert_eq!(text, "Struct{at=Thu Jan 02 03:04:05 UTC 2020,id=7,price=1.5}");
+    assert_eq!(java_text(&records[0].record.key), "Struct{id=7}");
+    // Nobody may guess what 1,234 is.
+    let folder = Folder::new(&[("a.csv", b"at;id;price\n2020-01-02;7;1,234\n")]);
+    let error = folder.read(CSV, &settings).expect_err("two meanings").to_string();
+    assert!(error.starts_with("a.csv: line 2: price is \"1,234\""), "{error}");
+}
+
+#[test]
+fn what_is_no_table_is_named() {
+    for (content, expected) in [
+        (&b"id,id\n1,2\n"[..], "two columns are called id"),
+        (b"id,name\n1,2,3\n", "line 2 has 3 fields, and the header 2"),
+        (b"id,,x\n1,2,3\n", "column 2 has no name"),
+    ] {
+        let folder = Folder::new(&[("a.csv", content)]);
+        let error = folder.read(CSV, &[HEADER]).expect_err("it is wrong").to_string();
+        assert!(error.contains(expected), "{error}");
+        assert_eq!((folder.names("in").len(), folder.names("bad")), (0, vec!["a.csv".to_owned()]));
+    }
+}
+
+#[test]
+fn json_comes_in_lines_in_arrays_and_over_many_lines() {
+    for content in [
+        "{\"a\": \"}\\\"]\", \"b\": [1, {}]}\n2\n\"x\"",
+        "[{\"a\": \"}\\\"]\", \"b\": [1, {}]}, 2, \"x\"]\n",
+        " {\n \"a\":\n \"}\\\"]\", \"b\": [1,\n {}]}\n\n2 \"x\"\n",
+    ] {
+        let folder = Folder::new(&[("a.json", content.as_bytes())]);
+        let records = folder.read("SpoolDirJsonSourceConnector", &[]).expect("values");
+        assert_eq!(values(&records), ["{a=}\"], b=[1, {}]}", "2", "x"], "{content}");
+        let texts = folder.read("SchemaLessJsonSourceConnector", &[]);
+        assert!(texts.is_ok_and(|texts| texts.len() == 3), "{content}");
+    }
+    let folder = Folder::new(&[("a.json", b"{\"a\": 1")]);
+    let error = folder.read("SpoolDirJsonSourceConnector", &[]).expect_err("half").to_string();
+    assert_eq!(error, "a.json: the file ends within a value");
+}
+
+#[test]
+fn elements_become_records() {
+    let text = "<?xml version=\"1.0\" encoding=\"ISO-8859-1\"?><!-- x --><shop xmlns=\"urn:x\">
+        <order id=\"1\"><item>M\u{fc}ller &amp; Co &#65;</item><item><![CDATA[<b>]]></item></order>
+        <order id=\"2\"/></shop>";
+    let latin: Vec<u8> = text.chars().map(|sign| sign as u8).collect();
+    let folder = Folder::new(&[("a.xml", &latin)]);
+    let records = folder.read("XmlFolderSource", &[]).expect("elements");
+    assert_eq!(values(&records), ["{id=1, item=[Müller & Co A, <b>]}", "{id=2}"]);
+    let deep = "<a>".repeat(200);
+    for (content, expected) in [
+        (format!("<x>{deep}"), "deep in one another"),
+        (
+            "<!DOCTYPE x [<!ENTITY lol \"lol\">]><x><a>&lol;</a></x>".to_owned(),
+            "&lol; is not known",
+        ),
+        ("<x><a>1</a>".to_owned(), "not complete"),
+    ] {
+        let folder = Folder::new(&[("a.xml", content.as_bytes())]);
+        let mut read = folder.read("XmlFolderSource", &[]);
+        if read.is_ok() {
+            // The fault comes after a good record.
+            read = folder.env.block_on(async {
+                let source = folder.source("XmlFolderSource");
+                let mut task = source
+                    .start(folder.settings(&[]), SourceOffsets::default())
+                    .await
+                    .expect("it starts");
+                task.poll().await.expect("a record");
+                task.poll().await
+            });
+        }
+        let error = read.expect_err(expected).to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_file_is_put_away_when_its_records_are_safe() {
+    let folder = Folder::new(&[("a", b"1\n2\n3\n"), ("b", b"4"), ("c", b"")]);
+    let lines = "SpoolDirLineDelimitedSourceConnector";
+    let more = [("batch.size", "2")];
+    folder.env.block_on(async {
+        let source = folder.source(lines);
+        let place = |records: &[SourceRecord]| {
+            let last = records.last().expect("a record");
+            SourceOffsets::new(vec![(
+                (*last.source_partition).clone(),
+                (*last.source_offset).clone(),
+            )])
+        };
+        let mut task = source
+            .start(folder.settings(&more), SourceOffsets::default())
+            .await
+            .expect("it starts");
+        let first = task.poll().await.expect("lines");
+        assert_eq!(values(&first), ["1", "2"]);
+        task.stop().await;
+        // A new task goes on after what was safe.
+        let started = source.start(folder.settings(&more), place(&first));
+        let mut task = started.await.expect("it starts");
+        let last = task.poll().await.expect("a line");
+        assert_eq!(values(&last), ["3"]);
+        let other = task.poll().await.expect("a line");
+        assert_eq!(values(&other), ["4"]);
+        assert_eq!(folder.names("in"), ["a", "b", "c"]);
+        task.committed(&place(&last)).await.expect("it is moved");
+        assert_eq!(
+            (folder.names("in"), folder.names("done")),
+            (vec!["b".into(), "c".into()], vec!["a".into()])
+        );
+        task.committed(&place(&other)).await.expect("it is moved");
+        assert_eq!(folder.names("in"), ["c"]);
+        // Another file under a name that is done is a new one.
+        fs::write(folder.folder.path().join("in/a"), "5\n").expect("it is written");
+        assert_eq!(values(&task.poll().await.expect("a line")), ["5"]);
+        assert_eq!(folder.names("done"), ["a", "b", "c"]);
+    });
+}
+
+#[test]
+fn the_test_of_a_connection_reads_and_changes_nothing() {
+    let folder = Folder::new(&[("a.csv", b"id\n1\n")]);
+    folder.env.block_on(async {
+        let source = folder.source(CSV);
+        let report = source.test(&folder.settings(&[HEADER])).await;
+        assert!(report.passed(), "{report:?}");
+        assert_eq!(java_text(&report.samples[0].value), "Struct{id=1}");
+        let report = source.test(&folder.settings(&[("input.path", "/no/folder")])).await;
+        assert!(!report.passed());
+    });
+    assert_eq!(folder.names("in"), ["a.csv"]);
+}

@@ -1,0 +1,29 @@
+//! A Kafka node: broker and KRaft controller, assembled from a configuration.
+//!
+//! [`Node`] runs on any `Env`, the operating system's or a simulated one. It knows nothing of the
+//! products that the binary starts beside it.
+
+mod active_controller;
+mod auto_join;
+mod backlog;
+mod cluster_metadata;
+mod data_dirs;
+mod error;
+pub mod http_address;
+pub mod join;
+mod leader_connections;
+mod log_tasks;
+mod metadata_listener;
+mod monitoring;
+mod node;
+pub mod refusals;
+mod resources;
+mod running_broker;
+pub mod schema_checks;
+pub mod settings;
+
+pub use broker::Loggers;
+pub use error::StartError;
+pub use join::join;
+pub use monitoring::Life;
+pub use node::{Node, NodeOptions};

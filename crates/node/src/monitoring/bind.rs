@@ -1,0 +1,117 @@
+//! Where a node can be watched.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use config::{Origin, ServerConfig};
+use env::{Env, ListenOptions, Listener, Task};
+use metrics::Tally;
+use web::Options;
+
+use super::health::Life;
+use super::phase::{Phase, State};
+use super::routes::Routes;
+use super::sources::{Parts, Selection, Sources};
+use crate::error::StartError;
+use crate::http_address::resolve;
+
+/// Whether somebody asked for the listeners.
+const SETTING: &str = "metrics.listeners";
+
+/// A node that can be watched.
+pub(crate) struct Monitoring {
+    phase: Arc<Phase>,
+    sources: Arc<ArcSwapOption<Sources>>,
+    selection: Selection,
+    unclean_elections: Arc<Tally>,
+    addresses: Vec<SocketAddr>,
+    tasks: Vec<Task<()>>,
+}
+
+impl Monitoring {
+    /// Lets those in who watch, where `metrics.listeners` says, although there is little to be seen
+    /// yet.
+    ///
+    /// # Errors
+    /// A listener that was asked for cannot be had; a setting cannot be understood.
+    pub(crate) async fn open(env: &Env, config: &ServerConfig) -> Result<Self, StartError> {
+        let mut watch = Self {
+            phase: Arc::default(),
+            sources: Arc::default(),
+            selection: Selection::new(&config.metrics)?,
+            unclean_elections: Arc::default(),
+            addresses: Vec::new(),
+            tasks: Vec::new(),
+        };
+        for (address, listener) in listen(env, config).await? {
+            watch.addresses.push(address);
+            let routes = Routes {
+                env: env.clone(),
+                phase: Arc::clone(&watch.phase),
+                sources: Arc::clone(&watch.sources),
+            };
+            let serving = web::serve(env.clone(), listener, Options::default(), Arc::new(routes));
+            watch.tasks.push(env.spawn("watch", serving));
+        }
+        Ok(watch)
+    }
+
+    /// Where leaders that were elected uncleanly are counted.
+    pub(crate) fn unclean_elections(&self) -> Arc<Tally> {
+        Arc::clone(&self.unclean_elections)
+    }
+
+    /// Where it can be watched.
+    pub(crate) fn addresses(&self) -> &[SocketAddr] {
+        &self.addresses
+    }
+
+    /// Whether the node lives.
+    pub(crate) fn life(&self, env: &Env) -> Life {
+        Life { env: env.clone(), sources: Arc::clone(&self.sources) }
+    }
+
+    /// The node has come so far.
+    pub(crate) fn enter(&self, state: State) {
+        self.phase.set(state);
+    }
+
+    /// The node serves.
+    pub(crate) fn show(&self, env: &Env, parts: Parts) {
+        let sources = Sources::new(env, parts, self.selection.clone(), self.unclean_elections());
+        self.sources.store(Some(Arc::new(sources)));
+        self.phase.set(State::Running);
+    }
+}
+
+impl Drop for Monitoring {
+    /// It ends with the node.
+    fn drop(&mut self) {
+        self.tasks.iter().for_each(Task::abort);
+        self.sources.store(None);
+    }
+}
+
+/// Takes the ports of `metrics.listeners`. Nobody who did not ask for it shall be kept from starting
+/// a second node on the same machine: a default port that is taken is gone without.
+async fn listen(
+    env: &Env,
+    config: &ServerConfig,
+) -> Result<Vec<(SocketAddr, Listener)>, StartError> {
+    let origin = config.static_config().origin(SETTING);
+    let is_asked_for = origin.is_some_and(|origin| *origin != Origin::BuiltIn);
+    let mut listeners = Vec::new();
+    for listener in &config.metrics.listeners {
+        let address = resolve(env, SETTING, listener).await?;
+        // Of two nodes that start at the same time both may bind, and one listens.
+        let port = env.network().bind(address, &ListenOptions::default());
+        let listening = port.and_then(|port| Ok((port.address(), port.listen()?)));
+        match listening {
+            Ok(listening) => listeners.push(listening),
+            Err(source) if is_asked_for => return Err(StartError::Watch(source)),
+            Err(error) => tracing::info!("metrics are not served ({SETTING}): {error}"),
+        }
+    }
+    Ok(listeners)
+}

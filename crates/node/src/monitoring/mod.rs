@@ -1,0 +1,28 @@
+//! What can be seen of a node from outside of Kafka's protocol: `/metrics`, `/live`, `/ready`.
+//!
+//! `sources` is what is looked at, one file per area writes what it shows of it, with the rows of
+//! `metrics::table`. All of it runs on the control runtime and yields between pieces.
+
+mod bind;
+mod cluster;
+mod groups;
+mod health;
+mod logs;
+mod network;
+mod page;
+mod partitions;
+mod phase;
+mod process;
+mod quorum;
+mod quotas;
+mod requests;
+mod restart;
+mod routes;
+mod sources;
+mod topics;
+mod window;
+
+pub(crate) use bind::Monitoring;
+pub use health::Life;
+pub(crate) use phase::State;
+pub(crate) use sources::Parts;

@@ -1,0 +1,182 @@
+//! A node, put together from its roles.
+//!
+//! It runs whole on any [`Env`], the machine's own or a simulated one.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use broker::Loggers;
+use config::ServerConfig;
+use env::{Env, Executor, Task};
+use net::Server;
+
+use crate::auto_join::Newcomer;
+use crate::cluster_metadata::ClusterMetadata;
+use crate::data_dirs::DataDirs;
+use crate::error::StartError;
+use crate::monitoring::{Life, Monitoring, State};
+use crate::resources::Resources;
+use crate::running_broker::RunningBroker;
+use crate::settings;
+
+/// How a node is started.
+#[derive(Debug, Clone)]
+pub struct NodeOptions {
+    /// The configuration.
+    pub config: ServerConfig,
+    /// The cluster the node is to belong to, where that is told from outside.
+    pub cluster_id: Option<String>,
+    /// Data threads; connections are spread over them.
+    pub data_threads: usize,
+    /// The loggers of this process.
+    pub loggers: Arc<Loggers>,
+}
+
+/// A node that runs.
+pub struct Node {
+    env: Env,
+    cluster_id: String,
+    cluster: ClusterMetadata,
+    /// None on a node that is only a controller.
+    broker: Option<RunningBroker>,
+    dirs: DataDirs,
+    watch: Monitoring,
+    /// Makes a node that has joined a voter.
+    growth: Option<Task<()>>,
+    /// The data threads and that of the quorum.
+    pub threads: Vec<Executor>,
+}
+
+impl Node {
+    /// Starts a node. Returns when a broker serves clients; a node that is only a controller can
+    /// be reached by then, but others may be needed for a quorum.
+    ///
+    /// # Errors
+    /// What is in the way, with what to do about it.
+    pub async fn start(env: &Env, options: NodeOptions) -> Result<Self, StartError> {
+        let NodeOptions { config, cluster_id, data_threads, loggers } = options;
+        let watch = Monitoring::open(env, &config).await?;
+        let data_threads = env.data_threads(data_threads).map_err(StartError::Thread)?;
+        // The quorum has a thread of its own: no client can cost an election.
+        let quorum_thread = env.data_threads(1).map_err(StartError::Thread)?.swap_remove(0);
+        let threads = data_threads.iter().chain([&quorum_thread]).cloned().collect();
+        let mut resources =
+            Resources::acquire(env, &config, cluster_id, &data_threads, &quorum_thread).await?;
+        let cluster_id = resources.dirs.cluster_id().to_owned();
+        let dirs = DataDirs::new(env, &config, &resources.dirs);
+        let is_broker = config.node.process_roles.broker;
+        let config = Arc::new(ArcSwap::from_pointee(config));
+        let mut cluster =
+            ClusterMetadata::start(env, &config, &mut resources, &quorum_thread).await?;
+        let broker = if is_broker {
+            let (ground, cluster) = (&mut resources, &mut cluster);
+            let starting =
+                RunningBroker::start(env, &config, ground, cluster, &watch, data_threads, loggers);
+            Some(Box::pin(starting).await?)
+        } else {
+            watch.enter(State::Running);
+            None
+        };
+        let newcomer = broker.as_ref().and_then(|broker| {
+            newcomer(env, &config.load(), &resources, &cluster, broker.server.addresses())
+        });
+        let growth = newcomer.map(|newcomer| env.spawn("become a voter", newcomer.become_voter()));
+        Ok(Self { env: env.clone(), cluster_id, cluster, broker, dirs, watch, growth, threads })
+    }
+
+    /// Waits until the node cannot go on, and says why: without its metadata, or without any log
+    /// directory, it can do nothing, and where one of its parts has panicked nobody knows what the
+    /// others still count on.
+    pub async fn failed(&mut self) -> String {
+        let ended = tokio::select! {
+            biased;
+            task = self.env.task_panicked() => {
+                return format!("the task \"{task}\" panicked, which is a fault of this program");
+            }
+            reason = self.dirs.all_failed() => return reason,
+            ended = &mut self.cluster.publisher => ended,
+        };
+        match (self.cluster.quorum.stopped().await, ended) {
+            (Err(error), _) => format!("the metadata log has failed: {error}"),
+            (Ok(()), Ok(error)) => format!("the metadata cannot be followed: {error}"),
+            (Ok(()), Err(error)) => error.to_string(),
+        }
+    }
+
+    /// The id of its cluster.
+    pub fn cluster_id(&self) -> &str {
+        &self.cluster_id
+    }
+
+    /// The listeners and where they listen.
+    pub fn addresses(&self) -> Vec<(String, SocketAddr)> {
+        let clients = self.broker.iter().map(|broker| &broker.server);
+        let servers = clients.chain(&self.cluster.server);
+        servers.flat_map(|server: &Arc<Server>| server.addresses().to_vec()).collect()
+    }
+
+    /// Tells whether it lives.
+    pub fn life(&self) -> Life {
+        self.watch.life(&self.env)
+    }
+
+    /// Where it can be watched.
+    pub fn watched_at(&self) -> &[SocketAddr] {
+        self.watch.addresses()
+    }
+
+    /// Leaves the memory of the replicas to the system, for a process that ends with this node:
+    /// freeing a hundred thousand logs one by one takes seconds.
+    pub fn keep_replicas_in_memory(&self) {
+        if let Some(broker) = &self.broker {
+            broker.keep_replicas_in_memory();
+        }
+    }
+
+    /// Stops in order: gives leaderships away, closes connections, hands the quorum over, brings
+    /// all logs onto the disk.
+    pub async fn stop(mut self) {
+        if let Some(growth) = &self.growth {
+            growth.abort();
+        }
+        if let Some(broker) = &self.broker {
+            broker.leave(&self.env, &self.watch).await;
+        }
+        self.watch.enter(State::ShuttingDown);
+        let is_clean = self.cluster.stop(&self.env).await;
+        if let Some(broker) = self.broker {
+            broker.close_logs(is_clean).await;
+        }
+    }
+}
+
+/// Returns what a node needs that may become a voter by itself: it was started without a list of
+/// voters, in a cluster that grows.
+fn newcomer(
+    env: &Env,
+    config: &ServerConfig,
+    resources: &Resources,
+    cluster: &ClusterMetadata,
+    addresses: &[(String, SocketAddr)],
+) -> Option<Newcomer> {
+    let grows = config.node.auto_replication_factor_enable && config.quorum.voters.is_empty();
+    if !grows || !config.node.process_roles.controller {
+        return None;
+    }
+    let (_, address) = addresses.first()?;
+    let host = match address.ip() {
+        ip if ip.is_unspecified() => IpAddr::from(Ipv4Addr::LOCALHOST),
+        ip => ip,
+    };
+    Some(Newcomer {
+        env: env.clone(),
+        metadata: cluster.metadata.clone(),
+        node_id: config.node.node_id,
+        directory_id: resources.directory_id,
+        controllers: resources.controllers.iter().map(settings::quorum_endpoint).collect(),
+        broker: SocketAddr::new(host, address.port()).to_string(),
+        // The node has not started with settings that cannot be used.
+        security: settings::to_brokers(config).ok()?,
+    })
+}

@@ -1,0 +1,332 @@
+//! The broker of a node: loads its logs, joins the cluster, serves clients, and leaves in order.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use broker::{
+    Broker, BrokerDoor, BrokerParts, Introduction, KRaftVersion, Lifecycle, Loggers, ShutdownOrder,
+    TelemetryReceiver, View,
+};
+use client::Security;
+use config::ServerConfig;
+use config::endpoint::Endpoint;
+use controller::Metadata;
+use env::{Env, Executor, Task};
+use log::LogDirs;
+use net::Server;
+use peers::Peers;
+use quorum_node::Status;
+use replication::{
+    DirectoryAssignment, FetcherThread, Fetchers, LeaderChange, Proposed, Replicas, ReplicasOptions,
+};
+use requests::ToController;
+use tokio::sync::{Notify, mpsc, watch};
+use wire::messages::broker_registration_request::Listener;
+use wire::{Str, Uuid};
+
+use crate::backlog::Backlog;
+use crate::cluster_metadata::{ClusterMetadata, listen};
+use crate::error::StartError;
+use crate::leader_connections::{connections, fetcher_threads};
+use crate::log_tasks::LogTasks;
+use crate::metadata_listener::{MetadataListener, keep_limits, reconfigure};
+use crate::monitoring::{Monitoring, Parts, State};
+use crate::resources::Resources;
+use crate::{schema_checks, settings};
+
+/// Leaderships are given away before a stop for at most this long.
+const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(5);
+
+/// It may take so long to connect to another broker.
+const CONNECT_MAX: Duration = Duration::from_secs(10);
+
+/// A broker that serves.
+pub(crate) struct RunningBroker {
+    pub(crate) server: Arc<Server>,
+    replicas: Arc<Replicas>,
+    care: LogTasks,
+    shutdown: ShutdownOrder,
+    broker_epoch: i64,
+    tasks: Vec<Task<()>>,
+}
+
+impl RunningBroker {
+    /// Starts the broker; returns when it serves clients.
+    pub(crate) async fn start(
+        env: &Env,
+        config: &Arc<ArcSwap<ServerConfig>>,
+        resources: &mut Resources,
+        cluster: &mut ClusterMetadata,
+        watch: &Monitoring,
+        data_threads: Vec<Executor>,
+        loggers: Arc<Loggers>,
+    ) -> Result<Self, StartError> {
+        let metadata = cluster.metadata.clone();
+        let (backlog, collecting) = Backlog::collect(env, metadata.subscribe().await);
+        cluster.caught_up(env).await?;
+        let status = cluster.quorum.handle().status();
+        let controller = Arc::clone(&cluster.controller);
+        let telemetry = open_telemetry_receiver(env, &config.load()).await?;
+        let security = settings::to_brokers(&config.load())?;
+        let image = metadata.cell();
+        let fetching = fetcher_threads(env, &config.load(), &image, &security, &data_threads);
+        let others = connections(env, &config.load(), &image, &security, None);
+        let of_quorum = status.clone();
+        let outside = Outside { controller, loggers, telemetry, security, status: of_quorum };
+        watch.enter(State::Recovery);
+        let Assembled { broker, assignments, in_sync, loaded } =
+            put_broker_together(env, config, &resources.dirs, &metadata, outside).await;
+        let replicas = Arc::clone(broker.replicas());
+        let care = LogTasks::start(env, &replicas, others, &config.load());
+        let reconfigured = Arc::new(Notify::new());
+        let follower = MetadataListener {
+            env: env.clone(),
+            config: Arc::clone(config),
+            replicas: Arc::clone(&replicas),
+            care: care.clone(),
+            broker: Arc::clone(&broker),
+            unclean_elections: watch.unclean_elections(),
+            reconfigured: Arc::clone(&reconfigured),
+        };
+        let mut tasks = vec![collecting, env.spawn("follow metadata", follower.run(backlog))];
+        tasks.extend(keep_replicas_up(env, &replicas, &config.load()));
+        tasks.push(env.spawn("client metrics", Arc::clone(&broker).keep_client_metrics()));
+
+        let introduction = introduce(env, &config.load(), &resources.advertised);
+        let dirs = Arc::clone(&resources.dirs);
+        let (mut lifecycle, shutdown) =
+            Lifecycle::register(Arc::clone(&broker), dirs, introduction).await?;
+        let broker_epoch = lifecycle.broker_epoch();
+        // Others send clients here as soon as the broker is unfenced; before, it can create no topic.
+        let Some(listeners) = resources.client_server.take() else {
+            return Err(StartError::Unsupported("a broker needs a listener".to_owned()));
+        };
+        let door = Arc::new(BrokerDoor::new(Arc::clone(&broker)));
+        let server = listen(env, config, listeners, door).await?;
+        tasks.extend(replicate(env, config, &broker, broker_epoch, in_sync, fetching));
+        lifecycle.until_unfenced().await;
+        broker.start_coordinators();
+        server.accept();
+        tasks.extend(look_after_directories(env, &broker, assignments));
+        tasks.push(env.spawn("heartbeats", lifecycle.run()));
+        let servers: Vec<Arc<Server>> =
+            std::iter::once(Arc::clone(&server)).chain(cluster.server.clone()).collect();
+        let meters = servers.iter().map(|server| server.meter()).collect();
+        tasks.push(keep_limits(env, config, &broker, servers, reconfigured));
+        let (executors, care_seen) = (data_threads, care.clone());
+        watch.show(env, Parts { broker, meters, executors, status, care: care_seen, loaded });
+        Ok(Self { server, replicas, care, shutdown, broker_epoch, tasks })
+    }
+
+    /// Gives leaderships away and lets go of clients.
+    pub(crate) async fn leave(&self, env: &Env, watch: &Monitoring) {
+        watch.enter(State::PendingControlledShutdown);
+        let leaving = self.shutdown.give_away_leaderships();
+        tokio::select! {
+            biased;
+            () = leaving => {}
+            () = env.sleep(SHUTDOWN_PATIENCE) => {
+                tracing::warn!("the controller does not let this broker go; stopping all the same");
+            }
+        }
+        watch.enter(State::ShuttingDown);
+        self.server.stop_accepting();
+        self.server.close();
+        self.tasks.iter().for_each(Task::abort);
+        self.care.stop();
+    }
+
+    pub(crate) fn keep_replicas_in_memory(&self) {
+        std::mem::forget(Arc::clone(&self.replicas));
+    }
+
+    /// Brings all logs onto the disk. With a metadata log that has come to its end, the stop is
+    /// noted as a clean one.
+    pub(crate) async fn close_logs(self, is_clean: bool) {
+        self.replicas.close(is_clean.then_some(self.broker_epoch)).await;
+    }
+}
+
+/// What is done for the replicas from time to time.
+fn keep_replicas_up(env: &Env, replicas: &Arc<Replicas>, config: &ServerConfig) -> [Task<()>; 4] {
+    let replicas = || Arc::clone(replicas);
+    [
+        env.spawn("retention", replicas().expire(settings::expiry(config))),
+        env.spawn("upkeep", replicas().upkeep(settings::upkeep(config))),
+        env.spawn("index repair", replicas().mend_indexes()),
+        env.spawn(
+            "producer expiry",
+            replicas().expire_producers(settings::producer_expiry(config)),
+        ),
+    ]
+}
+
+/// What of a broker is made elsewhere.
+struct Outside {
+    controller: Arc<dyn ToController>,
+    loggers: Arc<Loggers>,
+    telemetry: Option<TelemetryReceiver>,
+    security: Security,
+    status: watch::Receiver<Status>,
+}
+
+/// Opens where the metrics of clients go, if the configuration says so.
+async fn open_telemetry_receiver(
+    env: &Env,
+    config: &ServerConfig,
+) -> Result<Option<TelemetryReceiver>, StartError> {
+    let Some(dir) = config.node.telemetry_receiver_dir.clone().filter(|dir| !dir.is_empty()) else {
+        return Ok(None);
+    };
+    let (opening, node_id) = (env.clone(), config.node.node_id);
+    let opened = env.blocking(move || {
+        let opened = TelemetryReceiver::open(&opening, Path::new(&dir), node_id);
+        opened.map_err(|source| StartError::TelemetryReceiver { dir, source })
+    });
+    opened.await.map(Some)
+}
+
+/// What replicas on several brokers need of each other.
+struct InSync {
+    /// Changes of ISRs that leaders here propose.
+    proposals: mpsc::UnboundedReceiver<Proposed>,
+    /// From whom replicas here are fetched.
+    leader_changes: mpsc::UnboundedReceiver<LeaderChange>,
+}
+
+/// Starts what fetches replicas from leaders on other brokers, and what keeps the ISRs of partitions
+/// led here.
+fn replicate(
+    env: &Env,
+    config: &Arc<ArcSwap<ServerConfig>>,
+    broker: &Arc<Broker>,
+    broker_epoch: i64,
+    in_sync: InSync,
+    threads: Vec<FetcherThread>,
+) -> [Task<()>; 3] {
+    let InSync { proposals, leader_changes } = in_sync;
+    let of_fetchers = Arc::clone(config);
+    let fetchers = Fetchers {
+        env: env.clone(),
+        node_id: broker.node_id(),
+        broker_epoch,
+        threads,
+        settings: Arc::new(move || settings::fetchers(&of_fetchers.load())),
+        losses: Arc::clone(broker.replicas().leader_losses()),
+    };
+    let (replicas, altering) = (Arc::clone(broker.replicas()), Arc::clone(broker));
+    [
+        env.spawn("replica fetchers", fetchers.run(leader_changes)),
+        env.spawn("follower lag", replicas.watch_followers()),
+        env.spawn("alter ISRs", broker::keep_isrs_altered(altering, proposals)),
+    ]
+}
+
+/// A broker with its replicas.
+struct Assembled {
+    broker: Arc<Broker>,
+    in_sync: InSync,
+    /// What the controller is to know.
+    assignments: mpsc::UnboundedReceiver<DirectoryAssignment>,
+    /// How many logs were loaded, and how long it took.
+    loaded: (usize, Duration),
+}
+
+/// Loads the logs where the image places them, and makes the broker that serves them.
+async fn put_broker_together(
+    env: &Env,
+    config: &Arc<ArcSwap<ServerConfig>>,
+    dirs: &Arc<LogDirs>,
+    metadata: &Metadata,
+    outside: Outside,
+) -> Assembled {
+    let view = View::new(metadata.cell());
+    reconfigure(config, &view.cell().load());
+    let (to_propose, proposals) = mpsc::unbounded_channel();
+    let (to_follow, leader_changes) = mpsc::unbounded_channel();
+    let (to_assign, assignments) = mpsc::unbounded_channel();
+    let (of_directories, of_throttles) = (Arc::clone(config), Arc::clone(config));
+    let settings_of = settings::topic_settings(Arc::clone(config));
+    let began = env.now();
+    let logs = load_logs(dirs, &settings_of, metadata).await;
+    let loaded = (logs.logs.len(), env.now().saturating_duration_since(began));
+    let node_id = config.load().node.node_id;
+    let options = ReplicasOptions {
+        node_id,
+        dirs: Arc::clone(dirs),
+        image: view.cell(),
+        settings_of,
+        replica_lag_time_max_ms: config.load().replication.replica_lag_time_max_ms,
+        follower_silence_max_ms: config.load().node.broker_session_timeout_ms.into(),
+        proposals: to_propose,
+        leader_changes: to_follow,
+        assignments: to_assign,
+        throttle_settings: Arc::new(move || settings::throttles(&of_throttles.load())),
+        directory_settings: Arc::new(move || settings::directories(&of_directories.load())),
+    };
+    let opening = env.clone();
+    let replicas = env.blocking(move || Replicas::new(&opening, options, logs)).await;
+    let broker = Broker::new(BrokerParts {
+        env: env.clone(),
+        node_id,
+        cluster_id: Str::copy_from(dirs.cluster_id()),
+        config: Arc::clone(config),
+        view,
+        replicas: Arc::new(replicas),
+        controller: outside.controller,
+        peers: Peers::new(env, node_id, outside.security, None, CONNECT_MAX),
+        loggers: outside.loggers,
+        telemetry: outside.telemetry,
+        kraft_version: KRaftVersion(Box::new(move || outside.status.borrow().kraft_version)),
+    });
+    match schema_checks::checks(env, &config.load()) {
+        Ok(checks) => checks.into_iter().for_each(|checks| broker.check_schemas_with(checks)),
+        Err(error) => tracing::error!("records are not checked, but refused: {error}"),
+    }
+    broker.subscribe_client_metrics(&broker.image());
+    Assembled { broker, assignments, in_sync: InSync { proposals, leader_changes }, loaded }
+}
+
+/// Starts what tells the controller where replicas are, and what moves them.
+fn look_after_directories(
+    env: &Env,
+    broker: &Arc<Broker>,
+    assignments: mpsc::UnboundedReceiver<DirectoryAssignment>,
+) -> Vec<Task<()>> {
+    let replicas = broker.replicas();
+    let telling = broker::keep_directories_assigned(Arc::clone(broker), assignments);
+    let mut tasks = vec![env.spawn("assign directories", telling)];
+    for _ in 0..settings::moves_max(&broker.config(), replicas.dirs().dirs().len()) {
+        let moves = Arc::clone(replicas).carry_out_moves();
+        tasks.push(env.spawn("move replicas", moves));
+    }
+    tasks
+}
+
+async fn load_logs(
+    dirs: &Arc<LogDirs>,
+    settings_of: &Arc<replication::TopicSettingsOf>,
+    metadata: &Metadata,
+) -> log::Loaded {
+    let image = metadata.image();
+    let settings_of = Arc::clone(settings_of);
+    dirs.load(Arc::new(move |name| Arc::clone(&settings_of(&image, &name.topic).log))).await
+}
+
+fn introduce(env: &Env, config: &ServerConfig, advertised: &[Endpoint]) -> Introduction {
+    let listeners = advertised.iter().map(|endpoint| Listener {
+        name: Str::copy_from(&endpoint.listener),
+        host: Str::copy_from(endpoint.host.as_deref().unwrap_or_default()),
+        port: endpoint.port,
+        security_protocol: endpoint.protocol.code(),
+        ..Listener::default()
+    });
+    Introduction {
+        incarnation_id: Uuid(env.random().uuid()),
+        listeners: listeners.collect(),
+        rack: config.node.broker_rack.as_deref().map(Str::copy_from),
+        heartbeat_interval: settings::ms(config.node.broker_heartbeat_interval_ms),
+    }
+}

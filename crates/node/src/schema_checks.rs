@@ -1,0 +1,128 @@
+//! Lets the broker ask a registry of schemas what it is sent.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use broker::{SchemaChecks, SchemaRules, SchemaVerdict};
+use bytes::Bytes;
+use config::ServerConfig;
+use config::endpoint::HostPort;
+use env::Env;
+use schema_client::{Expected, RecordChecks, SchemaRegistry, SubjectNames};
+use security::LoginModule;
+use web::Credentials;
+
+use crate::error::StartError;
+use crate::http_address::any_address;
+use crate::settings;
+
+/// A batch may not grow beyond this when it is decompressed.
+const BATCH_BYTES_MAX: usize = 256 << 20;
+/// Records of one batch that are told to be wrong.
+const FAULTS_MAX: usize = 100;
+
+/// The registry that `confluent.schema.registry.url` names, or that of this node.
+///
+/// # Errors
+/// The setting is no URL.
+pub(crate) fn checks(
+    env: &Env,
+    config: &ServerConfig,
+) -> Result<Option<Arc<dyn SchemaChecks>>, StartError> {
+    let products = &config.products;
+    let is_own = products.schema_registry_url.is_empty();
+    let url = match (is_own, products.registry_listeners.first()) {
+        (false, _) => &products.schema_registry_url,
+        (true, Some(listener)) => listener,
+        (true, None) => return Ok(None),
+    };
+    let (HostPort { host, port }, is_tls) = any_address(url).ok_or_else(|| {
+        let what = format!("confluent.schema.registry.url: {url} is not http://host:port");
+        StartError::Unsupported(what)
+    })?;
+    // Without a host a listener is on every interface.
+    let host = if host.is_empty() { "127.0.0.1".to_owned() } else { host };
+    let tls = is_tls.then(|| own_connector(config, is_own));
+    let credentials = if is_own { own_credentials(config) } else { None };
+    let server = SchemaRegistry { host, port, tls, credentials };
+    Ok(Some(Arc::new(Checks(RecordChecks::new(env, server)))))
+}
+
+#[derive(Debug)]
+struct Checks(RecordChecks);
+
+impl SchemaChecks for Checks {
+    fn check(
+        &self,
+        rules: SchemaRules,
+        batch: Bytes,
+    ) -> Pin<Box<dyn Future<Output = SchemaVerdict> + Send>> {
+        let checks = self.0.clone();
+        Box::pin(async move { faults(&checks, &rules, &batch).await })
+    }
+}
+
+fn names(strategy: &str) -> SubjectNames {
+    match strategy.rsplit('.').next() {
+        Some("RecordNameStrategy") => SubjectNames::OfRecord,
+        Some("TopicRecordNameStrategy") => SubjectNames::OfBoth,
+        _ => SubjectNames::OfTopic,
+    }
+}
+
+async fn faults(checks: &RecordChecks, rules: &SchemaRules, batch: &Bytes) -> SchemaVerdict {
+    let expected = |part: &'static str, strategy: &str| Expected {
+        topic: &rules.topic,
+        part,
+        names: names(strategy),
+        is_strict: rules.is_strict,
+    };
+    let key = rules.key.as_ref().map(|strategy| expected("key", strategy));
+    let value = rules.value.as_ref().map(|strategy| expected("value", strategy));
+    let mut faults = Vec::new();
+    // A damaged batch is refused where it is validated.
+    for batch in records::batches(batch).map_while(Result::ok) {
+        let Ok(records) = batch.records(BATCH_BYTES_MAX) else { break };
+        for (index, record) in (0..).zip(&records) {
+            let Ok(record) = record else { break };
+            let parts =
+                [(key, record.key, "__key_schema_id"), (value, record.value, "__value_schema_id")];
+            for (expected, bytes, header) in parts {
+                let Some(expected) = expected else { continue };
+                let mut headers = record.headers();
+                let header = headers.find(|(name, _)| *name == header.as_bytes());
+                let header = header.and_then(|(_, value)| value);
+                let fault = checks.fault(expected, bytes, header).await;
+                if let Some(what) = fault.map_err(|error| error.to_string())? {
+                    faults.push((index, what));
+                }
+            }
+            if faults.len() >= FAULTS_MAX {
+                return Ok(faults);
+            }
+        }
+    }
+    Ok(faults)
+}
+
+/// TLS to a registry: to that of this node, whose name does not matter since it is on this machine,
+/// or to another one that the node trusts.
+pub fn own_connector(config: &ServerConfig, is_own: bool) -> Arc<tls::Connector> {
+    let statics = config.static_config();
+    let get = |name: &str| statics.get(name).map(str::to_owned);
+    let settings = tls::Settings::new(|name| match name {
+        "ssl.endpoint.identification.algorithm" if is_own => Some(String::new()),
+        "ssl.truststore.location" if is_own => get("ssl.keystore.location"),
+        "ssl.truststore.password" if is_own => get("ssl.keystore.password"),
+        "ssl.truststore.certificates" if is_own => get("ssl.keystore.certificate.chain"),
+        name => get(name),
+    });
+    Arc::new(tls::Connector::new(settings))
+}
+
+/// The name and the password by which this node logs in to brokers, if it does.
+pub fn own_credentials(config: &ServerConfig) -> Option<Credentials> {
+    let module = LoginModule::parse(settings::own_login(config)?).ok()?;
+    let name = module.option("username")?.to_owned();
+    Some(Credentials { name, password: module.option("password")?.to_owned() })
+}

@@ -1,0 +1,29 @@
+//! Whole nodes and clusters in a simulation, as one test binary.
+
+mod access;
+mod alter_configs;
+mod answers;
+mod api_versions;
+mod brokers;
+mod cleanup;
+mod client;
+mod connection_limits;
+mod coordinators;
+mod full_disk;
+mod groups;
+mod log_dirs;
+mod logins;
+mod metrics;
+mod power_loss;
+mod producer_expiry;
+mod quorum;
+mod quotas;
+mod replication;
+mod settings;
+mod share_groups;
+mod share_members;
+mod support;
+mod tls;
+mod tokens;
+mod transactions;
+mod waits;

@@ -1,0 +1,324 @@
+//! A node that is watched: metrics, health, and that what is told is what the table knows.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use crate::support::{
+    LIMIT, PRODUCE, TOPIC, client, create_topic, http, produce, read_all, start_with,
+};
+use client::{Admin, Cluster, QuotaOp};
+use env::{Env, OpenOptions, Sim};
+use metrics::table;
+use records::BatchBuilder;
+use wire::messages::{
+    FindCoordinatorRequest, OffsetCommitRequest, ProduceRequest,
+    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+    produce_request::{PartitionProduceData, TopicProduceData},
+};
+use wire::{Records, Str};
+
+const FOLLOWERS_LAG: &str = "kafka_server_fetcherlagmetrics_consumerlag";
+const ADDRESS: &str = "127.0.0.1:9404";
+
+async fn get(env: &Env, path: &str) -> (u16, String) {
+    http::get(env, ADDRESS.parse().expect("an address"), path).await
+}
+
+/// What one node can give to groups.
+const ALONE: [(&str, &str); 2] =
+    [("offsets.topic.replication.factor", "1"), ("offsets.topic.num.partitions", "2")];
+
+/// The samples of a page by their names with labels.
+fn samples(page: &str) -> BTreeMap<&str, f64> {
+    let lines = page.lines().filter(|line| !line.starts_with('#'));
+    lines
+        .map(|line| {
+            let (name, value) = line.rsplit_once(' ').expect("a name and a value");
+            (name, value.parse().expect("a number"))
+        })
+        .collect()
+}
+
+#[test]
+fn what_goes_through_a_topic_is_told() {
+    let sim = Sim::new(1);
+    let (broker, user) = (sim.node("broker"), sim.node("user"));
+    sim.block_on(async {
+        let (env, user) = (broker.start(), user.start());
+        let node = start_with(&env, &[]).await;
+        let cluster = client(&user);
+        create_topic(&cluster, "1").await;
+        for value in ["a", "b", "c"] {
+            produce(&cluster, value).await;
+        }
+        read_all(&cluster).await;
+        let (status, page) = get(&env, "/metrics").await;
+        assert_eq!(status, 200);
+        let told = samples(&page);
+        for (name, value) in [
+            ("kafka_server_brokertopicmetrics_messagesin_total{topic=\"t\"}", 3.0),
+            ("kafka_server_brokertopicmetrics_messagesin_total", 3.0),
+            ("kafka_server_brokertopicmetrics_totalproducerequests_total{topic=\"t\"}", 3.0),
+            ("kafka_server_replicamanager_leadercount", 1.0),
+            ("kafka_server_replicamanager_underreplicatedpartitions", 0.0),
+            ("kafka_controller_kafkacontroller_activecontrollercount", 1.0),
+            ("kafka_cluster_partition_replicascount{topic=\"t\",partition=\"0\"}", 1.0),
+            ("kafka_log_log_logendoffset{topic=\"t\",partition=\"0\"}", 3.0),
+            ("kafka_topic_partition_current_offset{topic=\"t\",partition=\"0\"}", 3.0),
+            ("kafka_topic_partitions{topic=\"t\"}", 1.0),
+            (
+                "kafka_network_requestmetrics_requests_total{request=\"Produce\",version=\"11\"}",
+                3.0,
+            ),
+            ("kafka_network_requestmetrics_totaltimems_count{request=\"FetchConsumer\"}", 1.0),
+            ("kafka_server_kafkaserver_brokerstate", 3.0),
+            ("ottla_metrics_left_out{kind=\"partition\"}", 0.0),
+        ] {
+            assert_eq!(told.get(name), Some(&value), "{name}\n{page}");
+        }
+        let bytes = told["kafka_server_brokertopicmetrics_bytesin_total{topic=\"t\"}"];
+        assert_eq!(told["kafka_log_log_size{topic=\"t\",partition=\"0\"}"], bytes);
+        assert_eq!(told["kafka_server_brokertopicmetrics_bytesout_total{topic=\"t\"}"], bytes);
+        node.stop().await;
+    });
+}
+
+#[test]
+fn everything_in_the_table_is_told() {
+    let sim = Sim::new(2);
+    let (broker, user) = (sim.node("broker"), sim.node("user"));
+    sim.block_on(async {
+        let (env, user) = (broker.start(), user.start());
+        let node = start_with(&env, &ALONE).await;
+        let cluster = client(&user);
+        create_topic(&cluster, "1").await;
+        // Only clients with quotas have figures of them.
+        let quota = |key| QuotaOp { key: Str::from_static(key), value: Some(1e9) };
+        let quotas = ["producer_byte_rate", "request_percentage"].map(quota).into();
+        let everyone = vec![(Str::from_static("client-id"), None)];
+        Admin::new(&cluster).alter_quotas(everyone, quotas).await.expect("quotas");
+        // Without a time, the lag in time is not known.
+        produce_at(&cluster, &[env.clock().wall_ms()]).await;
+        commit(&user, &cluster, "g", 0).await;
+        let (_, page) = get(&env, "/metrics").await;
+        // Only followers lag behind a leader; the test `replication` looks at one.
+        let elsewhere = |name: &str| name == FOLLOWERS_LAG || name.contains("_connect_");
+        for row in table::rows().filter(|row| !elsewhere(row.name)) {
+            assert!(page.contains(&format!("\n# TYPE {} ", row.name)), "{} is missing", row.name);
+        }
+        node.stop().await;
+    });
+}
+
+/// Kafka-storage 6.10: a log whose compaction failed is left as it is, and said to be.
+#[test]
+fn a_log_that_rots_is_counted() {
+    let sim = Sim::new(6);
+    let (broker, user) = (sim.node("broker"), sim.node("user"));
+    sim.block_on(async {
+        let (env, user) = (broker.start(), user.start());
+        let settings = [
+            ("log.cleanup.policy", "compact"),
+            // Later than the scrubber, which is to find it first.
+            ("log.cleaner.backoff.ms", "15000"),
+            ("log.roll.ms", "1000"),
+            ("log.scrub.bytes.per.second", "1000000"),
+        ];
+        let node = start_with(&env, &settings).await;
+        let cluster = client(&user);
+        create_topic(&cluster, "1").await;
+        let now = env.clock().wall_ms();
+        for seconds in [0, 2, 4] {
+            produce_at(&cluster, &[now + 1000 * seconds]).await;
+        }
+        let first = env.files().open("/data/t-0/00000000000000000000.log", OpenOptions::write());
+        first.expect("a segment").write_all_at(b"x", 70).expect("written");
+        env.sleep(Duration::from_secs(20)).await;
+        let (_, page) = get(&env, "/metrics").await;
+        let told = samples(&page);
+        let manager = "kafka_log_logcleanermanager_uncleanable";
+        assert_eq!(told[&*format!("{manager}_partitions_count{{logDirectory=\"/data\"}}")], 1.0);
+        let size = told["kafka_log_log_size{topic=\"t\",partition=\"0\"}"];
+        let closed = told[&*format!("{manager}_bytes{{logDirectory=\"/data\"}}")];
+        assert_eq!(closed, size / 3.0 * 2.0, "two of three segments are closed");
+        assert_eq!(told["ottla_log_scrubber_rotten_batches_total"], 1.0);
+        assert!(told["ottla_log_scrubber_bytes_read_total"] > 0.0);
+        node.stop().await;
+    });
+}
+
+#[test]
+fn what_is_told_one_by_one_is_bounded() {
+    let sim = Sim::new(3);
+    let (broker, user) = (sim.node("broker"), sim.node("user"));
+    sim.block_on(async {
+        let (env, user) = (broker.start(), user.start());
+        let settings = [("metrics.entities.max", "0")];
+        let node = start_with(&env, &settings).await;
+        let cluster = client(&user);
+        create_topic(&cluster, "1").await;
+        produce(&cluster, "a").await;
+        let (_, page) = get(&env, "/metrics").await;
+        let told = samples(&page);
+        assert_eq!(told["kafka_server_brokertopicmetrics_messagesin_total"], 1.0);
+        assert_eq!(told["ottla_metrics_left_out{kind=\"topic\"}"], 1.0);
+        assert_eq!(told["ottla_metrics_left_out{kind=\"partition\"}"], 1.0);
+        assert!(!page.contains("topic=\"t\""), "{page}");
+        node.stop().await;
+    });
+}
+
+#[test]
+fn a_node_is_live_and_ready_until_it_stops() {
+    let sim = Sim::new(4);
+    let broker = sim.node("broker");
+    sim.block_on(async {
+        let env = broker.start();
+        let node = start_with(&env, &[]).await;
+        assert_eq!(get(&env, "/live").await, (200, "{\"status\":\"live\"}\n".to_owned()));
+        assert_eq!(get(&env, "/ready").await, (200, "{\"status\":\"ready\"}\n".to_owned()));
+        assert_eq!(get(&env, "/elsewhere").await.0, 404);
+        node.stop().await;
+        env.sleep(Duration::from_millis(1)).await;
+        let address: SocketAddr = ADDRESS.parse().expect("an address");
+        assert!(env.network().connect(address).await.is_err());
+    });
+}
+
+/// Produces a batch of records with these timestamps.
+async fn produce_at(cluster: &Cluster, timestamps: &[i64]) {
+    let mut batch = BatchBuilder::new(0);
+    for timestamp in timestamps {
+        batch.push_key_value(*timestamp, Some(b"key"), Some(b"value"));
+    }
+    let data = PartitionProduceData {
+        records: Some(Records::Bytes(batch.build())),
+        ..PartitionProduceData::default()
+    };
+    let topic =
+        TopicProduceData { name: TOPIC, partition_data: vec![data], ..TopicProduceData::default() };
+    let request = ProduceRequest {
+        acks: -1,
+        timeout_ms: 10_000,
+        topic_data: vec![topic],
+        ..ProduceRequest::default()
+    };
+    let connection = cluster.any().await.expect("a connection");
+    let response = connection.call_version(&request, PRODUCE, LIMIT).await.expect("an answer");
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+}
+
+/// Commits an offset of partition 0 for a group without members.
+async fn commit(env: &Env, cluster: &Cluster, group: &'static str, offset: i64) {
+    let connection = cluster.any().await.expect("a connection");
+    let partition = OffsetCommitRequestPartition { committed_offset: offset, ..Default::default() };
+    let topic = OffsetCommitRequestTopic {
+        name: TOPIC,
+        partitions: vec![partition],
+        ..OffsetCommitRequestTopic::default()
+    };
+    let request = OffsetCommitRequest {
+        group_id: Str::from_static(group),
+        generation_id_or_member_epoch: -1,
+        topics: vec![topic],
+        ..OffsetCommitRequest::default()
+    };
+    // The coordinator's topic comes with the first who looks for it, and is loaded then.
+    let find = FindCoordinatorRequest { key: Str::from_static(group), ..Default::default() };
+    for _ in 0..1_000 {
+        connection.call_version(&find, 3, LIMIT).await.expect("an answer");
+        let response = connection.call_version(&request, 9, LIMIT).await.expect("an answer");
+        if response.topics[0].partitions[0].error_code == 0 {
+            return;
+        }
+        env.sleep(Duration::from_millis(10)).await;
+    }
+    panic!("the offset is not committed");
+}
+
+/// The time of a position within a batch is told in proportion, since only headers are read.
+#[test]
+fn groups_are_behind_in_records_and_in_time() {
+    let sim = Sim::new(5);
+    let (broker, user) = (sim.node("broker"), sim.node("user"));
+    sim.block_on(async {
+        let (env, user) = (broker.start(), user.start());
+        let node = start_with(&env, &ALONE).await;
+        let cluster = client(&user);
+        create_topic(&cluster, "1").await;
+        let now = env.clock().wall_ms();
+        produce_at(&cluster, &[now - 9_000]).await;
+        produce_at(&cluster, &[now - 6_000, now - 5_000, now - 4_000]).await;
+        produce_at(&cluster, &[now - 1_000]).await;
+        let told = async |offset| {
+            commit(&user, &cluster, "a \"group\"", offset).await;
+            let (_, page) = get(&env, "/metrics").await;
+            let told = samples(&page);
+            let labels = "{consumergroup=\"a \\\"group\\\"\",topic=\"t\"";
+            let of = |name: &str, more: &str| {
+                told.get(&*format!("kafka_consumergroup_{name}{labels}{more}}}")).copied()
+            };
+            let partition = ",partition=\"0\"";
+            assert_eq!(of("current_offset", partition), Some(offset as f64), "{page}");
+            assert_eq!(of("lag", partition), of("lag_sum", ""));
+            assert_eq!(of("lag_ms", partition), of("lag_ms_max", ""));
+            let seconds = format!("kafka_consumer_lag_seconds{labels}{partition}}}");
+            let seconds = told.get(&*seconds).map(|seconds| seconds * 1000.0);
+            assert_eq!(of("lag_ms", partition), seconds);
+            let groups = "kafka_coordinator_group_groupmetadatamanager_numgroups";
+            assert_eq!(told.get(groups), Some(&1.0));
+            (of("lag", partition), of("lag_ms", partition))
+        };
+        for (offset, records, time_ms) in
+            [(0, 5.0, 8_000.0), (1, 4.0, 5_000.0), (2, 3.0, 4_000.0), (4, 1.0, 0.0), (5, 0.0, 0.0)]
+        {
+            assert_eq!(told(offset).await, (Some(records), Some(time_ms)), "at {offset}");
+        }
+        produce_at(&cluster, &[now]).await;
+        assert_eq!(told(4).await, (Some(2.0), Some(1_000.0)));
+        node.stop().await;
+    });
+}
+
+/// A partition without records takes six bytes of a request, and hundreds until that is answered.
+#[test]
+fn answers_about_many_partitions_are_charged_while_they_wait() {
+    let sim = Sim::new(7);
+    let (broker, user) = (sim.node("broker"), sim.node("user"));
+    sim.block_on(async {
+        let (env, user) = (broker.start(), user.start());
+        let node = start_with(&env, &[("log.flush.before.ack", "true")]).await;
+        let cluster = client(&user);
+        create_topic(&cluster, "1").await;
+        let mut batch = BatchBuilder::new(0);
+        batch.push_key_value(-1, Some(b"key"), Some(b"value"));
+        let records = Some(Records::Bytes(batch.build()));
+        let whole = PartitionProduceData { records, ..PartitionProduceData::default() };
+        let empty = |index| PartitionProduceData { index, ..PartitionProduceData::default() };
+        let partition_data = std::iter::once(whole).chain((1..1_000).map(empty)).collect();
+        let topic = TopicProduceData { name: TOPIC, partition_data, ..TopicProduceData::default() };
+        let topic_data = vec![topic];
+        let request =
+            ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data, ..Default::default() };
+        let connection = cluster.any().await.expect("a connection");
+        // Until the record is on the disk, the request waits. So does a page that tells of disks.
+        broker.set_blocking_delay(Duration::from_secs(1)..=Duration::from_secs(3));
+        let memory = async || {
+            let (_, page) = get(&env, "/metrics").await;
+            samples(&page)["kafka_network_socketserver_memorypoolused"]
+        };
+        let producing = async {
+            for _ in 0..10 {
+                let answer = connection.call_version(&request, PRODUCE, LIMIT).await;
+                let answer = answer.expect("an answer");
+                assert_eq!(answer.responses[0].partition_responses.len(), 1_000);
+            }
+        };
+        let looking = async { [memory().await, memory().await, memory().await] };
+        let ((), while_waiting) = tokio::join!(producing, looking);
+        assert!(while_waiting.iter().any(|bytes| *bytes > 200_000.0), "{while_waiting:?}");
+        assert_eq!(memory().await, 0.0);
+        node.stop().await;
+    });
+}

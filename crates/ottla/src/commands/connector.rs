@@ -1,0 +1,340 @@
+//! `ottla connector`: connectors of a worker, over its REST interface.
+
+mod moving;
+
+use std::fmt::Write as _;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use connect::{ConnectorFile, RestAddress};
+use connector_exec::{EXAMPLES, PATH};
+use env::{Env, OsOptions};
+use serde_json::Value;
+use web::Method;
+use web::url::encode;
+
+use crate::launch::start::read;
+
+/// A test of a connection takes its time.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// Lists, creates, tests and deletes connectors, which bring data into topics and out of them.
+///
+/// Example: ottla connector list --available
+#[derive(Debug, Args)]
+pub struct ConnectorArguments {
+    #[command(subcommand)]
+    command: Option<ConnectorCommand>,
+    /// The worker of Kafka Connect (or OTTLA_CONNECT).
+    #[arg(
+        long,
+        global = true,
+        env = "OTTLA_CONNECT",
+        hide_env = true,
+        default_value = "http://localhost:8083",
+        value_name = "URL"
+    )]
+    connect: String,
+}
+
+#[derive(Debug, Subcommand)]
+enum ConnectorCommand {
+    /// Lists connectors and what their tasks do.
+    List {
+        /// Lists what can be created instead.
+        #[arg(long)]
+        available: bool,
+    },
+    /// Writes a file with which to begin: a program of your own, or the settings of a connector.
+    New {
+        /// Where it is written: .py is a source in Python, .mjs a sink for Node, .json has settings.
+        file: PathBuf,
+        /// The class whose settings are written; `ottla connector list --available` shows all.
+        class: Option<String>,
+    },
+    /// Creates a connector, or changes its settings.
+    Create {
+        /// JSON as for Kafka Connect, or properties.
+        file: PathBuf,
+    },
+    /// Shows what a connector and its tasks do, and why one has failed.
+    Status { name: String },
+    /// Tries step by step whether a connector would work; creates nothing.
+    Test {
+        /// JSON as for Kafka Connect, or properties.
+        file: PathBuf,
+    },
+    /// Lets a connector rest; its place in the source or the topics stays.
+    Pause { name: String },
+    /// Lets a paused or stopped connector go on.
+    Resume { name: String },
+    /// Restarts a connector and those of its tasks that have failed.
+    Restart { name: String },
+    /// Deletes a connector; topics and what it has written stay.
+    Delete { name: String },
+    /// Moves a connector with its settings and offsets from one Kafka Connect to another, such as
+    /// from Apache Kafka's workers to a node of Ottla, or back.
+    Move {
+        name: String,
+        /// Where it is; the worker of --connect gets it.
+        #[arg(long, value_name = "URL", conflicts_with = "to", required_unless_present = "to")]
+        from: Option<String>,
+        /// Where it goes; the worker of --connect has it.
+        #[arg(long, value_name = "URL")]
+        to: Option<String>,
+    },
+}
+
+/// Runs a command. The exit code is 1 after an error, and after a test that found one.
+pub fn run(arguments: ConnectorArguments) -> ExitCode {
+    let result =
+        Env::os(&OsOptions::default()).map_err(|error| error.to_string()).and_then(|env| {
+            let worker = Worker::new(&env, &arguments.connect)?;
+            env.block_on(
+                worker
+                    .run(arguments.command.unwrap_or(ConnectorCommand::List { available: false })),
+            )
+        });
+    match result {
+        Ok((text, is_good)) => {
+            // Whoever closed it does not want to read.
+            let _ = std::io::stdout().write_all(text.as_bytes());
+            if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        }
+        Err(error) => {
+            eprintln!("ottla: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+struct Worker {
+    env: Env,
+    at: RestAddress,
+}
+
+impl Worker {
+    fn new(env: &Env, url: &str) -> Result<Self, String> {
+        let wrong = "a worker is named as http://host:port or http://name:password@host:port";
+        let at = RestAddress::parse(url).ok_or(wrong)?;
+        Ok(Worker { env: env.clone(), at })
+    }
+
+    /// Returns what to print, and whether all is good.
+    async fn run(&self, command: ConnectorCommand) -> Result<(String, bool), String> {
+        let of = |name: &str, more: &str| format!("/connectors/{}{more}", encode(name));
+        let text = match command {
+            ConnectorCommand::List { available: true } => {
+                let found = self.available().await?;
+                let rows = array(&found).iter().map(|plugin| {
+                    let [kind, class] = ["type", "class"].map(|name| text(plugin, name));
+                    [kind, class, text(plugin, "tested_with"), text(plugin, "summary")]
+                });
+                table(["TYPE", "CLASS", "TESTED WITH", "ABOUT"], rows)
+            }
+            ConnectorCommand::List { available: false } => {
+                let path = "/connectors?expand=status".to_owned();
+                let found = self.ask(Method::GET, path, None).await?;
+                let all = found.as_object().into_iter().flatten();
+                let rows = all.map(|(name, found)| {
+                    let status = &found["status"];
+                    let tasks = array(&status["tasks"]);
+                    let running = tasks.iter().filter(|task| task["state"] == "RUNNING").count();
+                    let tasks = format!("{running} of {} running", tasks.len());
+                    [name.clone(), text(status, "type"), text(&status["connector"], "state"), tasks]
+                });
+                table(["NAME", "TYPE", "STATE", "TASKS"], rows)
+            }
+            ConnectorCommand::New { file, class: None } => new_program(&self.env, &file)?,
+            ConnectorCommand::New { file, class: Some(class) } => {
+                new_settings(&self.env, &file, &class, &self.available().await?)?
+            }
+            ConnectorCommand::Create { file } => {
+                let file = connector(&file)?;
+                let body = serde_json::to_string(&file.settings).unwrap_or_default();
+                self.ask(Method::PUT, of(&file.name, "/config"), Some(body)).await?;
+                format!("{} is there; ottla connector status {} shows it\n", file.name, file.name)
+            }
+            ConnectorCommand::Status { name } => {
+                let status = self.ask(Method::GET, of(&name, "/status"), None).await?;
+                return Ok(shown(&status));
+            }
+            ConnectorCommand::Test { file } => {
+                let file = connector(&file)?;
+                let class =
+                    file.settings.get("connector.class").ok_or("connector.class is missing")?;
+                let path = format!("/connector-plugins/{}/config/test", encode(class));
+                let body = serde_json::to_string(&file.settings).unwrap_or_default();
+                return Ok(tested(&self.ask(Method::PUT, path, Some(body)).await?));
+            }
+            ConnectorCommand::Pause { name } => {
+                self.change(Method::PUT, of(&name, "/pause")).await?
+            }
+            ConnectorCommand::Resume { name } => {
+                self.change(Method::PUT, of(&name, "/resume")).await?
+            }
+            ConnectorCommand::Restart { name } => {
+                let path = of(&name, "/restart?includeTasks=true&onlyFailed=true");
+                self.change(Method::POST, path).await?
+            }
+            ConnectorCommand::Delete { name } => self.change(Method::DELETE, of(&name, "")).await?,
+            ConnectorCommand::Move { name, from, to } => {
+                let goes_away = to.is_some();
+                let other = Worker::new(&self.env, &from.or(to).unwrap_or_default())?;
+                let sides = if goes_away { (self, &other) } else { (&other, self) };
+                moving::move_connector(&self.env, &name, sides).await?
+            }
+        };
+        Ok((text, true))
+    }
+
+    /// What can be created. Workers of Apache Kafka tell only classes and versions.
+    async fn available(&self) -> Result<Value, String> {
+        self.ask(Method::GET, "/connector-plugins?expand=about".to_owned(), None).await
+    }
+
+    async fn change(&self, method: Method, path: String) -> Result<String, String> {
+        self.ask(method, path, None).await.map(|_| String::new())
+    }
+
+    async fn ask(
+        &self,
+        method: Method,
+        target: String,
+        body: Option<String>,
+    ) -> Result<Value, String> {
+        let body = body.unwrap_or_default().into();
+        let reply = self.at.ask(&self.env, (method, target), body, LIMIT).await;
+        let reply = reply.map_err(|error| {
+            format!("{error}. Does a node or a worker run there? --connect names another one")
+        })?;
+        let value = serde_json::from_slice(&reply.body).unwrap_or(Value::Null);
+        if reply.status >= 300 {
+            return Err(match value.get("message").and_then(Value::as_str) {
+                _ if reply.status == 401 => "the worker wants a login: \
+                                             --connect http://name:password@host:port"
+                    .to_owned(),
+                Some(message) => message.to_owned(),
+                None => format!("the worker answers {}", reply.status),
+            });
+        }
+        Ok(value)
+    }
+}
+
+fn connector(path: &Path) -> Result<ConnectorFile, String> {
+    let content = read(path).map_err(|error| error.to_string())?;
+    ConnectorFile::read(&content).map_err(|error| format!("{}: {error}", path.display()))
+}
+
+/// Writes the example for the end of a file's name, and returns what to do with it.
+fn new_program(env: &Env, file: &Path) -> Result<String, String> {
+    let path = file.display();
+    let example = EXAMPLES.iter().find(|(end, _)| file.to_string_lossy().ends_with(end));
+    let (_, text) = example.ok_or_else(|| {
+        format!("{path} ends neither in .py nor in .mjs; for .json, name a class after it")
+    })?;
+    write_new(env, file, text)?;
+    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let folder = folder.unwrap_or_else(|| Path::new(".")).display();
+    Ok(format!(
+        "{path} is a connector; a node that is started like this runs it:\n\
+         chmod +x {path}\nottla start --override connect.{PATH}={folder}\n"
+    ))
+}
+
+/// Writes the example of a connector's settings.
+fn new_settings(env: &Env, file: &Path, class: &str, available: &Value) -> Result<String, String> {
+    let is_named = |plugin: &&Value| {
+        plugin["class"].as_str().is_some_and(|known| convert::names_class(known, class))
+    };
+    let plugin = array(available).iter().find(is_named);
+    let plugin = plugin.ok_or_else(|| {
+        format!("there is no {class}; ottla connector list --available shows what there is")
+    })?;
+    let mut config = plugin["example"].as_object().cloned().unwrap_or_default();
+    config.insert("connector.class".to_owned(), plugin["class"].clone());
+    let name = file.file_stem().unwrap_or_default().to_string_lossy();
+    let text = serde_json::to_string_pretty(&serde_json::json!({"name": name, "config": config}));
+    write_new(env, file, &(text.unwrap_or_default() + "\n"))?;
+    let path = file.display();
+    Ok(format!("change {path}, then: ottla connector test {path}\n"))
+}
+
+fn write_new(env: &Env, file: &Path, text: &str) -> Result<(), String> {
+    let fail = |error: std::io::Error| format!("{}: {error}", file.display());
+    if env.files().exists(file).map_err(fail)? {
+        return Err(format!("{} is there already", file.display()));
+    }
+    if let Some(folder) = file.parent() {
+        env.files().create_dir_all(folder).map_err(fail)?;
+    }
+    env.files().write_atomically(file, text.as_bytes()).map_err(fail)
+}
+
+fn array(value: &Value) -> &[Value] {
+    value.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// A text without signs that a terminal would obey.
+fn text(value: &Value, name: &str) -> String {
+    let text = value.get(name).and_then(Value::as_str).unwrap_or_default();
+    text.chars().map(|sign| if sign.is_control() && sign != '\n' { ' ' } else { sign }).collect()
+}
+
+fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let rows: Vec<[String; N]> = std::iter::once(head.map(str::to_owned)).chain(rows).collect();
+    let widths: [usize; N] = std::array::from_fn(|column| {
+        rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default()
+    });
+    let mut out = String::new();
+    for row in rows {
+        let mut line = String::new();
+        for (cell, width) in row.iter().zip(widths) {
+            let _ = write!(line, "{cell:<width$}  ");
+        }
+        out.push_str(line.trim_end());
+        out.push('\n');
+    }
+    out
+}
+
+fn shown(status: &Value) -> (String, bool) {
+    let connector = &status["connector"];
+    let (name, kind) = (text(status, "name"), text(status, "type"));
+    let mut out = format!("{name} ({kind}): {}\n", text(connector, "state"));
+    let mut is_good = connector["state"] != "FAILED";
+    if connector["trace"].is_string() {
+        let _ = writeln!(out, "  {}", text(connector, "trace"));
+    }
+    for task in array(&status["tasks"]) {
+        let (id, state, worker) = (&task["id"], text(task, "state"), text(task, "worker_id"));
+        let _ = writeln!(out, "task {id}: {state} on {worker}");
+        is_good &= state != "FAILED";
+        if task["trace"].is_string() {
+            let _ = writeln!(out, "  {}", text(task, "trace"));
+        }
+    }
+    (out, is_good)
+}
+
+fn tested(report: &Value) -> (String, bool) {
+    let mut out = String::new();
+    for step in array(&report["steps"]) {
+        let mark = match step["outcome"].as_str() {
+            Some("good") => "ok  ",
+            Some("warning") => "look",
+            Some("skipped") => "-   ",
+            _ => "BAD ",
+        };
+        let _ = writeln!(out, "{mark} {}: {}", text(step, "name"), text(step, "detail"));
+    }
+    for sample in array(&report["samples"]) {
+        let _ =
+            writeln!(out, "would write to {}: {}", text(sample, "topic"), text(sample, "value"));
+    }
+    (out, report["passed"] == true)
+}

@@ -1,0 +1,47 @@
+//! `ottla doctor`: checks the configuration that `ottla start` would use, and a running node.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use cli::doctor::{self, DoctorOptions};
+use config::ServerConfig;
+use node::refusals;
+
+use crate::launch::start::{self, StartArguments};
+
+/// Finds problems in a configuration, on this machine and in a running node, and suggests
+/// solutions.
+///
+/// Without a file, it checks the configuration that `ottla start` would use. The exit code is 1 if
+/// it finds a serious problem.
+///
+/// Example: ottla doctor server.properties
+#[derive(Debug, Args)]
+pub struct DoctorArguments {
+    /// The server.properties of the node.
+    pub file: Option<PathBuf>,
+    /// Replaces a property of the file, as for `ottla start`.
+    #[arg(long = "override", value_name = "KEY=VALUE")]
+    pub overrides: Vec<String>,
+    #[command(flatten)]
+    pub options: DoctorOptions,
+}
+
+/// Runs the command.
+pub fn run(arguments: &DoctorArguments) -> ExitCode {
+    let start = StartArguments {
+        file: arguments.file.clone(),
+        overrides: arguments.overrides.clone(),
+        ..StartArguments::default()
+    };
+    let mut cluster_id = None;
+    let configuration = start::begin(&start).and_then(|beginning| {
+        cluster_id = beginning.cluster_id;
+        let configuration = ServerConfig::new(beginning.settings)?;
+        refusals::check(&configuration)?;
+        Ok(configuration)
+    });
+    let configuration = configuration.map_err(|error| error.to_string());
+    doctor::run(&arguments.options, configuration, cluster_id.as_deref())
+}

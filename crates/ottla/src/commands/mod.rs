@@ -1,0 +1,7 @@
+//! Commands that need more than a Kafka client.
+
+pub mod completions;
+pub mod connector;
+pub mod doctor;
+pub mod install_tools;
+pub mod manual;

@@ -1,0 +1,9 @@
+//! Starting a node as a process: command line, containers, systemd, logging, `--secure`.
+
+pub mod container;
+pub(crate) mod free_memory;
+pub(crate) mod logging;
+pub(crate) mod secure;
+pub mod server_start;
+pub mod start;
+pub(crate) mod systemd;

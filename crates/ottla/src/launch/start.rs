@@ -1,0 +1,343 @@
+//! `ottla start`: runs a node until it is asked to stop.
+
+use std::fmt::Write as _;
+use std::io::Write as _;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use config::endpoint::SecurityProtocol;
+use config::{Mapping, ServerConfig, Sources, StaticConfig};
+use env::{Env, Files, OsOptions, Task};
+use node::Life;
+use node::StartError;
+use node::join;
+use node::refusals;
+use node::{Node, NodeOptions};
+
+use crate::launch::container;
+use crate::launch::free_memory;
+use crate::launch::logging;
+use crate::launch::secure::{self, Chosen, Secure};
+use crate::launch::systemd::Systemd;
+use crate::services::connect_beside;
+use crate::services::connect_loggers::ConnectLoggers;
+use crate::services::console;
+use crate::services::products::Running;
+use crate::services::rest_proxy;
+use crate::services::schema_registry;
+
+/// Starts a Kafka node.
+///
+/// Without a file, the node has its data in your home folder and accepts only connections from this
+/// machine, on port 9092 (9093 for the controller). An empty data directory becomes a new cluster.
+/// With `--secure` others may connect too, on port 9093 (9094 for the controller), over TLS and
+/// with a password.
+///
+/// Example: ottla start --listen 0.0.0.0:9092
+#[derive(Debug, Default, Args)]
+pub struct StartArguments {
+    /// A server.properties file of Apache Kafka.
+    pub file: Option<PathBuf>,
+    /// Replaces a property of the file.
+    #[arg(long = "override", value_name = "KEY=VALUE")]
+    pub overrides: Vec<String>,
+    /// The address for clients: HOST, PORT or HOST:PORT. Clients need no password, except with
+    /// `--secure`.
+    #[arg(long, value_name = "ADDRESS")]
+    pub listen: Option<String>,
+    /// Makes the node part of a cluster: the address for clients of any of its nodes. For a cluster
+    /// that runs with `--secure`, a copy of the file node.properties of one of them.
+    #[arg(long, value_name = "HOST:PORT|FILE", conflicts_with = "file")]
+    pub join: Option<String>,
+    /// Makes keys, certificates and a first user, listens with TLS, and lets nobody do anything who
+    /// has not logged in. Later starts with the same data directory keep it so.
+    #[arg(long, conflicts_with = "file")]
+    pub secure: bool,
+    /// The log lines to print, such as `debug` or `info,quorum_node=debug` (or RUST_LOG).
+    #[arg(long, value_name = "FILTER")]
+    pub log: Option<String>,
+    /// The format of log lines (or OTTLA_LOG_FORMAT).
+    #[arg(long, value_enum, value_name = "FORMAT")]
+    pub log_format: Option<LogFormat>,
+}
+
+/// The format of log lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum LogFormat {
+    /// Plain text.
+    Text,
+    /// One JSON object per line.
+    Json,
+}
+
+/// The environment variable for `--log-format`.
+const LOG_FORMAT: &str = "OTTLA_LOG_FORMAT";
+
+/// The configuration of a node, and what else was said about its start.
+pub(crate) struct Beginning {
+    /// The filter of log lines; `None` for the default.
+    pub(crate) log: Option<String>,
+    pub(crate) log_format: LogFormat,
+    /// The id of the cluster, if `CLUSTER_ID` or a variable like it is set.
+    pub(crate) cluster_id: Option<String>,
+    /// A node of the cluster to join.
+    pub(crate) join: Option<String>,
+    /// For a node that strangers may reach.
+    pub(crate) security: Option<Chosen>,
+    pub(crate) settings: StaticConfig,
+}
+
+/// Returns the format of log lines that the environment sets.
+///
+/// # Errors
+/// The format is unknown.
+pub(crate) fn log_format_of(variables: &[(String, String)]) -> Result<LogFormat, StartError> {
+    match variable(variables, LOG_FORMAT) {
+        None | Some("text") => Ok(LogFormat::Text),
+        Some("json") => Ok(LogFormat::Json),
+        Some(other) => {
+            Err(StartError::Unsupported(format!("{LOG_FORMAT} is {other}; it may be text or json")))
+        }
+    }
+}
+
+/// Returns the variables of the environment that are text.
+///
+/// # Errors
+/// A variable for this program is not UTF-8.
+pub(crate) fn environment() -> Result<Vec<(String, String)>, StartError> {
+    let mut variables = Vec::new();
+    for (name, value) in std::env::vars_os() {
+        match (name.into_string(), value.into_string()) {
+            (Ok(name), Ok(value)) => variables.push((name, value)),
+            (Ok(name), Err(_)) if name.starts_with("KAFKA_") => {
+                let problem = format!("the environment variable {name} is not UTF-8");
+                return Err(StartError::Unsupported(problem));
+            }
+            _ => {}
+        }
+    }
+    Ok(variables)
+}
+
+/// Returns the value of a variable, unless it is empty. An `--env-file` that was saved on Windows
+/// leaves a return at the end of each value.
+pub(crate) fn variable<'a>(variables: &'a [(String, String)], name: &str) -> Option<&'a str> {
+    let (_, value) = variables.iter().find(|(known, _)| known == name)?;
+    Some(value.trim()).filter(|value| !value.is_empty())
+}
+
+/// How long connections may go on after a stop was requested.
+const STOP_PATIENCE: Duration = Duration::from_secs(30);
+
+/// Runs the node; returns when it was asked to stop and has stopped.
+///
+/// # Errors
+/// Why it did not start.
+pub fn run(arguments: &StartArguments) -> Result<(), StartError> {
+    serve(begin(arguments)?)
+}
+
+/// Runs the node of a container, whose entry point was called as `called` with `words`.
+///
+/// # Errors
+/// Why it did not start.
+pub fn run_container(called: &Path, words: &[String]) -> Result<(), StartError> {
+    serve(container::begin(called, words, environment()?)?)
+}
+
+fn serve(beginning: Beginning) -> Result<(), StartError> {
+    let began = Instant::now();
+    let Beginning { log, log_format, mut cluster_id, join, security, mut settings } = beginning;
+    let loggers = logging::start(log.as_deref(), log_format)?;
+    let env = Env::os(&OsOptions::default()).map_err(StartError::Thread)?;
+    let preparing = env.clone();
+    let prepared = env.block_on(async move {
+        let secure = match security {
+            Some(chosen) => Some(Secure::prepare(&preparing, &mut settings, chosen).await?),
+            None => None,
+        };
+        if let Some(address) = join {
+            cluster_id = Some(join::join(&preparing, &address, &mut settings).await?);
+        }
+        Ok::<_, StartError>((secure, cluster_id, settings))
+    });
+    let (secure, cluster_id, settings) = prepared?;
+    let config = ServerConfig::new(settings)?;
+    config.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
+    refusals::check(&config)?;
+    let data_threads = std::thread::available_parallelism().map_or(1, usize::from);
+    let systemd = Systemd::from_environment();
+    let serving = env.clone();
+    let result = env.block_on(async move {
+        let termination = serving.termination();
+        let connect_loggers = ConnectLoggers::new(&loggers);
+        let options = NodeOptions { config: config.clone(), cluster_id, data_threads, loggers };
+        let mut node = Box::pin(systemd.wait_for(&serving, Node::start(&serving, options))).await?;
+        let addresses = node.addresses();
+        let schemas = schema_registry::beside_broker(&serving, &config, &addresses).await;
+        let rest = rest_proxy::beside_broker(&serving, &config, &addresses, &schemas).await;
+        let console = console::beside_broker(&serving, &config, &addresses, &schemas).await;
+        let beside = (&schemas, connect_loggers);
+        let connect = connect_beside::beside_broker(&serving, &config, &addresses, beside).await;
+        let products = [
+            ("schemas", &schemas),
+            ("rest", &rest),
+            ("console", &console),
+            ("connect", &connect.running),
+        ];
+        announce(&node, products, config.node.node_id, began.elapsed());
+        warn_of_strangers(&node, &config);
+        let _renewal = match secure {
+            Some(secure) => Some(complete(&serving, secure, &config, &addresses).await),
+            None => None,
+        };
+        systemd.ready("serves clients");
+        let life = node.life();
+        let giving_back = free_memory::give_back(&serving, node.threads.clone());
+        tokio::select! {
+            signal = termination => match signal {
+                Ok(reason) => tracing::info!(?reason, "stopping"),
+                Err(error) => tracing::error!("signals cannot be waited for: {error}; stopping"),
+            },
+            reason = node.failed() => return Err(StartError::Failed(reason)),
+            () = tell_of(&life, &systemd) => {}
+            never = giving_back => match never {},
+        }
+        systemd.stopping();
+        node.keep_replicas_in_memory();
+        drop((schemas, rest, console));
+        systemd.wait_for(&serving, connect.stop()).await;
+        systemd.wait_for(&serving, node.stop()).await;
+        Ok(())
+    });
+    env.shutdown(STOP_PATIENCE);
+    result
+}
+
+/// Tells how to connect to a secure node, and keeps its certificate young. Without the first user
+/// the node serves all the same; the next start tries again.
+async fn complete(
+    env: &Env,
+    mut secure: Secure,
+    config: &ServerConfig,
+    addresses: &[(String, SocketAddr)],
+) -> Task<()> {
+    if let Err(error) = secure.announce(env, config.static_config(), addresses).await {
+        tracing::error!("{error}");
+    }
+    secure.keep_renewed(env)
+}
+
+/// Reports to systemd that the node is alive, as often as its watchdog wants it, while all data
+/// threads answer.
+async fn tell_of(life: &Life, systemd: &Systemd) {
+    let Some(period) = systemd.period() else { return std::future::pending().await };
+    loop {
+        life.pause(period).await;
+        match life.stuck_thread().await {
+            None => systemd.alive(),
+            Some(thread) => tracing::error!("data thread {thread} does not answer"),
+        }
+    }
+}
+
+/// Reads the configuration: built-in values or the file, then the environment, then the command
+/// line.
+pub(crate) fn begin(arguments: &StartArguments) -> Result<Beginning, StartError> {
+    let environment = environment()?;
+    let log_dir = data_dir(&environment);
+    let path = arguments.file.as_deref();
+    let content = path.map(read).transpose()?.unwrap_or_default();
+    let path = path.map(Path::to_string_lossy);
+    let settings = |secure| {
+        StaticConfig::from_sources(Sources {
+            log_dir: &log_dir.to_string_lossy(),
+            file: path.as_deref().map(|path| (path, content.as_slice())),
+            secure,
+            environment: environment.clone(),
+            mapping: Mapping::Apache,
+            listen: arguments.listen.as_deref(),
+            overrides: arguments.overrides.iter().map(String::as_str).collect(),
+        })
+    };
+    let mut join = arguments.join.clone();
+    let plain = settings(false)?;
+    let security = secure::choose(arguments, &plain, &mut join)?;
+    let mut settings = if security.is_some() { settings(true)? } else { plain };
+    if arguments.file.is_none() {
+        join::keep_identity(&Files::os(), &mut settings);
+    }
+    let log_format = match arguments.log_format {
+        Some(format) => format,
+        None => log_format_of(&environment)?,
+    };
+    let cluster_id = variable(&environment, "CLUSTER_ID").map(str::to_owned);
+    let log = arguments.log.clone();
+    Ok(Beginning { log, log_format, cluster_id, join, security, settings })
+}
+
+/// The maximum size of a configuration file. A larger one is probably another kind of file.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, StartError> {
+    let read = std::fs::metadata(path).and_then(|metadata| match metadata.len() {
+        ..=FILE_BYTES_MAX => std::fs::read(path),
+        bytes => Err(std::io::Error::other(format!(
+            "{bytes} bytes are more than a properties file has ({FILE_BYTES_MAX}); is it the right \
+             file?"
+        ))),
+    });
+    read.map_err(|source| StartError::File { path: path.display().to_string(), source })
+}
+
+/// Returns the default log directory, which is in the user's home.
+pub(crate) fn data_dir(variables: &[(String, String)]) -> PathBuf {
+    config::data_dir(|name| variable(variables, name).map(str::to_owned))
+}
+
+/// Says that nobody has to log in, if others than this machine can reach the node.
+fn warn_of_strangers(node: &Node, config: &ServerConfig) {
+    if requests::authorizer(config).is_ok_and(|authorizer| authorizer.is_some()) {
+        return;
+    }
+    let is_certified = config.static_config().get("ssl.client.auth") == Some("required");
+    let is_open = |listener: &str| match config.listeners.protocol(listener) {
+        Some(SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl) => false,
+        Some(SecurityProtocol::Ssl) => !is_certified,
+        Some(SecurityProtocol::Plaintext) | None => true,
+    };
+    let addresses = node.addresses().into_iter();
+    let open = addresses.filter(|(name, at)| !at.ip().is_loopback() && is_open(name));
+    let open: Vec<String> = open.map(|(name, at)| format!("{name}://{at}")).collect();
+    if !open.is_empty() {
+        tracing::warn!("whoever reaches {} may do anything in this cluster", open.join(" or "));
+    }
+}
+
+/// Prints a line when the node serves. It contains the texts of Apache Kafka's log that test
+/// libraries wait for.
+fn announce(node: &Node, products: [(&str, &Running); 4], node_id: i32, took: Duration) {
+    let mut line = format!(
+        "Transitioning from RECOVERY to RUNNING; [KafkaRaftServer nodeId={node_id}] Kafka Server \
+         started; Successfully started Ottla {} in {} ms, cluster {}",
+        env!("CARGO_PKG_VERSION"),
+        took.as_millis(),
+        node.cluster_id(),
+    );
+    for (name, address) in node.addresses() {
+        let _ = write!(line, ", {name}://{address}");
+    }
+    for address in node.watched_at() {
+        let _ = write!(line, ", metrics http://{address}/metrics");
+    }
+    for (name, running) in products {
+        for url in &running.urls {
+            let _ = write!(line, ", {name} {url}");
+        }
+    }
+    // A closed stdout is no reason not to serve.
+    let _ = writeln!(std::io::stdout(), "{line}");
+}

@@ -1,0 +1,199 @@
+//! The platform in a browser: beside a broker, or by itself as `ottla console`.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+use client::{ClientConfig, Cluster, Security, Users};
+use config::endpoint::HostPort;
+use config::{ServerConfig, StaticConfig};
+use console::{Console, Settings};
+use env::Env;
+use node::StartError;
+use node::http_address::address;
+use node::schema_checks::own_credentials;
+use node::settings;
+use web::{Credentials, Handler};
+
+use crate::launch::logging;
+use crate::launch::start::{LogFormat, environment, log_format_of, read};
+use crate::services::http_access::Access;
+use crate::services::http_users::LoggedIn;
+use crate::services::products::{REALM, Running, run_alone, tell_failure};
+use crate::services::rest_proxy::{registry_at, schemas_here};
+
+/// Where a broker has its console.
+const BESIDE_BROKER: &str = "console.listeners";
+/// Where it finds Kafka Connect.
+const CONNECT: &str = "console.connect.url";
+const CLIENT_ID: &str = "console";
+/// The login of a registry of schemas, as Confluent's clients have it.
+const REGISTRY_USER: &str = "schema.registry.basic.auth.user.info";
+
+/// What a program shows that is not beside a broker.
+#[derive(Debug, Args)]
+pub struct ClusterArguments {
+    /// Brokers of the cluster, separated by commas.
+    #[arg(long, value_name = "HOST:PORT", default_value = "localhost:9092")]
+    pub bootstrap_server: String,
+    /// Properties of a client, such as `security.protocol`; whoever uses this has its rights.
+    #[arg(long, value_name = "FILE")]
+    pub command_config: Option<PathBuf>,
+    /// The registry of schemas; its login is `schema.registry.basic.auth.user.info` in FILE.
+    #[arg(long, value_name = "URL", default_value = "http://localhost:8081")]
+    pub schema_registry: String,
+    /// Kafka Connect.
+    #[arg(long, value_name = "URL", default_value = "http://localhost:8083")]
+    pub connect: String,
+    /// What is logged to stderr, such as `debug` or `info,web::access=debug` (or RUST_LOG).
+    #[arg(long, value_name = "FILTER")]
+    pub log: Option<String>,
+    /// How log lines are written: for people, or as JSON for programs (or OTTLA_LOG_FORMAT).
+    #[arg(long, value_enum, value_name = "FORMAT")]
+    pub log_format: Option<LogFormat>,
+}
+
+/// Shows any Kafka cluster in a browser.
+///
+/// `ottla start` does so, too, on http://localhost:8080.
+///
+/// Example: ottla console --bootstrap-server localhost:9092
+#[derive(Debug, Args)]
+pub struct ConsoleArguments {
+    #[command(flatten)]
+    pub cluster: ClusterArguments,
+    /// Where to listen. Nothing asks for a password.
+    #[arg(long, value_name = "URL", default_value = "http://localhost:8080")]
+    pub listeners: String,
+    /// A folder for alerts and the metrics of the last day; without it they end with the program.
+    #[arg(long, value_name = "FOLDER")]
+    pub data: Option<PathBuf>,
+}
+
+/// The host and port of another server.
+fn server(setting: &str, url: &str) -> Result<(String, u16), StartError> {
+    let HostPort { host, port } = address(url).ok_or_else(|| {
+        StartError::Unsupported(format!("{setting}: {url} is not http://host:port"))
+    })?;
+    Ok((host, port))
+}
+
+impl ClusterArguments {
+    /// Starts logging, and returns what a console of this cluster shows.
+    pub(crate) fn begin(&self) -> Result<Settings, StartError> {
+        let format = match self.log_format {
+            Some(format) => format,
+            None => log_format_of(&environment()?)?,
+        };
+        logging::start(self.log.as_deref(), format)?;
+        let unfit = StartError::Unsupported;
+        let client = ClientConfig::new(&self.bootstrap_server, CLIENT_ID);
+        let client = client.map_err(|error| unfit(error.to_string()))?;
+        let mut properties = StaticConfig::new();
+        let mut security = Security::default();
+        if let Some(path) = &self.command_config {
+            properties.set_file(&path.to_string_lossy(), &read(path)?)?;
+            let of_client = Security::of_client(|name| properties.get(name));
+            security = of_client.map_err(|error| unfit(format!("{}: {error}", path.display())))?;
+        }
+        let (url, user) = (&self.schema_registry, properties.get(REGISTRY_USER));
+        let schema_registry = registry_at("--schema-registry", url, user, &properties);
+        Ok(Settings {
+            bootstrap_servers: client.bootstrap_servers,
+            security,
+            schema_registry: schema_registry.map_err(unfit)?,
+            connect: server("--connect", &self.connect)?,
+            connect_login: None,
+            folder: None,
+            assistants_may_change: false,
+            node_id: None,
+        })
+    }
+}
+
+/// Runs a console by itself; returns when it was asked to stop.
+///
+/// # Errors
+/// Why it did not start.
+pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
+    let settings = Settings { folder: arguments.data.clone(), ..arguments.cluster.begin()? };
+    let listeners: Vec<String> = arguments.listeners.split(',').map(str::to_owned).collect();
+    run_alone(|env| async move {
+        if let Some(folder) = &settings.folder {
+            let made = env.files().create_dir_all(folder);
+            made.map_err(|error| {
+                StartError::Unsupported(format!("--data {}: {error}", folder.display()))
+            })?;
+        }
+        let console = Console::new(&env, settings);
+        let mut running = Running::default();
+        let handler: Arc<dyn Handler> = Arc::new(console.clone());
+        running.listen_at(&env, ("--listeners", &listeners), (&[], &[]), &handler).await?;
+        running.also(env.spawn("console watch", console.keep_watch()));
+        Ok(running)
+    })
+}
+
+/// Starts the console of a node that serves clients at `addresses`, and schemas at `schemas`. It
+/// has a thread of its own, and whatever fails there is logged: the node runs on.
+pub(crate) async fn beside_broker(
+    env: &Env,
+    config: &ServerConfig,
+    addresses: &[(String, SocketAddr)],
+    schemas: &Running,
+) -> Running {
+    let mut running = Running::default();
+    let listeners = &config.products.console_listeners;
+    if listeners.is_empty() || !config.node.process_roles.broker {
+        return running;
+    }
+    let started = async {
+        let access = Access::beside_broker(config, addresses, CLIENT_ID)?;
+        let own = env.separate("console").map_err(|error| error.to_string())?;
+        let connect = &config.products.console_connect_url;
+        let connect = server(CONNECT, connect).map_err(|error| error.to_string())?;
+        let open = |client: ClientConfig, login: Option<Credentials>| {
+            let mut schema_registry = schemas_here(config, schemas);
+            schema_registry.credentials.clone_from(&login);
+            let settings = Settings {
+                bootstrap_servers: client.bootstrap_servers,
+                security: client.security,
+                schema_registry,
+                connect,
+                connect_login: login,
+                // Apache Kafka ignores files there, too.
+                folder: config.log_manager.dirs().first().map(PathBuf::from),
+                assistants_may_change: false,
+                node_id: Some(config.node.node_id),
+            };
+            Console::new(&own, settings)
+        };
+        let (console, handler): (Console, Arc<dyn Handler>) = match access {
+            Access::Open(client) => {
+                let console = open(client, None);
+                let handler: Arc<dyn Handler> = Arc::new(console.clone());
+                (console, handler)
+            }
+            Access::Users { own: client, users, logins } => {
+                let console = open(client, own_credentials(config));
+                let shared = console.clone();
+                let make = move |cluster: &Cluster, name: &str, password: &str| {
+                    let (name, password) = (name.to_owned(), password.to_owned());
+                    shared.of_user(cluster, Credentials { name, password })
+                };
+                let users = Users::new(&own, users, logins, make);
+                (console, Arc::new(LoggedIn::new(users, REALM)))
+            }
+        };
+        running = Running::with_tls(settings::ssl_settings(config, ""));
+        let listening = running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler);
+        listening.await.map_err(|error| error.to_string())?;
+        running.also(own.spawn("console watch", console.keep_watch()));
+        Ok::<(), String>(())
+    };
+    if let Err(error) = started.await {
+        tell_failure(config, BESIDE_BROKER, "the console is", &error);
+    }
+    running
+}

@@ -1,0 +1,207 @@
+//! How programs that serve HTTP reach brokers, and whether their users log in.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use client::{ClientConfig, Security, UserLogins};
+use config::endpoint::SecurityProtocol;
+use config::{ServerConfig, StaticConfig, Value};
+use node::settings;
+
+/// The mechanisms of logins with a name and a password, the best one first.
+const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
+/// `authentication.method` that lets users of the brokers log in.
+const BASIC: &str = "BASIC";
+
+/// The way to brokers.
+pub(crate) enum Access {
+    /// Nobody logs in: whatever is asked for has the rights of this client.
+    Open(ClientConfig),
+    /// Users of the brokers log in.
+    Users {
+        /// For what the program does itself.
+        own: ClientConfig,
+        /// For what users ask; their logins are added.
+        users: ClientConfig,
+        logins: UserLogins,
+    },
+}
+
+impl Access {
+    /// Of a program by itself, as its settings that begin with `prefix` say.
+    ///
+    /// # Errors
+    /// They do not work together.
+    pub(crate) fn alone(
+        settings: &StaticConfig,
+        prefix: &str,
+        (servers, client_id): (&[String], &str),
+        method: &str,
+    ) -> Result<Self, String> {
+        let get = |name: &str| {
+            let value = settings.get(&format!("{prefix}{name}"));
+            value.map(str::trim).filter(|value| !value.is_empty() || name == NAME_CHECK)
+        };
+        let mut own = client(&servers.join(","), client_id)?;
+        let told = |error| format!("{prefix}*: {error}");
+        own.security = Security::of_client(get).map_err(told)?;
+        if method != BASIC {
+            return Ok(Self::Open(own));
+        }
+        let protocol = get("security.protocol").unwrap_or("PLAINTEXT").to_ascii_uppercase();
+        if !protocol.starts_with("SASL_") {
+            return Err(format!(
+                "authentication.method=BASIC needs brokers at which users log in: set \
+                 {prefix}security.protocol to SASL_SSL or SASL_PLAINTEXT"
+            ));
+        }
+        let chosen = get("sasl.mechanism").unwrap_or_default();
+        let is_scram = chosen.starts_with("SCRAM");
+        // A user may have a password for only one kind of SCRAM. Neither shows it to the broker.
+        let others = MECHANISMS.into_iter().filter(|other| is_scram && other.starts_with("SCRAM"));
+        let mut mechanisms = vec![chosen.to_owned()];
+        mechanisms.extend(others.filter(|other| *other != chosen).map(str::to_owned));
+        let tls = tls::Settings::new(|name| get(name).map(str::to_owned));
+        let users = client(&servers.join(","), client_id)?;
+        Ok(Self::Users { own, users, logins: UserLogins { protocol, tls, mechanisms } })
+    }
+
+    /// Of a program in the node of a broker that serves clients at `addresses`.
+    ///
+    /// # Errors
+    /// No listener of the broker is fit for it.
+    pub(crate) fn beside_broker(
+        config: &ServerConfig,
+        addresses: &[(String, SocketAddr)],
+        client_id: &str,
+    ) -> Result<Self, String> {
+        let listeners = Listeners { config, addresses };
+        let method = &*config.products.authentication_method;
+        let plain = listeners.find(|protocol| protocol == SecurityProtocol::Plaintext);
+        let with_login = listeners.find(SecurityProtocol::uses_sasl);
+        let has_users = method == BASIC || (method.is_empty() && plain.is_none());
+        match (plain, with_login) {
+            (_, Some(listener)) if has_users => {
+                let brokers = config.listeners.inter_broker.clone();
+                let mut own = listeners.client(&brokers, client_id)?;
+                own.security = settings::to_brokers(config).map_err(|error| error.to_string())?;
+                let logins = UserLogins {
+                    protocol: protocol(config, &listener).name().to_owned(),
+                    tls: listeners.tls(&listener, true),
+                    mechanisms: mechanisms(config, &listener),
+                };
+                let users = listeners.client(&listener, client_id)?;
+                Ok(Self::Users { own, users, logins })
+            }
+            (_, None) if method == BASIC => Err("authentication.method=BASIC needs a listener of \
+                                                 the broker with SASL, at which users log in"
+                .to_owned()),
+            (Some(listener), _) => Ok(Self::Open(listeners.client(&listener, client_id)?)),
+            (None, _) => listeners.without_login(client_id),
+        }
+    }
+}
+
+/// The setting that may be empty.
+const NAME_CHECK: &str = "ssl.endpoint.identification.algorithm";
+
+fn client(servers: &str, client_id: &str) -> Result<ClientConfig, String> {
+    ClientConfig::new(servers, client_id).map_err(|error| error.to_string())
+}
+
+fn protocol(config: &ServerConfig, listener: &str) -> SecurityProtocol {
+    config.listeners.protocol(listener).unwrap_or(SecurityProtocol::Plaintext)
+}
+
+/// The mechanisms of a listener by which users can log in.
+fn mechanisms(config: &ServerConfig, listener: &str) -> Vec<String> {
+    let setting = "sasl.enabled.mechanisms";
+    let own = format!("listener.name.{}.{setting}", listener.to_lowercase());
+    let enabled: Vec<&str> = match (config.static_config().get(&own), config.value(setting)) {
+        (Some(own), _) => own.split(',').map(str::trim).collect(),
+        (None, Some(Value::List(names))) => names.iter().map(String::as_str).collect(),
+        (None, _) => Vec::new(),
+    };
+    let fit = MECHANISMS.into_iter().filter(|mechanism| enabled.contains(mechanism));
+    fit.map(str::to_owned).collect()
+}
+
+/// The listeners of a broker in this process.
+struct Listeners<'a> {
+    config: &'a ServerConfig,
+    /// Where they are bound.
+    addresses: &'a [(String, SocketAddr)],
+}
+
+impl Listeners<'_> {
+    /// A listener for clients with such a protocol; best that of other brokers.
+    fn find(&self, fits: impl Fn(SecurityProtocol) -> bool) -> Option<String> {
+        let listeners = &self.config.listeners;
+        let names = self.addresses.iter().map(|(name, _)| name);
+        let mut names: Vec<_> = names
+            .filter(|name| !listeners.is_controller(name) && fits(protocol(self.config, name)))
+            .collect();
+        names.sort_by_key(|name| **name != listeners.inter_broker);
+        names.first().map(|name| (*name).clone())
+    }
+
+    /// A client of a listener. With TLS it uses the advertised name, since that is what stands in
+    /// the certificate.
+    fn client(&self, listener: &str, client_id: &str) -> Result<ClientConfig, String> {
+        let is_it = |name: &str| name.eq_ignore_ascii_case(listener);
+        let bound = self.addresses.iter().find(|(name, _)| is_it(name));
+        let (_, bound) = bound.ok_or_else(|| format!("the listener {listener} is not served"))?;
+        let has_tls = matches!(
+            protocol(self.config, listener),
+            SecurityProtocol::Ssl | SecurityProtocol::SaslSsl
+        );
+        let mut advertised = self.config.listeners.advertised.iter();
+        let advertised = advertised.find(|endpoint| has_tls && is_it(&endpoint.listener));
+        let host = advertised.and_then(|endpoint| endpoint.host.as_deref());
+        if let (Some(host), Some(endpoint)) = (host.filter(|host| !host.is_empty()), advertised) {
+            let port = if endpoint.port == 0 { bound.port() } else { endpoint.port };
+            let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+            return client(&format!("{host}:{port}"), client_id);
+        }
+        let address = match bound.ip().is_unspecified() {
+            true => SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), bound.port()),
+            false => *bound,
+        };
+        client(&address.to_string(), client_id)
+    }
+
+    /// The settings of TLS for a client of a listener. A node that trusts nobody else trusts itself.
+    /// Without `with_key` the client stays nameless.
+    fn tls(&self, listener: &str, with_key: bool) -> tls::Settings {
+        let statics = self.config.static_config();
+        let prefix = format!("listener.name.{}.", listener.to_lowercase());
+        let get = |name: &str| {
+            statics.get(&format!("{prefix}{name}")).or_else(|| statics.get(name)).map(str::to_owned)
+        };
+        let trusts = ["ssl.truststore.location", "ssl.truststore.certificates"];
+        let has_trust = trusts.into_iter().any(|name| get(name).is_some());
+        tls::Settings::new(|name| match name {
+            "ssl.truststore.location" if !has_trust => get("ssl.keystore.location"),
+            "ssl.truststore.password" if !has_trust => get("ssl.keystore.password"),
+            "ssl.truststore.certificates" if !has_trust => get("ssl.keystore.certificate.chain"),
+            name if name.starts_with("ssl.key") && !with_key => None,
+            name => get(name),
+        })
+    }
+
+    /// For a broker without a listener for `PLAINTEXT`: one with TLS serves everybody, too, unless
+    /// it asks for certificates.
+    fn without_login(&self, client_id: &str) -> Result<Access, String> {
+        let wants_login = || {
+            "every listener of the broker wants to know who asks; authentication.method=BASIC lets \
+             users log in where a listener has SASL"
+                .to_owned()
+        };
+        let listener =
+            self.find(|protocol| protocol == SecurityProtocol::Ssl).ok_or_else(wants_login)?;
+        let mut client = self.client(&listener, client_id)?;
+        let tls = self.tls(&listener, false);
+        let security = Security::new("SSL", tls, "", "", None);
+        client.security = security.map_err(|error| error.to_string())?;
+        Ok(Access::Open(client))
+    }
+}

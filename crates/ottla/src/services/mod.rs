@@ -1,0 +1,14 @@
+//! The products that run beside a node or alone: Schema Registry, REST Proxy, console, Connect.
+
+pub(crate) mod connect_beside;
+pub(crate) mod connect_loggers;
+pub(crate) mod connect_users;
+pub mod connect_worker;
+pub(crate) mod connectors;
+pub mod console;
+pub(crate) mod http_access;
+pub(crate) mod http_users;
+pub mod mcp;
+pub(crate) mod products;
+pub mod rest_proxy;
+pub mod schema_registry;

@@ -1,0 +1,179 @@
+//! Kafka over HTTP: beside a broker, or by itself as `ottla rest`.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use clap::Args;
+use client::{Cluster, Users};
+use config::endpoint::HostPort;
+use config::{RestConfig, ServerConfig, StaticConfig};
+use env::Env;
+use node::StartError;
+use node::http_address::any_address;
+use node::schema_checks::own_connector;
+use node::settings;
+use rest::{Proxy, Settings};
+use schema_client::SchemaRegistry;
+use web::{Credentials, Handler};
+
+use crate::services::http_access::Access;
+use crate::services::http_users::LoggedIn;
+use crate::services::products::{
+    ProductArguments, REALM, Running, run_alone, tell_failure, tls_of,
+};
+
+const CLIENT_ID: &str = "rest-proxy";
+/// Where a broker has its proxy.
+const BESIDE_BROKER: &str = "rest.proxy.listeners";
+/// Where schemas are if nobody says so.
+const SCHEMAS: u16 = 8081;
+
+/// Serves any Kafka cluster over HTTP, to applications of Confluent's REST Proxy.
+///
+/// `ottla start` does so, too, on http://localhost:8082.
+///
+/// Example: ottla rest --bootstrap-server localhost:9092
+#[derive(Debug, Default, Args)]
+pub struct RestArguments {
+    /// What all such programs have.
+    #[command(flatten)]
+    pub common: ProductArguments,
+    /// The registry with the schemas of records: http://HOST:PORT
+    #[arg(long, value_name = "URL")]
+    pub schema_registry: Option<String>,
+}
+
+/// Tells whether the environment is that of a container with Confluent's proxy.
+pub fn is_asked_for() -> bool {
+    std::env::var_os("KAFKA_REST_BOOTSTRAP_SERVERS").is_some()
+}
+
+/// Runs the proxy of a container. There a port is nobody's until it is published.
+///
+/// # Errors
+/// Why it did not start.
+pub fn run_container() -> Result<(), StartError> {
+    serve(&RestArguments::default(), "http://:8082")
+}
+
+/// Runs a proxy by itself; returns when it was asked to stop.
+///
+/// # Errors
+/// Why it did not start.
+pub fn run(arguments: &RestArguments) -> Result<(), StartError> {
+    serve(arguments, "http://localhost:8082")
+}
+
+fn serve(arguments: &RestArguments, listeners: &str) -> Result<(), StartError> {
+    let variables = arguments.common.begin()?;
+    let set_environment =
+        |settings: &mut StaticConfig| RestConfig::set_environment(settings, variables);
+    let mut statics = arguments.common.settings(listeners, "bootstrap.servers", set_environment)?;
+    if let Some(url) = &arguments.schema_registry {
+        statics.set("schema.registry.url", url, config::Origin::CommandLine);
+    }
+    let (config, unknown) = RestConfig::new(&statics)?;
+    for name in unknown {
+        tracing::warn!("{name} is not a setting of this proxy and does nothing");
+    }
+    let schemas = schemas_elsewhere(&config, &statics).map_err(StartError::Unsupported)?;
+    let brokers = (&*config.bootstrap_servers, CLIENT_ID);
+    let access = Access::alone(&statics, "client.", brokers, &config.authentication_method);
+    let access = access.map_err(StartError::Unsupported)?;
+    run_alone(|env| async move {
+        let handler = open(&env, access, schemas, &config.authentication_realm);
+        let mut running = Running::with_tls(tls_of(&statics));
+        let named = (std::slice::from_ref(&config.host_name), &*config.allowed_origins);
+        let listeners = ("listeners", &*config.listeners);
+        running.listen_at(&env, listeners, named, &handler).await?;
+        Ok(running)
+    })
+}
+
+/// The registry that the settings name.
+fn schemas_elsewhere(
+    config: &RestConfig,
+    statics: &StaticConfig,
+) -> Result<SchemaRegistry, String> {
+    let user = config.schema_registry_user.as_ref().map(|user| user.reveal());
+    registry_at("schema.registry.url", &config.schema_registry_url, user, statics)
+}
+
+/// The registry at a URL, which `setting` has, with the login `name:password` if there is one.
+pub(crate) fn registry_at(
+    setting: &str,
+    url: &str,
+    user: Option<&str>,
+    statics: &StaticConfig,
+) -> Result<SchemaRegistry, String> {
+    let (HostPort { host, port }, is_tls) =
+        any_address(url).ok_or_else(|| format!("{setting}: {url} is not http://host:port"))?;
+    let get = |name: &str| statics.get(&format!("schema.registry.{name}")).map(str::to_owned);
+    let tls = is_tls.then(|| Arc::new(tls::Connector::new(tls::Settings::new(get))));
+    let wrong = "schema.registry.basic.auth.user.info is not name:password";
+    let credentials = user.map(|user| Credentials::parse(user).ok_or(wrong)).transpose()?;
+    Ok(SchemaRegistry { host, port, tls, credentials })
+}
+
+/// Makes what answers for a proxy, or for one of each user.
+fn open(env: &Env, access: Access, schemas: SchemaRegistry, realm: &str) -> Arc<dyn Handler> {
+    match access {
+        Access::Open(client) => {
+            let settings = Settings { schema_registry: schemas };
+            Arc::new(Proxy::new(&Cluster::new(env, client), settings))
+        }
+        Access::Users { users, logins, .. } => {
+            let make = move |cluster: &Cluster, name: &str, password: &str| {
+                let mut schemas = schemas.clone();
+                // A password does not leave this machine.
+                if schemas.credentials.is_none() && is_here(&schemas.host) {
+                    let (name, password) = (name.to_owned(), password.to_owned());
+                    schemas.credentials = Some(Credentials { name, password });
+                }
+                Proxy::new(cluster, Settings { schema_registry: schemas })
+            };
+            Arc::new(LoggedIn::new(Users::new(env, users, logins, make), realm))
+        }
+    }
+}
+
+fn is_here(host: &str) -> bool {
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+/// Starts the proxy of a node that serves clients at `addresses`, and schemas at `schemas`. It has
+/// a thread of its own, and whatever fails there is logged: the node runs on. Nothing is connected
+/// before the first request.
+pub(crate) async fn beside_broker(
+    env: &Env,
+    config: &ServerConfig,
+    addresses: &[(String, SocketAddr)],
+    schemas: &Running,
+) -> Running {
+    let mut running = Running::default();
+    let listeners = &config.products.rest_listeners;
+    if listeners.is_empty() || !config.node.process_roles.broker {
+        return running;
+    }
+    let started = async {
+        let access = Access::beside_broker(config, addresses, CLIENT_ID)?;
+        let own = env.separate("rest").map_err(|error| error.to_string())?;
+        let handler = open(&own, access, schemas_here(config, schemas), REALM);
+        running = Running::with_tls(settings::ssl_settings(config, ""));
+        let listening = running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler);
+        listening.await.map_err(|error| error.to_string())
+    };
+    if let Err(error) = started.await {
+        tell_failure(config, BESIDE_BROKER, "Kafka over HTTP is", &error);
+    }
+    running
+}
+
+/// The registry of this node. The name in its certificate does not matter, since it is on this
+/// machine.
+pub(crate) fn schemas_here(config: &ServerConfig, schemas: &Running) -> SchemaRegistry {
+    let port = schemas.addresses.first().map_or(SCHEMAS, SocketAddr::port);
+    let is_tls = schemas.urls.first().is_some_and(|url| url.starts_with("https"));
+    let tls = is_tls.then(|| own_connector(config, true));
+    SchemaRegistry { host: "127.0.0.1".to_owned(), port, tls, credentials: None }
+}

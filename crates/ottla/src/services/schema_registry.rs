@@ -1,0 +1,147 @@
+//! The registry of schemas: beside a broker, or by itself as `ottla registry`.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use clap::Args;
+use client::{Cluster, Users};
+use config::{RegistryConfig, ServerConfig, StaticConfig};
+use env::Env;
+use node::StartError;
+use node::settings;
+use registry::{Registry, Settings};
+use web::Handler;
+
+use crate::services::http_access::Access;
+use crate::services::http_users::LoggedIn;
+use crate::services::products::{
+    ProductArguments, REALM, Running, run_alone, tell_failure, tls_of,
+};
+
+const CLIENT_ID: &str = "schema-registry";
+/// Where a broker has its registry.
+const BESIDE_BROKER: &str = "schema.registry.listeners";
+
+/// Serves schemas to clients of Confluent's Schema Registry, with any Kafka cluster as its storage.
+///
+/// `ottla start` serves them, too, on http://localhost:8081.
+///
+/// Example: ottla registry --bootstrap-server localhost:9092
+#[derive(Debug, Default, Args)]
+pub struct RegistryArguments {
+    /// What all such programs have.
+    #[command(flatten)]
+    pub common: ProductArguments,
+}
+
+/// Tells whether the environment is that of a container with Confluent's registry.
+pub fn is_asked_for() -> bool {
+    std::env::var_os("SCHEMA_REGISTRY_KAFKASTORE_BOOTSTRAP_SERVERS").is_some()
+}
+
+/// Runs the registry of a container. There a port is nobody's until it is published.
+///
+/// # Errors
+/// Why it did not start.
+pub fn run_container() -> Result<(), StartError> {
+    serve(&ProductArguments::default(), "http://:8081")
+}
+
+/// Runs a registry by itself; returns when it was asked to stop.
+///
+/// # Errors
+/// Why it did not start.
+pub fn run(arguments: &RegistryArguments) -> Result<(), StartError> {
+    serve(&arguments.common, "http://localhost:8081")
+}
+
+fn serve(arguments: &ProductArguments, listeners: &str) -> Result<(), StartError> {
+    let variables = arguments.begin()?;
+    let set_environment =
+        |settings: &mut StaticConfig| RegistryConfig::set_environment(settings, variables);
+    let statics = arguments.settings(listeners, "kafkastore.bootstrap.servers", set_environment)?;
+    let (config, unknown) = RegistryConfig::new(&statics)?;
+    for name in unknown {
+        tracing::warn!("{name} is not a setting of this registry and does nothing");
+    }
+    let mut settings = Settings::new(&config).map_err(StartError::Unsupported)?;
+    let tls = tls_of(&statics);
+    settings.tls = Some(Arc::new(tls::Connector::new(tls.clone())));
+    let brokers = (&*config.bootstrap_servers, CLIENT_ID);
+    let access = Access::alone(&statics, "kafkastore.", brokers, &config.authentication_method);
+    let access = access.map_err(StartError::Unsupported)?;
+    run_alone(|env| async move {
+        let (registry, handler) = open(&env, access, settings, &config.authentication_realm);
+        let named = (std::slice::from_ref(&config.host_name), &*config.allowed_origins);
+        let mut running = Running::with_tls(tls);
+        let listeners = ("listeners", &*config.listeners);
+        running.listen_at(&env, listeners, named, &handler).await?;
+        announce(&registry, &running);
+        registry.open().await.map_err(StartError::Unsupported)?;
+        Ok(running)
+    })
+}
+
+/// Makes a registry, and what answers for it.
+fn open(
+    env: &Env,
+    access: Access,
+    settings: Settings,
+    realm: &str,
+) -> (Registry, Arc<dyn Handler>) {
+    match access {
+        Access::Open(client) => {
+            let registry = Registry::new(&Cluster::new(env, client), settings);
+            (registry.clone(), Arc::new(registry))
+        }
+        Access::Users { own, users, logins } => {
+            let registry = Registry::new(&Cluster::new(env, own), settings);
+            let shared = registry.clone();
+            let users =
+                Users::new(env, users, logins, move |cluster, _, _| shared.for_user(cluster));
+            (registry, Arc::new(LoggedIn::new(users, realm)))
+        }
+    }
+}
+
+/// Tells a registry by which of its listeners others reach it: the last one.
+fn announce(registry: &Registry, running: &Running) {
+    if let (Some(address), Some(url)) = (running.addresses.last(), running.urls.last()) {
+        let scheme = if url.starts_with("https") { "https" } else { "http" };
+        registry.serves_at(scheme, address.port());
+    }
+}
+
+/// Starts the registry of a node that serves clients at `addresses`. It has a thread of its own,
+/// and whatever fails there is logged: the node runs on. Nothing is connected before the first
+/// request.
+pub(crate) async fn beside_broker(
+    env: &Env,
+    config: &ServerConfig,
+    addresses: &[(String, SocketAddr)],
+) -> Running {
+    let listeners = &config.products.registry_listeners;
+    if listeners.is_empty() || !config.node.process_roles.broker {
+        return Running::default();
+    }
+    let started = async {
+        let access = Access::beside_broker(config, addresses, CLIENT_ID)?;
+        let own = env.separate("schemas").map_err(|error| error.to_string())?;
+        let (defaults, _) =
+            RegistryConfig::new(&StaticConfig::new()).map_err(|error| error.to_string())?;
+        let mut settings = Settings::new(&defaults)?;
+        let tls = settings::ssl_settings(config, "");
+        settings.tls = Some(Arc::new(tls::Connector::new(tls.clone())));
+        let (registry, handler) = open(&own, access, settings, REALM);
+        let mut running = Running::with_tls(tls);
+        let listening =
+            running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await;
+        listening.map_err(|error| error.to_string())?;
+        announce(&registry, &running);
+        Ok::<_, String>(running)
+    };
+    started.await.unwrap_or_else(|error| {
+        tell_failure(config, BESIDE_BROKER, "schemas are", &error);
+        Running::default()
+    })
+}

@@ -1,0 +1,19 @@
+//! The executable and its services, as one test binary.
+
+mod connect;
+mod console;
+mod container;
+mod doctor;
+mod guide;
+mod moves;
+mod operating;
+#[path = "support/process.rs"]
+mod process;
+mod rest;
+mod schemas;
+mod secure;
+#[path = "../../node/tests/support/mod.rs"]
+mod support;
+mod tools;
+#[path = "support/transcript.rs"]
+mod transcript;

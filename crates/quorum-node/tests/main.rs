@@ -1,0 +1,7 @@
+//! The integration tests, as one test binary.
+
+mod cluster;
+mod formatting;
+mod kafka_directory;
+mod single_node;
+mod support;

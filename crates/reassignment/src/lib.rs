@@ -1,0 +1,20 @@
+//! Plans which brokers hold which replicas, and limits how fast the replicas are copied.
+//!
+//! [`Survey`] asks a cluster what it holds. From its [`Layout`], [`raise`], [`resize`], [`drain`] and
+//! [`balance`] compute [`Move`]s without asking anybody. [`throttle`] limits their copies.
+
+mod balance;
+mod layout;
+mod leaders;
+mod replicas;
+mod restart;
+mod survey;
+#[cfg(test)]
+mod testing;
+pub mod throttle;
+
+pub use balance::balance;
+pub use layout::{Broker, Cost, Layout, Move, Partition, topics_of};
+pub use replicas::{Drained, drain, raise, resize};
+pub use restart::{InSync, RestartCheck, Voter};
+pub use survey::{MIN_IN_SYNC, Survey, is_unknown_topic, min_in_sync, names, topic_settings};

@@ -1,0 +1,54 @@
+//! The formats of keys and values.
+
+/// How a key or value is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    Binary,
+    Json,
+    /// The text itself, without quotes.
+    Text,
+    Avro,
+    JsonSchema,
+    Protobuf,
+}
+
+impl Format {
+    const ALL: [(&'static str, Self); 6] = [
+        ("BINARY", Self::Binary),
+        ("JSON", Self::Json),
+        ("STRING", Self::Text),
+        ("AVRO", Self::Avro),
+        ("JSONSCHEMA", Self::JsonSchema),
+        ("PROTOBUF", Self::Protobuf),
+    ];
+
+    pub fn named(name: &str) -> Option<Self> {
+        let mut all = Self::ALL.into_iter();
+        all.find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, format)| format)
+    }
+
+    pub fn name(self) -> &'static str {
+        Self::ALL.into_iter().find(|(_, format)| *format == self).map_or("", |(name, _)| name)
+    }
+
+    pub fn has_schema(self) -> bool {
+        matches!(self, Self::Avro | Self::JsonSchema | Self::Protobuf)
+    }
+}
+
+/// Leaves out the space between the parts of valid JSON.
+pub fn compact(json: &str) -> String {
+    let mut compact = String::with_capacity(json.len());
+    let (mut in_text, mut is_escaped) = (false, false);
+    for character in json.chars() {
+        match character {
+            _ if is_escaped => is_escaped = false,
+            '\\' if in_text => is_escaped = true,
+            '"' => in_text = !in_text,
+            ' ' | '\t' | '\n' | '\r' if !in_text => continue,
+            _ => {}
+        }
+        compact.push(character);
+    }
+    compact
+}
