@@ -10,6 +10,7 @@
 //! The same seed gives the same simulated run. This needs code that does not depend on the
 //! iteration order of std's hash maps, and that writes `select!` with `biased`.
 
+mod backoff;
 mod clock;
 #[cfg(test)]
 mod conformance;
@@ -27,6 +28,7 @@ mod termination;
 mod threads;
 mod usage;
 
+pub use backoff::Backoff;
 pub use clock::{Clock, Instant};
 pub use env::{Env, Executor, OsOptions, Worker};
 pub use files::{
