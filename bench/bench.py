@@ -208,7 +208,7 @@ def main():
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--quick", action="store_true", help="a tenth of the load")
     arguments.add_argument("--only", choices=["ottla", "apache"])
-    arguments.add_argument("--page", nargs="*", metavar="TABLE", help=f"write docs/figures.md, or these of its tables: {', '.join(page.PARTS)}")
+    arguments.add_argument("--page", nargs="*", metavar="TABLE", help=f"write docs/benchmarks.md, or these of its tables: {', '.join(page.PARTS)}")
     arguments.add_argument("--budget", action="store_true", help="where the time of a record goes; needs perf")
     arguments.add_argument("--cluster", action="store_true", help="three nodes only")
     arguments.add_argument("--compaction", action="store_true", help="compaction only")

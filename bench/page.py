@@ -1,11 +1,11 @@
-"""Figures of both brokers as a table for the terminal, or as the page docs/figures.md."""
+"""Figures of both brokers as a table for the terminal, or as the page docs/benchmarks.md."""
 
 import os
 import pathlib
 import platform
 import statistics
 
-PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "figures.md"
+PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "benchmarks.md"
 
 # The tables of the page, each with its heading, the switch that measures it alone, and its method.
 PARTS: dict[str, tuple[str, str, str]] = {

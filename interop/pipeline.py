@@ -1,4 +1,4 @@
-"""Runs the commands of docs/guide/pipeline.md as they stand there, against PostgreSQL, ClickHouse and MinIO on loopback.
+"""Runs the commands of docs/guide/cdc-pipeline.md as they stand there, against PostgreSQL, ClickHouse and MinIO on loopback.
 
 What follows a command in a `text` block has to be its whole output, at the latest after a minute."""
 
@@ -13,7 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "sinks"))
 import servers  # noqa: E402
 from servers import FOLDER, nodes  # noqa: E402
 
-PAGE = nodes.ROOT / "docs" / "guide" / "pipeline.md"
+PAGE = nodes.ROOT / "docs" / "guide" / "cdc-pipeline.md"
 
 
 def blocks():

@@ -1,6 +1,6 @@
 """A cluster of Apache Kafka becomes one of Ottla, node by node and under load, and goes back: migration.py
 
-Runs the commands of docs/guide/moving.md as they stand there, on three nodes of Apache Kafka, first those of the way there
+Runs the commands of docs/guide/migration.md as they stand there, on three nodes of Apache Kafka, first those of the way there
 for each node, then those of the way back. An idempotent producer writes meanwhile, and a group reads and commits: nothing
 that was acknowledged may be lost or doubled, and what the group read is what the log holds.
 
@@ -25,7 +25,7 @@ from cluster import Cluster, until  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log  # noqa: E402
 
-PAGE = nodes.ROOT / "docs" / "guide" / "moving.md"
+PAGE = nodes.ROOT / "docs" / "guide" / "migration.md"
 HEADING = "## A cluster, node by node"
 
 

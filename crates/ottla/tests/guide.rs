@@ -161,7 +161,7 @@ fn commands_of_the_guide_work() {
         }
         let name = page.file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
         let node = match &*name {
-            "three-nodes" => Node::start_three(&text),
+            "cluster" => Node::start_three(&text),
             "security" => Node::start_secure(&text),
             name => Node::start(name),
         };

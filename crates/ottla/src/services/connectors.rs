@@ -39,7 +39,7 @@ const INTRODUCTION: &str = "\
 # Connectors
 
 What is built in. `ottla connector list --available` shows the same with the connectors that are \
-[programs of your own](../guide/programs.md); `ottla connector new orders.json CLASS` writes the example \
+[programs of your own](../guide/custom-connectors.md); `ottla connector new orders.json CLASS` writes the example \
 into a file. [Kafka Connect](../guide/connect.md) tells how connectors are created, tested and watched.
 ";
 
