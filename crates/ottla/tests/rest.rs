@@ -7,7 +7,8 @@ use std::sync::Arc;
 use config::{RegistryConfig, StaticConfig};
 use env::{ListenOptions, Sim};
 use registry::Registry;
-use rest::{Proxy, SchemaRegistry};
+use rest::Proxy;
+use schema_client::SchemaRegistry;
 
 use crate::support;
 use crate::transcript;

@@ -52,3 +52,14 @@ pub fn compact(json: &str) -> String {
     }
     compact
 }
+
+#[cfg(test)]
+mod tests {
+    use super::compact;
+
+    #[test]
+    fn only_space_between_parts_goes() {
+        let json = "{ \"a b\" : [ 1 ,\n \" \\\" } \" ] }";
+        assert_eq!(compact(json), "{\"a b\":[1,\" \\\" } \"]}");
+    }
+}

@@ -16,7 +16,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Records, Str};
 
-use super::support::*;
+use crate::support::*;
 
 /// Brokers 1 and 2 with a controller on a host of its own, so that cuts between the brokers leave
 /// the controller reachable.

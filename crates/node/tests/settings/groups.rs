@@ -19,8 +19,8 @@ use wire::messages::{
 };
 use wire::{Bytes, ErrorCode, Records, Str};
 
-use super::support::*;
 use super::{World, with};
+use crate::support::*;
 
 const KINDS: [&str; 3] = ["consumer", "share", "streams"];
 

@@ -8,8 +8,8 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Records};
 
-use super::support::*;
 use super::{World, with};
+use crate::support::*;
 
 /// Produces one record of a given age; the error and the time of the append in the answer.
 async fn produce_aged(world: &World, age_ms: i64, value: &[u8]) -> (i16, i64) {

@@ -14,8 +14,8 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Records, Str};
 
-use super::support::*;
 use super::{World, with};
+use crate::support::*;
 
 /// Creates a topic; the error and the number of partitions in the answer.
 async fn create(world: &World, name: &'static str, partitions: i32, replicas: i16) -> (i16, i32) {

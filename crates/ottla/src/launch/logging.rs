@@ -260,10 +260,10 @@ mod tests {
 
     #[test]
     fn every_crate_above_the_machines_is_known_by_its_name() {
-        let layers = include_str!("../../../layers.txt");
-        let from_engines = layers.split("floor engines").nth(1).unwrap();
+        let layers = include_str!("../../../../layers.txt");
+        let from_engines = layers.split("layer engines").nth(1).unwrap();
         // What stands beside the program is not part of it.
-        let program = from_engines.split("floor side").next().unwrap();
+        let program = from_engines.split("layer development").next().unwrap();
         let crates = program.lines().skip(1).filter(|line| line.starts_with("    "));
         for name in crates.map(|line| line.split_whitespace().next().unwrap().replace('-', "_")) {
             assert!(CRATES.contains(&name.as_str()), "{name} is not among the loggers");

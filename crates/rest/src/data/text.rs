@@ -66,12 +66,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_space_between_parts_goes() {
-        let json = "{ \"a b\" : [ 1 ,\n \" \\\" } \" ] }";
-        assert_eq!(compact(json), "{\"a b\":[1,\" \\\" } \"]}");
-    }
-
-    #[test]
     fn a_stream_is_cut_alike_however_it_comes() {
         let objects = ["{\"a\":{\"}\":[1,{}]}}", " {\"b\":\"\\\"{\"}", "\n{}", "{\"c\":\"\\\\\"}"];
         let stream = objects.concat();

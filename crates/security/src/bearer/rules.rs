@@ -134,7 +134,7 @@ mod tests {
             let elliptic = EcdsaKeyPair::generate_pkcs8(kind, &random).expect("a key");
             let edwards = Ed25519KeyPair::generate_pkcs8(&random).expect("a key");
             Self {
-                elliptic: EcdsaKeyPair::from_pkcs8(kind, elliptic.as_ref(), &random).expect("key"),
+                elliptic: EcdsaKeyPair::from_pkcs8(kind, elliptic.as_ref()).expect("key"),
                 edwards: Ed25519KeyPair::from_pkcs8(edwards.as_ref()).expect("a key"),
             }
         }
