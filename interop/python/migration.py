@@ -26,7 +26,7 @@ from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log  # noqa: E402
 
 PAGE = nodes.ROOT / "docs" / "guide" / "migration.md"
-HEADING = "## A cluster, node by node"
+HEADING = "## Rolling migration"
 
 
 def blocks() -> list[str]:

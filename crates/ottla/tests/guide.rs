@@ -41,7 +41,7 @@ impl Node {
             let output = command.args(words).args(["--server", &server]).output();
             String::from_utf8_lossy(&output.expect("an answer").stdout).into_owned()
         };
-        // The page has a topic from before.
+        // The page creates this topic before the other nodes join.
         ottla(&["topic", "create", "orders"]);
         let mut others = Vec::new();
         for name in ["guide-three-2", "guide-three-3"] {
@@ -153,6 +153,7 @@ fn commands_of_the_guide_work() {
     pages.push(root.join("README.md"));
     pages.push(root.join("docs/reference/tools.md"));
     pages.sort();
+    let read = |name| std::fs::read_to_string(root.join("docs/guide").join(name)).expect("a page");
     for page in pages {
         let text = std::fs::read_to_string(&page).expect("a page");
         let blocks = blocks(&text);
@@ -161,8 +162,8 @@ fn commands_of_the_guide_work() {
         }
         let name = page.file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
         let node = match &*name {
-            "cluster" => Node::start_three(&text),
-            "security" => Node::start_secure(&text),
+            "cluster" | "scaling" | "upgrades" => Node::start_three(&read("cluster.md")),
+            "security" | "authorization" => Node::start_secure(&read("security.md")),
             name => Node::start(name),
         };
         let outputs = node.run(&blocks);
