@@ -1,55 +1,75 @@
-"""Figures of both brokers as a table for the terminal, or as the page docs/benchmarks.md."""
+"""Results of both brokers as a table for the terminal, or as the page docs/benchmarks.md."""
 
 import os
 import pathlib
 import platform
+import re
 import statistics
+import subprocess
 
 PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "benchmarks.md"
 
 # The tables of the page, each with its heading, the switch that measures it alone, and its method.
 PARTS: dict[str, tuple[str, str, str]] = {
-    "records": ("Records, memory, start", "",
-            "librdkafka through confluent-kafka, one producer and one partition, acks=all, batches of up to 1 MB; *paced* is one record "
-            "at a time at a fixed rate, its latency from the producer to a consumer. Transactions come from one Java producer."),
-    "tls": ("TLS", "--security tls", "The batches of the first table, over a listener with TLS."),
+    "records": ("Single node", "",
+                "librdkafka through confluent-kafka, one producer and one partition, acks=all, batches of up to 1 MB. *Paced* sends single "
+                "records at a fixed rate, and measures end-to-end latency from producer to consumer. Transactions use one Java producer."),
+    "tls": ("TLS", "--security tls", "The batched workload of the first table, over a TLS listener."),
     "cluster": ("Three nodes", "--cluster",
-                "Three replicas of three partitions, acks=all, min.insync.replicas=2; all nodes run on the same cores. CPU is that of all "
-                "three together, memory and idle CPU those of the largest node. Each µs per record is a core for a million records a second."),
-    "gaps": ("When a node goes", "--gaps",
-             "The longest time between two acknowledgements of a producer that sends every 5 ms, and between two commits of a group that "
-             "reads those records every 20 ms. The node that goes leads the partition, the groups and the quorum; *return* is its next start. "
-             "Ottla then gives it its leaderships back at once, Apache Kafka only within five minutes, which the table leaves out. kafkajs has at most 200 sends under way. "
-             "Timeouts and retries are the clients' defaults: librdkafka waits 100 ms before it sends again, and a group of kafkajs "
-             "tries the old coordinator for seconds. The million offsets are those of 20,000 groups with one coordinator; their "
-             "commits are made by hand and tried every 10 ms."),
+                "Three partitions, replication factor 3, acks=all, min.insync.replicas=2; all nodes share the same cores. CPU per record is the "
+                "sum of all nodes; memory and idle CPU are those of the largest. 1 µs per record is one core per million records a second."),
+    "gaps": ("Failover", "--gaps",
+             "The longest gap between two acknowledgements of a producer that sends every 5 ms, and between two commits of a group that "
+             "consumes those records every 20 ms. The affected node leads the partition, the groups and the quorum. *Stop* is a graceful "
+             "shutdown, and *return* the next start. Ottla then restores the node's leaderships at once; Apache Kafka does so within five "
+             "minutes, which the table does not include. Clients use their default timeouts and retries: librdkafka backs off for 100 ms, and "
+             "a KafkaJS group retries the old coordinator for seconds. KafkaJS has at most 200 sends in flight. The million offsets belong "
+             "to 20,000 groups with one coordinator; their commits are raw requests, retried every 10 ms."),
     "size": ("100,000 partitions", "--size",
-             "100 topics of 1,000 partitions without records, Ottla alone. A partition is *served* when a new client gets its end offset. "
-             "Idle CPU is the mean of five minutes. At a start, the system still has the folders in its cache."),
-    "many": ("Many connections, partitions, groups", "--many",
-             "Requests made by hand, with one record or one offset each. Each pair of rows is measured by turns, with 50 connections and 10 partitions "
-             "unless it says otherwise. Ottla takes the same steps for a request at any size. They last longer with thousands of sockets or "
-             "logs, whose state no longer fits the processor's caches, and ext4 notes a new time of change at each write to a file "
-             "that was not just written to."),
-    "groups": ("Groups", "--groups",
-               "A Java program plays all members by requests of its own, so that no client library slows them down."),
-    "changes": ("Changes of a database", "--changes",
-                "One table of PostgreSQL, first its 500,000 rows and then as many inserts, in topics of the same broker as JSON. Each connector runs "
-                "on a worker of its own, Ottla's or Apache Kafka's, whose CPU and memory are counted; the time from a commit to a consumer is that "
-                "of single rows."),
-    "tools": ("Command line tools", "--tools",
-              "The same command lines, each program started anew, against one node."),
+             "100 empty topics of 1,000 partitions, Ottla only. A partition is *served* when a new client gets its end offset. "
+             "Idle CPU is the mean over five minutes. At startup, the directories are still in the operating system's cache."),
+    "many": ("Connection, partition and group counts", "--many",
+             "Raw requests with one record or one offset each. The rows of a pair are measured alternately, with 50 connections and 10 "
+             "partitions unless stated. Ottla does the same work per request at any scale. It takes longer with thousands of sockets or "
+             "logs because their state no longer fits the CPU caches, and because ext4 updates the modification time of each file that "
+             "was not just written."),
+    "groups": ("Consumer groups", "--groups",
+               "One Java program simulates all members with raw requests, so that no client library limits them."),
+    "changes": ("Change data capture", "--changes",
+                "A snapshot of one PostgreSQL table with 500,000 rows, then as many inserts, written as JSON to the same broker. Each connector "
+                "runs on its own worker, Ottla's or Apache Kafka's, whose CPU and memory are measured. Commit-to-consumer latency is for "
+                "single rows."),
+    "tools": ("Command-line tools", "--tools",
+              "The same command lines against one node, including process startup."),
     # These need perf, which some machines lack; all others are written before.
-    "tails": ("What the slowest records wait for", "--tails",
-              "1,000 single records a second, alone and beside 20 MB/s of batches in segments of 64 MB, while `perf sched` records who runs. "
-              "A wait counts from 0.3 ms on. While the host of a virtual machine keeps a core from running, its thread seems to run on."),
-    "budget": ("Where the time goes", "--budget",
-               "Processor time of Ottla for each record, in µs, by what it was spent on, as `perf` samples it during the work of the first "
-               "table. The last two columns are what a program takes that does nothing else: each step alone and without a pause, for "
-               "1 KB out of a batch of 1 MB, and the system calls of a single record with its reader. A record is copied "
-               "twice on each replica, in the first two steps, and not at all when batches are fetched. The counts are from a second pass, "
-               "for each Produce or Fetch request."),
+    "tails": ("Tail latency", "--tails",
+              "1,000 single records a second, alone and alongside 20 MB/s of batches in 64 MB segments, traced with `perf sched`. "
+              "Waits of 0.3 ms or more are counted. Time that the hypervisor steals from a core appears as run time of its thread."),
+    "budget": ("CPU profile", "--budget",
+               "Ottla's CPU time per record in µs, sampled with `perf` during the workloads of the first table. The last two columns are "
+               "lower bounds from a program that does nothing else: each step in isolation for 1 KB of a 1 MB batch, and the system calls "
+               "for a single record and its consumer. A record is copied twice on each replica, in the first two steps, and not at all "
+               "when batches are fetched. The counts are per Produce or Fetch request, from a second pass."),
 }
+
+# The rows of the summary: a label, and the table and row that it quotes.
+SUMMARY: list[tuple[str, str, str]] = [
+    ("Start to first acknowledged record, s", "records", "start to first acknowledged record, s"),
+    ("Idle memory, MiB", "records", "resident when idle, MiB"),
+    ("Produce throughput, 1 KB records/s", "records", "produce 1 KB: records/s"),
+    ("Consume throughput, 1 KB records/s", "records", "consume 1 KB: records/s"),
+    ("Broker CPU per 1 KB record produced, µs", "records", "produce 1 KB: broker CPU per record, µs"),
+    ("End-to-end latency at 2,000 records/s, p99, ms", "records", "paced 2,000/s: p99, ms"),
+    ("Produce throughput with three replicas, 1 KB records/s", "cluster", "produce 1 KB: records/s"),
+    ("Failover after kill -9, Java producer, ms", "gaps", "kill -9: Java producer, ms"),
+    ("Failover after kill -9, KafkaJS consumer group, ms", "gaps", "kill -9: kafkajs group, ms"),
+]
+
+# Rows that are rates, where more is better. All others are costs.
+RATE = re.compile(r"(records/s|: per s|records per (broker CPU )?s)$")
+
+# A section that `bench` does not measure: it is edited in the page, and kept.
+SIMULATED = "Large clusters (simulated)"
 
 Columns = dict[str, dict[str, float]]
 
@@ -99,11 +119,28 @@ def as_text(columns: Columns) -> str:
     return "\n".join(lines)
 
 
+def better(name: str) -> str:
+    """The direction in which a row's values, and so its ratio, favour Ottla."""
+    return "higher" if RATE.search(name) else "lower"
+
+
 def as_markdown(columns: Columns) -> str:
     """A table for the page."""
     heads = heads_of(columns)
+    if "ratio" in heads:
+        heads.append("better")
     lines = [f"| | {' | '.join(heads)} |", "|---|" + "---:|" * len(heads)]
-    lines += [f"| {' | '.join([name, *cells, ratio][:len(heads) + 1])} |" for name, cells, ratio in rows(columns)]
+    lines += [f"| {' | '.join([name, *cells, ratio, better(name)][:len(heads) + 1])} |" for name, cells, ratio in rows(columns)]
+    return "\n".join(lines)
+
+
+def summary(sections: dict[str, str]) -> str:
+    """The headline rows of the sections, without their ranges."""
+    lines = ["| | Ottla | Apache Kafka | ratio | better |", "|---|---:|---:|---:|---:|"]
+    for label, part, name in SUMMARY:
+        row = re.search(rf"^\| {re.escape(name)} (\|.*)$", sections.get(PARTS[part][0], ""), re.MULTILINE)
+        if row:
+            lines.append(f"| {label} " + re.sub(r" \(.*?\)", "", row[1]))
     return "\n".join(lines)
 
 
@@ -117,31 +154,39 @@ def processor() -> str:
     return next(names, platform.machine())
 
 
+def introduction(sections: dict[str, str]) -> str:
+    """The top of the page: summary and method."""
+    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
+    return f"""<!-- Written by `cargo xtask bench --page`: run that instead of editing figures. -->
+# Benchmarks
+
+Ottla and Apache Kafka run the same workload in turn, on the same host, with the same clients and settings.
+The ratio is Ottla's value divided by Apache Kafka's, and the last column says whether lower or higher is better. Compare ratios: absolute values depend on the host.
+
+## Summary
+
+{summary(sections)}
+
+## Method
+
+- Host: {os.cpu_count()} cores of {processor()}, {memory:.0f} GiB of memory, Linux {platform.release()}. Clients share these cores, which limits throughput.
+- Each table is from one run, and names its command and its build. `cargo xtask bench --page` runs them all and writes this page.
+- A value with a range is the median of five measurements. Broker CPU is the user and system time of the process; *resident* is its RSS.
+- Before writing batches, the benchmark touches the free memory that they will fill. In a virtual machine, memory that was returned to the hypervisor costs either broker several times as much.
+"""
+
+
 def write(tables: dict[str, Columns], quick: bool) -> None:
     """Writes these tables into the page; its other tables stay."""
     build = "cargo xtask optimize" if "optimized" in os.environ.get("OTTLA", "") else "cargo build --release"
-    switch = " --quick" if quick else ""
-    cold = "With `--quick` the Java machine is still compiling its code, so Apache Kafka looks slower than it is.\n" if quick else ""
-    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    text = f"""<!-- Written by `cargo xtask bench --page`: run that instead of changing figures. -->
-# Figures
-
-Ottla and Apache Kafka do the same work, one after the other on the same machine, with the same clients and settings.
-Ratios matter; the figures themselves depend on the machine. Below 1, Ottla takes less.
-
-Machine: {os.cpu_count()} cores of {processor()}, {memory:.0f} GiB of memory, Linux {platform.release()}; clients run on the same cores.
-Broker CPU is user and system time of the broker's process. Ottla is what `{build}` builds.
-{cold}
-`cargo xtask bench --page{switch}` measures all of it and writes this page; the command under a heading prints one table.
-Each table is from one run. A figure with a spread is the middle of five measurements.
-Before batches are written, the benchmark touches the free memory that they will fill: in a virtual machine, memory that was given back to the host costs either broker several times as much.
-"""
-    sections = PAGE.read_text(encoding="utf-8").split("\n## ")[1:] if PAGE.exists() else []
-    before = {section.partition("\n")[0]: f"\n## {section}" for section in sections}
-    for part, (heading, own_switch, method) in PARTS.items():
-        if part not in tables:
-            text += before.get(heading, "")
-            continue
-        command = " ".join(filter(None, ["cargo xtask bench", switch.strip(), own_switch]))
-        text += f"\n## {heading}\n\n`{command}`\n\n{method}\n\n{as_markdown(tables[part])}\n"
-    PAGE.write_text(text, encoding="utf-8")
+    commit = subprocess.run(["git", "rev-parse", "--short", "HEAD"], cwd=PAGE.parent, capture_output=True, text=True, check=False)
+    cold = " With `--quick` the JVM has not warmed up, so Apache Kafka looks slower than it is." if quick else ""
+    texts = PAGE.read_text(encoding="utf-8").split("\n## ")[1:] if PAGE.exists() else []
+    sections = {text.partition("\n")[0]: f"\n## {text}" for text in texts}
+    for part, columns in tables.items():
+        heading, switch, method = PARTS[part]
+        command = " ".join(filter(None, ["cargo xtask bench", "--quick" if quick else "", switch]))
+        origin = f"`{command}`, built with `{build}` at {commit.stdout.strip() or 'an unknown commit'}.{cold}"
+        sections[heading] = f"\n## {heading}\n\n{origin}\n\n{method}\n\n{as_markdown(columns)}\n"
+    headings = [*(heading for heading, _, _ in PARTS.values()), SIMULATED]
+    PAGE.write_text(introduction(sections) + "".join(sections.get(heading, "") for heading in headings), encoding="utf-8")
