@@ -1,4 +1,4 @@
-# One node. The environment is that of Apache Kafka's image, word for word.
+# A single node, configured with the same environment variables as the apache/kafka image.
 #
 #   podman compose -f deploy/container/compose.yaml up
 services:

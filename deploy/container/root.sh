@@ -1,9 +1,9 @@
 #!/bin/sh
-# Lays out the root of the image: root.sh OTTLA BUSYBOX DIRECTORY
+# Builds the root file system of the image: root.sh OTTLA BUSYBOX DIRECTORY
 #
-# The entry points of the images of Apache Kafka and Confluent and Kafka's tools are links to the one
-# binary, which knows by its name what it is to do. Links are relative, so they lead there wherever the
-# directory is.
+# The entry points of the Apache Kafka and Confluent images, and the Kafka tools, are symbolic links to
+# the binary, which dispatches on the name it is called by. The links are relative, so the directory
+# can be moved.
 set -eu
 ottla=$1 busybox=$2 root=$3
 user=1000
@@ -26,7 +26,7 @@ cp "$busybox" "$root/bin/busybox"
     case $applet in busybox | bash | nc) continue ;; esac
     ln -sf busybox "$root/bin/$applet"
 done
-# Scripts that mount into images ask for bash; what they do needs no more than this shell.
+# Mounted scripts ask for bash, but the BusyBox shell is enough for them.
 printf '#!/bin/sh\nexec /bin/sh "$@"\n' > "$root/bin/bash"
 cp "$(dirname "$0")/nc" "$root/bin/nc"
 chmod 755 "$root/bin/bash" "$root/bin/nc"
@@ -36,9 +36,9 @@ appuser:x:$user:$user:appuser:/var/lib/kafka:/bin/sh" > "$root/etc/passwd"
 echo "root:x:0:
 appuser:x:$user:" > "$root/etc/group"
 printf 'hosts: files dns\n' > "$root/etc/nsswitch.conf"
-# Engines write one of their own over it.
+# Container engines replace this file.
 printf '127.0.0.1 localhost\n::1 localhost\n' > "$root/etc/hosts"
-# Some platforms run containers as any user of group 0, and so do people with `user: "1001:0"`.
+# Some platforms run containers as an arbitrary user in group 0, as does `user: "1001:0"`.
 for folder in var/lib/kafka mnt/shared bitnami opt/kafka/config; do
     chown -R "$user:0" "$root/$folder" 2>/dev/null || true
     chmod -R g=u "$root/$folder"

@@ -1,4 +1,4 @@
-# Prometheus for one node on this machine: prometheus --config.file=deploy/prometheus/prometheus.yml
+# Scrapes one local node: prometheus --config.file=deploy/prometheus/prometheus.yml
 global:
   scrape_interval: 15s
 rule_files: [rules.yml]

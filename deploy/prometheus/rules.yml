@@ -1,4 +1,4 @@
-# Alert rules for nodes of Ottla. The job that scrapes them is called `ottla`, as in prometheus.yml.
+# Alert rules for Ottla. They expect the scrape job to be named `ottla`, as in prometheus.yml.
 groups:
   - name: ottla
     rules:
@@ -6,7 +6,7 @@ groups:
         expr: up{job="ottla"} == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} does not answer"}
+        annotations: {summary: "{{ $labels.instance }} is down"}
       - alert: AbnormalControllerState
         expr: sum(kafka_controller_kafkacontroller_activecontrollercount) != 1
         for: 1m
@@ -20,52 +20,52 @@ groups:
       - alert: UncleanLeaderElections
         expr: sum(increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m])) > 0
         labels: {severity: critical}
-        annotations: {summary: "Leaders were elected from outside of those in sync: records may be lost"}
+        annotations: {summary: "An unclean leader election occurred; records may have been lost"}
       - alert: UnderReplicatedPartitions
         expr: kafka_server_replicamanager_underreplicatedpartitions > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} lack replicas in sync"}
+        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} are under-replicated"}
       - alert: UnderMinIsrPartitionCount
         expr: kafka_server_replicamanager_underminisrpartitioncount > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} take no records with acks=all"}
+        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} are below min.insync.replicas and reject writes with acks=all"}
       - alert: OfflineLogDirectoryCount
         expr: kafka_log_logmanager_offlinelogdirectorycount > 0
         labels: {severity: critical}
-        annotations: {summary: "{{ $value }} log directories of {{ $labels.instance }} have failed"}
+        annotations: {summary: "{{ $value }} log directories on {{ $labels.instance }} are offline"}
       - alert: LogDirectoryAlmostFull
         expr: ottla_log_directory_free_bytes / ottla_log_directory_total_bytes < 0.1
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.logDirectory }} of {{ $labels.instance }} is almost full"}
+        annotations: {summary: "{{ $labels.logDirectory }} on {{ $labels.instance }} has less than 10% free disk space"}
       - alert: TooLargeConsumerGroupLag
         expr: sum by (consumergroup, topic) (kafka_consumergroup_lag) > 100000
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.consumergroup }} is {{ $value }} records behind in {{ $labels.topic }}"}
+        annotations: {summary: "Consumer group {{ $labels.consumergroup }} has a lag of {{ $value }} records on {{ $labels.topic }}"}
       - alert: ConsumerGroupFarBehind
         expr: max by (consumergroup, topic) (kafka_consumergroup_lag_ms_max) > 300000
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.consumergroup }} is {{ $value | humanize }} ms behind in {{ $labels.topic }}"}
+        annotations: {summary: "Consumer group {{ $labels.consumergroup }} has a time lag of {{ $value | humanize }} ms on {{ $labels.topic }}"}
       - alert: LogsNotCompacted
         expr: kafka_log_logcleanermanager_uncleanable_partitions_count > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} logs in {{ $labels.logDirectory }} of {{ $labels.instance }} cannot be compacted"}
+        annotations: {summary: "{{ $value }} logs in {{ $labels.logDirectory }} on {{ $labels.instance }} cannot be compacted"}
       - alert: DataThreadsBusy
         expr: kafka_network_socketserver_networkprocessoravgidle_percent < 0.1
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "The data threads of {{ $labels.instance }} are hardly idle"}
+        annotations: {summary: "The data threads of {{ $labels.instance }} are more than 90% busy"}
       - alert: RequestsPanic
         expr: sum by (instance) (increase(ottla_net_connections_closed_total{reason="panic"}[10m])) > 0
         labels: {severity: critical}
-        annotations: {summary: "Requests panicked on {{ $labels.instance }}, which is a fault of Ottla: please report the log"}
+        annotations: {summary: "A request handler panicked on {{ $labels.instance }}; this is a bug in Ottla, please report it with the log"}
       - alert: FewFilesLeft
         expr: process_open_fds / process_max_fds > 0.8
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} has almost as many files and connections open as it may"}
+        annotations: {summary: "{{ $labels.instance }} uses more than 80% of its file descriptor limit"}

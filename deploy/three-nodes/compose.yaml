@@ -1,4 +1,4 @@
-# Three nodes that stand for each other. Clients of this machine begin with localhost:9092.
+# A three-node cluster with replication and failover. Local clients bootstrap from localhost:9092.
 #
 #   podman compose -f deploy/three-nodes/compose.yaml up
 x-node: &node

@@ -82,7 +82,7 @@ def grow(first: nodes.Node, admin: AdminClient) -> None:
     time.sleep(2)
     interrupted.send_signal(signal.SIGINT)
     said = interrupted.communicate(timeout=30)[1]
-    assert "goes on with the rest" in said, said
+    assert "run the command again to resume" in said, said
     print(ottla(first, *words, "--execute"), file=sys.stderr)
     found = replicas(admin)
     assert all(counts == {(3, 3)} for counts in found.values()), found

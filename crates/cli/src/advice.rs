@@ -35,34 +35,34 @@ fn advice(error: &ClientError) -> Advice {
         ClientError::NoBootstrapServer(reasons) => all_of(reasons),
         ClientError::Connection { address, source } => connection(address, source),
         ClientError::Unresolved { host, .. } => Advice::new(
-            format!("the name {host} has no address"),
-            "Is it spelled right? The name server or /etc/hosts has to know it.",
+            format!("cannot resolve host name {host}"),
+            "Check the spelling, and that DNS or /etc/hosts has an entry for it.",
         ),
         ClientError::TimedOut { address, timeout_ms } => Advice::new(
-            format!("{address} does not answer within {timeout_ms} ms"),
-            "A firewall may drop what is sent there, or the node is overloaded: its log tells.",
+            format!("no response from {address} within {timeout_ms} ms"),
+            "Check that no firewall blocks the port, and check the node's log for signs of \
+             overload.",
         ),
         ClientError::Foreign { address, speaks } => foreign(address, *speaks),
         ClientError::Advertised { broker, source } => Advice::new(
             format!(
-                "broker {broker} tells clients to come to another address, and that fails from \
-                 here: {}",
+                "the advertised address of broker {broker} is not reachable from this host: {}",
                 advice(source).cause
             ),
-            "Set its advertised.listeners to an address that clients reach, such as \
-             PLAINTEXT://its-name:9092.",
+            "Set its advertised.listeners to an address that clients can reach, such as \
+             PLAINTEXT://broker-host:9092.",
         ),
         ClientError::Unsupported(ApiKey::Metadata) => Advice::new(
-            "that is the port of a controller, not of a broker",
-            "Brokers have a port of their own, mostly 9092; name it with --server.",
+            "the address belongs to a controller listener, not a broker",
+            "Pass the address of a broker listener (usually port 9092) with --server.",
         ),
         ClientError::Unsupported(api) => Advice::new(
-            format!("the broker does not know {}", api.name()),
-            "It is older than what is asked of it.",
+            format!("the broker does not support the {} API", api.name()),
+            "Upgrade the broker to a version that supports it.",
         ),
         ClientError::Address(address) => Advice::new(
-            format!("{address} is no address"),
-            "An address is HOST:PORT, such as localhost:9092.",
+            format!("{address} is not a valid address"),
+            "Use HOST:PORT, such as localhost:9092.",
         ),
         ClientError::Refused { code, message } => {
             let cause = if message.is_empty() { code.text() } else { message };
@@ -76,7 +76,7 @@ fn advice(error: &ClientError) -> Advice {
 fn all_of(reasons: &[ClientError]) -> Advice {
     let mut all = reasons.iter().map(advice);
     let Some(mut first) = all.next() else {
-        return Advice::new("no server is named", "Name one with --server.");
+        return Advice::new("no bootstrap server is configured", "Pass one with --server.");
     };
     for other in all {
         first.cause = format!("{}; {}", first.cause, other.cause);
@@ -87,17 +87,18 @@ fn all_of(reasons: &[ClientError]) -> Advice {
 fn connection(address: &str, source: &std::io::Error) -> Advice {
     match source.kind() {
         ErrorKind::ConnectionRefused => Advice::new(
-            format!("nothing listens on {address}"),
-            "`ottla start` starts a node on this machine; --server or OTTLA_SERVER names another.",
+            format!("connection to {address} refused"),
+            "Start a local node with `ottla start`, or set another address with --server or \
+             OTTLA_SERVER.",
         ),
         ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof => Advice::new(
-            format!("{address} ends the connection without an answer"),
-            "The listener may ask who you are (SASL); name one of PLAINTEXT, or look at the \
-             broker's log.",
+            format!("{address} closed the connection without a response"),
+            "The listener may require SASL authentication: pass client properties with --config, \
+             or check the broker's log.",
         ),
         ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable => Advice::new(
-            format!("there is no way to {address} from here"),
-            "Is this machine in the network that the node is in?",
+            format!("no route to {address}"),
+            "Check that this host can reach the node's network.",
         ),
         _ => Advice::new(format!("{address}: {source}"), ""),
     }
@@ -106,16 +107,17 @@ fn connection(address: &str, source: &std::io::Error) -> Advice {
 fn foreign(address: &str, speaks: Speaks) -> Advice {
     match speaks {
         Speaks::Http => Advice::new(
-            format!("{address} is a web server, not a broker"),
-            "Brokers mostly listen on port 9092; 9404 is where a node tells its metrics.",
+            format!("{address} is an HTTP server, not a Kafka broker"),
+            "Brokers usually listen on port 9092; port 9404 is the metrics endpoint.",
         ),
         Speaks::Tls => Advice::new(
-            format!("{address} expects TLS, and this connection has none"),
-            "Name a listener of PLAINTEXT; the broker's `listeners` say which there are.",
+            format!("{address} requires TLS, but this connection is plaintext"),
+            "Pass client properties that set security.protocol with --config, or use a PLAINTEXT \
+             listener.",
         ),
         Speaks::Other => Advice::new(
-            format!("what listens on {address} is no Kafka broker"),
-            "Brokers mostly listen on port 9092.",
+            format!("the server at {address} is not a Kafka broker"),
+            "Brokers usually listen on port 9092.",
         ),
     }
 }
@@ -134,22 +136,22 @@ mod tests {
     #[test]
     fn a_cause_comes_with_its_remedy() {
         let cases = [
-            (refused("a:1"), "nothing listens on a:1", "ottla start"),
+            (refused("a:1"), "connection to a:1 refused", "ottla start"),
             (
                 ClientError::NoBootstrapServer(vec![refused("a:1"), refused("b:2")]),
-                "a:1; ",
+                "a:1 refused; ",
                 "OTTLA",
             ),
             (
                 ClientError::Advertised { broker: 3, source: Box::new(refused("inside:9092")) },
-                "broker 3 tells clients to come to another address, and that fails from here: \
-                 nothing listens on inside:9092",
+                "the advertised address of broker 3 is not reachable from this host: connection \
+                 to inside:9092 refused",
                 "advertised.listeners",
             ),
-            (ClientError::Unsupported(ApiKey::Metadata), "port of a controller", "9092"),
+            (ClientError::Unsupported(ApiKey::Metadata), "a controller listener", "9092"),
             (
                 ClientError::Foreign { address: "a:1".to_owned(), speaks: Speaks::Tls },
-                "a:1 expects TLS",
+                "a:1 requires TLS",
                 "PLAINTEXT",
             ),
         ];

@@ -6,21 +6,21 @@ use kafka_tools::error::Error;
 use wire::Str;
 
 use super::Context;
-use super::show::{Cell, Tint, table};
+use super::show::{Cell, Tint, table, titled_table};
 
 /// The commands for settings.
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
-    /// Lists everything that was set in the cluster. This is the default command.
+    /// Lists all config overrides in the cluster. This is the default command.
     List,
-    /// Shows the settings of a topic, a broker or a group that differ from their defaults.
+    /// Shows the non-default settings of a topic, broker or group.
     ///
     /// Example: ottla config show topic orders --all
     Show {
         /// The topic, broker or group.
         #[command(flatten)]
         of: Of,
-        /// Shows all settings.
+        /// Includes settings that have their default value.
         #[arg(long)]
         all: bool,
     },
@@ -64,7 +64,7 @@ pub struct Of {
     /// The type of the resource.
     #[arg(value_enum)]
     kind: Kind,
-    /// The name or id of the resource. `all` stands for all brokers.
+    /// The name or ID of the resource. For brokers, `all` selects the cluster-wide default.
     name: String,
 }
 
@@ -87,8 +87,9 @@ impl Of {
         let name = match (self.kind, self.name.as_str()) {
             (Kind::Broker, "all") => "",
             (Kind::Broker, id) if id.parse::<i32>().is_err() => {
-                let text =
-                    format!("{id} is no broker: name one by its id, or all of them with all");
+                let text = format!(
+                    "{id} is not a valid broker ID; use a number, or `all` for all brokers"
+                );
                 return Err(Error::Refused(text));
             }
             (_, name) => name,
@@ -120,7 +121,9 @@ pub(super) async fn run(command: ConfigCommand, context: &mut Context<'_>) -> Re
             let mut changes = Vec::new();
             for setting in &settings {
                 let Some((name, value)) = setting.split_once('=') else {
-                    return Err(Error::Refused(format!("{setting} is not NAME=VALUE")));
+                    return Err(Error::Refused(format!(
+                        "invalid setting {setting}: expected NAME=VALUE"
+                    )));
                 };
                 changes.push((Str::copy_from(name), ConfigChange::Set(Str::copy_from(value))));
             }
@@ -155,7 +158,8 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
             }));
         }
     }
-    table(context, &["of", "name", "setting", "value"], rows)
+    let columns = [("of", "type"), ("name", "name"), ("setting", "setting"), ("value", "value")];
+    titled_table(context, &columns, rows)
 }
 
 /// Tells whether the value was set for this very resource.
@@ -185,7 +189,9 @@ async fn show(context: &mut Context<'_>, of: &Of, all: bool) -> Result<(), Error
         ]
     });
     let rows = rows.collect();
-    table(context, &["setting", "value", "from", "default"], rows)
+    let columns =
+        [("setting", "setting"), ("value", "value"), ("from", "source"), ("default", "default")];
+    titled_table(context, &columns, rows)
 }
 
 /// Returns the default, which may come from a setting with another unit, such as
@@ -214,7 +220,8 @@ async fn get(context: &mut Context<'_>, of: &Of, setting: &str) -> Result<(), Er
     let found = entries.iter().find(|entry| entry.name == *setting);
     let Some(entry) = found else {
         return Err(Error::Refused(format!(
-            "there is no setting {setting} there; ottla config show --all lists them"
+            "unknown setting {setting} for this resource; list its settings with `ottla config \
+             show --all`"
         )));
     };
     if context.format == super::Format::Json {
@@ -235,8 +242,8 @@ async fn alter(
 ) -> Result<(), Error> {
     let (kind, name) = of.resource()?;
     let told = changes.iter().map(|(name, change)| match change {
-        ConfigChange::Set(value) => format!("{name} is {value}"),
-        _ => format!("{name} has its default"),
+        ConfigChange::Set(value) => format!("set {name} to {value}"),
+        _ => format!("reset {name} to its default"),
     });
     let told: Vec<String> = told.collect();
     context.admin.alter_configs(kind, &name, changes).await?;

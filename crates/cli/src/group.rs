@@ -11,17 +11,16 @@ use super::show::{Cell, Tint, number, table};
 /// The commands for groups.
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
-    /// Lists all groups with their lag, the number of records that they have not read yet. This is
-    /// the default command.
+    /// Lists all groups with their type, state and lag. This is the default command.
     List,
-    /// Shows the offset and the lag of a group in each partition.
+    /// Shows the committed offset and the lag of a group for each partition.
     Show {
-        /// The id of the group.
+        /// The group ID.
         group: String,
     },
-    /// Deletes groups without members, and their offsets.
+    /// Deletes empty groups and their committed offsets.
     Delete {
-        /// The ids of the groups.
+        /// The group IDs.
         #[arg(required = true)]
         groups: Vec<String>,
     },
@@ -76,7 +75,9 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
 async fn show(context: &mut Context<'_>, group: &Str) -> Result<(), Error> {
     let known = context.admin.list_groups(&[], &[]).await?;
     if !known.iter().any(|listed| listed.group_id == *group) {
-        return Err(Error::Refused(format!("there is no group {group}; ottla group lists them")));
+        return Err(Error::Refused(format!(
+            "group {group} does not exist; list the groups with `ottla group`"
+        )));
     }
     let positions = positions(&context.admin, group).await?;
     let rows = positions.iter().map(|position| {

@@ -41,7 +41,7 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
-    /// Lists, shows and deletes groups of all kinds, with their lag.
+    /// Lists, shows and deletes consumer, share and streams groups, with their lag.
     ///
     /// Example: ottla group show billing
     Group {
@@ -52,7 +52,7 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
-    /// Reads and writes records.
+    /// Consumes and produces records.
     ///
     /// Example: ottla record read orders --follow
     Record {
@@ -74,7 +74,7 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
-    /// Lists, creates and deletes users with their passwords, rights and quotas.
+    /// Lists, creates and deletes users with their SCRAM credentials, ACLs and quotas.
     ///
     /// Example: ottla user create billing --prefix billing.
     User {
@@ -85,29 +85,29 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
-    /// Lists who may do something, and which rule allows it.
+    /// Lists the principals that are authorized for an operation, and the ACL that allows it.
     ///
     /// Example: ottla who-can write orders
     WhoCan {
-        /// What they may do.
+        /// The operation and the resource.
         #[command(flatten)]
         question: rights::Question,
         /// The cluster.
         #[command(flatten)]
         to: ClusterOptions,
     },
-    /// Explains why a user may not do something, and how to allow it.
+    /// Explains why a user is denied an operation, and which ACL would allow it.
     ///
     /// Example: ottla why-denied ann read group:billing
     WhyDenied {
-        /// The user, and what it wants to do.
+        /// The user, the operation and the resource.
         #[command(flatten)]
         denied: rights::Denial,
         /// The cluster.
         #[command(flatten)]
         to: ClusterOptions,
     },
-    /// Shows busy topics, the lag of groups, and connections, live.
+    /// Shows live topic throughput, consumer lag and connections.
     ///
     /// Example: ottla top --once
     Top {
@@ -118,7 +118,7 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
-    /// Shows the nodes of the cluster, and moves partitions between them.
+    /// Shows the nodes of the cluster and reassigns partitions between them.
     ///
     /// Example: ottla cluster --format json
     Cluster {
@@ -150,13 +150,12 @@ impl ClusterCommand {
 /// The cluster, and the output format.
 #[derive(Debug, Args)]
 pub struct ClusterOptions {
-    /// The address of any broker of the cluster, HOST:PORT (or OTTLA_SERVER). By default that of
-    /// `--config`, or localhost:9092.
+    /// The bootstrap server, as HOST:PORT (or OTTLA_SERVER). The default is the one in `--config`,
+    /// or localhost:9092.
     #[arg(long, global = true, env = "OTTLA_SERVER", hide_env = true, value_name = "ADDRESS")]
     server: Option<String>,
-    /// A file with the properties of a client, as for `--command-config` of Kafka's tools (or
-    /// OTTLA_CONFIG). By default, without a server, the one that `ottla start --secure` wrote on
-    /// this machine.
+    /// A client properties file, like `--command-config` of Kafka's tools (or OTTLA_CONFIG). If no
+    /// server is given, the default is the file that `ottla start --secure` wrote on this host.
     #[arg(long, global = true, env = "OTTLA_CONFIG", hide_env = true, value_name = "FILE")]
     config: Option<String>,
     /// The output format.

@@ -139,6 +139,16 @@ pub(super) fn table(
     Ok(())
 }
 
+/// Like [`table`], for columns given as (JSON field, title), whose two names differ.
+pub(super) fn titled_table(
+    context: &mut Context<'_>,
+    columns: &[(&str, &str)],
+    rows: Vec<Vec<Cell>>,
+) -> Result<(), Error> {
+    let (fields, titles): (Vec<&str>, Vec<&str>) = columns.iter().copied().unzip();
+    table(context, if context.format == Format::Json { &fields } else { &titles }, rows)
+}
+
 /// Formats a row as JSON.
 pub(super) fn object(header: &[&str], row: &[Cell]) -> Value {
     let fields = header.iter().zip(row);

@@ -7,12 +7,12 @@ use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
 use super::Context;
-use super::show::{Cell, Tint, number, table};
+use super::show::{Cell, Tint, number, table, titled_table};
 
 /// The commands for topics.
 #[derive(Debug, Subcommand)]
 pub enum TopicCommand {
-    /// Lists all topics with their number of records. This is the default command.
+    /// Lists all topics with their record counts. This is the default command.
     List,
     /// Shows the partitions of a topic.
     Show {
@@ -26,14 +26,14 @@ pub enum TopicCommand {
         /// The number of partitions. The default is `num.partitions` of the broker.
         #[arg(long)]
         partitions: Option<i32>,
-        /// The number of replicas. The default is `default.replication.factor` of the broker.
+        /// The replication factor. The default is `default.replication.factor` of the broker.
         #[arg(long)]
         replicas: Option<i16>,
-        /// A setting of the topic. This option can be repeated.
+        /// A topic setting. Can be repeated.
         #[arg(long = "set", value_name = "KEY=VALUE")]
         settings: Vec<String>,
     },
-    /// Deletes topics with all their records.
+    /// Deletes topics and all their records.
     Delete {
         /// The names of the topics.
         #[arg(required = true)]
@@ -98,11 +98,19 @@ async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
             number(ends.get(&key).copied()),
         ]
     });
-    table(context, &["partition", "leader", "replicas", "in sync", "first", "end"], rows.collect())
+    let columns = [
+        ("partition", "partition"),
+        ("leader", "leader"),
+        ("replicas", "replicas"),
+        ("in sync", "isr"),
+        ("first", "start offset"),
+        ("end", "end offset"),
+    ];
+    titled_table(context, &columns, rows.collect())
 }
 
 pub(super) fn no_such_topic(name: &str) -> Error {
-    Error::Refused(format!("there is no topic {name}; ottla topic lists them"))
+    Error::Refused(format!("topic {name} does not exist; list the topics with `ottla topic`"))
 }
 
 fn leader(id: i32) -> Cell {
@@ -122,7 +130,7 @@ async fn create(
     let mut configs = Vec::new();
     for setting in settings {
         let Some((key, value)) = setting.split_once('=') else {
-            return Err(Error::Refused(format!("--set {setting} is not KEY=VALUE")));
+            return Err(Error::Refused(format!("invalid --set {setting}: expected KEY=VALUE")));
         };
         configs.push((Str::copy_from(key), Str::copy_from(value)));
     }

@@ -181,7 +181,8 @@ impl ServerConfig {
             return Ok(());
         }
         Err(Error::rejected(
-            "Listeners cannot be changed while the broker runs; restart it with the new ones",
+            "Listeners cannot be changed dynamically; change the configuration file and restart \
+             the broker",
         ))
     }
 

@@ -122,7 +122,7 @@ impl Default for LogConfig {
     fn default() -> Self {
         match TopicDefaults::of_broker(&Values::new()).log_config([]) {
             Ok(config) => config,
-            Err(error) => unreachable!("a default of the table is not valid: {error}"),
+            Err(error) => unreachable!("invalid built-in default: {error}"),
         }
     }
 }
@@ -169,7 +169,7 @@ impl TopicDefaults {
         }
         match LogConfig::read(&values) {
             Ok(config) => (config, left_out),
-            Err(error) => unreachable!("a checked value does not fit its field: {error}"),
+            Err(error) => unreachable!("a validated value does not fit its field: {error}"),
         }
     }
 

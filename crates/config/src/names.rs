@@ -98,7 +98,7 @@ pub(crate) fn check_dynamic(name: &str, text: &str) -> Result<(), Error> {
     let Some(row) = broker_row(plain) else { return Ok(()) };
     match row.parse(text)? {
         Value::Int(0) if NEVER_ZERO.contains(&plain) => {
-            let reason = "nobody could connect any more, not even to change it back";
+            let reason = "no client could connect, not even to revert the change";
             Err(Error::invalid(name, 0, reason))
         }
         _ => Ok(()),

@@ -172,17 +172,17 @@ impl ServerConfig {
 fn retain_valid(settings: &mut DynamicSettings, of_cluster: bool, left_out: &mut Vec<Error>) {
     settings.retain(|name, text| {
         let why = if names::is_read_only(name) {
-            "it cannot be changed while the broker runs"
+            "it cannot be updated dynamically"
         } else if names::is_only_of_listeners(name) {
-            "it can only be changed for a listener, with the prefix of the listener"
+            "it can only be updated per listener, with the listener prefix"
         } else if of_cluster && names::is_per_broker(name) {
-            "it can only be changed for one broker"
+            "it can only be updated per broker"
         } else {
             let error = names::check_dynamic(name, text).err();
             left_out.extend(error.clone());
             return error.is_none();
         };
-        left_out.push(Error::rejected(format!("dynamic setting {name} is left out: {why}")));
+        left_out.push(Error::rejected(format!("ignoring dynamic setting {name}: {why}")));
         false
     });
 }

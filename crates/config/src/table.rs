@@ -51,7 +51,7 @@ pub const BROKER: &[Area] = &[
     Area { title: "SASL", rows: sasl::ROWS },
     Area { title: "Tiered storage", rows: remote::ROWS },
     Area { title: "Metrics and health", rows: metrics::ROWS },
-    Area { title: "Schemas, and Kafka over HTTP", rows: products::ROWS },
+    Area { title: "Schema Registry, REST Proxy, Kafka Connect and console", rows: products::ROWS },
 ];
 
 /// Broker settings that only exist as dynamic ones.
@@ -70,16 +70,16 @@ pub const CLIENT_METRICS: &[Area] =
 
 /// The settings of a registry of schemas that runs by itself.
 pub const REGISTRY: &[Area] = &[
-    Area { title: "Registry of schemas", rows: registry::ROWS },
-    Area { title: "Registry of schemas: HTTPS and logins", rows: http::SERVED },
-    Area { title: "Registry of schemas: the way to brokers", rows: http::REGISTRY_TO_BROKERS },
+    Area { title: "Schema Registry", rows: registry::ROWS },
+    Area { title: "Schema Registry: HTTPS and authentication", rows: http::SERVED },
+    Area { title: "Schema Registry: broker connection", rows: http::REGISTRY_TO_BROKERS },
 ];
 
 /// The settings of a proxy for HTTP that runs by itself.
 pub const REST: &[Area] = &[
-    Area { title: "Kafka over HTTP", rows: rest::ROWS },
-    Area { title: "Kafka over HTTP: HTTPS and logins", rows: http::SERVED },
-    Area { title: "Kafka over HTTP: the way to brokers", rows: http::REST_TO_BROKERS },
+    Area { title: "REST Proxy", rows: rest::ROWS },
+    Area { title: "REST Proxy: HTTPS and authentication", rows: http::SERVED },
+    Area { title: "REST Proxy: broker connection", rows: http::REST_TO_BROKERS },
 ];
 
 /// The row of `name` among `areas`.

@@ -90,9 +90,9 @@ enum Surprise {
 }
 
 const SURPRISES: &[(Surprise, &str)] = &[
-    (Surprise::NoEffectYet, "settings that have no effect yet"),
-    (Surprise::Removed, "settings of older releases, ignored"),
-    (Surprise::Unknown, "unknown settings, ignored"),
+    (Surprise::NoEffectYet, "these settings are not implemented yet and have no effect"),
+    (Surprise::Removed, "ignoring settings that were removed from Apache Kafka"),
+    (Surprise::Unknown, "ignoring unknown settings"),
 ];
 
 fn surprise_of(name: &str) -> Option<Surprise> {
@@ -118,7 +118,7 @@ fn with_meant(name: &str) -> String {
         .flat_map(|area| area.rows)
         .map(|row| (typos(name, row.name), row.name));
     match names.min() {
-        Some((count, meant)) if count <= TYPOS_MAX => format!("{name} (is {meant} meant?)"),
+        Some((count, meant)) if count <= TYPOS_MAX => format!("{name} (did you mean {meant}?)"),
         _ => name.to_owned(),
     }
 }
@@ -164,10 +164,11 @@ mod tests {
             ("log.dir.failure.timeout.ms", "5000"),
         ];
         let expected = [
-            "settings that have no effect yet: log.dir.failure.timeout.ms, ssl.protocol",
-            "settings of older releases, ignored: zookeeper.connect",
-            "unknown settings, ignored: log.dir.s (is log.dirs meant?), my.own, num.partitns (is \
-             num.partitions meant?)",
+            "these settings are not implemented yet and have no effect: \
+             log.dir.failure.timeout.ms, ssl.protocol",
+            "ignoring settings that were removed from Apache Kafka: zookeeper.connect",
+            "ignoring unknown settings: log.dir.s (did you mean log.dirs?), my.own, num.partitns \
+             (did you mean num.partitions?)",
         ];
         check(&settings, &expected);
     }

@@ -21,12 +21,12 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "bootstrap-server",
             "String: server(s) to use for bootstrapping",
-            "REQUIRED: Brokers to begin with.",
+            "REQUIRED: The brokers to connect to.",
         ),
         value(
             "command-config",
             "String: command config property file",
-            "A file with properties of the admin client.",
+            "An admin client properties file.",
         ),
     ],
     required: &[],

@@ -16,24 +16,21 @@ use crate::terminal::Terminal;
 const CONFIG: Argument = optional(
     &["--config"],
     Takes::Text,
-    "(DEPRECATED) A file with properties of the admin client. Use --command-config.",
+    "(DEPRECATED) An admin client properties file. Use --command-config.",
 );
-const COMMAND_CONFIG: Argument = optional(
-    &["--command-config", "-c"],
-    Takes::Text,
-    "A file with properties of the admin client.",
-);
+const COMMAND_CONFIG: Argument =
+    optional(&["--command-config", "-c"], Takes::Text, "An admin client properties file.");
 const BOOTSTRAP_SERVER: Argument = one_of(
     Presence::RequiredOneOf(1),
     &["--bootstrap-server", "-b"],
     Takes::Text,
-    "Brokers to begin with, as host:port pairs.",
+    "The brokers to connect to, as host:port pairs.",
 );
 const BOOTSTRAP_CONTROLLER: Argument = one_of(
     Presence::RequiredOneOf(1),
     &["--bootstrap-controller", "-C"],
     Takes::Text,
-    "Controllers to begin with, as host:port pairs.",
+    "The controllers to connect to, as host:port pairs.",
 );
 
 pub(crate) const OPTIONS: Arguments = Arguments {
@@ -43,27 +40,27 @@ pub(crate) const OPTIONS: Arguments = Arguments {
     commands: &[
         Subcommand {
             name: "cluster-id",
-            about: "Show the id of the cluster.",
+            about: "Show the cluster ID.",
             arguments: &[CONFIG, COMMAND_CONFIG, BOOTSTRAP_SERVER, BOOTSTRAP_CONTROLLER],
         },
         Subcommand {
             name: "unregister",
-            about: "Forget a broker.",
+            about: "Unregister a broker.",
             arguments: &[
                 CONFIG,
                 COMMAND_CONFIG,
-                required(&["--id", "-i"], Takes::Integer, "The id of the broker to forget."),
+                required(&["--id", "-i"], Takes::Integer, "The ID of the broker to unregister."),
                 BOOTSTRAP_SERVER,
                 BOOTSTRAP_CONTROLLER,
             ],
         },
         Subcommand {
             name: "list-endpoints",
-            about: "List the nodes and where they listen.",
+            about: "List the nodes and their endpoints.",
             arguments: &[
                 CONFIG,
                 COMMAND_CONFIG,
-                optional(&["--include-fenced-brokers"], Takes::Nothing, "Show fenced brokers too."),
+                optional(&["--include-fenced-brokers"], Takes::Nothing, "Include fenced brokers."),
                 BOOTSTRAP_SERVER,
                 BOOTSTRAP_CONTROLLER,
             ],

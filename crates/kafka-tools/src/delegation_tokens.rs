@@ -21,34 +21,41 @@ pub(crate) const OPTIONS: Options = Options {
     about: "This tool helps to create, renew, expire, or describe delegation tokens.",
     example: "kafka-delegation-tokens --bootstrap-server localhost:9092 --command-config client.properties --create --max-life-time-period -1 --renewer-principal User:alice",
     specs: &[
-        value("bootstrap-server", "String", "REQUIRED: Brokers to begin with."),
+        value("bootstrap-server", "String", "REQUIRED: The brokers to connect to."),
         value(
             "command-config",
             "String",
-            "REQUIRED: A file with properties of the admin client, which say how it signs in.",
+            "REQUIRED: An admin client properties file with the authentication settings.",
         ),
-        flag("create", "Make a token."),
-        flag("describe", "Show the tokens of --owner-principal, or all that you may see."),
-        flag("expire", "Let a token expire."),
+        flag("create", "Create a delegation token."),
+        flag(
+            "describe",
+            "Describe the tokens of --owner-principal, or all that you are authorized to see.",
+        ),
+        flag("expire", "Expire a delegation token."),
         maybe(
             "expiry-time-period",
             "Long",
-            "With --expire: milliseconds from now on; -1 for at once.",
+            "With --expire: milliseconds until expiry; -1 expires it immediately.",
         ),
         maybe("hmac", "String", "The HMAC of the token."),
         maybe(
             "max-life-time-period",
             "Long",
-            "With --create: how long the token can be renewed, in milliseconds; -1 for what the server allows.",
+            "With --create: the maximum lifetime in milliseconds; -1 for the broker's default.",
         ),
-        maybe("owner-principal", "String", "Whose token, as User:name."),
-        flag("renew", "Let a token live longer."),
+        maybe("owner-principal", "String", "The token owner, as User:name."),
+        flag("renew", "Renew a delegation token."),
         maybe(
             "renew-time-period",
             "Long",
-            "With --renew: milliseconds from now on; -1 for the server's default.",
+            "With --renew: the renewal period in milliseconds; -1 for the broker's default.",
         ),
-        maybe("renewer-principal", "String", "Who may renew it, as User:name. May be repeated."),
+        maybe(
+            "renewer-principal",
+            "String",
+            "A principal allowed to renew the token, as User:name. May be repeated.",
+        ),
     ],
     required: &[],
     refusal: Refusal::Alone,
@@ -58,7 +65,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let action = check(given)?;
     let number = |name: &str| -> Result<i64, Error> {
         let number = given.parsed::<i64>(name)?;
-        number.ok_or_else(|| Error::Refused(format!("--{name} needs a number of milliseconds")))
+        number.ok_or_else(|| Error::Refused(format!("--{name} requires a number of milliseconds")))
     };
     let owners = principals(given, "owner-principal")?;
     let date = DateFormat::new("yyyy-MM-dd'T'HH:mm")?;
@@ -202,7 +209,7 @@ fn tell(
 /// # Errors
 /// The text is not base64.
 fn decoded(text: &str) -> Result<Bytes, Error> {
-    let invalid = || Error::Refused(format!("the HMAC '{text}' is not base64"));
+    let invalid = || Error::Refused(format!("the HMAC '{text}' is not valid base64"));
     let digits = text.trim_end_matches('=').bytes().map(|byte| match byte {
         b'A'..=b'Z' => Some(byte - b'A'),
         b'a'..=b'z' => Some(byte - b'a' + 26),

@@ -20,17 +20,19 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "bootstrap-server",
             "String: server(s) to use for bootstrapping",
-            "REQUIRED: Brokers to begin with.",
+            "REQUIRED: The brokers to connect to.",
         ),
         value(
             "command-config",
             "String: command config property file path",
-            "A file with properties of the admin client.",
+            "An admin client properties file.",
         ),
         value(
             "offset-json-file",
             "String: Offset json file path",
-            "REQUIRED: A JSON file with an offset for each partition, -1 for all there is: {\"partitions\": [{\"topic\": \"orders\", \"partition\": 1, \"offset\": 1}], \"version\": 1}",
+            "REQUIRED: A JSON file with an offset per partition, -1 for the high watermark: \
+             {\"partitions\": [{\"topic\": \"orders\", \"partition\": 1, \"offset\": 1}], \
+             \"version\": 1}",
         ),
     ],
     required: &[],

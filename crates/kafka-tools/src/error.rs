@@ -27,7 +27,7 @@ pub enum Error {
     #[error("failed")]
     AlreadyReported,
     /// A signal ended the tool, which must end with this exit code.
-    #[error("ended by a signal")]
+    #[error("terminated by a signal")]
     Ended(u8),
     /// The input cannot be read, or the output cannot be written.
     #[error("{0}")]

@@ -24,55 +24,55 @@ const METADATA: Argument =
 const RELEASE: Argument = optional(
     &["--release-version"],
     Takes::Text,
-    "The release whose levels all features are to have, such as 4.3-IV0.",
+    "Set all features to the levels of this release, such as 4.3-IV0.",
 );
 const DRY_RUN: Argument =
-    optional(&["--dry-run"], Takes::Nothing, "Ask whether it can be done; change nothing.");
+    optional(&["--dry-run"], Takes::Nothing, "Validate the change without applying it.");
 const UNSAFE: Argument =
-    optional(&["--unsafe"], Takes::Nothing, "Do it even if metadata may be lost.");
+    optional(&["--unsafe"], Takes::Nothing, "Allow a downgrade that may lose metadata.");
 const ONE_OF_SERVERS: Presence = Presence::OneOf(1);
 
 pub(crate) const OPTIONS: Arguments = Arguments {
     name: "kafka-features",
     about: "This tool manages feature flags in Kafka.",
     arguments: &[
-        optional(&["--command-config"], Takes::Text, "A file with properties of the admin client."),
+        optional(&["--command-config"], Takes::Text, "An admin client properties file."),
         one_of(
             ONE_OF_SERVERS,
             &["--bootstrap-server"],
             Takes::Text,
-            "Brokers to begin with, as host:port pairs.",
+            "The brokers to connect to, as host:port pairs.",
         ),
         one_of(
             ONE_OF_SERVERS,
             &["--bootstrap-controller"],
             Takes::Text,
-            "Controllers to begin with, as host:port pairs.",
+            "The controllers to connect to, as host:port pairs.",
         ),
     ],
     commands: &[
         Subcommand {
             name: "describe",
-            about: "Shows supported and finalized levels.",
+            about: "Describe the supported and finalized feature levels.",
             arguments: &[optional(
                 &["--node-id"],
                 Takes::Integer,
-                "The node to ask; any without it.",
+                "The node to query; any node by default.",
             )],
         },
         Subcommand {
             name: "upgrade",
-            about: "Raises levels.",
+            about: "Upgrade features.",
             arguments: &[METADATA, FEATURE, RELEASE, DRY_RUN],
         },
         Subcommand {
             name: "downgrade",
-            about: "Lowers levels.",
+            about: "Downgrade features.",
             arguments: &[METADATA, FEATURE, RELEASE, UNSAFE, DRY_RUN],
         },
         Subcommand {
             name: "disable",
-            about: "Lowers levels to 0.",
+            about: "Disable features (set them to level 0).",
             arguments: &[
                 optional(&["--feature"], Takes::Text, "A feature. Repeatable."),
                 UNSAFE,
@@ -81,16 +81,16 @@ pub(crate) const OPTIONS: Arguments = Arguments {
         },
         Subcommand {
             name: "version-mapping",
-            about: "Shows the levels that go with a release.",
+            about: "Show the feature levels of a release.",
             arguments: &[optional(
                 &["--release-version"],
                 Takes::Text,
-                "The release; the newest without it.",
+                "The release version; the latest by default.",
             )],
         },
         Subcommand {
             name: "feature-dependencies",
-            about: "Shows what levels of features ask for.",
+            about: "Show the dependencies of feature levels.",
             arguments: &[required(
                 &["--feature"],
                 Takes::Text,

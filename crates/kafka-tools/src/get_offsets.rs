@@ -19,33 +19,31 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "bootstrap-server",
             "String: HOST1:PORT1,...,HOST3:PORT3",
-            "REQUIRED: Brokers to begin with.",
+            "REQUIRED: The brokers to connect to.",
         ),
-        value(
-            "command-config",
-            "String: config file",
-            "A file with properties of the admin client.",
-        ),
-        flag("exclude-internal-topics", "Leave Kafka's own topics out."),
+        value("command-config", "String: config file", "An admin client properties file."),
+        flag("exclude-internal-topics", "Exclude internal topics."),
         value(
             "partitions",
             "String: partition ids",
-            "The partitions, as 0,1,2; all without it. Not with --topic-partitions.",
+            "The partitions, as in 0,1,2; all by default. Cannot be used with --topic-partitions.",
         ),
         value(
             "time",
             "String: <timestamp> / -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / -5 or latest-tiered / -6 or earliest-pending-upload",
-            "What to look up: the first offset from a timestamp on, or one of the words. (default: latest)",
+            "The timestamp or named offset to look up. (default: latest)",
         ),
         value(
             "topic",
             "String: topic",
-            "The topics, as a regular expression; all without it. Not with --topic-partitions.",
+            "A regular expression for the topics; all by default. Cannot be used with \
+             --topic-partitions.",
         ),
         value(
             "topic-partitions",
             "String: topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3",
-            "Partitions by topic: a regular expression for the topic, and after a colon a partition, or a range whose end does not count.",
+            "Topic patterns, each optionally followed by a colon and a partition or a range (end \
+             exclusive).",
         ),
     ],
     required: &[],

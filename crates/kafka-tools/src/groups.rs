@@ -16,16 +16,16 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "bootstrap-server",
             "String: server to connect to",
-            "REQUIRED: Brokers to begin with.",
+            "REQUIRED: The brokers to connect to.",
         ),
         value(
             "command-config",
             "String: command config property file",
-            "A file with properties of the admin client.",
+            "An admin client properties file.",
         ),
         flag(
             "consumer",
-            "Show consumer groups: of type consumer, and classic ones of consumers or without members.",
+            "Show consumer groups, including classic groups of consumers and simple groups.",
         ),
         value(
             "group-type",

@@ -47,7 +47,8 @@ impl Input {
                 return Ok(lines);
             }
             if self.buffer.len() > LINE_MAX {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "a line has no end"));
+                let reason = format!("an input line is longer than {LINE_MAX} bytes");
+                return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
             }
             let before = self.buffer.len();
             self.buffer.resize(before + CHUNK, 0);
@@ -73,7 +74,7 @@ impl Input {
         self.begun = true;
         if self.buffer.starts_with(b"\xff\xfe") || self.buffer.starts_with(b"\xfe\xff") {
             let problem =
-                "the input is UTF-16, of which lines would be cut in two; save it as UTF-8";
+                "the input is UTF-16, which cannot be split into lines; convert it to UTF-8";
             return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
         }
         if self.buffer.starts_with(UTF8_MARK) {
@@ -136,6 +137,6 @@ mod tests {
         assert_eq!(lines(b"\xef\xbb\xbfone\n").unwrap(), [&b"one"[..]]);
         assert_eq!(lines(b"\xef\xbb").unwrap(), [&b"\xef\xbb"[..]]);
         assert!(lines(b"\xef\xbb\xbf").unwrap().is_empty());
-        assert!(lines(b"\xff\xfeo\0n\0").unwrap_err().to_string().contains("save it as UTF-8"));
+        assert!(lines(b"\xff\xfeo\0n\0").unwrap_err().to_string().contains("convert it to UTF-8"));
     }
 }

@@ -23,33 +23,32 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "admin.config",
             "String: config file",
-            "(DEPRECATED) A file with properties of the admin client. Use --command-config.",
+            "(DEPRECATED) An admin client properties file. Use --command-config.",
         ),
         flag(
             "all-topic-partitions",
-            "Elect for all partitions that need it. Not with --topic or --path-to-json-file.",
+            "Elect leaders for all eligible partitions. Cannot be used with --topic or \
+             --path-to-json-file.",
         ),
-        value("bootstrap-server", "String: host:port", "REQUIRED: Brokers to begin with."),
-        value(
-            "command-config",
-            "String: config file",
-            "A file with properties of the admin client.",
-        ),
+        value("bootstrap-server", "String: host:port", "REQUIRED: The brokers to connect to."),
+        value("command-config", "String: config file", "An admin client properties file."),
         value(
             "election-type",
             "[PREFERRED|UNCLEAN]: election type",
-            "REQUIRED: preferred makes the first replica the leader where it is in sync; unclean gives partitions without a leader any replica that lives, which may lose records.",
+            "REQUIRED: preferred elects the preferred replica if it is in sync; unclean elects \
+             any live replica of a leaderless partition, which may lose records.",
         ),
         value("partition", "Integer: partition id", "The partition; REQUIRED with --topic."),
         value(
             "path-to-json-file",
             "String: Path to JSON file",
-            "A file with the partitions: {\"partitions\": [{\"topic\": \"orders\", \"partition\": 1}]}",
+            "A JSON file with the partitions: {\"partitions\": [{\"topic\": \"orders\", \
+             \"partition\": 1}]}",
         ),
         value(
             "topic",
             "String: topic name",
-            "The topic. Not with --all-topic-partitions or --path-to-json-file.",
+            "The topic. Cannot be used with --all-topic-partitions or --path-to-json-file.",
         ),
     ],
     required: &[],

@@ -167,7 +167,7 @@ pub fn is_tool(name: &str) -> bool {
 pub fn run(name: &str, arguments: &[String]) -> ExitCode {
     let mut terminal = Terminal::process();
     let Some(tool) = Tool::of(name) else {
-        terminal.complain(format!("there is no tool '{name}'"));
+        terminal.complain(format!("unknown tool '{name}'; see `ottla --help`"));
         return ExitCode::FAILURE;
     };
     let result = start(tool, arguments, &mut terminal);

@@ -22,19 +22,23 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "bootstrap-server",
             "String: The server(s) to use for bootstrapping",
-            "REQUIRED: Brokers to begin with.",
+            "REQUIRED: The brokers to connect to.",
         ),
-        value("broker-list", "String: Broker list", "The brokers to ask, as 0,1,2. (default: all)"),
+        value(
+            "broker-list",
+            "String: Broker list",
+            "The brokers to query, as in 0,1,2. (default: all)",
+        ),
         value(
             "command-config",
             "String: Admin client property file",
-            "A file with properties of the admin client.",
+            "An admin client properties file.",
         ),
         flag("describe", "Describe the log directories."),
         value(
             "topic-list",
             "String: Topic list",
-            "The topics to show, as topic1,topic2. (default: all)",
+            "The topics to query, as in topic1,topic2. (default: all)",
         ),
     ],
     required: &[],

@@ -16,7 +16,7 @@ use crate::table::tabbed;
 use crate::terminal::Terminal;
 
 const DRY_RUN: Argument =
-    optional(&["--dry-run"], Takes::Nothing, "Say what would be done; change nothing.");
+    optional(&["--dry-run"], Takes::Nothing, "Show the change without applying it.");
 
 pub(crate) const OPTIONS: Arguments = Arguments {
     name: "kafka-metadata-quorum",
@@ -25,50 +25,54 @@ pub(crate) const OPTIONS: Arguments = Arguments {
         optional(
             &["--command-config"],
             Takes::Text,
-            "A file with properties of the admin client; for add-controller, the configuration \
-             of the controller to add.",
+            "An admin client properties file; for add-controller, the configuration of the new \
+             controller.",
         ),
         one_of(
             Presence::RequiredOneOf(1),
             &["--bootstrap-server"],
             Takes::Text,
-            "Brokers to begin with, as host:port pairs.",
+            "The brokers to connect to, as host:port pairs.",
         ),
         one_of(
             Presence::RequiredOneOf(1),
             &["--bootstrap-controller"],
             Takes::Text,
-            "Controllers to begin with, as host:port pairs.",
+            "The controllers to connect to, as host:port pairs.",
         ),
     ],
     commands: &[
         Subcommand {
             name: "describe",
-            about: "Shows the state of the quorum.",
+            about: "Describe the metadata quorum.",
             arguments: &[
-                optional(&["--status"], Takes::Nothing, "Leader, voters, observers, lag."),
-                optional(&["--replication"], Takes::Nothing, "How far each node is."),
                 optional(
-                    &["--human-readable"],
+                    &["--status"],
                     Takes::Nothing,
-                    "Shows times as what has passed since.",
+                    "Show the leader, voters, observers and lag.",
                 ),
+                optional(
+                    &["--replication"],
+                    Takes::Nothing,
+                    "Show the replication state of each node.",
+                ),
+                optional(&["--human-readable"], Takes::Nothing, "Show timestamps as elapsed time."),
             ],
         },
         Subcommand {
             name: "add-controller",
-            about: "Makes a controller a voter.",
+            about: "Add a controller as a voter.",
             arguments: &[DRY_RUN],
         },
         Subcommand {
             name: "remove-controller",
-            about: "Takes a controller out of the voters.",
+            about: "Remove a controller from the voters.",
             arguments: &[
-                required(&["--controller-id", "-i"], Takes::Integer, "The controller's id."),
+                required(&["--controller-id", "-i"], Takes::Integer, "The controller ID."),
                 required(
                     &["--controller-directory-id", "-d"],
                     Takes::Text,
-                    "The id of the controller's metadata directory.",
+                    "The directory ID of the controller's metadata log.",
                 ),
                 DRY_RUN,
             ],

@@ -72,7 +72,7 @@ impl Properties {
     /// The value is invalid.
     pub fn parsed<T: FromStr>(&self, name: &str) -> Result<Option<T>, Error> {
         let invalid = |value: &str| {
-            let wanted = if value.contains('.') { "a whole number" } else { "a number in range" };
+            let wanted = if value.contains('.') { "an integer" } else { "a number in range" };
             Error::invalid(name, value, &format!("Not {wanted}"))
         };
         let value = self.get(name).map(str::trim);

@@ -26,28 +26,25 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "broker-list",
             "String: hostname:port,...,hostname:port",
-            "REQUIRED: Brokers to begin with.",
+            "REQUIRED: The brokers to connect to.",
         ),
         value(
             "fetch-size",
             "Integer: bytes",
-            "The most that is fetched of a partition at a time. (default: 1048576)",
+            "The maximum bytes per partition in a fetch. (default: 1048576)",
         ),
-        value(
-            "max-wait-ms",
-            "Integer: ms",
-            "How long a broker may wait for new records. (default: 1000)",
-        ),
-        value("report-interval-ms", "Long: ms", "The time between reports. (default: 30000)"),
+        value("max-wait-ms", "Integer: ms", "The maximum wait time of a fetch. (default: 1000)"),
+        value("report-interval-ms", "Long: ms", "The reporting interval. (default: 30000)"),
         value(
             "time",
             "Long: timestamp/-1(latest)/-2(earliest)",
-            "Where to begin: -1 at the end, -2 at the oldest record, or a timestamp. (default: -1)",
+            "Where to start: -1 for the latest offset, -2 for the earliest, or a timestamp. \
+             (default: -1)",
         ),
         value(
             "topics-include",
             "String: Java regex (String)",
-            "An expression for the topics. (default: .*)",
+            "A regular expression for the topics. (default: .*)",
         ),
     ],
     required: &[],

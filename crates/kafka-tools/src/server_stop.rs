@@ -8,11 +8,11 @@ use crate::options::{Given, Options, Refusal, value};
 use crate::terminal::Terminal;
 
 pub(crate) const OPTIONS: Options = Options {
-    about: "Asks the nodes on this machine to stop: all of them, or those of a role or id.",
+    about: "Stops the nodes on this host: all of them, or those with a given role or ID.",
     example: "kafka-server-stop",
     specs: &[
-        value("process-role", "String: role", "Only nodes whose process.roles are this."),
-        value("node-id", "Integer: id", "Only the node with this node.id."),
+        value("process-role", "String: role", "Stop only nodes with these process.roles."),
+        value("node-id", "Integer: id", "Stop only the node with this node.id."),
     ],
     required: &[],
     refusal: Refusal::Alone,

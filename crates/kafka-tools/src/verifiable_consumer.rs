@@ -20,51 +20,52 @@ use crate::verifiable_producer::config_file;
 
 pub(crate) const OPTIONS: Arguments = Arguments {
     name: "verifiable-consumer",
-    about: "Reads a topic as member of a group and prints JSON on stdout for what happens: rebalances, records read, offsets committed.",
+    about: "Consumes a topic in a consumer group and prints JSON events to stdout: rebalances, \
+         consumed records and offset commits.",
     arguments: &[
-        required(&["--bootstrap-server"], Takes::Text, "Brokers to begin with.")
+        required(&["--bootstrap-server"], Takes::Text, "The brokers to connect to.")
             .called("HOST1:PORT1[,HOST2:PORT2[...]]"),
         required(&["--topic"], Takes::Text, "The topic."),
         optional(
             &["--group-protocol"],
             Takes::Text,
-            "The protocol of the group (CLASSIC, CONSUMER; default: classic).",
+            "The group protocol (CLASSIC, CONSUMER; default: classic).",
         )
         .called("GROUP-PROTOCOL"),
         optional(
             &["--group-remote-assignor"],
             Takes::Text,
-            "The assignor on the broker; only with the protocol CONSUMER.",
+            "The server-side assignor; only with the CONSUMER protocol.",
         )
         .called("GROUP-REMOTE-ASSIGNOR"),
         required(&["--group-id"], Takes::Text, "The group.").called("GROUP-ID"),
-        optional(&["--group-instance-id"], Takes::Text, "Makes the member a static one.")
+        optional(&["--group-instance-id"], Takes::Text, "The instance ID, for static membership.")
             .called("GROUP-INSTANCE-ID"),
         optional(
             &["--max-messages"],
             Takes::Integer,
-            "How many records to read; -1 (the default) to go on until a signal.",
+            "The number of records to consume; -1 (the default) for no limit.",
         )
         .called("MAX-MESSAGES"),
         optional(&["--session-timeout"], Takes::Integer, "The session timeout in milliseconds.")
             .called("TIMEOUT-MS"),
-        optional(&["--verbose"], Takes::Nothing, "Tells of every record."),
-        optional(&["--enable-autocommit"], Takes::Nothing, "Lets the consumer commit by itself."),
+        optional(&["--verbose"], Takes::Nothing, "Print an event for every record."),
+        optional(&["--enable-autocommit"], Takes::Nothing, "Enable automatic offset commits."),
         optional(
             &["--reset-policy"],
             Takes::Text,
-            "Where to begin without an offset: earliest (the default), latest or none.",
+            "The offset reset policy: earliest (the default), latest or none.",
         )
         .called("RESET-POLICY"),
         optional(
             &["--assignment-strategy"],
             Takes::Text,
-            "The assignor; only with the protocol CLASSIC.",
+            "The client-side assignor; only with the CLASSIC protocol.",
         )
         .called("ASSIGNMENT-STRATEGY"),
-        optional(&["--consumer.config"], Takes::Text, "(DEPRECATED) The same as --command-config.")
+        optional(&["--consumer.config"], Takes::Text, "(DEPRECATED) Use --command-config.")
             .called("CONFIG-FILE"),
-        optional(&["--command-config"], Takes::Text, "A file with properties of the consumer.")
+        optional(&["--command-config"], Takes::Text, "A consumer properties file.")
             .called("CONFIG-FILE"),
     ],
     commands: &[],
@@ -94,7 +95,7 @@ fn settings(files: &env::Files, given: &Given, terminal: &mut Terminal) -> Resul
         "classic" => {}
         "consumer" => {
             return Err(Error::Refused(
-                "the protocol 'consumer' (KIP-848) is not spoken by this tool yet; use \
+                "this tool does not support the 'consumer' group protocol (KIP-848) yet; use \
                  --group-protocol classic"
                     .to_owned(),
             ));
@@ -109,7 +110,7 @@ fn settings(files: &env::Files, given: &Given, terminal: &mut Terminal) -> Resul
     let strategy = given.one("assignment-strategy")?.unwrap_or("RangeAssignor");
     if strategy.strip_prefix(ASSIGNORS).unwrap_or(strategy) != "RangeAssignor" {
         return Err(Error::Refused(format!(
-            "{strategy} is a Java class that this tool cannot load; it has {ASSIGNORS}RangeAssignor"
+            "cannot load the Java class {strategy}; only {ASSIGNORS}RangeAssignor is supported"
         )));
     }
     if let Some(timeout) = given.one("session-timeout")? {
@@ -170,7 +171,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let Run { consumer, terminal, .. } = run;
     let closed = Box::pin(consumer.close()).await;
     if let Err(error) = closed {
-        tracing::debug!("leaving the group: {error}");
+        tracing::debug!("could not leave the group: {error}");
     }
     tell(env, terminal, "shutdown_complete", "")?;
     match ended {

@@ -20,49 +20,54 @@ use crate::throughput::Throughput;
 
 pub(crate) const OPTIONS: Arguments = Arguments {
     name: "verifiable-producer",
-    about: "Sends increasing numbers to a topic and prints JSON on stdout for each, so that it is known which were acknowledged.",
+    about: "Produces increasing integers to a topic and prints a JSON event to stdout for each \
+         acknowledged or failed send.",
     arguments: &[
         required(&["--topic"], Takes::Text, "The topic."),
         one_of(
             Presence::RequiredOneOf(0),
             &["--bootstrap-server"],
             Takes::Text,
-            "Brokers to begin with.",
+            "The brokers to connect to.",
         )
         .called("HOST1:PORT1[,HOST2:PORT2[...]]"),
         optional(
             &["--max-messages"],
             Takes::Integer,
-            "How many records to send; -1 (the default) to go on until a signal.",
+            "The number of records to produce; -1 (the default) for no limit.",
         )
         .called("MAX-MESSAGES"),
         optional(
             &["--throughput"],
             Takes::Integer,
-            "Records per second to stay below, approximately (default: -1, as many as possible).",
+            "The approximate maximum records per second (default: -1, no limit).",
         ),
         optional(
             &["--acks"],
             Takes::OneOfIntegers(&[0, 1, -1]),
-            "Who is waited for (default: -1).",
+            "The producer's acks (default: -1).",
         ),
-        optional(&["--producer.config"], Takes::Text, "(DEPRECATED) The same as --command-config.")
+        optional(&["--producer.config"], Takes::Text, "(DEPRECATED) Use --command-config.")
             .called("CONFIG-FILE"),
         optional(
             &["--message-create-time"],
             Takes::Long,
-            "The timestamp of the first record, in milliseconds since 1970.",
+            "The timestamp of the first record, in milliseconds since the Unix epoch.",
         )
         .called("CREATE-TIME"),
-        optional(&["--value-prefix"], Takes::Integer, "A number, and a dot, in front of values.")
-            .called("VALUE-PREFIX"),
+        optional(
+            &["--value-prefix"],
+            Takes::Integer,
+            "An integer to prefix each value with, followed by a dot.",
+        )
+        .called("VALUE-PREFIX"),
         optional(
             &["--repeating-keys"],
             Takes::Integer,
-            "Numbers as keys, from 0 up to this one, and again.",
+            "Use integer keys that cycle from 0 up to this number.",
         )
         .called("REPEATING-KEYS"),
-        optional(&["--command-config"], Takes::Text, "A file with properties of the producer.")
+        optional(&["--command-config"], Takes::Text, "A producer properties file.")
             .called("CONFIG-FILE"),
     ],
     commands: &[],

@@ -20,32 +20,33 @@ use crate::terminal::Terminal;
 
 pub(crate) const OPTIONS: Arguments = Arguments {
     name: "verifiable-share-consumer",
-    about: "Reads a topic as member of a share group and prints JSON on stdout for what happens: records read, offsets acknowledged.",
+    about: "Consumes a topic in a share group and prints JSON events to stdout: consumed \
+            records and acknowledged offsets.",
     arguments: &[
-        required(&["--bootstrap-server"], Takes::Text, "Brokers to begin with.")
+        required(&["--bootstrap-server"], Takes::Text, "The brokers to connect to.")
             .called("HOST1:PORT1[,HOST2:PORT2[...]]"),
         required(&["--topic"], Takes::Text, "The topic."),
         required(&["--group-id"], Takes::Text, "The share group.").called("GROUP-ID"),
         optional(
             &["--max-messages"],
             Takes::Integer,
-            "How many records to read; -1 (the default) to go on until a signal.",
+            "The number of records to consume; -1 (the default) for no limit.",
         )
         .called("MAX-MESSAGES"),
-        optional(&["--verbose"], Takes::Nothing, "Tells of every record."),
+        optional(&["--verbose"], Takes::Nothing, "Print an event for every record."),
         optional(
             &["--acknowledgement-mode"],
             Takes::Text,
-            "How records are acknowledged: auto (the default), sync or async.",
+            "The acknowledgement mode: auto (the default), sync or async.",
         )
         .called("ACKNOWLEDGEMENT-MODE"),
         optional(
             &["--offset-reset-strategy"],
             Takes::Text,
-            "Where the group begins: earliest or latest. It is set for the group.",
+            "The offset reset strategy to set on the group: earliest or latest.",
         )
         .called("OFFSET-RESET-STRATEGY"),
-        optional(&["--command-config"], Takes::Text, "A file with properties of the consumer.")
+        optional(&["--command-config"], Takes::Text, "A consumer properties file.")
             .called("CONFIG-FILE"),
     ],
     commands: &[],
@@ -132,7 +133,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     };
     let closed = Box::pin(run.consumer.close()).await;
     if let Err(error) = closed {
-        tracing::debug!("leaving the group: {error}");
+        tracing::debug!("could not leave the group: {error}");
     }
     run.tell_acknowledged()?;
     run.tell("shutdown_complete", &[])?;

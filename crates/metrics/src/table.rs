@@ -36,7 +36,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Brokers and controller", rows: cluster::ROWS },
     Area { title: "Metadata quorum", rows: quorum::ROWS },
     Area { title: "Process", rows: process::ROWS },
-    Area { title: "Kafka Connect, at /metrics of its REST interface", rows: connect::ROWS },
+    Area { title: "Kafka Connect (at /metrics of its REST API)", rows: connect::ROWS },
 ];
 
 /// All rows, in the order of the areas.

@@ -26,7 +26,7 @@ use ottla::services::schema_registry::{self, RegistryArguments};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Apache Kafka's whole platform as one program.
+/// The Apache Kafka platform in a single binary.
 #[derive(Debug, Parser)]
 #[command(name = "ottla", version, after_help = tools())]
 struct Arguments {
@@ -36,29 +36,29 @@ struct Arguments {
 
 /// What there is to begin with, for somebody who only types `ottla`.
 const FRONT_PAGE: &str = "\
-Ottla is Apache Kafka's whole platform as one program.
+Ottla is the Apache Kafka platform in a single binary.
 
 Run a node
-  ottla start                            on localhost:9092, with its data in your home folder
-  ottla start server.properties          with a configuration of Apache Kafka
-  ottla doctor                           says what is wrong here, and how to mend it
+  ottla start                            listen on localhost:9092, with data in your home directory
+  ottla start server.properties          use an Apache Kafka configuration
+  ottla doctor                           diagnose problems and suggest fixes
 
 Use it
-  ottla topic create orders              topics: create, show, delete; without more, all of them
-  ottla record write orders apples       write records; without a value, the lines that come in
-  ottla record read orders --follow      read them, from any offset or time
-  ottla group show billing               how far a group of consumers is, and how far behind
+  ottla topic create orders              create, list, show and delete topics
+  ottla record write orders apples       produce records from arguments or standard input
+  ottla record read orders --follow      consume records from any offset or time
+  ottla group show billing               show a consumer group's offsets and lag
   ottla config set topic orders retention.ms=86400000
-  ottla cluster                          the nodes: who leads, who lags and why
-  ottla top                              what goes on, live
-  ottla connector list --available       what brings data into topics and out of them
+  ottla cluster                          show nodes, leaders and lagging replicas
+  ottla top                              watch throughput and consumer lag
+  ottla connector list --available       list the Kafka Connect plugins
 
-Kafka's own tools
-  ottla kafka-topics --help              each of them under its name, with its options and output
-  ottla install-tools DIR                links named like the scripts of Apache Kafka
+Apache Kafka tools
+  ottla kafka-topics --help              run a tool with its usual options and output
+  ottla install-tools DIR                install links named after Kafka's scripts
 
---server HOST:PORT names another cluster, --format json is for programs.
-ottla --help lists all commands, ottla COMMAND --help explains one.
+Use --server HOST:PORT for another cluster and --format json for scripts.
+Run `ottla --help` for all commands, or `ottla COMMAND --help` for one.
 ";
 
 #[derive(Debug, Subcommand)]
@@ -83,7 +83,7 @@ enum Command {
 /// The end of `ottla --help`.
 fn tools() -> String {
     let names = all_tools().map(|name| format!("  {name}\n"));
-    format!("Tools of Apache Kafka (ottla TOOL --help):\n{}", names.collect::<String>())
+    format!("Apache Kafka tools (ottla TOOL --help):\n{}", names.collect::<String>())
 }
 
 /// The names of all tools.
@@ -107,7 +107,7 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = match arguments.collect() {
         Ok(arguments) => arguments,
         Err(argument) => {
-            eprintln!("ottla: the argument {} is not UTF-8", argument.display());
+            eprintln!("ottla: argument {} is not valid UTF-8", argument.display());
             return ExitCode::FAILURE;
         }
     };
@@ -135,7 +135,7 @@ fn main() -> ExitCode {
         Command::Connector(arguments) => connector::run(arguments),
         Command::InstallTools(arguments) => match install_tools::run(&arguments, all_tools()) {
             Ok(count) => {
-                eprintln!("{count} links in {}", arguments.folder.display());
+                eprintln!("installed {count} links in {}", arguments.folder.display());
                 ExitCode::SUCCESS
             }
             Err(error) => {
@@ -160,7 +160,7 @@ fn main() -> ExitCode {
             if let Some(code) = run_tool(&name, words.get(1..).unwrap_or_default()) {
                 return code;
             }
-            eprintln!("ottla: there is no command '{name}'; ottla --help lists them");
+            eprintln!("ottla: unknown command '{name}'; see `ottla --help`");
             ExitCode::FAILURE
         }
     }

@@ -62,7 +62,8 @@ fn what_is_wrong_is_found_and_told_by_the_exit_code() {
     drop(taken);
     let server = format!("127.0.0.1:{port}");
     let (found, code) = look(place, &settings(&place.join("data"), 0), Some(&server));
-    assert!(code == Some(1) && has(&found, "bad node nothing listens on"), "{found:?}");
+    let refused = format!("bad node connection to {server} refused");
+    assert!(code == Some(1) && has(&found, &refused), "{found:?}");
 }
 
 #[test]
@@ -77,7 +78,7 @@ fn a_directory_of_another_node_and_a_typo_are_named() {
     let has = |wanted: &str| found.iter().any(|line| line.contains(wanted));
     assert_eq!(code, Some(1), "{found:?}");
     assert!(has("meta.properties: node.id is 7, expected 1"), "{found:?}");
-    assert!(has("num.partitons (is num.partitions meant?)"), "{found:?}");
+    assert!(has("num.partitons (did you mean num.partitions?)"), "{found:?}");
     assert!(!dir.join(".lock").exists(), "a lock of another user would keep the node out");
 }
 

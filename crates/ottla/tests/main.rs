@@ -14,6 +14,7 @@ mod schemas;
 mod secure;
 #[path = "../../node/tests/support/mod.rs"]
 mod support;
+mod tables;
 mod tools;
 #[path = "support/transcript.rs"]
 mod transcript;

@@ -226,10 +226,16 @@ fn a_dead_node_with_an_only_copy_stays_until_its_loss_is_accepted() {
         world.hosts[3].kill();
         until_down(admin, 4).await;
         let (code, said) = world.finished("drain 4").await;
-        assert!(code == 0 && said.contains("Only node 4 has all records of: t-0."), "{said}");
+        assert!(
+            code == 0 && said.contains("Node 4 has the only up-to-date replica of: t-0."),
+            "{said}"
+        );
         let (code, said) = world.finished("drain 4 --execute").await;
         assert_eq!(code, 1, "{said}");
-        assert!(said.contains("node 4 is down, and nobody else has all records of t-0."), "{said}");
+        assert!(
+            said.contains("node 4 is down and has the only up-to-date replica of t-0."),
+            "{said}"
+        );
         assert!(!partition(admin, "copied").await.replica_nodes.contains(&4), "the rest has moved");
         assert_eq!(brokers(admin).await, [1, 2, 3, 4]);
         let (code, said) = world.finished("drain 4 --execute --accept-data-loss").await;
@@ -289,7 +295,7 @@ fn a_move_ends_although_clients_write_more_than_the_throttle() {
         };
         let growing = async {
             let mut command = world.command("grow --all --replicas 3 --execute --throttle 1MB");
-            command.says(&env, "new records alone take").await;
+            command.says(&env, "producer traffic alone is").await;
             assert_eq!(setting(admin, TOPIC_RESOURCE, "empty", LEADERS).await, None);
             assert!(setting(admin, TOPIC_RESOURCE, "t", LEADERS).await.is_some());
             command.finished().await
@@ -347,7 +353,7 @@ fn an_interrupted_command_leaves_no_throttle_but_the_operators() {
             .await;
         command.host.terminate();
         let (code, said) = command.finished().await;
-        assert!(code == 1 && said.contains("will still arrive, throttled"), "{said}");
+        assert!(code == 1 && said.contains("the throttled reassignment of"), "{said}");
         assert_eq!(setting(admin, TOPIC_RESOURCE, "t", LEADERS).await.as_deref(), Some("0:01"));
         assert!(setting(admin, BROKER, "", RATE).await.is_some());
 

@@ -26,8 +26,9 @@ struct Api {
 /// Returns COMPAT.md with an up-to-date table.
 pub(super) fn document(root: &Path) -> Result<String, Box<dyn Error>> {
     let text = fs::read_to_string(root.join("COMPAT.md"))?;
-    let (before, rest) = text.split_once(BEGIN).ok_or("COMPAT.md has no place for the APIs")?;
-    let (_, after) = rest.split_once(END).ok_or("the APIs in COMPAT.md have no end")?;
+    let (before, rest) =
+        text.split_once(BEGIN).ok_or("COMPAT.md has no start marker for the API table")?;
+    let (_, after) = rest.split_once(END).ok_or("COMPAT.md has no end marker for the API table")?;
     Ok(format!("{before}{BEGIN}\n{}{END}{after}", table(root)?))
 }
 

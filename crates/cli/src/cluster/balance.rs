@@ -7,11 +7,11 @@ use kafka_tools::error::Error;
 use reassignment::{Layout, Survey};
 
 use super::super::Context;
-use super::super::show::{Cell, counted, table};
+use super::super::show::{Cell, counted, titled_table};
 use super::moving::{carry_out, elect_preferred};
 use super::{Speed, cost_of, say, size, tell_leaderless};
 
-/// How a cluster is balanced.
+/// The options of `ottla cluster balance`.
 #[derive(Debug, Args)]
 pub struct Balance {
     #[command(flatten)]
@@ -57,9 +57,17 @@ fn show(context: &mut Context<'_>, before: &Layout, after: &Layout) -> Result<()
             Cell::Measure(size(new.bytes)),
         ]
     });
-    let header =
-        ["broker", "rack", "leads", "will lead", "replicas", "will hold", "disk", "will use"];
-    table(context, &header, rows.collect())
+    let columns = [
+        ("broker", "broker"),
+        ("rack", "rack"),
+        ("leads", "leaders"),
+        ("will lead", "leaders after"),
+        ("replicas", "replicas"),
+        ("will hold", "replicas after"),
+        ("disk", "disk"),
+        ("will use", "disk after"),
+    ];
+    titled_table(context, &columns, rows.collect())
 }
 
 impl Balance {
@@ -69,7 +77,7 @@ impl Balance {
         tell_leaderless(context, &survey)?;
         let count = survey.begun().len();
         if execute && count > 0 {
-            say(context, &format!("Waiting for {count} partitions that are on their way."))?;
+            say(context, &format!("Waiting for {count} partition reassignments in progress."))?;
             carry_out(context, &survey, Vec::new(), throttle).await?;
             survey = Survey::of(&context.admin).await?;
         }
@@ -81,10 +89,10 @@ impl Balance {
             return say(context, "The cluster is balanced.");
         }
         let leaders = misled.len();
-        say(context, &format!("{} get another leader.", counted(leaders as i64, "partition")))?;
+        say(context, &format!("{} will change leader.", counted(leaders as i64, "partition")))?;
         say(context, &cost_of(&moves, throttle))?;
         if !execute {
-            return say(context, "Nothing has changed yet; --execute carries this out.");
+            return say(context, "Dry run: nothing was changed. Add --execute to apply this plan.");
         }
         context.terminal.flush()?;
         carry_out(context, &survey, moves, throttle).await?;

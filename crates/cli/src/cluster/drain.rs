@@ -8,7 +8,7 @@ use reassignment::{Drained, Layout, Move, Partition, Survey, throttle, topics_of
 use wire::{ErrorCode, Str, Uuid};
 
 use super::super::Context;
-use super::super::show::{Cell, counted, table};
+use super::super::show::{Cell, counted, titled_table};
 use super::moving::carry_out;
 use super::{PAUSE, Speed, cost_of, listed, patiently, quorum_of, say, size};
 
@@ -16,13 +16,13 @@ const BROKER: i8 = 4;
 /// Keeps new replicas away from a broker (KIP-1066).
 const CORDONED: Str = Str::from_static("cordoned.log.dirs");
 
-/// Which node leaves.
+/// The options of `ottla cluster drain`.
 #[derive(Debug, Args)]
 pub struct Drain {
-    /// The id of the node.
+    /// The ID of the node to remove.
     node: i32,
-    /// Removes the node even if it is down and has the only copy of some records. What other nodes
-    /// have of these partitions is used from then on.
+    /// Removes the node even if it is down and holds the only up-to-date replica of some
+    /// partitions. These get an unclean leader election, which loses records.
     #[arg(long)]
     accept_data_loss: bool,
     #[command(flatten)]
@@ -35,14 +35,14 @@ impl Drain {
         let survey = Survey::of(&context.admin).await?;
         if !survey.brokers.iter().any(|broker| broker.broker_id == node) {
             return Err(Error::Refused(format!(
-                "there is no broker {node}; ottla cluster lists them"
+                "broker {node} does not exist; list the brokers with `ottla cluster`"
             )));
         }
         let voters = quorum_of(&context.admin).await?.map(|quorum| quorum.state.current_voters);
         if voters.is_some_and(|voters| voters.iter().all(|voter| voter.replica_id == node)) {
             return Err(Error::Refused(format!(
-                "node {node} is the only voter of the quorum; make another one a voter first, with \
-                 kafka-metadata-quorum add-controller"
+                "node {node} is the only voter of the controller quorum; add another voter first \
+                 with `kafka-metadata-quorum add-controller`"
             )));
         }
         let drained = reassignment::drain(&survey.layout, node);
@@ -51,14 +51,20 @@ impl Drain {
         say(context, &cost_of(&drained.moves, throttle))?;
         if !drained.reduced.is_empty() {
             let topics = counted(drained.reduced.len() as i64, "topic");
-            say(context, &format!("Too few nodes remain: {topics} will have fewer replicas."))?;
+            say(
+                context,
+                &format!("Too few brokers remain: {topics} will have a lower replication factor."),
+            )?;
         }
         let lost = self.lost(&survey);
         if !lost.is_empty() {
-            say(context, &format!("Only node {node} has all records of: {}.", listed(&lost)))?;
+            say(
+                context,
+                &format!("Node {node} has the only up-to-date replica of: {}.", listed(&lost)),
+            )?;
         }
         if !execute {
-            return say(context, "Nothing has changed yet; --execute carries this out.");
+            return say(context, "Dry run: nothing was changed. Add --execute to apply this plan.");
         }
         context.terminal.flush()?;
         cordon(&context.admin, node, context.terminal).await;
@@ -86,8 +92,8 @@ impl Drain {
                 throttle::lift(&admin).await?;
                 remove_voter(&admin, node).await?;
                 context.terminal.complain(format!(
-                    "node {node} has no partitions any more. Stop it now; then this command removes \
-                     it from the cluster (so does the same command later)"
+                    "node {node} is drained. Stop it now, and this command will remove it from \
+                     the cluster (or run the command again later)"
                 ));
                 self.wait_until_down(context).await;
                 continue;
@@ -98,9 +104,8 @@ impl Drain {
             }
             if !self.accept_data_loss {
                 return Err(Error::Refused(format!(
-                    "node {node} is down, and nobody else has all records of {}. Start it and repeat \
-                     the command; if it will never start again, --accept-data-loss removes it all the \
-                     same",
+                    "node {node} is down and has the only up-to-date replica of {}. Start it and \
+                     run the command again; if it is permanently lost, add --accept-data-loss",
                     listed(&lost)
                 )));
             }
@@ -112,7 +117,8 @@ impl Drain {
     fn check(&self, drained: &Drained) -> Result<(), Error> {
         let Some((topic, index)) = drained.stuck.first() else { return Ok(()) };
         Err(Error::Refused(format!(
-            "no other node can take {topic}-{index}, of which node {} has the only replica",
+            "cannot move {topic}-{index}: node {} has its only replica and no other broker can \
+             take it; add a broker first",
             self.node
         )))
     }
@@ -143,13 +149,13 @@ impl Drain {
         // It may have become a voter again by itself.
         if !remove_voter(&admin, node).await? {
             context.terminal.complain(format!(
-                "node {node} stays among the voters, since they stand in the configuration files: \
-                 remove it from controller.quorum.voters on all nodes"
+                "node {node} is still a voter because the quorum is static: remove it from \
+                 controller.quorum.voters on all nodes"
             ));
         }
         uncordon(&admin, node, context.terminal).await;
         admin.unregister_broker(node).await?;
-        context.terminal.complain(format!("node {node} is no longer part of the cluster"));
+        context.terminal.complain(format!("node {node} was removed from the cluster"));
         Ok(())
     }
 }
@@ -191,7 +197,13 @@ fn show(context: &mut Context<'_>, drained: &Drained) -> Result<(), Error> {
             Cell::Measure(size(bytes)),
         ]
     });
-    table(context, &["topic", "partitions", "replicas then", "to copy"], rows.collect())
+    let columns = [
+        ("topic", "topic"),
+        ("partitions", "partitions"),
+        ("replicas then", "replicas after"),
+        ("to copy", "to copy"),
+    ];
+    titled_table(context, &columns, rows.collect())
 }
 
 /// Has the controller place no new replicas on a node. One that is down gets none anyway. Servers before
@@ -202,11 +214,11 @@ async fn cordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
         Ok(()) => {}
         Err(client::Error::Refused { code: ErrorCode::BrokerNotAvailable, .. }) => {}
         Err(client::Error::Refused { message, .. }) => terminal.complain(format!(
-            "new topics may still get replicas on node {node}, since it refuses \
-             cordoned.log.dirs: {message}"
+            "could not cordon node {node} (cordoned.log.dirs), so new topics may still get \
+             replicas on it: {message}"
         )),
         // It has gone down a moment ago.
-        Err(error) => tracing::debug!("node {node} is not cordoned: {error}"),
+        Err(error) => tracing::debug!("could not cordon node {node}: {error}"),
     }
 }
 
@@ -217,8 +229,8 @@ async fn uncordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
         // Servers that refuse this have not cordoned it either.
         Ok(()) | Err(client::Error::Refused { code: ErrorCode::InvalidConfig, .. }) => {}
         Err(error) => terminal.complain(format!(
-            "a node with the id {node} will get no replicas until `ottla config unset broker {node} \
-             cordoned.log.dirs`, since no controller can be asked from here: {error}"
+            "could not uncordon node {node}: {error}. Before you reuse its ID, run `ottla config \
+             unset broker {node} cordoned.log.dirs`"
         )),
     }
 }

@@ -8,25 +8,25 @@ use kafka_tools::error::Error;
 use reassignment::{MIN_IN_SYNC, Move, Survey, is_unknown_topic, min_in_sync, names, topics_of};
 use wire::Str;
 
-use super::super::show::{Cell, counted, table};
+use super::super::show::{Cell, counted, titled_table};
 use super::super::topic::no_such_topic;
 use super::super::{Context, Format};
 use super::moving::carry_out;
 use super::{Speed, cost_of, say, size, tell_leaderless};
 
-/// What grows, and how far.
+/// The options of `ottla cluster grow`.
 #[derive(Debug, Args)]
 pub struct Grow {
-    /// The topics that get more replicas.
+    /// The topics whose replication factor is raised.
     topics: Vec<String>,
-    /// All topics get more replicas.
+    /// Raises the replication factor of all topics.
     #[arg(long, conflicts_with = "topics")]
     all: bool,
-    /// The number of replicas. Topics with more keep them.
+    /// The target replication factor. It is never lowered.
     #[arg(long, value_name = "COUNT", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     replicas: u16,
-    /// How many replicas must have a record before it is acknowledged. The default is the majority
-    /// of the replicas. Topics that ask for more keep that.
+    /// The target min.insync.replicas. The default is a majority of the replicas. It is never
+    /// lowered.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     min_in_sync: Option<u16>,
     #[command(flatten)]
@@ -56,8 +56,8 @@ impl Grow {
         if up < count {
             let (count, up) = (counted(count as i64, "replica"), counted(up as i64, "broker"));
             return Err(Error::Refused(format!(
-                "{count} need as many brokers, and {up} can be reached; on another machine, `ottla \
-                 start --join HOST:PORT` adds one"
+                "cannot place {count} with only {up} available; add a broker on another host with \
+                 `ottla start --join HOST:PORT`"
             )));
         }
         tell_leaderless(context, &survey)?;
@@ -72,16 +72,16 @@ impl Grow {
             if context.format == Format::Json {
                 show(context, &to_do)?;
             }
-            return say(context, "Nothing is left to do: all of them have enough replicas.");
+            return say(context, "Nothing to do: all selected topics have enough replicas.");
         }
         show(context, &to_do)?;
         if !survey.begun().is_empty() {
             let partitions = counted(survey.begun().len() as i64, "partition");
-            say(context, &format!("On their way already: {partitions}."))?;
+            say(context, &format!("Reassignment already in progress: {partitions}."))?;
         }
         say(context, &cost_of(&moves, self.speed.throttle))?;
         if !self.speed.execute {
-            return say(context, "Nothing has changed yet; --execute carries this out.");
+            return say(context, "Dry run: nothing was changed. Add --execute to apply this plan.");
         }
         context.terminal.flush()?;
         carry_out(context, &survey, moves, self.speed.throttle).await?;
@@ -93,7 +93,7 @@ impl Grow {
         let min = self.min_in_sync.unwrap_or(self.replicas / 2 + 1).min(self.replicas);
         if self.min_in_sync.is_some_and(|asked| asked > self.replicas) {
             return Err(Error::Refused(format!(
-                "--min-in-sync may be at most {}, the number of replicas",
+                "--min-in-sync must not exceed --replicas ({})",
                 self.replicas
             )));
         }
@@ -157,8 +157,15 @@ fn show(context: &mut Context<'_>, plan: &[(&Str, &Growth)]) -> Result<(), Error
             Cell::Measure(size(growth.bytes)),
         ]
     });
-    let header = ["topic", "replicas", "will have", "min in sync", "will need", "to copy"];
-    table(context, &header, rows.collect())
+    let columns = [
+        ("topic", "topic"),
+        ("replicas", "replicas"),
+        ("will have", "replicas after"),
+        ("min in sync", "min isr"),
+        ("will need", "min isr after"),
+        ("to copy", "to copy"),
+    ];
+    titled_table(context, &columns, rows.collect())
 }
 
 /// Raises `min.insync.replicas` where all partitions have enough replicas in sync by now: earlier,
@@ -196,7 +203,7 @@ async fn raise_minimums(
     }
     let lacking = lacking.join(", ");
     Err(Error::Refused(format!(
-        "not all replicas are in sync yet, so min.insync.replicas stays as it is for {lacking}; run \
-         the same command again"
+        "min.insync.replicas was not raised for {lacking} because some replicas are not in sync \
+         yet; run the command again"
     )))
 }

@@ -30,49 +30,49 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// The commands for the nodes of a cluster.
 #[derive(Debug, Subcommand)]
 pub enum NodesCommand {
-    /// Lists the nodes: who leads, who lags, and why. This is the default command.
+    /// Lists the nodes with their state, quorum role, leader count and lagging replicas. This is
+    /// the default command.
     List,
-    /// Tells which nodes may be stopped now without harm to clients, and what speaks against it.
+    /// Checks which nodes can be stopped now without affecting clients, for a rolling restart.
     ///
-    /// The exit code is 1 if the node, or any node without a NODE, should wait.
+    /// The exit code is 1 if NODE (or, without NODE, any node) is not safe to stop.
     ///
     /// Example: ottla cluster restart-safe
     RestartSafe {
-        /// The id of the node to stop next.
+        /// The ID of the node to check.
         node: Option<i32>,
     },
-    /// Gives topics more replicas, after nodes have joined.
+    /// Raises the replication factor of topics after brokers were added.
     ///
-    /// Internal topics, whose names begin with _, always belong to it. Without `--execute` it only shows the plan. When all
-    /// replicas of a topic are in sync, its min.insync.replicas is raised. The command can be
-    /// interrupted and started again: it goes on where it was.
+    /// Internal topics (names that start with _) are always included. Without `--execute` it only
+    /// shows the plan. Once all replicas of a topic are in sync, its min.insync.replicas is raised.
+    /// If interrupted, run it again to resume.
     ///
     /// Example: ottla cluster grow --all --replicas 1
     Grow(grow::Grow),
-    /// Takes all partitions from a node, then removes it from the cluster.
+    /// Decommissions a node: reassigns all its partitions, then removes it from the cluster.
     ///
-    /// Without `--execute` it only shows the plan. The command can be interrupted and started
-    /// again: it goes on where it was.
+    /// Without `--execute` it only shows the plan. If interrupted, run it again to resume.
     Drain(drain::Drain),
-    /// Spreads leaders, disk space and replicas evenly over nodes and racks.
+    /// Balances leaders, replicas and disk usage across brokers and racks.
     ///
-    /// Without `--execute` it only shows the plan. The command can be interrupted and started
-    /// again: it makes a new plan for what is left.
+    /// Without `--execute` it only shows the plan. If interrupted, run it again to plan the
+    /// remaining moves.
     ///
     /// Example: ottla cluster balance
     Balance(balance::Balance),
 }
 
-/// How moves are carried out.
+/// The options of a partition reassignment.
 #[derive(Debug, Clone, Copy, Args)]
 struct Speed {
-    /// Carries out the plan.
+    /// Applies the plan.
     #[arg(long)]
     execute: bool,
-    /// The bytes per second that each node may send or receive for the moves. They are slower
-    /// while clients suffer: while a broker takes four times as long to answer as before (and more
-    /// than 20 ms), or while partitions that are not moved lose replicas in sync. If new records
-    /// take more than half of it, the throttle rises so far that half is left for the old ones.
+    /// The replication throttle per broker, in bytes per second. It is lowered while a broker's
+    /// latency is four times its earlier value (and above 20 ms), or while the ISR of other
+    /// partitions shrinks. If producer traffic uses more than half of it, it is raised so that half
+    /// remains for copying.
     #[arg(long, value_name = "BYTES", default_value = "50MB", value_parser = parse_rate)]
     throttle: u64,
 }
@@ -127,17 +127,18 @@ pub(super) async fn run(
     let interrupted = |rest: &str| Err(Error::Refused(format!("interrupted; {rest}")));
     match (done, lifted) {
         (Some(done), Ok(_)) => done,
-        (None, Ok(0)) => interrupted("the same command goes on with the rest"),
+        (None, Ok(0)) => interrupted("run the command again to resume"),
         (None, Ok(moving)) => interrupted(&format!(
-            "{} will still arrive, throttled; the same command goes on with the rest and lifts the \
-             throttle",
+            "the throttled reassignment of {} continues; run the command again to resume and to \
+             remove the throttle",
             counted(moving as i64, "partition")
         )),
         (done, Err(error)) => {
             context.terminal.complain(format!(
-                "the throttle of the moves is still set; the next such command lifts it: {error}"
+                "could not remove the replication throttle: {error}. The next grow, drain or \
+                 balance with --execute removes it"
             ));
-            done.unwrap_or_else(|| interrupted("the same command goes on"))
+            done.unwrap_or_else(|| interrupted("run the command again to resume"))
         }
     }
 }
@@ -151,7 +152,7 @@ async fn patiently<T>(
     loop {
         match ask().await {
             Err(error) if error.may_pass() && env.now() - began < PATIENCE => {
-                tracing::debug!("asking again: {error}");
+                tracing::debug!("retrying: {error}");
                 env.sleep(PAUSE).await;
             }
             answer => return answer,
@@ -186,7 +187,7 @@ fn tell_leaderless(context: &mut Context<'_>, survey: &Survey) -> Result<(), Err
         return Ok(());
     }
     let names = listed(&survey.leaderless);
-    say(context, &format!("Without a leader, and so left where they are: {names}."))
+    say(context, &format!("Skipping partitions without a leader: {names}."))
 }
 
 /// Prints a line of text after a table. With JSON it goes to standard error.
@@ -203,7 +204,7 @@ fn cost_of(moves: &[Move], throttle: u64) -> String {
     let Cost { bytes: copied, time } = Cost::of(moves, throttle);
     let partitions = moves.iter().filter(|change| change.copies_records()).count();
     if partitions == 0 {
-        return "No records have to be copied.".to_owned();
+        return "No data needs to be copied.".to_owned();
     }
     let copied = size(copied);
     let partitions = match partitions {
@@ -211,7 +212,7 @@ fn cost_of(moves: &[Move], throttle: u64) -> String {
         count => format!("{count} partitions get"),
     };
     let (rate, time) = (size(throttle), span(time.as_secs()));
-    format!("{partitions} new replicas: {copied} to copy, at {rate}/s at least {time}.")
+    format!("{partitions} new replicas: {copied} to copy, at least {time} at {rate}/s.")
 }
 
 fn size(count: u64) -> String {

@@ -132,7 +132,7 @@ impl<'a> Moving<'a> {
                 Ok(true) => break,
                 Ok(false) => answered = self.env.now(),
                 Err(error) if self.env.now() - answered > PATIENCE => return Err(error),
-                Err(error) => tracing::debug!("no answer: {error}"),
+                Err(error) => tracing::debug!("reassignment request failed, retrying: {error}"),
             }
             self.env.sleep(PAUSE).await;
         }
@@ -201,10 +201,11 @@ impl<'a> Moving<'a> {
         let before = std::mem::replace(&mut self.limit, limit);
         let (rate, inflow) = (size(limit), size(inflow));
         if (before..limit).contains(&self.pace.asked()) {
-            self.terminal
-                .complain(format!("faster, at {rate}/s: new records alone take {inflow}/s"));
+            self.terminal.complain(format!(
+                "throttle raised to {rate}/s: producer traffic alone is {inflow}/s"
+            ));
         } else if let Some(complaint) = complaint.filter(|_| limit < before) {
-            self.terminal.complain(format!("slower, at {rate}/s: {complaint}"));
+            self.terminal.complain(format!("throttle lowered to {rate}/s: {complaint}"));
         }
         Ok(())
     }
@@ -232,7 +233,7 @@ impl<'a> Moving<'a> {
                 Some(Err(error)) if is_unknown_topic(&error) => self.progress.partitions -= 1,
                 Some(Err(error)) => {
                     self.progress.partitions -= 1;
-                    self.failed.push(format!("{}-{} does not move: {error}", key.0, key.1));
+                    self.failed.push(format!("cannot reassign {}-{}: {error}", key.0, key.1));
                 }
                 Some(Ok(())) | None => drop(self.under_way.insert(key, change)),
             }
@@ -248,7 +249,7 @@ impl<'a> Moving<'a> {
                 self.under_way.remove(&key);
                 self.progress.partitions -= 1;
                 self.failed.push(format!(
-                    "{}-{} does not move: no broker that has its records is up",
+                    "cannot reassign {}-{}: no broker with its data is online",
                     key.0, key.1
                 ));
             }
@@ -278,7 +279,7 @@ impl<'a> Moving<'a> {
         let nearer = per_second(self.progress.left.saturating_sub(left));
         let ahead = match left.checked_div(nearer) {
             Some(seconds) => format!(", {} left", span(seconds)),
-            None if left > 0 && rate > 0 => "; clients write as much meanwhile".to_owned(),
+            None if left > 0 && rate > 0 => "; not gaining on producer traffic".to_owned(),
             None => String::new(),
         };
         let Progress { partitions, partitions_done, .. } = self.progress;

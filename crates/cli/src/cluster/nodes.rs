@@ -7,11 +7,20 @@ use kafka_tools::error::Error;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::{ErrorCode, Str};
 
-use super::super::show::{Cell, Tint, bytes, number, table};
+use super::super::show::{Cell, Tint, bytes, number, titled_table};
 use super::Context;
 
-const HEADER: [&str; 9] =
-    ["broker", "address", "rack", "state", "quorum", "leads", "lagging", "why", "cluster"];
+const COLUMNS: [(&str, &str); 9] = [
+    ("broker", "broker"),
+    ("address", "address"),
+    ("rack", "rack"),
+    ("state", "state"),
+    ("quorum", "quorum"),
+    ("leads", "leaders"),
+    ("lagging", "lagging"),
+    ("why", "reason"),
+    ("cluster", "cluster"),
+];
 
 /// The partitions of a broker.
 #[derive(Debug, Default)]
@@ -50,7 +59,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             Cell::from(&*cluster.cluster_id),
         ]);
     }
-    table(context, &HEADER, rows)
+    titled_table(context, &COLUMNS, rows)
 }
 
 async fn replicas_by_broker(admin: &Admin) -> Result<BTreeMap<i32, Replicas>, Error> {

@@ -37,12 +37,12 @@ impl Pace {
     pub(super) fn complaint(&self, signs: Signs) -> Option<String> {
         if signs.behind > self.calm.behind {
             let count = signs.behind - self.calm.behind;
-            return Some(format!("{count} other partitions lost a replica in sync"));
+            return Some(format!("the ISR of {count} other partitions shrank"));
         }
         let limit = QUICK.max(self.calm.answer * SLOWER);
         (signs.answer > limit).then(|| {
             let (now, calm) = (signs.answer.as_millis(), self.calm.answer.as_millis());
-            format!("a broker takes {now} ms to answer, before the moves {calm} ms")
+            format!("broker latency rose from {calm} ms to {now} ms")
         })
     }
 
@@ -79,7 +79,7 @@ mod tests {
         let slow = Signs { answer: Duration::from_millis(41), ..CALM };
         assert_eq!(pace.adapt(slow), Some(32_000));
         let behind = Signs { behind: 3, ..CALM };
-        assert_eq!(pace.complaint(behind).unwrap(), "2 other partitions lost a replica in sync");
+        assert_eq!(pace.complaint(behind).unwrap(), "the ISR of 2 other partitions shrank");
         for _ in 0..20 {
             pace.adapt(behind);
         }

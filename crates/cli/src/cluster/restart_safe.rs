@@ -5,7 +5,7 @@ use reassignment::{InSync, RestartCheck, Voter};
 use reassignment::{min_in_sync, names};
 
 use super::super::Context;
-use super::super::show::{Cell, Tint, table};
+use super::super::show::{Cell, Tint, titled_table};
 use super::quorum_of;
 
 pub(super) async fn run(node: Option<i32>, context: &mut Context<'_>) -> Result<(), Error> {
@@ -43,7 +43,7 @@ pub(super) async fn run(node: Option<i32>, context: &mut Context<'_>) -> Result<
         nodes.retain(|(id, _)| *id == node);
         if nodes.is_empty() {
             return Err(Error::Refused(format!(
-                "there is no node {node}; ottla cluster lists them"
+                "node {node} does not exist; list the nodes with `ottla cluster`"
             )));
         }
     }
@@ -59,6 +59,7 @@ pub(super) async fn run(node: Option<i32>, context: &mut Context<'_>) -> Result<
         let state = Cell::from(word).tinted(Some(tint));
         rows.push(vec![Cell::Number(id.into()), state, why.map_or(Cell::Unknown, Cell::Text)]);
     }
-    table(context, &["node", "may stop", "why"], rows)?;
+    let columns = [("node", "node"), ("may stop", "safe to stop"), ("why", "reason")];
+    titled_table(context, &columns, rows)?;
     if obstacles == 0 { Ok(()) } else { Err(Error::Ended(1)) }
 }

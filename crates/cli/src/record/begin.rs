@@ -38,8 +38,8 @@ impl FromStr for Begin {
             });
         }
         ago(text).map(Self::Ago).or_else(|| since(text).map(Self::Since)).ok_or_else(|| {
-            "neither beginning, end, an offset, a number of last records (-10), a time span (30s, \
-             10m, 2h, 7d) nor a time (2026-01-31 or 2026-01-31T12:30, UTC)"
+            "expected beginning, end, an offset, a count from the end (-10), a duration (30s, \
+             10m, 2h, 7d) or a UTC time (2026-01-31 or 2026-01-31T12:30)"
                 .to_owned()
         })
     }

@@ -12,11 +12,11 @@ use super::Context;
 /// The commands for records.
 #[derive(Debug, Subcommand)]
 pub enum RecordCommand {
-    /// Prints the records of a topic. With --follow, it then waits for new ones.
+    /// Prints the records of a topic. With --follow, keeps waiting for new ones.
     ///
     /// Example: ottla record read orders --from 10m --follow
     Read(read::ReadArguments),
-    /// Writes records to a topic. Each value is a record, or else each line of the standard input.
+    /// Produces records to a topic: one per value, or one per line of standard input.
     ///
     /// Example: ottla record write orders --key anna apples
     Write(write::WriteArguments),

@@ -18,7 +18,7 @@ use crate::{Context, Format};
 pub struct ReadArguments {
     /// The name of the topic.
     topic: String,
-    /// The first record: beginning, end, an offset, -10 for the last ten records of each partition,
+    /// Where to start: beginning, end, an offset, -10 for the last ten records of each partition,
     /// 10m for the last ten minutes, or a time such as 2026-01-31T12:30 (UTC).
     #[arg(long, default_value = "beginning", allow_hyphen_values = true, value_name = "WHERE")]
     from: Begin,
@@ -28,7 +28,7 @@ pub struct ReadArguments {
     /// Prints only records with this key.
     #[arg(long)]
     key: Option<String>,
-    /// Stops after this number of records.
+    /// Stops after this many records.
     #[arg(long, value_name = "RECORDS")]
     max: Option<usize>,
     /// Waits for new records until Ctrl-C.
@@ -70,7 +70,10 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
     let wanted = known.filter(|index| arguments.partition.is_none_or(|only| only == *index));
     let wanted: Vec<(Str, i32)> = wanted.map(|index| (topic.clone(), index)).collect();
     if let (Some(partition), true) = (arguments.partition, wanted.is_empty()) {
-        return Err(Error::Refused(format!("{topic} has no partition {partition}")));
+        return Err(Error::Refused(format!(
+            "topic {topic} has no partition {partition}; list its partitions with `ottla topic \
+             show`"
+        )));
     }
     let ends = offsets(&context.admin, wanted.iter().cloned(), END).await?;
     let begins = begins(arguments.from, context, &wanted, &ends).await?;

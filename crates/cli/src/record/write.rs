@@ -17,21 +17,21 @@ use crate::{Context, Format};
 pub struct WriteArguments {
     /// The name of the topic.
     topic: String,
-    /// The values of the records. By default, each line of the standard input is a value.
+    /// The record values. By default, each line of standard input is a value.
     values: Vec<String>,
-    /// The key of these records.
+    /// The record key.
     #[arg(long, short)]
     key: Option<String>,
-    /// The text after the key in each line, such as : in anna:apples.
+    /// The separator between key and value in each line, such as : in anna:apples.
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["key", "tombstone"])]
     key_until: Option<String>,
-    /// A header of these records. This option can be repeated.
+    /// A record header. Can be repeated.
     #[arg(long = "header", value_name = "NAME=VALUE")]
     headers: Vec<String>,
-    /// The partition. By default, it depends on the key.
+    /// The target partition. By default, it is chosen by the key.
     #[arg(long)]
     partition: Option<i32>,
-    /// Writes the key without a value, which deletes it from a compacted topic.
+    /// Writes a tombstone (a null value), which deletes the key from a compacted topic.
     #[arg(long, requires = "key", conflicts_with = "values")]
     tombstone: bool,
 }
@@ -46,7 +46,10 @@ pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
     if let Some(partition) = arguments.partition
         && !known.iter().any(|known| known.partition_index == partition)
     {
-        return Err(Error::Refused(format!("{} has no partition {partition}", arguments.topic)));
+        return Err(Error::Refused(format!(
+            "topic {} has no partition {partition}; list its partitions with `ottla topic show`",
+            arguments.topic
+        )));
     }
     let producer = Producer::new(&cluster, ProducerConfig::default());
     let mut writing = Writing { producer, waiting: Vec::new(), written: 0 };
@@ -75,7 +78,7 @@ fn template(arguments: &WriteArguments) -> Result<ProducerRecord, Error> {
     let mut headers = Vec::new();
     for header in &arguments.headers {
         let Some((key, value)) = header.split_once('=') else {
-            return Err(Error::Refused(format!("--header {header} is not NAME=VALUE")));
+            return Err(Error::Refused(format!("invalid --header {header}: expected NAME=VALUE")));
         };
         headers.push(Header { key: bytes(key), value: Some(bytes(value)) });
     }
@@ -102,7 +105,7 @@ fn record(
     let mut windows = line.windows(separator.len());
     let Some(end) = windows.position(|window| window == separator.as_bytes()) else {
         let line = String::from_utf8_lossy(&line).into_owned();
-        return Err(Error::Refused(format!("there is no {separator} in: {line}")));
+        return Err(Error::Refused(format!("key separator {separator} not found in line: {line}")));
     };
     record.key = Some(line.slice(..end));
     record.value = Some(line.slice(end + separator.len()..));
@@ -118,7 +121,7 @@ async fn lines(
 ) -> Result<(), Error> {
     let is_typed = std::io::stdin().is_terminal();
     if is_typed {
-        context.terminal.complain("Each line becomes a record; Ctrl-D ends.");
+        context.terminal.complain("Type one record per line; press Ctrl-D to finish.");
     }
     let mut input = Input::stdin();
     loop {

@@ -45,7 +45,8 @@ impl Rights {
     async fn read(context: &Context<'_>) -> Result<Self, Error> {
         let listed = match context.admin.describe_acls(None).await {
             Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
-                let text = "the cluster has no authorizer, so everybody may do everything";
+                let text = "the cluster has no authorizer, so all operations are allowed; set \
+                     authorizer.class.name to enable ACLs";
                 return Err(Error::Refused(text.to_owned()));
             }
             listed => listed?,

@@ -21,7 +21,7 @@ const OPERATIONS: [Operation; 13] = [
     Operation::TwoPhaseCommit,
 ];
 
-/// The operation, and what it is done with.
+/// An operation on a resource.
 #[derive(Debug, clap::Args)]
 pub struct Question {
     /// The operation, such as read, write, create, describe or alter-configs.
@@ -75,7 +75,7 @@ fn operation(text: &str) -> Result<Operation, String> {
             .iter()
             .map(|known| known.to_string().to_ascii_lowercase().replace('_', "-"))
             .collect();
-        format!("there are {}", names.join(", "))
+        format!("expected one of {}", names.join(", "))
     })
 }
 
@@ -91,13 +91,13 @@ impl FromStr for Target {
                 let found = KINDS.iter().find(|(_, known)| *known == word);
                 let (kind, _) = found.ok_or_else(|| {
                     let words = KINDS.map(|(_, known)| known).join(", ");
-                    format!("{word} is no type of resource; there are {words}")
+                    format!("{word} is not a valid resource type; expected one of {words}")
                 })?;
                 (*kind, name)
             }
         };
         if name.is_empty() {
-            return Err("it has no name".to_owned());
+            return Err("the resource name is empty".to_owned());
         }
         Ok(Self { kind, name: name.to_owned() })
     }
@@ -133,7 +133,7 @@ mod tests {
     fn questions_are_in_words() {
         assert_eq!(operation("alter-configs"), Ok(Operation::AlterConfigs));
         assert_eq!(operation("READ"), Ok(Operation::Read));
-        assert!(operation("fly").is_err_and(|text| text.starts_with("there are read, write,")));
+        assert!(operation("fly").unwrap_err().starts_with("expected one of read, write,"));
         let target = |text: &str| Target::from_str(text);
         assert_eq!(target("orders").unwrap().resource(), Resource::Topic("orders"));
         assert_eq!(target("group:a:b").unwrap().resource(), Resource::Group("a:b"));

@@ -9,7 +9,7 @@ use security::{Decision, Principal};
 use wire::{ErrorCode, Str};
 
 use super::super::Context;
-use super::super::show::{Cell, Tint, table};
+use super::super::show::{Cell, Tint, titled_table};
 use super::{ELSEWHERE, Question, Rights, reason};
 
 /// No user can have this name, so only rules for everybody are about it.
@@ -26,14 +26,16 @@ pub(in super::super) async fn run(
         rows.extend(answers(&rights, question, &principal));
     }
     let is_empty = rows.is_empty();
-    table(context, &["user", "from", "may", "because"], rows)?;
+    let columns =
+        [("user", "principal"), ("from", "host"), ("may", "allowed"), ("because", "reason")];
+    titled_table(context, &columns, rows)?;
     if is_empty {
-        context.terminal.complain("nobody whom the cluster knows");
+        context.terminal.complain("no known principal is authorized");
     }
     if !rights.knows_settings {
         context.terminal.complain(
-            "Besides those in super.users, and where no ACL is about it, everybody if \
-             allow.everyone.if.no.acl.found is true: the brokers do not tell these settings.",
+            "The brokers do not expose super.users or allow.everyone.if.no.acl.found, which may \
+             authorize more principals.",
         );
     }
     Ok(())

@@ -9,15 +9,15 @@ use serde_json::json;
 use super::super::{Context, Format};
 use super::{ELSEWHERE, Question, Rights, reason};
 
-/// Somebody who wants to do something.
+/// The options of `ottla why-denied`.
 #[derive(Debug, clap::Args)]
 pub struct Denial {
     /// The user, such as ann or User:ann.
     user: String,
-    /// What the user wants to do.
+    /// The operation and the resource.
     #[command(flatten)]
     question: Question,
-    /// The address that the user connects from. By default, one that no ACL names.
+    /// The client's IP address. The default is an address that no ACL mentions.
     #[arg(long, value_name = "ADDRESS")]
     host: Option<IpAddr>,
 }
@@ -54,7 +54,7 @@ impl Denial {
         }
         context.terminal.say(match decision {
             Decision::Acl(_) => {
-                "An ACL that denies wins over all that allow: remove it with kafka-acls --remove."
+                "A DENY ACL overrides every ALLOW ACL: remove it with kafka-acls --remove."
                     .to_owned()
             }
             _ => format!(
@@ -65,7 +65,7 @@ impl Denial {
         })?;
         if !rights.knows_settings {
             context.terminal.say(format!(
-                "(Unless super.users of the brokers names {name}, which they do not tell.)"
+                "(Unless {name} is in super.users, which the brokers do not expose.)"
             ))?;
         }
         Ok(())

@@ -18,15 +18,15 @@ use super::{Context, Format};
 /// The options of `ottla top`.
 #[derive(Debug, clap::Args)]
 pub struct TopArguments {
-    /// Prints the activity once. This is the default if the output is not a terminal.
+    /// Prints one sample and exits. This is the default if the output is not a terminal.
     #[arg(long)]
     once: bool,
-    /// The interval between updates, in seconds.
+    /// The refresh interval, in seconds.
     #[arg(long, default_value_t = 2, value_name = "SECONDS",
           value_parser = clap::value_parser!(u64).range(1..=3600))]
     every: u64,
-    /// The address of the metrics, which have the bytes and connections. The default is port 9404
-    /// of the broker.
+    /// The metrics endpoint, for byte rates and connections. The default is port 9404 of the
+    /// broker.
     #[arg(long, value_name = "ADDRESS")]
     metrics: Option<String>,
 }

@@ -106,8 +106,8 @@ fn check_lost(manager: &LogManagerConfig) -> Result<(), Error> {
         None => Ok(()),
         Some(other) => ensure(false, || {
             format!(
-                "lost.log.dirs takes directory ids, as directory.id in meta.properties has them, \
-                 not {other}"
+                "lost.log.dirs contains {other}, which is not a valid directory ID; use the \
+                 directory.id from meta.properties"
             )
         }),
     }
@@ -291,8 +291,8 @@ fn check_network(config: &ServerConfig) -> Result<(), Error> {
     })?;
     let lets_in = |(_, limit): &(String, i32)| *limit > 0;
     ensure(network.max_connections_per_ip > 0 || overrides.0.iter().any(lets_in), || {
-        "max.connections.per.ip is 0 and max.connections.per.ip.overrides lets no address in: \
-         nobody could connect"
+        "max.connections.per.ip is 0 and max.connections.per.ip.overrides allows no address, so \
+         no client could connect"
             .to_owned()
     })?;
     let (delay, idle) =

@@ -5,14 +5,11 @@ use crate::valid::Items;
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
-    int("interval.ms", 300_000).doc("How often clients push metrics."),
+    int("interval.ms", 300_000).doc("Interval at which clients push metrics."),
     list("match", "").items(Items::ANY).doc(
-        "Which clients the subscription is for: `key=regular expression,...` with the \
-         keys client_id, client_instance_id, client_software_name, \
-         client_software_version, client_source_address, client_source_port. Empty: \
-         all.",
+        "Clients that the subscription matches, as `key=regex,...` with the keys client_id, \
+         client_instance_id, client_software_name, client_software_version, \
+         client_source_address, client_source_port. Empty matches all.",
     ),
-    list("metrics", "")
-        .items(Items::ANY)
-        .doc("Prefixes of the names of metrics to push; `*`: all of them."),
+    list("metrics", "").items(Items::ANY).doc("Name prefixes of the metrics to push; `*` for all."),
 ];

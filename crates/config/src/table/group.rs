@@ -5,191 +5,189 @@ use crate::valid::{Items, Valid};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
-    int("group.consumer.assignment.interval.ms", 1000).at_least(0).cluster_wide().works().doc(
-        "Shortest time between two assignments of a consumer group, unless the group \
-         says otherwise.",
-    ),
+    int("group.consumer.assignment.interval.ms", 1000)
+        .at_least(0)
+        .cluster_wide()
+        .works()
+        .doc("Default minimum interval between assignment updates of a consumer group."),
     list("group.consumer.assignors", "uniform,range").items(Items::SOME).works().doc(
-        "Assignors of consumer groups, the first being the default: \
-         `uniform`, `range`.",
+        "Server-side assignors for consumer groups: `uniform`, `range`. The first is the default.",
     ),
-    int("group.consumer.heartbeat.interval.ms", 5000).at_least(1).works().doc(
-        "How often members of a consumer group send heartbeats, unless the group says \
-         otherwise.",
-    ),
+    int("group.consumer.heartbeat.interval.ms", 5000)
+        .at_least(1)
+        .works()
+        .doc("Default heartbeat interval of consumer group members."),
     int("group.consumer.max.assignment.interval.ms", 15_000)
         .at_least(0)
         .works()
-        .doc("Largest `consumer.assignment.interval.ms` of a group."),
+        .doc("Maximum allowed `consumer.assignment.interval.ms`."),
     int("group.consumer.max.heartbeat.interval.ms", 15_000)
         .at_least(1)
         .works()
-        .doc("Largest `consumer.heartbeat.interval.ms` of a group."),
+        .doc("Maximum allowed `consumer.heartbeat.interval.ms`."),
     int("group.consumer.max.session.timeout.ms", 60_000)
         .at_least(1)
         .works()
-        .doc("Largest `consumer.session.timeout.ms` of a group."),
+        .doc("Maximum allowed `consumer.session.timeout.ms`."),
     int("group.consumer.max.size", i32::MAX)
         .at_least(1)
         .works()
-        .doc("Members a consumer group may have."),
+        .doc("Maximum number of members in a consumer group."),
     string("group.consumer.migration.policy", "bidirectional")
         .works()
         .valid(Valid::OneOfAnyCase(&["DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL"]))
         .doc(
-            "How groups may change protocol while they have members: to consumer \
-             (`upgrade`), to classic (`downgrade`), `bidirectional`, or `disabled`.",
+            "Allowed online migrations of the group protocol: `upgrade` (classic to consumer), \
+             `downgrade`, `bidirectional` or `disabled`.",
         ),
     int("group.consumer.min.assignment.interval.ms", 0)
         .at_least(0)
         .works()
-        .doc("Smallest `consumer.assignment.interval.ms` of a group."),
+        .doc("Minimum allowed `consumer.assignment.interval.ms`."),
     int("group.consumer.min.heartbeat.interval.ms", 5000)
         .at_least(1)
         .works()
-        .doc("Smallest `consumer.heartbeat.interval.ms` of a group."),
+        .doc("Minimum allowed `consumer.heartbeat.interval.ms`."),
     int("group.consumer.min.session.timeout.ms", 45_000)
         .at_least(1)
         .works()
-        .doc("Smallest `consumer.session.timeout.ms` of a group."),
+        .doc("Minimum allowed `consumer.session.timeout.ms`."),
     int("group.consumer.regex.refresh.interval.ms", 600_000)
         .at_least(10_000)
         .internal()
         .works()
-        .doc(
-            "How often subscriptions by regular expression are matched anew with the \
-         topics.",
-        ),
-    int("group.consumer.session.timeout.ms", 45_000).at_least(1).works().doc(
-        "A member of a consumer group that was not heard of for this long is removed, \
-         unless the group says otherwise.",
-    ),
-    int("group.coordinator.append.linger.ms", -1).at_least(-1).works().doc(
-        "How long the coordinator gathers records before it writes; -1: it decides by \
-         load.",
-    ),
+        .doc("Interval at which regex subscriptions are re-evaluated."),
+    int("group.consumer.session.timeout.ms", 45_000)
+        .at_least(1)
+        .works()
+        .doc("Default session timeout of consumer group members."),
+    int("group.coordinator.append.linger.ms", -1)
+        .at_least(-1)
+        .works()
+        .doc("Time the group coordinator batches records before writing; -1 adapts to load."),
     int("group.coordinator.background.threads", 2)
         .at_least(1)
         .high()
         .never()
-        .doc("Threads for the coordinator's background work."),
+        .doc("Number of background threads of the group coordinator."),
     int("group.coordinator.cached.buffer.max.bytes", 1_048_588)
         .at_least(524_288)
         .cluster_wide()
         .never()
-        .doc("Largest write buffer the coordinator keeps for reuse."),
+        .doc("Maximum size of a write buffer that the group coordinator reuses."),
     list("group.coordinator.rebalance.protocols", "classic,consumer,streams")
         .items(Items::some_among(&["consumer", "classic", "share", "streams"]))
         .works()
-        .doc("Kinds of groups that are served."),
+        .doc("Enabled rebalance protocols."),
     int("group.coordinator.threads", 4)
         .at_least(1)
         .high()
         .never()
-        .doc("Threads of the coordinator."),
-    int("group.initial.rebalance.delay.ms", 3000).works().doc(
-        "How long a classic group that was empty waits for more members before its \
-         first rebalance.",
-    ),
+        .doc("Number of group coordinator threads."),
+    int("group.initial.rebalance.delay.ms", 3000)
+        .works()
+        .doc("Time an empty classic group waits for more members before its first rebalance."),
     int("group.max.session.timeout.ms", 1_800_000)
         .works()
-        .doc("Largest session timeout a member of a classic group may ask for."),
-    int("group.max.size", i32::MAX).at_least(1).works().doc("Members a classic group may have."),
+        .doc("Maximum session timeout of classic group members."),
+    int("group.max.size", i32::MAX)
+        .at_least(1)
+        .works()
+        .doc("Maximum number of members in a classic group."),
     int("group.min.session.timeout.ms", 6000)
         .works()
-        .doc("Smallest session timeout a member of a classic group may ask for."),
-    int("group.streams.assignment.interval.ms", 1000).at_least(0).cluster_wide().works().doc(
-        "Shortest time between two assignments of a streams group, unless the group \
-         says otherwise.",
-    ),
-    int("group.streams.heartbeat.interval.ms", 5000).at_least(1).works().doc(
-        "How often members of a streams group send heartbeats, unless the group says \
-         otherwise.",
-    ),
+        .doc("Minimum session timeout of classic group members."),
+    int("group.streams.assignment.interval.ms", 1000)
+        .at_least(0)
+        .cluster_wide()
+        .works()
+        .doc("Default minimum interval between assignment updates of a streams group."),
+    int("group.streams.heartbeat.interval.ms", 5000)
+        .at_least(1)
+        .works()
+        .doc("Default heartbeat interval of streams group members."),
     int("group.streams.initial.rebalance.delay.ms", 3000).at_least(0).works().doc(
-        "How long a streams group that was empty waits for more members, unless the \
-         group says otherwise.",
+        "Default time an empty streams group waits for more members before its first rebalance.",
     ),
     int("group.streams.max.assignment.interval.ms", 15_000)
         .at_least(0)
         .works()
-        .doc("Largest `streams.assignment.interval.ms` of a group."),
+        .doc("Maximum allowed `streams.assignment.interval.ms`."),
     int("group.streams.max.heartbeat.interval.ms", 15_000)
         .at_least(1)
         .works()
-        .doc("Largest `streams.heartbeat.interval.ms` of a group."),
+        .doc("Maximum allowed `streams.heartbeat.interval.ms`."),
     int("group.streams.max.session.timeout.ms", 60_000)
         .at_least(1)
         .works()
-        .doc("Largest `streams.session.timeout.ms` of a group."),
+        .doc("Maximum allowed `streams.session.timeout.ms`."),
     int("group.streams.max.size", i32::MAX)
         .at_least(1)
         .works()
-        .doc("Members a streams group may have."),
+        .doc("Maximum number of members in a streams group."),
     int("group.streams.max.standby.replicas", 2)
         .at_least(0)
         .works()
-        .doc("Largest `streams.num.standby.replicas` of a group."),
+        .doc("Maximum allowed `streams.num.standby.replicas`."),
     int("group.streams.min.assignment.interval.ms", 0)
         .at_least(0)
         .works()
-        .doc("Smallest `streams.assignment.interval.ms` of a group."),
+        .doc("Minimum allowed `streams.assignment.interval.ms`."),
     int("group.streams.min.heartbeat.interval.ms", 5000)
         .at_least(1)
         .works()
-        .doc("Smallest `streams.heartbeat.interval.ms` of a group."),
+        .doc("Minimum allowed `streams.heartbeat.interval.ms`."),
     int("group.streams.min.session.timeout.ms", 45_000)
         .at_least(1)
         .works()
-        .doc("Smallest `streams.session.timeout.ms` of a group."),
-    int("group.streams.num.standby.replicas", 0).at_least(0).works().doc(
-        "Standby replicas of each stateful task, unless the group says \
-         otherwise.",
-    ),
-    int("group.streams.session.timeout.ms", 45_000).at_least(1).works().doc(
-        "A member of a streams group that was not heard of for this long is removed, \
-         unless the group says otherwise.",
-    ),
+        .doc("Minimum allowed `streams.session.timeout.ms`."),
+    int("group.streams.num.standby.replicas", 0)
+        .at_least(0)
+        .works()
+        .doc("Default number of standby replicas per stateful task."),
+    int("group.streams.session.timeout.ms", 45_000)
+        .at_least(1)
+        .works()
+        .doc("Default session timeout of streams group members."),
     int("offset.metadata.max.bytes", 4096)
         .high()
         .works()
-        .doc("Bytes of metadata a client may attach to a committed offset."),
+        .doc("Maximum size of the metadata of a committed offset."),
     int("offsets.commit.timeout.ms", 5000)
         .at_least(1)
         .high()
         .works()
-        .doc("How long a commit waits for the replicas of the offsets topic."),
+        .doc("Time an offset commit waits for the replicas of the offsets topic."),
     int("offsets.load.buffer.size", 5_242_880)
         .at_least(1)
         .high()
         .works()
-        .doc("Bytes read at once when a partition of the offsets topic is loaded."),
+        .doc("Read buffer size for loading a partition of the offsets topic."),
     long("offsets.retention.check.interval.ms", 600_000)
         .at_least(1)
         .high()
         .works()
-        .doc("How often to look for expired offsets."),
+        .doc("Interval between checks for expired offsets."),
     int("offsets.retention.minutes", 10_080).at_least(1).high().works().doc(
-        "How long offsets are kept after a group has become empty, or after the commit \
-         if the consumer assigns its partitions itself.",
+        "Retention of committed offsets after a group becomes empty, or after the commit for \
+         consumers with manual assignment.",
     ),
     int("offsets.topic.compression.codec", 0)
         .high()
         .works()
-        .doc("Codec of the offsets topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
-    int("offsets.topic.num.partitions", 50)
-        .at_least(1)
-        .high()
-        .works()
-        .doc("Partitions of the offsets topic. Not to be changed once it exists."),
+        .doc("Compression codec of the offsets topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
+    int("offsets.topic.num.partitions", 50).at_least(1).high().works().doc(
+        "Number of partitions of the offsets topic. Do not change it after the topic is \
+             created.",
+    ),
     short("offsets.topic.replication.factor", 3)
         .at_least(1)
         .high()
         .works()
-        .doc("Replicas of the offsets topic."),
+        .doc("Replication factor of the offsets topic."),
     int("offsets.topic.segment.bytes", 104_857_600)
         .at_least(1)
         .high()
         .works()
-        .doc("Size at which a segment of the offsets topic rolls."),
+        .doc("Segment size of the offsets topic."),
 ];

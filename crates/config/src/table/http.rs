@@ -7,31 +7,31 @@ use crate::valid::Items;
 /// The rows for those who are served, by name.
 pub(super) const SERVED: &[Setting] = &[
     string("authentication.method", "NONE").one_of(&["NONE", "BASIC"]).works().doc(
-        "`BASIC`: whoever asks must be a user of the brokers, by name and password, and has that \
-         user's rights. `NONE`: nobody logs in.",
+        "`BASIC`: HTTP Basic authentication against the brokers' users, whose ACLs apply. `NONE`: \
+         no authentication.",
     ),
     string("authentication.realm", "ottla")
         .low()
         .works()
-        .doc("What a browser shows when it asks for a name and a password."),
+        .doc("Realm of HTTP Basic authentication."),
     list("authentication.roles", "*")
         .items(Items::ANY)
         .low()
         .never()
-        .doc("Users of brokers have no roles: what they may do are their ACLs."),
+        .doc("Unused: authorization is based on ACLs, not roles."),
     string("ssl.client.authentication", "NONE")
         .one_of(&["NONE", "REQUESTED", "REQUIRED"])
         .works()
-        .doc("Whether clients must show a certificate where `listeners` has `https://`."),
-    password("ssl.key.password").works().doc("Password of the key in the key store."),
+        .doc("Whether `https://` listeners require a client certificate (mTLS)."),
+    password("ssl.key.password").works().doc("Password of the private key in the keystore."),
     string("ssl.keystore.location", "")
         .works()
-        .doc("Key and certificate for listeners with `https://`, as PEM, PKCS#12 or JKS."),
-    password("ssl.keystore.password").works().doc("Password of the key store."),
+        .doc("Keystore for `https://` listeners: PEM, PKCS#12 or JKS."),
+    password("ssl.keystore.password").works().doc("Password of the keystore."),
     string("ssl.truststore.location", "")
         .works()
-        .doc("Certificates that clients and other registries may show."),
-    password("ssl.truststore.password").works().doc("Password of the trust store."),
+        .doc("Truststore for verifying clients and other Schema Registry instances."),
+    password("ssl.truststore.password").works().doc("Password of the truststore."),
 ];
 
 /// The rows for the way to brokers, by name.
@@ -40,34 +40,35 @@ macro_rules! to_brokers {
         &[
             password(concat!($prefix, "sasl.jaas.config"))
                 .works()
-                .doc("Name and password for brokers, as clients of Kafka have them."),
+                .doc("JAAS configuration with the credentials for the brokers."),
             string(concat!($prefix, "sasl.mechanism"), "GSSAPI")
                 .works()
-                .doc("How to log in: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."),
+                .doc("SASL mechanism: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."),
             string(concat!($prefix, "security.protocol"), "PLAINTEXT")
                 .one_of(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"])
                 .high()
                 .works()
-                .doc("How to reach brokers."),
+                .doc("Security protocol for broker connections."),
             string(concat!($prefix, "ssl.endpoint.identification.algorithm"), "https")
                 .low()
                 .works()
-                .doc("Empty: the name in a broker's certificate does not matter."),
+                .doc("Hostname verification of broker certificates; empty disables it."),
             password(concat!($prefix, "ssl.key.password"))
                 .works()
-                .doc("Password of the key in the key store."),
+                .doc("Password of the private key in the keystore."),
             string(concat!($prefix, "ssl.keystore.location"), "")
                 .works()
-                .doc("Key and certificate to show to brokers, as PEM, PKCS#12 or JKS."),
+                .doc("Keystore with the client certificate for the brokers: PEM, PKCS#12 or JKS."),
             password(concat!($prefix, "ssl.keystore.password"))
                 .works()
-                .doc("Password of the key store."),
-            string(concat!($prefix, "ssl.truststore.location"), "")
-                .works()
-                .doc("Certificates that brokers may show. Empty: those that the system trusts."),
+                .doc("Password of the keystore."),
+            string(concat!($prefix, "ssl.truststore.location"), "").works().doc(
+                "Truststore for verifying brokers. If empty, the system's CA certificates are \
+                     used.",
+            ),
             password(concat!($prefix, "ssl.truststore.password"))
                 .works()
-                .doc("Password of the trust store."),
+                .doc("Password of the truststore."),
         ]
     };
 }

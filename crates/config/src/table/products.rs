@@ -6,34 +6,34 @@ use crate::valid::Items;
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
     string("authentication.method", "").one_of(&["", "NONE", "BASIC"]).own().works().doc(
-        "Who may use what this node serves over HTTP. `BASIC`: users of the broker, by their name \
-         and password and with their rights; `NONE`: everybody who reaches it, with the rights of \
-         `User:ANONYMOUS`. By default `BASIC` if every listener of the broker wants a login.",
+        "Authentication for this node's HTTP services. `BASIC`: the broker's users, whose ACLs \
+         apply. `NONE`: every request runs as `User:ANONYMOUS`. The default is `BASIC` if all \
+         broker listeners require authentication.",
     ),
     string("confluent.schema.registry.url", "").own().works().doc(
-        "The registry that `confluent.value.schema.validation` asks, as `http://host:port`. Empty: \
-         that of this node.",
+        "Schema Registry used by `confluent.value.schema.validation`, as `http://host:port`. If \
+         empty, this node's own.",
     ),
     list("connect.listeners", "http://localhost:8083").items(Items::ANY).own().works().doc(
-        "Where Kafka Connect's REST interface is served, as `http://host:port,...`, and otherwise \
-         like `schema.registry.listeners`. Any setting of a worker can be set beside it, with \
-         `connect.` before its name, such as `connect.key.converter`.",
+        "Listeners of the Kafka Connect REST API, in the format of `schema.registry.listeners`. \
+         Worker settings take the prefix `connect.`, such as `connect.key.converter`.",
     ),
     string("console.connect.url", "http://localhost:8083")
         .own()
         .works()
-        .doc("Where the console finds Kafka Connect, as `http://host:port`."),
+        .doc("Kafka Connect URL used by the console, as `http://host:port`."),
     list("console.listeners", "http://localhost:8080").items(Items::ANY).own().works().doc(
-        "Where the console is served to browsers, as `http://host:port,...`, and otherwise like \
-         `schema.registry.listeners`. Whoever reaches it can change topics and read records.",
+        "Listeners of the web console, in the format of `schema.registry.listeners`. Its users \
+         can change topics and read records.",
     ),
-    list("rest.proxy.listeners", "http://localhost:8082").items(Items::ANY).own().works().doc(
-        "Where Kafka is served over HTTP, to applications of Confluent's REST Proxy; as \
-         `http://host:port,...`, and otherwise like `schema.registry.listeners`.",
-    ),
+    list("rest.proxy.listeners", "http://localhost:8082")
+        .items(Items::ANY)
+        .own()
+        .works()
+        .doc("Listeners of the REST Proxy, in the format of `schema.registry.listeners`."),
     list("schema.registry.listeners", "http://localhost:8081").items(Items::ANY).own().works().doc(
-        "Where the registry of schemas is served, as `http://host:port,...`; without a host: on \
-         every interface; empty: nowhere. With `https://` it has the certificate of the settings \
-         `ssl.*`. If a port is taken, the node runs without.",
+        "Listeners of the Schema Registry, as `http://host:port,...`. An empty host binds all \
+         interfaces; an empty value disables it. `https://` uses the certificate from `ssl.*`. If \
+         a port is in use, the node runs without it.",
     ),
 ];

@@ -8,39 +8,44 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(1)
         .low()
         .works()
-        .doc("Samples for the quota on moving replicas between log directories."),
-    int("alter.log.dirs.replication.quota.window.size.seconds", 1).at_least(1).low().works().doc(
-        "Length of a sample for the quota on moving replicas between \
-         log directories.",
-    ),
-    class("client.quota.callback.class", "").null().low().doc(
-        "Class that decides which quota a client has. Java classes are \
-         not loaded.",
-    ),
+        .doc("Number of samples for the quota on replica moves between log directories."),
+    int("alter.log.dirs.replication.quota.window.size.seconds", 1)
+        .at_least(1)
+        .low()
+        .works()
+        .doc("Sample length for the quota on replica moves between log directories."),
+    class("client.quota.callback.class", "")
+        .null()
+        .low()
+        .doc("Callback class that determines client quotas. Java classes are not loaded."),
     int("controller.quota.window.num", 11)
         .at_least(1)
         .low()
         .works()
-        .doc("Samples for quotas on changes of topics and partitions."),
+        .doc("Number of samples for controller mutation quotas."),
     int("controller.quota.window.size.seconds", 1)
         .at_least(1)
         .low()
         .works()
-        .doc("Length of a sample for quotas on changes of topics and partitions."),
-    int("quota.window.num", 11).at_least(1).low().works().doc("Samples for quotas of clients."),
+        .doc("Sample length for controller mutation quotas."),
+    int("quota.window.num", 11)
+        .at_least(1)
+        .low()
+        .works()
+        .doc("Number of samples for client quotas."),
     int("quota.window.size.seconds", 1)
         .at_least(1)
         .low()
         .works()
-        .doc("Length of a sample for quotas of clients."),
+        .doc("Sample length for client quotas."),
     int("replication.quota.window.num", 11)
         .at_least(1)
         .low()
         .works()
-        .doc("Samples for quotas on replication."),
+        .doc("Number of samples for replication quotas."),
     int("replication.quota.window.size.seconds", 1)
         .at_least(1)
         .low()
         .works()
-        .doc("Length of a sample for quotas on replication."),
+        .doc("Sample length for replication quotas."),
 ];

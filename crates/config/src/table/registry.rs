@@ -5,45 +5,43 @@ use crate::valid::Items;
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
-    list("access.control.allow.origin", "").items(Items::ANY).works().doc(
-        "Other sites whose pages may ask through a browser, such as `https://console.example`; `*` \
-         stands for all.",
-    ),
+    list("access.control.allow.origin", "")
+        .items(Items::ANY)
+        .works()
+        .doc("Origins allowed by CORS, such as `https://console.example`; `*` allows all."),
     string("host.name", "")
         .works()
-        .doc("The name of this machine for other registries, and in `Host` of requests."),
+        .doc("Host name advertised to other instances and accepted in the `Host` header."),
     list("kafkastore.bootstrap.servers", "localhost:9092")
         .items(Items::SOME)
         .high()
         .works()
-        .doc("Brokers of the cluster with the schemas, as `host:port,...`."),
+        .doc("Bootstrap servers of the cluster that stores the schemas, as `host:port,...`."),
     int("kafkastore.timeout.ms", 10_000)
         .at_least(1)
         .works()
-        .doc("How long a change may take until it is stored. Confluent's registry has 500."),
-    string("kafkastore.topic", "_schemas").works().doc("The topic with the schemas."),
-    int("kafkastore.topic.replication.factor", 3)
-        .at_least(1)
-        .high()
-        .works()
-        .doc("Replicas of the topic when it is created; at most one per broker."),
-    boolean("leader.eligibility", true)
-        .works()
-        .doc("Whether this registry may be the one that writes. All others send changes to it."),
-    list("listeners", "http://localhost:8081").items(Items::SOME).high().works().doc(
-        "Where to listen, as `http://host:port,...`; without a host: on every interface. With \
-         `https://` it needs `ssl.keystore.location`. Confluent's registry listens on every interface if nothing is set.",
+        .doc("Timeout for storing a change. Confluent's default is 500."),
+    string("kafkastore.topic", "_schemas").works().doc("Topic that stores the schemas."),
+    int("kafkastore.topic.replication.factor", 3).at_least(1).high().works().doc(
+        "Replication factor of the schemas topic at creation, capped at the number of brokers.",
     ),
-    boolean("mode.mutability", true).low().works().doc("Whether modes can be changed."),
+    boolean("leader.eligibility", true).works().doc(
+        "Whether this instance can become the leader. Followers forward writes to the leader.",
+    ),
+    list("listeners", "http://localhost:8081").items(Items::SOME).high().works().doc(
+        "Listeners, as `http://host:port,...`. An empty host binds all interfaces, which is \
+         Confluent's default. `https://` requires `ssl.keystore.location`.",
+    ),
+    boolean("mode.mutability", true).low().works().doc("Allow mode changes."),
     string("schema.compatibility.level", "backward").high().works().doc(
-        "What new versions must be where nothing else is set: `none`, `backward`, `forward`, \
-         `full`, or one of the last three with `_transitive`.",
+        "Default compatibility level: `none`, `backward`, `forward`, `full`, or one of the last \
+         three with `_transitive`.",
     ),
     string("schema.registry.group.id", "schema-registry")
         .works()
-        .doc("The name that all registries of a cluster share."),
+        .doc("Group ID shared by all instances of a Schema Registry cluster."),
     boolean("schema.reject.empty.subject", false)
         .low()
         .works()
-        .doc("Whether the subject without a name takes no schemas."),
+        .doc("Reject schemas registered under an empty subject name."),
 ];

@@ -4,114 +4,105 @@ use crate::setting::{Setting, boolean, int, long, string};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
-    boolean("auto.leader.rebalance.enable", true).high().works().doc(
-        "Move leadership back to preferred replicas when too much of \
-         it is elsewhere.",
-    ),
+    boolean("auto.leader.rebalance.enable", true)
+        .high()
+        .works()
+        .doc("Automatically move leadership back to the preferred replicas."),
     boolean("auto.replication.factor.enable", false).own().works().doc(
-        "Topics created without a number of replicas, and internal topics, get \
-         three replicas as soon as three brokers are there, and one before.",
+        "Internal topics, and topics created without a replication factor, get three replicas \
+         once the cluster has three brokers, and one until then.",
     ),
     int("controller.socket.timeout.ms", 30_000)
         .never()
-        .doc("Socket timeout from controller to broker."),
+        .doc("Socket timeout of controller-to-broker connections."),
     boolean("coordinator.standby.enable", true).own().works().doc(
-        "Followers of internal topics keep the state of groups and transactions in memory, so \
-         that they serve it at once when they are elected. Otherwise they read it only then.",
+        "Followers of internal topics keep group and transaction state in memory for fast \
+         coordinator failover. Otherwise they load it when elected.",
     ),
-    int("default.replication.factor", 1)
+    int("default.replication.factor", 1).works().doc("Default replication factor of a new topic."),
+    int("delete.records.purgatory.purge.interval.requests", 1)
+        .never()
+        .doc("Purge interval of the DeleteRecords purgatory, in requests."),
+    int("fetch.max.bytes", 57_671_680)
+        .at_least(1024)
         .works()
-        .doc("Replicas of topics that are created without a number."),
-    int("delete.records.purgatory.purge.interval.requests", 1).never().doc(
-        "After how many requests finished DeleteRecords waits are \
-         dropped from memory.",
-    ),
-    int("fetch.max.bytes", 57_671_680).at_least(1024).works().doc(
-        "Most bytes of records in one fetch answer, whatever the \
-         consumer asks for.",
-    ),
+        .doc("Maximum bytes of records per fetch response, regardless of the consumer's limit."),
     int("fetch.purgatory.purge.interval.requests", 1000)
         .never()
-        .doc("After how many requests finished fetch waits are dropped from memory."),
-    boolean("follower.fetch.last.tiered.offset.enable", false).cluster_wide().doc(
-        "A new follower starts from the offset up to which the leader has copied to \
-         remote storage.",
-    ),
-    long("leader.imbalance.check.interval.seconds", 300).at_least(1).high().works().doc(
-        "How often to look whether leadership needs to move back to \
-         preferred replicas.",
-    ),
+        .doc("Purge interval of the fetch purgatory, in requests."),
+    boolean("follower.fetch.last.tiered.offset.enable", false)
+        .cluster_wide()
+        .doc("Start a new follower from the leader's last tiered offset."),
+    long("leader.imbalance.check.interval.seconds", 300)
+        .at_least(1)
+        .high()
+        .works()
+        .doc("Interval between checks for leader imbalance."),
     int("max.incremental.fetch.session.cache.slots", 1000)
         .at_least(0)
         .works()
-        .doc("Incremental fetch sessions kept in memory."),
+        .doc("Maximum number of cached incremental fetch sessions."),
     int("min.insync.replicas", 1).at_least(1).high().cluster_wide().works().doc(
-        "Default of `min.insync.replicas` of topics: replicas that must have a record \
-         before acks=all is answered.",
+        "Default of `min.insync.replicas` for topics: minimum number of in-sync replicas for a \
+         write with acks=all.",
     ),
     int("num.replica.alter.log.dirs.threads", 0).null().high().works().doc(
-        "Replicas that move between log directories at a time; by default as many as directories.",
+        "Number of concurrent replica moves between log directories; by default one per directory.",
     ),
     int("num.replica.fetchers", 1)
         .at_least(1)
         .high()
         .cluster_wide()
         .works()
-        .doc("Connections to each leader for fetching."),
-    int("producer.purgatory.purge.interval.requests", 1000).never().doc(
-        "After how many requests finished produce waits are dropped \
-         from memory.",
-    ),
+        .doc("Number of replica fetchers per source broker."),
+    int("producer.purgatory.purge.interval.requests", 1000)
+        .never()
+        .doc("Purge interval of the produce purgatory, in requests."),
     int("replica.fetch.backoff.ms", 1000)
         .at_least(0)
         .works()
-        .doc("Wait after a failed fetch from a leader."),
+        .doc("Backoff after a failed replica fetch."),
     int("replica.fetch.max.bytes", 1_048_576).at_least(0).works().doc(
-        "Bytes of one partition a follower asks for at once; a larger first batch is \
-         still fetched.",
+        "Maximum bytes per partition in a replica fetch; a larger first batch is still returned.",
     ),
     int("replica.fetch.min.bytes", 1)
         .high()
         .works()
-        .doc("Bytes a follower waits for, up to `replica.fetch.wait.max.ms`."),
+        .doc("Minimum bytes a replica fetch waits for, up to `replica.fetch.wait.max.ms`."),
     int("replica.fetch.response.max.bytes", 10_485_760)
         .at_least(0)
         .works()
-        .doc("Bytes a follower asks for at once over all partitions."),
-    int("replica.fetch.wait.max.ms", 500).high().works().doc(
-        "How long a leader may hold a follower's fetch. Must not exceed \
-         `replica.lag.time.max.ms`.",
-    ),
+        .doc("Maximum bytes per replica fetch response."),
+    int("replica.fetch.wait.max.ms", 500)
+        .high()
+        .works()
+        .doc("Maximum wait time of a replica fetch. Must not exceed `replica.lag.time.max.ms`."),
     long("replica.high.watermark.checkpoint.interval.ms", 5000)
         .high()
         .works()
-        .doc("How often high watermarks are written to disk."),
+        .doc("Interval between high watermark checkpoints."),
     long("replica.lag.time.max.ms", 30_000).high().works().doc(
-        "A follower that has not caught up for this long leaves the \
-         in-sync replicas; one that does not even ask, after \
-         broker.session.timeout.ms.",
+        "A follower is removed from the ISR if it has not caught up for this long, or has not \
+         fetched for `broker.session.timeout.ms`.",
     ),
-    string("replica.selector.class", "").null().works().doc(
-        "How the replica a consumer fetches from is chosen; by default \
-         the leader.",
-    ),
+    string("replica.selector.class", "")
+        .null()
+        .works()
+        .doc("Selects the replica that a consumer fetches from; by default the leader."),
     int("replica.socket.receive.buffer.bytes", 65_536)
         .high()
-        .doc("Receive buffer of sockets to leaders."),
+        .doc("Socket receive buffer size for replication."),
     int("replica.socket.timeout.ms", 30_000)
         .high()
         .works()
-        .doc("Timeout of fetches from leaders; at least `replica.fetch.wait.max.ms`."),
-    int("request.timeout.ms", 30_000).high().works().doc(
-        "How long this node waits for an answer of another one before it asks again or \
-         gives up.",
-    ),
+        .doc("Timeout of replica fetches; at least `replica.fetch.wait.max.ms`."),
+    int("request.timeout.ms", 30_000).high().works().doc("Timeout of requests to other nodes."),
     boolean("unclean.leader.election.enable", false).high().cluster_wide().works().doc(
-        "Let a replica that is not in sync become leader when no other is left, at the \
-         price of lost records.",
+        "Allow an out-of-sync replica to become leader as a last resort, which can lose records.",
     ),
-    long("unclean.leader.election.interval.ms", 300_000).at_least(1).internal().works().doc(
-        "How often to look for partitions without leader where unclean election is \
-         allowed.",
-    ),
+    long("unclean.leader.election.interval.ms", 300_000)
+        .at_least(1)
+        .internal()
+        .works()
+        .doc("Interval between checks for leaderless partitions that allow unclean election."),
 ];

@@ -5,33 +5,33 @@ use crate::valid::Items;
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
-    list("access.control.allow.origin", "").items(Items::ANY).works().doc(
-        "Other sites whose pages may ask through a browser, such as `https://console.example`; `*` \
-         stands for all.",
-    ),
+    list("access.control.allow.origin", "")
+        .items(Items::ANY)
+        .works()
+        .doc("Origins allowed by CORS, such as `https://console.example`; `*` allows all."),
     list("bootstrap.servers", "localhost:9092")
         .items(Items::SOME)
         .high()
         .works()
-        .doc("Brokers of the cluster, as `host:port,...`."),
-    string("host.name", "").works().doc("The name of this machine in `Host` of requests."),
+        .doc("Bootstrap servers, as `host:port,...`."),
+    string("host.name", "").works().doc("Host name accepted in the `Host` header."),
     list("listeners", "http://localhost:8082").items(Items::SOME).high().works().doc(
-        "Where to listen, as `http://host:port,...`; without a host: on every interface. With \
-         `https://` it needs `ssl.keystore.location`. Confluent's proxy listens on every interface if nothing is set.",
+        "Listeners, as `http://host:port,...`. An empty host binds all interfaces, which is \
+         Confluent's default. `https://` requires `ssl.keystore.location`.",
     ),
     password("schema.registry.basic.auth.user.info").works().doc(
-        "Name and password for the registry, as `name:password`. Without them the proxy shows it \
-         what a user of `authentication.method=BASIC` has shown to the proxy, if both are on this \
-         machine.",
+        "Schema Registry credentials, as `name:password`. If unset and both run on this host, the \
+         proxy forwards the caller's credentials (`authentication.method=BASIC`).",
     ),
-    string("schema.registry.ssl.truststore.location", "")
-        .works()
-        .doc("Certificates that the registry may show. Empty: those that the system trusts."),
+    string("schema.registry.ssl.truststore.location", "").works().doc(
+        "Truststore for verifying the Schema Registry. If empty, the system's CA certificates \
+             are used.",
+    ),
     password("schema.registry.ssl.truststore.password")
         .works()
-        .doc("Password of that trust store."),
+        .doc("Password of the Schema Registry truststore."),
     string("schema.registry.url", "http://localhost:8081")
         .high()
         .works()
-        .doc("The registry with the schemas of records."),
+        .doc("Schema Registry URL."),
 ];

@@ -9,20 +9,20 @@ pub(super) const ROWS: &[Setting] = &[
         .internal()
         .own()
         .works()
-        .doc("With `true`, everybody may do everything with what no ACL is about."),
+        .doc("If `true`, resources without any ACL are accessible to all users."),
     string("authorizer.class.name", "").valid(Valid::NonNull).low().works().doc(
-        "Authorizer; Kafka's StandardAuthorizer stands for the built-in one. Empty: \
-         everything is allowed.",
+        "Authorizer class; Kafka's StandardAuthorizer selects the built-in one. Empty disables \
+         authorization.",
     ),
     long("connections.max.reauth.ms", 0).works().doc(
-        "Clients must authenticate again after this time; 0: never. With the prefix \
-         `listener.name.{name}.{mechanism}.` for one mechanism.",
+        "Time after which clients must re-authenticate; 0 disables it. Set it per mechanism with \
+         the prefix `listener.name.{name}.{mechanism}.`.",
     ),
     long("delegation.token.expiry.check.interval.ms", 3_600_000)
         .works()
         .at_least(1)
         .low()
-        .doc("How often to look for expired delegation tokens."),
+        .doc("Interval between checks for expired delegation tokens."),
     long("delegation.token.expiry.time.ms", 86_400_000)
         .works()
         .at_least(1)
@@ -30,55 +30,52 @@ pub(super) const ROWS: &[Setting] = &[
     long("delegation.token.max.lifetime.ms", 604_800_000)
         .works()
         .at_least(1)
-        .doc("How long a delegation token can be renewed."),
+        .doc("Maximum lifetime of a delegation token, including renewals."),
     password("delegation.token.secret.key")
         .works()
-        .doc("Key that delegation tokens are signed with; the same on every node."),
+        .doc("Secret key that signs delegation tokens; must be the same on all nodes."),
     class(
         "principal.builder.class",
         "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
     )
     .per_broker()
     .doc(
-        "Class that turns an authenticated connection into a principal. Java classes \
-         are not loaded.",
+        "Class that builds the principal of an authenticated connection. Java classes are not \
+         loaded.",
     ),
     string("security.providers", "").null().low().never().doc("Java security providers."),
-    boolean("ssl.allow.dn.changes", false).low().doc(
-        "Accept a new key store whose certificate has another \
-         distinguished name.",
-    ),
+    boolean("ssl.allow.dn.changes", false)
+        .low()
+        .doc("Allow a keystore update to change the certificate's distinguished name."),
     boolean("ssl.allow.san.changes", false)
         .low()
-        .doc("Accept a new key store whose certificate has other alternative names."),
+        .doc("Allow a keystore update to change the certificate's subject alternative names."),
     list("ssl.cipher.suites", "")
         .works()
         .items(Items::ANY)
         .per_broker()
-        .doc("Cipher suites that may be negotiated; empty: the default ones."),
+        .doc("Enabled cipher suites; if empty, the defaults."),
     string("ssl.client.auth", "none")
         .works()
         .one_of(&["required", "requested", "none"])
         .per_broker()
-        .doc(
-            "Whether clients must show a certificate: `required`, \
-         `requested` or `none`.",
-        ),
+        .doc("Client certificate authentication (mTLS): `required`, `requested` or `none`."),
     list("ssl.enabled.protocols", "TLSv1.2,TLSv1.3")
         .works()
         .items(Items::ANY)
         .per_broker()
-        .doc("TLS versions that may be negotiated."),
-    string("ssl.endpoint.identification.algorithm", "https").works().low().per_broker().doc(
-        "How the name of a server is checked against its certificate; empty: not at \
-         all.",
-    ),
+        .doc("Enabled TLS versions."),
+    string("ssl.endpoint.identification.algorithm", "https")
+        .works()
+        .low()
+        .per_broker()
+        .doc("Hostname verification of server certificates; empty disables it."),
     class("ssl.engine.factory.class", "")
         .null()
         .low()
         .per_broker()
         .never()
-        .doc("Class that makes TLS engines. Java classes are not loaded."),
+        .doc("SSL engine factory class. Java classes are not loaded."),
     password("ssl.key.password").works().per_broker().doc("Password of the private key."),
     string("ssl.keymanager.algorithm", "SunX509")
         .per_broker()
@@ -89,17 +86,17 @@ pub(super) const ROWS: &[Setting] = &[
         .per_broker()
         .doc("Certificate chain in PEM."),
     password("ssl.keystore.key").works().per_broker().doc("Private key in PEM."),
-    string("ssl.keystore.location", "").works().null().per_broker().doc("Path of the key store."),
-    password("ssl.keystore.password").works().per_broker().doc("Password of the key store."),
+    string("ssl.keystore.location", "").works().null().per_broker().doc("Path of the keystore."),
+    password("ssl.keystore.password").works().per_broker().doc("Password of the keystore."),
     string("ssl.keystore.type", "JKS")
         .never()
         .per_broker()
-        .doc("Format of the key store: JKS, PKCS12 or PEM."),
-    string("ssl.principal.mapping.rules", "DEFAULT").works().low().doc(
-        "Rules that turn the distinguished name of a certificate into \
-         a principal.",
-    ),
-    string("ssl.protocol", "TLSv1.3").per_broker().doc("TLS version contexts are made for."),
+        .doc("Format of the keystore: JKS, PKCS12 or PEM."),
+    string("ssl.principal.mapping.rules", "DEFAULT")
+        .works()
+        .low()
+        .doc("Rules that map a certificate's distinguished name to a principal."),
+    string("ssl.protocol", "TLSv1.3").per_broker().doc("Protocol of the Java SSLContext."),
     string("ssl.provider", "").null().per_broker().never().doc("Java security provider for TLS."),
     string("ssl.secure.random.implementation", "")
         .null()
@@ -119,15 +116,15 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .null()
         .per_broker()
-        .doc("Path of the trust store."),
-    password("ssl.truststore.password").works().per_broker().doc("Password of the trust store."),
+        .doc("Path of the truststore."),
+    password("ssl.truststore.password").works().per_broker().doc("Password of the truststore."),
     string("ssl.truststore.type", "JKS")
         .never()
         .per_broker()
-        .doc("Format of the trust store: JKS, PKCS12 or PEM."),
+        .doc("Format of the truststore: JKS, PKCS12 or PEM."),
     string("super.users", "")
         .internal()
         .own()
         .works()
-        .doc("Users who may do everything, such as `User:admin;User:node`."),
+        .doc("Principals that bypass ACLs, such as `User:admin;User:node`."),
 ];

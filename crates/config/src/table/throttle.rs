@@ -4,17 +4,19 @@ use crate::setting::{Setting, long};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
-    long("follower.replication.throttled.rate", i64::MAX).at_least(0).cluster_wide().works().doc(
-        "Bytes per second that throttled replicas of this broker may fetch as \
-         followers.",
-    ),
-    long("leader.replication.throttled.rate", i64::MAX).at_least(0).cluster_wide().works().doc(
-        "Bytes per second that throttled replicas of this broker may \
-         send as leaders.",
-    ),
+    long("follower.replication.throttled.rate", i64::MAX)
+        .at_least(0)
+        .cluster_wide()
+        .works()
+        .doc("Follower-side replication throttle of this broker, in bytes per second."),
+    long("leader.replication.throttled.rate", i64::MAX)
+        .at_least(0)
+        .cluster_wide()
+        .works()
+        .doc("Leader-side replication throttle of this broker, in bytes per second."),
     long("replica.alter.log.dirs.io.max.bytes.per.second", i64::MAX)
         .at_least(0)
         .cluster_wide()
         .works()
-        .doc("Bytes per second for moving replicas between log directories."),
+        .doc("Throttle for replica moves between log directories, in bytes per second."),
 ];

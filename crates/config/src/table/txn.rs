@@ -5,75 +5,76 @@ use crate::setting::{Setting, boolean, int, short};
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
     int("add.partitions.to.txn.retry.backoff.max.ms", 100).at_least(0).high().works().doc(
-        "Longest the broker itself retries adding partitions to a transaction while the \
-         previous one is being completed.",
+        "Maximum time the broker retries adding partitions to a transaction while the previous \
+         one completes.",
     ),
     int("add.partitions.to.txn.retry.backoff.ms", 20)
         .at_least(1)
         .high()
         .works()
-        .doc("Wait between two such retries."),
+        .doc("Backoff between retries of adding partitions to a transaction."),
     int("producer.id.expiration.check.interval.ms", 600_000)
         .at_least(1)
         .low()
         .internal()
         .works()
-        .doc("How often to look for expired producer ids."),
-    int("producer.id.expiration.ms", 86_400_000).at_least(1).low().cluster_wide().works().doc(
-        "How long the sequence numbers of a producer are remembered after its last \
-         write.",
-    ),
+        .doc("Interval between checks for expired producer IDs."),
+    int("producer.id.expiration.ms", 86_400_000)
+        .at_least(1)
+        .low()
+        .cluster_wide()
+        .works()
+        .doc("Time after a producer's last write until its producer ID expires."),
     int("transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000)
         .at_least(1)
         .low()
         .works()
-        .doc("How often to look for transactions that have timed out."),
+        .doc("Interval between checks for timed-out transactions."),
     int("transaction.max.timeout.ms", 900_000)
         .at_least(1)
         .high()
         .works()
-        .doc("Largest transaction timeout a producer may ask for."),
+        .doc("Maximum transaction timeout that a producer may request."),
     boolean("transaction.partition.verification.enable", true).low().cluster_wide().works().doc(
-        "Check with the coordinator that a partition belongs to the transaction before \
-         writing to it.",
+        "Verify with the coordinator that a partition is part of the transaction before writing \
+         to it.",
     ),
     int("transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000)
         .at_least(1)
         .low()
         .works()
-        .doc("How often to look for expired transactional ids."),
+        .doc("Interval between checks for expired transactional IDs."),
     int("transaction.state.log.load.buffer.size", 5_242_880)
         .at_least(1)
         .high()
         .works()
-        .doc("Bytes read at once when a partition of the transaction log is loaded."),
+        .doc("Read buffer size for loading a partition of the transaction log."),
     int("transaction.state.log.min.isr", 2)
         .at_least(1)
         .high()
         .works()
         .doc("`min.insync.replicas` of the transaction log."),
-    int("transaction.state.log.num.partitions", 50)
-        .at_least(1)
-        .high()
-        .works()
-        .doc("Partitions of the transaction log. Not to be changed once it exists."),
+    int("transaction.state.log.num.partitions", 50).at_least(1).high().works().doc(
+        "Number of partitions of the transaction log. Do not change it after the topic is \
+             created.",
+    ),
     short("transaction.state.log.replication.factor", 3)
         .at_least(1)
         .high()
         .works()
-        .doc("Replicas of the transaction log."),
+        .doc("Replication factor of the transaction log."),
     int("transaction.state.log.segment.bytes", 104_857_600)
         .at_least(1)
         .high()
         .works()
-        .doc("Size at which a segment of the transaction log rolls."),
+        .doc("Segment size of the transaction log."),
     boolean("transaction.two.phase.commit.enable", false).low().works().doc(
-        "Allow producers to take part in two-phase commits of other systems: their \
-         transactions do not time out.",
+        "Allow producers to take part in an external two-phase commit (2PC); their transactions \
+         do not time out.",
     ),
     int("transactional.id.expiration.ms", 604_800_000)
         .at_least(1)
         .high()
         .works()
-        .doc("How long a transactional id is remembered after its last transaction."),
+        .doc("Time after its last transaction until a transactional ID expires."),
 ];

@@ -132,7 +132,8 @@ fn agrees(question: &str, terminal: &mut Terminal) -> Result<bool, Error> {
     terminal.flush()?;
     let input = std::io::stdin();
     if !input.is_terminal() {
-        let text = "nobody is there to answer; --force removes without asking";
+        let text = "cannot ask for confirmation because standard input is closed; add \
+                    --force to remove without a prompt";
         return Err(Error::Refused(text.to_owned()));
     }
     let mut answer = String::new();

@@ -40,7 +40,7 @@ impl Deserializer {
             "UUID" => Self::Uuid,
             _ => {
                 return Err(Error::Refused(format!(
-                    "{class} is a Java class that this tool cannot load; it has those of \
+                    "cannot load the Java class {class}; use a deserializer from \
                      org.apache.kafka.common.serialization"
                 )));
             }

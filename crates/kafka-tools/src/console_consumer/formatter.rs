@@ -62,11 +62,10 @@ impl Formatter {
             }
             Some("NoOpMessageFormatter") => Ok(Self::NoOp),
             _ => Err(Error::Refused(format!(
-                "the formatter {} is not part of this tool; it has DefaultMessageFormatter, \
-                 LoggingMessageFormatter, NoOpMessageFormatter, OffsetsMessageFormatter, \
-                 GroupMetadataMessageFormatter, ShareGroupMessageFormatter, \
-                 TransactionLogMessageFormatter and \
-                 group.share.ShareGroupStateMessageFormatter of {}, and {REMOTE}",
+                "unsupported formatter {}; use DefaultMessageFormatter, LoggingMessageFormatter, \
+                 NoOpMessageFormatter, OffsetsMessageFormatter, GroupMetadataMessageFormatter, \
+                 ShareGroupMessageFormatter, TransactionLogMessageFormatter or \
+                 group.share.ShareGroupStateMessageFormatter from {}, or {REMOTE}",
                 class.unwrap_or_default(),
                 PACKAGES[0].trim_end_matches('.'),
             ))),

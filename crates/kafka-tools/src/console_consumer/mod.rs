@@ -46,7 +46,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let Run { consumer, shown, .. } = run;
     terminal.flush()?;
     if let Err(error) = Box::pin(consumer.close()).await {
-        tracing::debug!("leaving the group: {error}");
+        tracing::debug!("could not leave the group: {error}");
     }
     terminal.complain(format!("Processed a total of {shown} messages"));
     if settings.tells_events {
@@ -94,7 +94,7 @@ impl Run<'_> {
             };
             if records.is_empty() && self.settings.timeout.is_some() {
                 let waited = timeout.as_millis();
-                self.terminate(&format!("no record came within {waited} ms (--timeout-ms)"));
+                self.terminate(&format!("no record received within {waited} ms (--timeout-ms)"));
                 return Ok(());
             }
             self.show(&records)?;

@@ -61,7 +61,7 @@ async fn tell(mut deliveries: mpsc::Receiver<(Sizes, Delivery)>) -> Vec<String> 
     let mut failures = Vec::new();
     while let Some((sizes, delivery)) = deliveries.recv().await {
         if let Err(error) = delivery.settled().await {
-            tracing::debug!("not delivered: {error}");
+            tracing::debug!("delivery failed: {error}");
             if failures.len() < FAILURES_MAX {
                 failures.push(sizes.failure(&error));
             }

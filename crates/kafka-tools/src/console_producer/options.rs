@@ -14,34 +14,35 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "bootstrap-server",
             "String: server to connect to",
-            "REQUIRED: Brokers to begin with: HOST1:PORT1,HOST2:PORT2.",
+            "REQUIRED: The brokers to connect to: HOST1:PORT1,HOST2:PORT2.",
         ),
-        value("topic", "String: topic", "REQUIRED: The topic to send to."),
-        flag("sync", "Wait for each record to be delivered before the next is sent."),
+        value("topic", "String: topic", "REQUIRED: The topic to produce to."),
+        flag("sync", "Send records synchronously, one at a time."),
         Spec {
             name: "compression-codec",
             takes: Takes::Optionally("String: compression-codec"),
-            doc: "none, gzip, snappy, lz4 or zstd; gzip if nothing is named.",
+            doc: "The compression codec: none, gzip, snappy, lz4 or zstd; gzip if no value is \
+                 given.",
         },
         value(
             "batch-size",
             "Integer: size",
-            "batch.size: bytes of a partition's records sent at a time. (default: 16384)",
+            "batch.size: the maximum batch size per partition, in bytes. (default: 16384)",
         ),
         value(
             "max-partition-memory-bytes",
             "Integer: memory in bytes per partition",
-            "(Deprecated) The same as --batch-size. (default: 16384)",
+            "(Deprecated) Use --batch-size. (default: 16384)",
         ),
         value(
             "message-send-max-retries",
             "Integer",
-            "retries: how often a batch is tried again. (default: 3)",
+            "retries: the number of retries of a failed batch. (default: 3)",
         ),
         value(
             "retry-backoff-ms",
             "Long",
-            "retry.backoff.ms: the pause before a batch is tried again. (default: 100)",
+            "retry.backoff.ms: the backoff before a retry. (default: 100)",
         ),
         value(
             "timeout",
@@ -51,61 +52,54 @@ pub(crate) const OPTIONS: Options = Options {
         value(
             "request-required-acks",
             "String: request required acks",
-            "acks: who must have a record: 0 (nobody), 1 (the leader), -1 or all (all in sync). (default: -1)",
+            "acks: 0 (none), 1 (the leader), or -1 or all (all in-sync replicas). (default: -1)",
         ),
         value(
             "request-timeout-ms",
             "Integer: request timeout ms",
-            "request.timeout.ms: how long an answer may take. (default: 1500)",
+            "request.timeout.ms: the request timeout. (default: 1500)",
         ),
         value(
             "metadata-expiry-ms",
             "Long: metadata expiration interval",
-            "metadata.max.age.ms: when leaders are asked for again. (default: 300000)",
+            "metadata.max.age.ms: the metadata refresh interval. (default: 300000)",
         ),
         value(
             "max-block-ms",
             "Long: max block on send",
-            "max.block.ms: how long sending may wait for metadata and room. (default: 60000)",
+            "max.block.ms: how long a send may wait for metadata or buffer space. (default: 60000)",
         ),
         value(
             "max-memory-bytes",
             "Long: total memory in bytes",
-            "buffer.memory: bytes that may wait for delivery. (default: 33554432)",
+            "buffer.memory: the memory for records waiting to be sent. (default: 33554432)",
         ),
         value(
             "socket-buffer-size",
             "Integer: size",
-            "send.buffer.bytes. Accepted; the system's own size is used. (default: 102400)",
+            "send.buffer.bytes: ignored; the operating system's default is used. (default: 102400)",
         ),
         value(
             "line-reader",
             "String: reader_class",
-            "What reads lines; there is one. (default: org.apache.kafka.tools.LineMessageReader)",
+            "The line reader class; only the default is supported. (default: \
+             org.apache.kafka.tools.LineMessageReader)",
         ),
         value(
             "reader-property",
             "String: prop",
-            "A property of the line reader: parse.key=false, parse.headers=false, ignore.error=false, key.separator=\\t, headers.delimiter=\\t, headers.separator=,, headers.key.separator=:, null.marker=. May be repeated.",
+            "A line reader property: parse.key=false, parse.headers=false, ignore.error=false, key.separator=\\t, headers.delimiter=\\t, headers.separator=,, headers.key.separator=:, null.marker=. May be repeated.",
         ),
-        value("reader-config", "String: config file", "A file with such properties."),
-        value("property", "String: prop", "(DEPRECATED) The same as --reader-property."),
+        value("reader-config", "String: config file", "A line reader properties file."),
+        value("property", "String: prop", "(DEPRECATED) Use --reader-property."),
         value(
             "command-property",
             "String: producer_prop",
-            "A property of the producer, key=value. May be repeated.",
+            "A producer property, key=value. May be repeated.",
         ),
-        value("command-config", "String: config file", "A file with such properties."),
-        value(
-            "producer-property",
-            "String: producer_prop",
-            "(DEPRECATED) The same as --command-property.",
-        ),
-        value(
-            "producer.config",
-            "String: config file",
-            "(DEPRECATED) The same as --command-config.",
-        ),
+        value("command-config", "String: config file", "A producer properties file."),
+        value("producer-property", "String: producer_prop", "(DEPRECATED) Use --command-property."),
+        value("producer.config", "String: config file", "(DEPRECATED) Use --command-config."),
     ],
     required: &[],
     refusal: Refusal::WithHelp,
@@ -159,7 +153,7 @@ pub(super) fn settings(
     let reader_class = given.one("line-reader")?.unwrap_or(LINE_READER);
     if reader_class != LINE_READER {
         return Err(Error::Refused(format!(
-            "{reader_class} is a Java class that this tool cannot load; it has {LINE_READER}"
+            "cannot load the Java class {reader_class}; only {LINE_READER} is supported"
         )));
     }
     let pairs = given.all(either("property", "reader-property"));

@@ -49,8 +49,8 @@ impl Decoder {
                 given.one(option)?.filter(|class| !class.ends_with("StringDecoder"))
             {
                 return Err(Error::Refused(format!(
-                    "Java classes are not loaded: {class}; only \
-                     org.apache.kafka.tools.api.StringDecoder is there"
+                    "cannot load the Java class {class}; only \
+                     org.apache.kafka.tools.api.StringDecoder is supported"
                 )));
             }
         }

@@ -136,10 +136,7 @@ fn check_time(
 
 fn sane(context: &mut Context<'_>, path: &str, is_sane: bool) -> Result<(), Error> {
     if !is_sane {
-        return Err(unreadable(
-            path,
-            "the index is corrupt; the broker rebuilds it when it starts",
-        ));
+        return Err(unreadable(path, "the index is corrupt; the broker rebuilds it at startup"));
     }
     context.terminal.say(format!("{path} passed sanity check."))?;
     Ok(())
@@ -186,8 +183,9 @@ pub(super) fn producers(context: &mut Context<'_>, path: &str) -> Result<(), Err
 /// Shows aborted transactions.
 pub(super) fn transactions(context: &mut Context<'_>, path: &str) -> Result<(), Error> {
     let bytes = context.env.files().read(path).map_err(cannot_read(path))?;
-    let entries = log::txn_index::decode(&bytes)
-        .map_err(|at| unreadable(path, format!("at {at}: not an entry of a transaction index")))?;
+    let entries = log::txn_index::decode(&bytes).map_err(|at| {
+        unreadable(path, format!("invalid transaction index entry at position {at}"))
+    })?;
     for entry in entries {
         context.terminal.say(format!(
             "version: 0 producerId: {} firstOffset: {} lastOffset: {} lastStableOffset: {}",

@@ -57,7 +57,7 @@ impl Batches {
         self.taken = 0;
         let size = loop {
             let found = BatchView::first(&self.buffer).map_err(|error| {
-                unreadable(&self.path, format!("at {}: {error}", self.position))
+                unreadable(&self.path, format!("at position {}: {error}", self.position))
             })?;
             if let Some(batch) = found {
                 break batch.size();
@@ -98,7 +98,7 @@ pub(super) fn dump(context: &mut Context<'_>, path: &str, name: &str) -> Result<
         if !is_deep {
             continue;
         }
-        let unreadable = |error| unreadable(path, format!("at {at}: {error}"));
+        let unreadable = |error| unreadable(path, format!("at position {at}: {error}"));
         let records = batch.records(UNCOMPRESSED_MAX).map_err(unreadable)?;
         for record in &records {
             let record = record.map_err(unreadable)?;
@@ -133,7 +133,8 @@ fn begin(path: &str, name: &str) -> Result<String, Error> {
     let parsed = stem.split_once('-').and_then(|(offset, epoch)| {
         Some((offset.parse::<i64>().ok()?, epoch.parse::<i32>().ok()?))
     });
-    let (offset, epoch) = parsed.ok_or_else(|| unreadable(path, "not the name of a snapshot"))?;
+    let (offset, epoch) =
+        parsed.ok_or_else(|| unreadable(path, "not a valid snapshot file name"))?;
     Ok(format!("Snapshot end offset: {offset}, epoch: {epoch}"))
 }
 

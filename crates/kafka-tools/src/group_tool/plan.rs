@@ -42,7 +42,7 @@ pub(crate) fn parse(text: &str, groups: &[String]) -> Result<Plan, Error> {
 fn unreadable(cells: &[&str]) -> Error {
     let line = cells.join(",");
     Error::Refused(format!(
-        "the line '{line}' is neither 'topic,partition,offset' for a single --group nor \
+        "invalid CSV line '{line}': expected 'topic,partition,offset' with a single --group, or \
          'group,topic,partition,offset'"
     ))
 }

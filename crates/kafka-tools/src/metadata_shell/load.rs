@@ -53,7 +53,7 @@ pub(super) fn load(files: &Files, path: &str) -> Result<Arc<Image>, Error> {
     let mut segments: Vec<(i64, &str)> = names.iter().filter_map(|name| segment(name)).collect();
     segments.sort_unstable();
     if segments.is_empty() && snapshots.is_empty() {
-        return Err(Error::File { path: folder, reason: "there is no metadata".to_owned() });
+        return Err(Error::File { path: folder, reason: "no metadata found".to_owned() });
     }
     for (_, name) in &segments {
         read(files, &format!("{folder}/{name}"), next, &mut loader)?;
@@ -79,7 +79,7 @@ fn read(files: &Files, path: &str, from: i64, loader: &mut Loader) -> Result<(),
         let at = batches.at();
         let wrong = |reason: String| Error::File {
             path: path.to_owned(),
-            reason: format!("at {at}: {reason}"),
+            reason: format!("at position {at}: {reason}"),
         };
         let Some(batch) = batches.next()? else { return Ok(()) };
         if batch.is_control() || batch.last_offset() < from {
@@ -99,7 +99,7 @@ fn decode(batch: &BatchView<'_>) -> Result<RecordBatch, String> {
         let value = record.value.ok_or("a record has no value")?;
         let value = Bytes::copy_from_slice(value);
         let record = MetadataRecord::decode(value);
-        let (record, _) = record.map_err(|error| format!("no metadata record: {error}"))?;
+        let (record, _) = record.map_err(|error| format!("invalid metadata record: {error}"))?;
         decoded.push(record);
     }
     Ok(RecordBatch {

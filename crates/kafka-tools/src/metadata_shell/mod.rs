@@ -23,12 +23,13 @@ pub(crate) const OPTIONS: Arguments = Arguments {
         required(
             &["--snapshot", "-s"],
             Takes::Text,
-            "A snapshot, a segment of the metadata log, or a log directory, also of a node that runs.",
+            "A snapshot, a metadata log segment, or a log directory (the node may be running).",
         ),
         optional(
             &["command"],
             Takes::Texts,
-            "What to run: cat, find, ls or tree, with paths; without it commands are read from the terminal.",
+            "The command to run: cat, find, ls or tree, with paths. Without it, the shell is \
+             interactive.",
         ),
     ],
     commands: &[],

@@ -16,68 +16,83 @@ const PAYLOAD: Presence = Presence::RequiredOneOf(0);
 
 pub(crate) const OPTIONS: Arguments = Arguments {
     name: "kafka-producer-perf-test",
-    about: "Measures how fast records can be produced. With a transactional id (--transactional-id, or transactional.id among the properties) or with --transaction-duration-ms they are sent in transactions.",
+    about: "Measures producer throughput and latency. Transactions are enabled by \
+         --transactional-id, the transactional.id property, or --transaction-duration-ms.",
     arguments: &[
-        optional(&["--bootstrap-server"], Takes::Text, "Brokers to begin with.").called("BOOTSTRAP-SERVER"),
+        optional(&["--bootstrap-server"], Takes::Text, "The brokers to connect to.")
+            .called("BOOTSTRAP-SERVER"),
         required(&["--topic"], Takes::Text, "The topic."),
-        required(&["--num-records"], Takes::Long, "How many records to send.").called("NUM-RECORDS"),
+        required(&["--num-records"], Takes::Long, "The number of records to produce.")
+            .called("NUM-RECORDS"),
         one_of(
             PAYLOAD,
             &["--record-size"],
             Takes::Integer,
-            "Bytes of each record; they are letters at random.",
-        ).called("RECORD-SIZE"),
+            "The record size in bytes; the payload is random letters.",
+        )
+        .called("RECORD-SIZE"),
         one_of(
             PAYLOAD,
             &["--payload-file"],
             Takes::Text,
-            "A file with payloads, of which each record gets one at random.",
-        ).called("PAYLOAD-FILE"),
+            "A file of payloads, chosen at random for each record.",
+        )
+        .called("PAYLOAD-FILE"),
         one_of(
             PAYLOAD,
             &["--payload-monotonic"],
             Takes::Nothing,
-            "Numbers the records: the payload is the number.",
+            "Use an increasing integer as the payload.",
         ),
         optional(
             &["--payload-delimiter"],
             Takes::Text,
-            "What stands between the payloads of a file (default: a new line).",
-        ).called("PAYLOAD-DELIMITER"),
+            "The delimiter in --payload-file (default: newline).",
+        )
+        .called("PAYLOAD-DELIMITER"),
         required(
             &["--throughput"],
             Takes::Double,
-            "Records per second to stay below, approximately; -1 for as many as possible.",
+            "The approximate maximum records per second; -1 for no limit.",
         ),
-        optional(
-            &["--producer-props"],
-            Takes::Texts,
-            "(DEPRECATED) The same as --command-property.",
-        ).called("PROP-NAME=PROP-VALUE"),
+        optional(&["--producer-props"], Takes::Texts, "(DEPRECATED) Use --command-property.")
+            .called("PROP-NAME=PROP-VALUE"),
         optional(
             &["--command-property"],
             Takes::Texts,
-            "Properties of the producer, over those of a file: linger.ms=10 batch.size=32768",
-        ).called("PROP-NAME=PROP-VALUE"),
-        optional(&["--producer.config"], Takes::Text, "(DEPRECATED) The same as --command-config.").called("CONFIG-FILE"),
-        optional(&["--command-config"], Takes::Text, "A file with properties of the producer.").called("CONFIG-FILE"),
-        optional(&["--print-metrics"], Takes::Nothing, "Shows what the producer counted."),
-        optional(&["--transactional-id"], Takes::Text, "The transactional id, over properties.").called("TRANSACTIONAL-ID"),
+            "Producer properties, which override --command-config: linger.ms=10 batch.size=32768",
+        )
+        .called("PROP-NAME=PROP-VALUE"),
+        optional(&["--producer.config"], Takes::Text, "(DEPRECATED) Use --command-config.")
+            .called("CONFIG-FILE"),
+        optional(&["--command-config"], Takes::Text, "A producer properties file.")
+            .called("CONFIG-FILE"),
+        optional(&["--print-metrics"], Takes::Nothing, "Print the producer's metrics at the end."),
+        optional(
+            &["--transactional-id"],
+            Takes::Text,
+            "The transactional ID; overrides the property.",
+        )
+        .called("TRANSACTIONAL-ID"),
         optional(
             &["--transaction-duration-ms"],
             Takes::Long,
-            "How old a transaction gets before it is committed (default with a transactional id: 3000).",
-        ).called("TRANSACTION-DURATION"),
+            "The time after which each transaction is committed (default with a transactional ID: \
+             3000).",
+        )
+        .called("TRANSACTION-DURATION"),
         optional(
             &["--warmup-records"],
             Takes::Long,
-            "Records at the beginning that a second summary leaves out (default: 0).",
-        ).called("WARMUP-RECORDS"),
+            "The number of warmup records to exclude from the steady-state summary (default: 0).",
+        )
+        .called("WARMUP-RECORDS"),
         optional(
             &["--reporting-interval"],
             Takes::Long,
             "Milliseconds between reports (default: 5000).",
-        ).called("INTERVAL-MS"),
+        )
+        .called("INTERVAL-MS"),
     ],
     commands: &[],
     example: "kafka-producer-perf-test --bootstrap-server localhost:9092 --topic orders --num-records 1000 --record-size 100 --throughput -1",

@@ -7,63 +7,70 @@ pub(crate) const OPTIONS: Options = Options {
     about: "This tool helps to move topic partitions between replicas.",
     example: "kafka-reassign-partitions --bootstrap-server localhost:9092 --execute --reassignment-json-file plan.json",
     specs: &[
-        flag("additional", "Execute beside reassignments that are under way."),
+        flag("additional", "Execute in addition to reassignments in progress."),
         value(
             "bootstrap-controller",
             "String: bootstrap controller to connect to",
-            "Controllers to begin with.",
+            "The controllers to connect to.",
         ),
         value(
             "bootstrap-server",
             "String: Server(s) to use for bootstrapping",
-            "Brokers to begin with.",
+            "The brokers to connect to.",
         ),
         value(
             "broker-list",
             "String: brokerlist",
-            "The brokers that partitions are to be moved to, as 0,1,2; for --generate.",
+            "With --generate: the target brokers, as in 0,1,2.",
         ),
         flag("cancel", "Cancel reassignments."),
         value(
             "command-config",
             "String: Admin client property file",
-            "A file with properties of the admin client.",
+            "An admin client properties file.",
         ),
-        flag("disable-rack-aware", "Do not regard racks."),
+        flag("disable-rack-aware", "Disable rack-aware replica assignment."),
         flag(
             "disallow-replication-factor-change",
-            "Refuse a reassignment that changes how many replicas there are.",
+            "Reject a reassignment that changes the replication factor.",
         ),
         flag("execute", "Start reassignments."),
-        flag("generate", "Propose a reassignment of topics to brokers, and change nothing."),
-        flag("list", "List reassignments that are under way."),
-        flag("preserve-throttles", "Leave throttles as they are."),
+        flag("generate", "Propose a reassignment without executing it."),
+        flag("list", "List reassignments in progress."),
+        flag("preserve-throttles", "Do not change throttles."),
         value(
             "reassignment-json-file",
             "String: manual assignment json file path",
-            "A file with the reassignment: {\"version\": 1, \"partitions\": [{\"topic\": \"orders\", \"partition\": 1, \"replicas\": [1, 2], \"log_dirs\": [\"any\", \"/data\"]}]}; log_dirs may be left out.",
+            "A JSON file with the reassignment: {\"version\": 1, \"partitions\": [{\"topic\": \
+             \"orders\", \"partition\": 1, \"replicas\": [1, 2], \"log_dirs\": [\"any\", \
+             \"/data\"]}]}; log_dirs is optional.",
         ),
         value(
             "replica-alter-log-dirs-throttle",
             "Long: replicaAlterLogDirsThrottle",
-            "How fast replicas are moved between log directories, in bytes per second. (default: -1)",
+            "The throttle for moves between log directories, in bytes per second. (default: -1)",
         ),
         value(
             "throttle",
             "Long: throttle",
-            "How fast partitions are moved between brokers, in bytes per second. (default: -1)",
+            "The throttle for moves between brokers, in bytes per second. (default: -1)",
         ),
         value(
             "timeout",
             "Long: timeout",
-            "How long the start of a move between log directories may take, in milliseconds. (default: 10000)",
+            "The timeout for starting moves between log directories, in milliseconds. (default: \
+             10000)",
         ),
         value(
             "topics-to-move-json-file",
             "String: topics to reassign json file path",
-            "A file with topics for --generate: {\"topics\": [{\"topic\": \"orders\"}], \"version\": 1}",
+            "With --generate: a JSON file with the topics: {\"topics\": [{\"topic\": \
+             \"orders\"}], \"version\": 1}",
         ),
-        flag("verify", "Show how far a reassignment is, and take throttles away when it is done."),
+        flag(
+            "verify",
+            "Show the status of a reassignment, and remove its throttles if it is complete.",
+        ),
     ],
     required: &[],
     refusal: Refusal::Alone,

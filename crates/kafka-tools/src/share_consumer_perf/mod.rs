@@ -178,7 +178,7 @@ impl Reader {
         }
         Box::pin(consumer.commit()).await?;
         if let Err(error) = Box::pin(consumer.close()).await {
-            tracing::debug!("leaving the group: {error}");
+            tracing::debug!("could not leave the group: {error}");
         }
         Ok(all)
     }

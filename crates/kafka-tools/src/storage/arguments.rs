@@ -5,8 +5,7 @@ use crate::arguments::{
 };
 use crate::options::Refusal;
 
-const CONFIG: Argument =
-    required(&["--config", "-c"], Takes::Text, "The configuration of the server.");
+const CONFIG: Argument = required(&["--config", "-c"], Takes::Text, "The server.properties file.");
 const FEATURE: &[&str] = &["--feature", "-f"];
 const RELEASE: &[&str] = &["--release-version", "-r"];
 
@@ -17,26 +16,30 @@ pub(crate) const OPTIONS: Arguments = Arguments {
     commands: &[
         Subcommand {
             name: "info",
-            about: "Shows whose the log directories are.",
+            about: "Show information about the log directories.",
             arguments: &[CONFIG],
         },
         Subcommand {
             name: "format",
-            about: "Makes the log directories ready. Ottla does that by itself when it starts.",
+            about: "Format the log directories. Optional: Ottla formats them at first startup.",
             arguments: &[
                 CONFIG,
-                required(&["--cluster-id", "-t"], Takes::Text, "The id of the cluster."),
+                required(&["--cluster-id", "-t"], Takes::Text, "The cluster ID."),
                 optional(
                     &["--add-scram", "-S"],
                     Takes::Text,
-                    "A SCRAM credential to begin with: SCRAM-SHA-256=[name=alice,password=secret].",
+                    "An initial SCRAM credential: SCRAM-SHA-256=[name=alice,password=secret].",
                 ),
                 optional(
                     &["--ignore-formatted", "-g"],
                     Takes::Nothing,
-                    "Pass over directories that are ready.",
+                    "Skip directories that are already formatted.",
                 ),
-                optional(RELEASE, Takes::Text, "The release whose feature levels the cluster has."),
+                optional(
+                    RELEASE,
+                    Takes::Text,
+                    "The release version that sets the initial feature levels.",
+                ),
                 optional(
                     FEATURE,
                     Takes::Text,
@@ -46,37 +49,41 @@ pub(crate) const OPTIONS: Arguments = Arguments {
                     Presence::OneOf(1),
                     &["--standalone", "-s"],
                     Takes::Nothing,
-                    "The controller is the only voter for now.",
+                    "Initialize a dynamic quorum with this controller as its only voter.",
                 ),
                 one_of(
                     Presence::OneOf(1),
                     &["--no-initial-controllers", "-N"],
                     Takes::Nothing,
-                    "The controller is to join voters that are there.",
+                    "Format a controller that will join an existing dynamic quorum.",
                 ),
                 one_of(
                     Presence::OneOf(1),
                     &["--initial-controllers", "-I"],
                     Takes::Text,
-                    "The first voters: id@host:port:directory.id, with commas between them.",
+                    "The initial voters, as a comma-separated list of id@host:port:directory.id.",
                 ),
             ],
         },
         Subcommand {
             name: "version-mapping",
-            about: "Shows the feature levels that go with a release.",
-            arguments: &[optional(RELEASE, Takes::Text, "The release; the newest without it.")],
+            about: "Show the feature levels of a release.",
+            arguments: &[optional(
+                RELEASE,
+                Takes::Text,
+                "The release version; the latest by default.",
+            )],
         },
         Subcommand {
             name: "feature-dependencies",
-            about: "Shows what levels of features ask for.",
+            about: "Show the dependencies of feature levels.",
             arguments: &[required(
                 FEATURE,
                 Takes::Text,
                 "A feature and its level: feature=level. Repeatable.",
             )],
         },
-        Subcommand { name: "random-uuid", about: "Shows a new id.", arguments: &[] },
+        Subcommand { name: "random-uuid", about: "Print a random UUID.", arguments: &[] },
     ],
     empty_asks_for_help: false,
     example: "kafka-storage random-uuid",

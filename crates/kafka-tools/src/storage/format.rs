@@ -251,7 +251,9 @@ fn parse_voter(text: &str, listener: &str) -> Result<(i32, Uuid, Endpoint), Erro
         Some((id.parse().ok()?, directory.parse().ok()?, endpoint))
     };
     read().ok_or_else(|| {
-        Error::Refused(format!("the initial controller '{text}' is not id@host:port:directory.id"))
+        Error::Refused(format!(
+            "invalid initial controller '{text}': expected id@host:port:directory.id"
+        ))
     })
 }
 

@@ -50,7 +50,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
 
 async fn names(context: &Context<'_>) -> Result<Vec<Str>, Error> {
     if let Some(text) = context.given.one("topic-id")? {
-        let invalid = |_| Refused(format!("Input string `{text}` is not a topic id"));
+        let invalid = |_| Refused(format!("Input string `{text}` is not a valid topic ID"));
         let id: Uuid = text.parse().map_err(invalid)?;
         if !id.is_zero() {
             let topics = context.admin.list_topics().await?.into_iter();

@@ -18,12 +18,12 @@ use crate::terminal::Terminal;
 
 pub(crate) const OPTIONS: Arguments = Arguments {
     name: "kafka-transactions.sh",
-    about: "Shows the transactions of the cluster and the producers behind them; finds transactions that hang, and ends them.",
+    about: "Inspects transactions and producer state, and finds and aborts hanging transactions.",
     arguments: &[
-        optional(&["-v", "--version"], Takes::Nothing, "Shows the version and exits."),
-        optional(&["--command-config"], Takes::Text, "A file with properties of the admin client.")
+        optional(&["-v", "--version"], Takes::Nothing, "Show the version and exit."),
+        optional(&["--command-config"], Takes::Text, "An admin client properties file.")
             .called("FILE"),
-        required(&["--bootstrap-server"], Takes::Text, "Brokers to begin with: host:port.")
+        required(&["--bootstrap-server"], Takes::Text, "The brokers to connect to: host:port.")
             .called("host:port"),
     ],
     commands: &[
@@ -34,12 +34,12 @@ pub(crate) const OPTIONS: Arguments = Arguments {
                 optional(
                     &["--duration-filter"],
                     Takes::Long,
-                    "Only those that are open for longer than so many milliseconds.",
+                    "List only transactions open for longer than this many milliseconds.",
                 ),
                 optional(
                     &["--transactional-id-pattern"],
                     Takes::Text,
-                    "Only those whose transactional id matches this expression.",
+                    "List only transactional IDs that match this regular expression.",
                 ),
             ],
         },
@@ -55,7 +55,7 @@ pub(crate) const OPTIONS: Arguments = Arguments {
                 optional(
                     &["--broker-id"],
                     Takes::Integer,
-                    "A broker to ask in place of the leader.",
+                    "The broker to query instead of the leader.",
                 ),
                 required(&["--topic"], Takes::Text, "The topic."),
                 required(&["--partition"], Takes::Integer, "The partition."),
@@ -70,18 +70,18 @@ pub(crate) const OPTIONS: Arguments = Arguments {
                 optional(
                     &["--start-offset"],
                     Takes::Long,
-                    "Where the transaction begins; enough for brokers since 3.0.",
+                    "The start offset of the transaction; sufficient for brokers 3.0 and later.",
                 ),
                 optional(&["--producer-id"], Takes::Long, "The producer id, for older brokers."),
                 optional(
                     &["--producer-epoch"],
                     Takes::Short,
-                    "The epoch of the producer, for older brokers.",
+                    "The producer epoch, for older brokers.",
                 ),
                 optional(
                     &["--coordinator-epoch"],
                     Takes::Integer,
-                    "The epoch of the coordinator, for older brokers.",
+                    "The coordinator epoch, for older brokers.",
                 ),
             ],
         },
@@ -89,17 +89,17 @@ pub(crate) const OPTIONS: Arguments = Arguments {
             name: "find-hanging",
             about: "find hanging transactions",
             arguments: &[
-                optional(
-                    &["--broker-id"],
-                    Takes::Integer,
-                    "The broker whose partitions to search.",
-                ),
+                optional(&["--broker-id"], Takes::Integer, "The broker to search."),
                 optional(
                     &["--max-transaction-timeout"],
                     Takes::Integer,
-                    "Minutes that a transaction may be open (default: 15).",
+                    "The maximum transaction timeout in minutes (default: 15).",
                 ),
-                optional(&["--topic"], Takes::Text, "The topic to search; needed for --partition."),
+                optional(
+                    &["--topic"],
+                    Takes::Text,
+                    "The topic to search; required with --partition.",
+                ),
                 optional(&["--partition"], Takes::Integer, "The partition to search."),
             ],
         },

@@ -3,11 +3,11 @@
 use crate::metric::metrics;
 
 metrics! {
-    /// Groups whose coordinator this broker is.
+    /// Groups coordinated by this broker.
     GROUPS: Gauge "kafka_coordinator_group_groupmetadatamanager_numgroups" in "groups" [];
-    /// Offsets that are committed in groups whose coordinator this broker is.
+    /// Committed offsets of the groups coordinated by this broker.
     OFFSETS: Gauge "kafka_coordinator_group_groupmetadatamanager_numoffsets" in "offsets" [];
-    /// Partitions of `__consumer_offsets` led here, by their state: `active`, `loading`,
+    /// Partitions of `__consumer_offsets` led by this broker, by state: `active`, `loading`,
     /// `failed`.
     SHARDS: Gauge "kafka_coordinator_group_num_partitions" in "partitions" ["state"];
     /// Members of a group.
@@ -18,16 +18,15 @@ metrics! {
     /// Sum of the committed offsets of a group in a topic.
     GROUP_OFFSET_SUM: Gauge "kafka_consumergroup_current_offset_sum" in "offset"
         ["consumergroup", "topic"];
-    /// Records between the committed offset and the high watermark; -1 if this broker does not
-    /// know it.
+    /// Consumer lag: records between the committed offset and the high watermark; -1 if unknown.
     LAG: Gauge "kafka_consumergroup_lag" in "records" ["consumergroup", "topic", "partition"];
-    /// Sum of the lag of a group in a topic, of partitions where it is known.
+    /// Total lag of a group in a topic, over the partitions where it is known.
     LAG_SUM: Gauge "kafka_consumergroup_lag_sum" in "records" ["consumergroup", "topic"];
-    /// Time between the record at the committed offset and the last record, by their timestamps;
-    /// 0 at the end of the log, -1 when it is not known here.
+    /// Time lag: timestamp difference between the last record and the one at the committed offset;
+    /// 0 if caught up, -1 if unknown.
     LAG_MS: Gauge "kafka_consumergroup_lag_ms" in "ms" ["consumergroup", "topic", "partition"];
-    /// The same in seconds; left out when it is not known here.
+    /// Time lag in seconds; omitted if unknown.
     LAG_SECONDS: Gauge "kafka_consumer_lag_seconds" in "s" ["consumergroup", "topic", "partition"];
-    /// Largest lag in time of a group in a topic.
+    /// Maximum time lag of a group in a topic.
     LAG_MS_MAX: Gauge "kafka_consumergroup_lag_ms_max" in "ms" ["consumergroup", "topic"];
 }

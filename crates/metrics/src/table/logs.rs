@@ -3,51 +3,51 @@
 use crate::metric::metrics;
 
 metrics! {
-    /// Log directories that failed.
+    /// Offline log directories.
     OFFLINE_DIRECTORIES: Gauge "kafka_log_logmanager_offlinelogdirectorycount" in "directories" [];
-    /// Whether a log directory failed.
+    /// Whether a log directory is offline.
     DIRECTORY_OFFLINE: Gauge "kafka_log_logmanager_logdirectoryoffline" in "0 or 1"
         ["logDirectory"];
-    /// Size of the disk of a log directory.
+    /// Disk capacity of a log directory.
     DIRECTORY_TOTAL_BYTES: Gauge "ottla_log_directory_total_bytes" in "bytes" ["logDirectory"];
-    /// Free bytes on the disk of a log directory.
+    /// Free disk space of a log directory.
     DIRECTORY_FREE_BYTES: Gauge "ottla_log_directory_free_bytes" in "bytes" ["logDirectory"];
-    /// Time to flush a log to the disk.
+    /// Time to flush a log to disk.
     FLUSH_TIME: Summary "kafka_log_logflushstats_logflushrateandtimems" in "ms" [];
-    /// Time to load all logs at the start.
+    /// Time to load all logs at startup.
     LOAD_TIME: Gauge "ottla_log_load_seconds" in "s" [];
-    /// Logs that were loaded at the start.
+    /// Logs loaded at startup.
     LOADED: Gauge "ottla_log_loaded_logs" in "logs" [];
-    /// Threads that compact logs.
+    /// Log cleaner threads.
     CLEANER_THREADS: Gauge "ottla_log_cleaner_threads" in "threads" [];
-    /// Logs that were compacted.
+    /// Completed log compactions.
     CLEANED_LOGS: Counter "ottla_log_cleaner_cleanings_total" in "cleanings" [];
-    /// Bytes of segments before their compaction.
+    /// Segment bytes before compaction.
     CLEANED_BYTES_BEFORE: Counter "ottla_log_cleaner_bytes_before_total" in "bytes" [];
-    /// Bytes of segments after their compaction.
+    /// Segment bytes after compaction.
     CLEANED_BYTES_AFTER: Counter "ottla_log_cleaner_bytes_after_total" in "bytes" [];
-    /// Threads for compaction that could not be started.
+    /// Log cleaner threads that failed to start.
     CLEANER_DEAD_THREADS: Gauge "kafka_log_logcleaner_deadthreadcount" in "threads" [];
-    /// Time that the last compaction of a log took.
+    /// Duration of the last log compaction.
     CLEANER_TIME: Gauge "kafka_log_logcleaner_max_clean_time_secs" in "s" [];
-    /// Share of a log that was left by its last compaction.
+    /// Percentage of a log retained by the last compaction.
     CLEANER_RECOPY: Gauge "kafka_log_logcleaner_cleaner_recopy_percent" in "percent" [];
-    /// How full the table of keys was in the last compaction of a log.
+    /// Utilization of the deduplication buffer in the last compaction.
     CLEANER_BUFFER: Gauge "kafka_log_logcleaner_max_buffer_utilization_percent" in "percent" [];
-    /// Time by which a log was past `max.compaction.lag.ms`, at most, when one was last compacted.
+    /// Maximum time by which a log exceeded `max.compaction.lag.ms` at the last compaction.
     CLEANER_DELAY: Gauge "kafka_log_logcleaner_max_compaction_delay_secs" in "s" [];
-    /// Largest share of a log that was not compacted yet, at the last check.
+    /// Highest dirty ratio of any log at the last check.
     MAX_DIRTY: Gauge "kafka_log_logcleanermanager_max_dirty_percent" in "percent" [];
     /// Time since the last check for logs to compact.
     CLEANER_LAST_RUN: Gauge "kafka_log_logcleanermanager_time_since_last_run_ms" in "ms" [];
-    /// Logs that cannot be compacted. The server's log has the reason.
+    /// Logs that cannot be compacted. The server log gives the reason.
     UNCLEANABLE: Gauge "kafka_log_logcleanermanager_uncleanable_partitions_count" in "logs"
         ["logDirectory"];
     /// Bytes of the logs that cannot be compacted.
     UNCLEANABLE_BYTES: Gauge "kafka_log_logcleanermanager_uncleanable_bytes" in "bytes"
         ["logDirectory"];
-    /// Bytes that were read to find bit rot (`log.scrub.bytes.per.second`).
+    /// Bytes verified by the scrubber (`log.scrub.bytes.per.second`).
     SCRUBBED_BYTES: Counter "ottla_log_scrubber_bytes_read_total" in "bytes" [];
-    /// Batches with bit rot that was found.
+    /// Corrupt batches found by the scrubber.
     ROTTEN_BATCHES: Counter "ottla_log_scrubber_rotten_batches_total" in "batches" [];
 }

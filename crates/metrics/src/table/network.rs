@@ -9,7 +9,7 @@ metrics! {
     /// Accepted connections.
     CONNECTION_CREATIONS: Counter "kafka_server_socket_server_metrics_connection_creation_total"
         in "connections" ["listener", "networkProcessor"];
-    /// Connections that ended.
+    /// Closed connections.
     CONNECTION_CLOSES: Counter "kafka_server_socket_server_metrics_connection_close_total"
         in "connections" ["listener", "networkProcessor"];
     /// Bytes read from sockets.
@@ -24,26 +24,24 @@ metrics! {
     /// Sent responses.
     RESPONSE_TOTAL: Counter "kafka_server_socket_server_metrics_response_total" in "responses"
         ["listener", "networkProcessor"];
-    /// Connections closed by the server, by reason: `limit` (too many from one address, at a time
-    /// or per second), `login` (none in time, or too many wait for one), `handshake` (no TLS, or a
-    /// certificate that is not trusted), `idle`, `stalled` (reads no responses, or stops within a request, while
-    /// memory is short), `length` (no request has that length), `protocol` (it speaks HTTP or TLS),
-    /// `request` (malformed, or not served), `panic`.
+    /// Connections closed by the server, by reason: `limit` (per-IP count or rate), `login`
+    /// (authentication timed out, or too many pending), `handshake` (TLS failed), `idle`, `stalled`
+    /// (no progress while memory is low), `length` (invalid request size), `protocol` (unexpected
+    /// HTTP or TLS), `request` (malformed or unsupported), `panic`.
     REFUSALS: Counter "ottla_net_connections_closed_total" in "connections"
         ["listener", "reason"];
     /// Requests that waited for memory before they were read (`queued.max.request.bytes`).
     MEMORY_WAITS: Counter "ottla_net_memory_waits_total" in "requests" ["listener"];
-    /// Bytes of memory that requests hold.
+    /// Memory held by requests.
     MEMORY_USED: Gauge "kafka_network_socketserver_memorypoolused" in "bytes" [];
-    /// Bytes of responses that clients do not read.
+    /// Response bytes that clients are not reading.
     REPLIES_STUCK: Gauge "ottla_net_replies_stuck_bytes" in "bytes" [];
-    /// Share of the time that data threads, which read and write, are idle, since the last
-    /// scrape.
+    /// Idle fraction of the data threads (network I/O) since the last scrape.
     NETWORK_IDLE: Gauge "kafka_network_socketserver_networkprocessoravgidle_percent" in "0 to 1"
         [];
-    /// Share of the time that data threads, which also serve, are idle, since the last scrape.
+    /// Idle fraction of the data threads (request handling) since the last scrape.
     HANDLER_IDLE: Gauge "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent"
         in "0 to 1" [];
-    /// Time a data thread was busy.
+    /// Busy time of a data thread.
     THREAD_BUSY: Counter "ottla_data_thread_busy_seconds_total" in "s" ["networkProcessor"];
 }

@@ -3,14 +3,13 @@
 use crate::metric::metrics;
 
 metrics! {
-    /// Bytes per second of those who share a quota: `Produce` what they write, `Fetch` what they
-    /// read.
-    BYTE_RATE: Gauge "kafka_server_quota_byte_rate" in "bytes per s"
+    /// Byte rate of a quota entity, for `Produce` or `Fetch`.
+    BYTE_RATE: Gauge "kafka_server_quota_byte_rate" in "bytes/s"
         ["resource", "user", "clientId"];
-    /// Time on threads of those who share a quota, in percent of one thread.
+    /// Request time of a quota entity, in percent of one thread.
     REQUEST_TIME: Gauge "kafka_server_quota_request_time" in "percent"
         ["resource", "user", "clientId"];
-    /// Average time for which they were lately held up, each time that they took too much.
+    /// Recent average throttle time of a quota entity.
     THROTTLE_TIME: Gauge "kafka_server_quota_throttle_time" in "ms"
         ["resource", "user", "clientId"];
 }

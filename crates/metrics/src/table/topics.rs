@@ -3,31 +3,31 @@
 use crate::metric::metrics;
 
 metrics! {
-    /// Records appended by clients, by topic, and without a topic for all topics.
+    /// Records produced, per topic; the series without a topic is the total.
     MESSAGES_IN: Counter "kafka_server_brokertopicmetrics_messagesin_total" in "records" ["topic"];
-    /// Bytes of record batches appended by clients, as they are stored.
+    /// Bytes produced, as stored.
     BYTES_IN: Counter "kafka_server_brokertopicmetrics_bytesin_total" in "bytes" ["topic"];
-    /// Bytes of record batches sent to consumers.
+    /// Bytes sent to consumers.
     BYTES_OUT: Counter "kafka_server_brokertopicmetrics_bytesout_total" in "bytes" ["topic"];
-    /// Bytes of record batches refused because they are too large.
+    /// Bytes of record batches rejected as too large.
     BYTES_REJECTED: Counter "kafka_server_brokertopicmetrics_bytesrejected_total" in "bytes"
         ["topic"];
-    /// Bytes of record batches fetched from leaders.
+    /// Replication bytes fetched from leaders.
     REPLICATION_BYTES_IN: Counter "kafka_server_brokertopicmetrics_replicationbytesin_total"
         in "bytes" ["topic"];
-    /// Bytes of record batches given to followers.
+    /// Replication bytes sent to followers.
     REPLICATION_BYTES_OUT: Counter "kafka_server_brokertopicmetrics_replicationbytesout_total"
         in "bytes" ["topic"];
-    /// Partitions that Produce requests wrote to or tried to.
+    /// Produce requests, counted per partition.
     PRODUCE_REQUESTS: Counter "kafka_server_brokertopicmetrics_totalproducerequests_total"
         in "requests" ["topic"];
-    /// Partitions of Produce requests that failed for a reason that is not the client's.
+    /// Produce requests that failed with a server error, counted per partition.
     FAILED_PRODUCE_REQUESTS: Counter "kafka_server_brokertopicmetrics_failedproducerequests_total"
         in "requests" ["topic"];
-    /// Partitions that Fetch requests read or tried to.
+    /// Fetch requests, counted per partition.
     FETCH_REQUESTS: Counter "kafka_server_brokertopicmetrics_totalfetchrequests_total"
         in "requests" ["topic"];
-    /// Partitions of Fetch requests that failed for a reason that is not the client's.
+    /// Fetch requests that failed with a server error, counted per partition.
     FAILED_FETCH_REQUESTS: Counter "kafka_server_brokertopicmetrics_failedfetchrequests_total"
         in "requests" ["topic"];
 }

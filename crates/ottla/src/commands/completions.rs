@@ -7,7 +7,7 @@ use clap_complete::{Shell, generate};
 
 use crate::launch::server_start;
 
-/// Prints completions for a shell: of ottla with all tools, and of the tools under their own names.
+/// Prints shell completions for ottla and for the Kafka tools.
 ///
 /// Example: ottla completions bash
 #[derive(Debug, Args)]
@@ -15,7 +15,7 @@ pub struct CompletionArguments {
     /// The shell.
     #[arg(value_enum)]
     pub shell: Shell,
-    /// Only of this tool, under this name, such as kafka-topics.sh.
+    /// Prints completions only for this tool, such as kafka-topics.sh.
     pub tool: Option<String>,
 }
 

@@ -21,14 +21,14 @@ use crate::launch::start::read;
 /// A test of a connection takes its time.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Lists, creates, tests and deletes connectors, which bring data into topics and out of them.
+/// Lists, creates, tests and deletes Kafka Connect connectors.
 ///
 /// Example: ottla connector list --available
 #[derive(Debug, Args)]
 pub struct ConnectorArguments {
     #[command(subcommand)]
     command: Option<ConnectorCommand>,
-    /// The worker of Kafka Connect (or OTTLA_CONNECT).
+    /// The URL of the Kafka Connect REST API (or OTTLA_CONNECT).
     #[arg(
         long,
         global = true,
@@ -42,47 +42,48 @@ pub struct ConnectorArguments {
 
 #[derive(Debug, Subcommand)]
 enum ConnectorCommand {
-    /// Lists connectors and what their tasks do.
+    /// Lists connectors and the state of their tasks.
     List {
-        /// Lists what can be created instead.
+        /// Lists the available connector plugins instead.
         #[arg(long)]
         available: bool,
     },
-    /// Writes a file with which to begin: a program of your own, or the settings of a connector.
+    /// Writes a template: an external connector script, or a connector config.
     New {
-        /// Where it is written: .py is a source in Python, .mjs a sink for Node, .json has settings.
+        /// The file to create: .py for a Python source, .mjs for a Node.js sink, .json for a
+        /// connector config.
         file: PathBuf,
-        /// The class whose settings are written; `ottla connector list --available` shows all.
+        /// The connector class for a .json file; see `ottla connector list --available`.
         class: Option<String>,
     },
-    /// Creates a connector, or changes its settings.
+    /// Creates a connector, or updates its config.
     Create {
-        /// JSON as for Kafka Connect, or properties.
+        /// The connector config, as Kafka Connect JSON or properties.
         file: PathBuf,
     },
-    /// Shows what a connector and its tasks do, and why one has failed.
+    /// Shows the state of a connector and its tasks, and the error of any that failed.
     Status { name: String },
-    /// Tries step by step whether a connector would work; creates nothing.
+    /// Tests a connector config step by step, without creating the connector.
     Test {
-        /// JSON as for Kafka Connect, or properties.
+        /// The connector config, as Kafka Connect JSON or properties.
         file: PathBuf,
     },
-    /// Lets a connector rest; its place in the source or the topics stays.
+    /// Pauses a connector. Its offsets are kept.
     Pause { name: String },
-    /// Lets a paused or stopped connector go on.
+    /// Resumes a paused or stopped connector.
     Resume { name: String },
-    /// Restarts a connector and those of its tasks that have failed.
+    /// Restarts a connector and its failed tasks.
     Restart { name: String },
-    /// Deletes a connector; topics and what it has written stay.
+    /// Deletes a connector. Its topics and the data it wrote are kept.
     Delete { name: String },
-    /// Moves a connector with its settings and offsets from one Kafka Connect to another, such as
-    /// from Apache Kafka's workers to a node of Ottla, or back.
+    /// Migrates a connector with its config and offsets between Kafka Connect clusters, such as
+    /// from Apache Kafka to Ottla, or back.
     Move {
         name: String,
-        /// Where it is; the worker of --connect gets it.
+        /// The source cluster; the destination is --connect.
         #[arg(long, value_name = "URL", conflicts_with = "to", required_unless_present = "to")]
         from: Option<String>,
-        /// Where it goes; the worker of --connect has it.
+        /// The destination cluster; the source is --connect.
         #[arg(long, value_name = "URL")]
         to: Option<String>,
     },
@@ -118,7 +119,8 @@ struct Worker {
 
 impl Worker {
     fn new(env: &Env, url: &str) -> Result<Self, String> {
-        let wrong = "a worker is named as http://host:port or http://name:password@host:port";
+        let wrong = "invalid Kafka Connect URL: expected http://host:port or \
+             http://name:password@host:port";
         let at = RestAddress::parse(url).ok_or(wrong)?;
         Ok(Worker { env: env.clone(), at })
     }
@@ -156,7 +158,10 @@ impl Worker {
                 let file = connector(&file)?;
                 let body = serde_json::to_string(&file.settings).unwrap_or_default();
                 self.ask(Method::PUT, of(&file.name, "/config"), Some(body)).await?;
-                format!("{} is there; ottla connector status {} shows it\n", file.name, file.name)
+                format!(
+                    "saved connector {}; check it with `ottla connector status {}`\n",
+                    file.name, file.name
+                )
             }
             ConnectorCommand::Status { name } => {
                 let status = self.ask(Method::GET, of(&name, "/status"), None).await?;
@@ -164,8 +169,10 @@ impl Worker {
             }
             ConnectorCommand::Test { file } => {
                 let file = connector(&file)?;
-                let class =
-                    file.settings.get("connector.class").ok_or("connector.class is missing")?;
+                let class = file
+                    .settings
+                    .get("connector.class")
+                    .ok_or("the connector config has no connector.class")?;
                 let path = format!("/connector-plugins/{}/config/test", encode(class));
                 let body = serde_json::to_string(&file.settings).unwrap_or_default();
                 return Ok(tested(&self.ask(Method::PUT, path, Some(body)).await?));
@@ -209,16 +216,19 @@ impl Worker {
         let body = body.unwrap_or_default().into();
         let reply = self.at.ask(&self.env, (method, target), body, LIMIT).await;
         let reply = reply.map_err(|error| {
-            format!("{error}. Does a node or a worker run there? --connect names another one")
+            format!(
+                "{error}. Check that Kafka Connect is running there, or pass its URL with \
+                 --connect"
+            )
         })?;
         let value = serde_json::from_slice(&reply.body).unwrap_or(Value::Null);
         if reply.status >= 300 {
             return Err(match value.get("message").and_then(Value::as_str) {
-                _ if reply.status == 401 => "the worker wants a login: \
-                                             --connect http://name:password@host:port"
+                _ if reply.status == 401 => "the worker requires authentication: use --connect \
+                     http://name:password@host:port"
                     .to_owned(),
                 Some(message) => message.to_owned(),
-                None => format!("the worker answers {}", reply.status),
+                None => format!("the worker responded with HTTP status {}", reply.status),
             });
         }
         Ok(value)
@@ -235,14 +245,17 @@ fn new_program(env: &Env, file: &Path) -> Result<String, String> {
     let path = file.display();
     let example = EXAMPLES.iter().find(|(end, _)| file.to_string_lossy().ends_with(end));
     let (_, text) = example.ok_or_else(|| {
-        format!("{path} ends neither in .py nor in .mjs; for .json, name a class after it")
+        format!(
+            "cannot choose a template for {path}: use a .py or .mjs file, or a .json file \
+             followed by a connector class"
+        )
     })?;
     write_new(env, file, text)?;
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
     let folder = folder.unwrap_or_else(|| Path::new(".")).display();
     Ok(format!(
-        "{path} is a connector; a node that is started like this runs it:\n\
-         chmod +x {path}\nottla start --override connect.{PATH}={folder}\n"
+        "created the external connector {path}; to run it:\nchmod +x {path}\nottla start \
+         --override connect.{PATH}={folder}\n"
     ))
 }
 
@@ -253,7 +266,10 @@ fn new_settings(env: &Env, file: &Path, class: &str, available: &Value) -> Resul
     };
     let plugin = array(available).iter().find(is_named);
     let plugin = plugin.ok_or_else(|| {
-        format!("there is no {class}; ottla connector list --available shows what there is")
+        format!(
+            "unknown connector class {class}; list the classes with `ottla connector list \
+             --available`"
+        )
     })?;
     let mut config = plugin["example"].as_object().cloned().unwrap_or_default();
     config.insert("connector.class".to_owned(), plugin["class"].clone());
@@ -261,13 +277,13 @@ fn new_settings(env: &Env, file: &Path, class: &str, available: &Value) -> Resul
     let text = serde_json::to_string_pretty(&serde_json::json!({"name": name, "config": config}));
     write_new(env, file, &(text.unwrap_or_default() + "\n"))?;
     let path = file.display();
-    Ok(format!("change {path}, then: ottla connector test {path}\n"))
+    Ok(format!("edit {path}, then run: ottla connector test {path}\n"))
 }
 
 fn write_new(env: &Env, file: &Path, text: &str) -> Result<(), String> {
     let fail = |error: std::io::Error| format!("{}: {error}", file.display());
     if env.files().exists(file).map_err(fail)? {
-        return Err(format!("{} is there already", file.display()));
+        return Err(format!("{} already exists; choose another file name", file.display()));
     }
     if let Some(folder) = file.parent() {
         env.files().create_dir_all(folder).map_err(fail)?;
@@ -326,9 +342,9 @@ fn tested(report: &Value) -> (String, bool) {
     for step in array(&report["steps"]) {
         let mark = match step["outcome"].as_str() {
             Some("good") => "ok  ",
-            Some("warning") => "look",
+            Some("warning") => "warn",
             Some("skipped") => "-   ",
-            _ => "BAD ",
+            _ => "FAIL",
         };
         let _ = writeln!(out, "{mark} {}: {}", text(step, "name"), text(step, "detail"));
     }

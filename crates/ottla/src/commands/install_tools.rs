@@ -7,14 +7,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-/// Makes links to this program that are named like the tools of Apache Kafka.
+/// Creates symbolic links to this binary, named after Apache Kafka's tools.
 ///
-/// Links that are there already are renewed; a file of another kind stays, and is told of.
+/// Existing links are replaced. Any other existing file is kept and reported.
 ///
 /// Example: ottla install-tools /opt/kafka/bin
 #[derive(Debug, Args)]
 pub struct InstallArguments {
-    /// The folder for the links; it is created if need be.
+    /// The directory for the links. It is created if missing.
     pub folder: PathBuf,
 }
 
@@ -35,7 +35,10 @@ pub fn run<'a>(
         match fs::symlink_metadata(&link) {
             Ok(found) if found.is_symlink() => fs::remove_file(&link)?,
             Ok(_) => {
-                let text = format!("{} is there and no link; remove it first", link.display());
+                let text = format!(
+                    "{} exists and is not a symbolic link; remove it first",
+                    link.display()
+                );
                 return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}

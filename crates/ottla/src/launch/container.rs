@@ -57,9 +57,9 @@ pub(crate) fn begin(
     mut environment: Vec<(String, String)>,
 ) -> Result<Beginning, StartError> {
     for word in words {
-        let (name, value) = word
-            .split_once('=')
-            .ok_or_else(|| StartError::Unsupported(format!("{word} is not KEY=VALUE")))?;
+        let (name, value) = word.split_once('=').ok_or_else(|| {
+            StartError::Unsupported(format!("invalid argument {word}: expected KEY=VALUE"))
+        })?;
         environment.retain(|(known, _)| known != name);
         environment.push((name.to_owned(), value.to_owned()));
     }
@@ -75,7 +75,7 @@ pub(crate) fn begin(
     let file = match (mounted.as_deref(), &content) {
         (Some(file), Some(content)) => Some((file, content.as_slice())),
         _ if says_all => None,
-        _ => Some(("the default of the image", DEFAULT.as_bytes())),
+        _ => Some(("the image default", DEFAULT.as_bytes())),
     };
     let mut settings = StaticConfig::from_sources(Sources {
         log_dir: "",
@@ -155,7 +155,7 @@ fn complete(settings: &mut StaticConfig) -> Result<(), StartError> {
     let advertised = settings.get("advertised.listeners").map(str::to_owned);
     if roles.trim() == "controller" && advertised.is_some() {
         return Err(StartError::Unsupported(
-            "KAFKA_ADVERTISED_LISTENERS is not for a node that is only a controller".to_owned(),
+            "KAFKA_ADVERTISED_LISTENERS must not be set on a controller-only node".to_owned(),
         ));
     }
     if let (None, Some(advertised)) = (settings.get("listeners"), advertised) {

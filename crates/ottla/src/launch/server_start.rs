@@ -21,12 +21,15 @@ const USAGE: &str = "USAGE: kafka-server-start [-daemon] server.properties \
 /// The definitions of all tools, this one among them.
 pub(crate) fn with_other_tools() -> Vec<clap::Command> {
     let own = clap::Command::new(NAME)
-        .about("Starts a node with a configuration, as the script of Apache Kafka does.")
+        .about("Starts a node from a server.properties file, like Apache Kafka's script.")
         .after_help(format!("Example: {NAME} -daemon server.properties"))
         .args([
-            Arg::new("-daemon").help("First, if the node is to run in the background."),
-            Arg::new("FILE").help("The configuration."),
-            Arg::new("override").long("override").value_name("KEY=VALUE").help("Sets a property."),
+            Arg::new("-daemon").help("Run in the background. Must be the first argument."),
+            Arg::new("FILE").help("The server.properties file."),
+            Arg::new("override")
+                .long("override")
+                .value_name("KEY=VALUE")
+                .help("Override a property of the file."),
         ]);
     let mut all = kafka_tools::definitions();
     all.push(own);

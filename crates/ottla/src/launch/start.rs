@@ -30,35 +30,35 @@ use crate::services::schema_registry;
 
 /// Starts a Kafka node.
 ///
-/// Without a file, the node has its data in your home folder and accepts only connections from this
-/// machine, on port 9092 (9093 for the controller). An empty data directory becomes a new cluster.
-/// With `--secure` others may connect too, on port 9093 (9094 for the controller), over TLS and
-/// with a password.
+/// Without a config file, the node stores its data in your home directory and listens only on
+/// localhost, on port 9092 (9093 for the controller). An empty data directory starts a new cluster.
+/// With `--secure` it also accepts remote connections, on port 9093 (9094 for the controller), with
+/// TLS and password authentication.
 ///
 /// Example: ottla start --listen 0.0.0.0:9092
 #[derive(Debug, Default, Args)]
 pub struct StartArguments {
-    /// A server.properties file of Apache Kafka.
+    /// An Apache Kafka server.properties file.
     pub file: Option<PathBuf>,
-    /// Replaces a property of the file.
+    /// Overrides a setting. Can be repeated.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
-    /// The address for clients: HOST, PORT or HOST:PORT. Clients need no password, except with
-    /// `--secure`.
+    /// The address of the client listener: HOST, PORT or HOST:PORT. There is no authentication
+    /// without `--secure`.
     #[arg(long, value_name = "ADDRESS")]
     pub listen: Option<String>,
-    /// Makes the node part of a cluster: the address for clients of any of its nodes. For a cluster
-    /// that runs with `--secure`, a copy of the file node.properties of one of them.
+    /// Joins a cluster, given the client address of any of its nodes. For a `--secure` cluster,
+    /// pass a copy of one node's node.properties file.
     #[arg(long, value_name = "HOST:PORT|FILE", conflicts_with = "file")]
     pub join: Option<String>,
-    /// Makes keys, certificates and a first user, listens with TLS, and lets nobody do anything who
-    /// has not logged in. Later starts with the same data directory keep it so.
+    /// Enables TLS, authentication and authorization, and generates the certificates and an admin
+    /// user. Later starts with the same data directory stay secure.
     #[arg(long, conflicts_with = "file")]
     pub secure: bool,
-    /// The log lines to print, such as `debug` or `info,quorum_node=debug` (or RUST_LOG).
+    /// The log filter, such as `debug` or `info,quorum_node=debug` (or RUST_LOG).
     #[arg(long, value_name = "FILTER")]
     pub log: Option<String>,
-    /// The format of log lines (or OTTLA_LOG_FORMAT).
+    /// The log format (or OTTLA_LOG_FORMAT).
     #[arg(long, value_enum, value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
 }

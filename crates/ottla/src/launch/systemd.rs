@@ -27,7 +27,7 @@ impl Systemd {
         let socket = socket.and_then(|path| match connect(&path) {
             Ok(socket) => Some(socket),
             Err(error) => {
-                tracing::warn!("systemd cannot be told anything at {path}: {error}");
+                tracing::warn!("cannot open the systemd notification socket {path}: {error}");
                 None
             }
         });
@@ -91,7 +91,7 @@ impl Systemd {
         if let Some(socket) = &self.socket
             && let Err(error) = socket.send(words.as_bytes())
         {
-            tracing::debug!("systemd was not told: {error}");
+            tracing::debug!("could not notify systemd: {error}");
         }
     }
 }

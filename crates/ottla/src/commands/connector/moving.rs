@@ -61,7 +61,9 @@ impl Side<'_> {
                 return Ok(());
             }
             if env.now() >= give_up {
-                return Err(status.err().unwrap_or_else(|| "its tasks do not stop".to_owned()));
+                return Err(status.err().unwrap_or_else(|| {
+                    "timed out waiting for the connector's tasks to stop".to_owned()
+                }));
             }
             env.sleep(SETTLE_PAUSE).await;
         }
@@ -82,7 +84,7 @@ pub(super) async fn move_connector(
     let config = from.ask(Method::GET, "/config", None).await?;
     let state = from.ask(Method::GET, "/status", None).await?["connector"]["state"].clone();
     if to.ask(Method::GET, "", None).await.is_ok() {
-        return Err(format!("{} has a connector {name} already", to.worker.at.url()));
+        return Err(format!("{} already has a connector named {name}", to.worker.at.url()));
     }
     check(&to, &config).await?;
     from.ask(Method::PUT, "/stop", None).await?;
@@ -94,8 +96,8 @@ pub(super) async fn move_connector(
     if let Err(error) = moved.await {
         let back = from.ask(Method::PUT, resumption(&state), None).await;
         let back = back.map_or_else(
-            |error| format!("it stays stopped: {error}"),
-            |_| format!("it goes on at {}", from.worker.at.url()),
+            |error| format!("the connector could not be resumed and is still stopped: {error}"),
+            |_| format!("the connector was restored on {}", from.worker.at.url()),
         );
         return Err(format!("{error}; {back}"));
     }
@@ -104,12 +106,12 @@ pub(super) async fn move_connector(
     if state != "STOPPED" {
         to.insist(env, Method::PUT, resumption(&state), None).await?;
     }
-    let mut text = format!("{name} is at {} now\n", to.worker.at.url());
+    let mut text = format!("moved {name} to {}\n", to.worker.at.url());
     let own = |setting: &&str| config.get(*setting).is_some();
     if !["key.converter", "value.converter"].iter().all(own) {
         text.push_str(
-            "it names no converters of its own: check that the workers of both sides have the \
-             same\n",
+            "the connector does not set both key.converter and value.converter: check that both \
+             clusters have the same defaults\n",
         );
     }
     Ok(text)
@@ -126,7 +128,8 @@ fn resumption(state: &Value) -> &'static str {
 
 /// Has the new side look at the settings before the old one stops.
 async fn check(to: &Side<'_>, config: &Value) -> Result<(), String> {
-    let class = config["connector.class"].as_str().ok_or("it has no connector.class")?;
+    let class =
+        config["connector.class"].as_str().ok_or("the connector config has no connector.class")?;
     let path = format!("/connector-plugins/{}/config/validate", encode(class));
     let found = to.worker.ask(Method::PUT, path, Some(config.to_string())).await;
     let found = found.map_err(|error| format!("{}: {error}", to.worker.at.url()))?;
@@ -134,7 +137,11 @@ async fn check(to: &Side<'_>, config: &Value) -> Result<(), String> {
     let errors: Vec<&str> = errors.filter_map(Value::as_str).collect();
     match errors.is_empty() {
         true => Ok(()),
-        false => Err(format!("{} refuses it: {}", to.worker.at.url(), errors.join("; "))),
+        false => Err(format!(
+            "{} rejected the connector config: {}",
+            to.worker.at.url(),
+            errors.join("; ")
+        )),
     }
 }
 
@@ -160,7 +167,9 @@ async fn create(
         // Nothing has run there yet.
         return Err(match to.insist(env, Method::DELETE, "", None).await {
             Ok(_) => error,
-            Err(left) => format!("{error}; what was created there is left: {left}"),
+            Err(left) => format!(
+                "{error}; the new connector could not be deleted from the destination: {left}"
+            ),
         });
     }
     Ok(())
