@@ -171,8 +171,8 @@ def refusals(kdc, keys):
 
     try:
         look("a good ticket", ticket("good"), "")
-        look("no such file", line(folder / "none.keytab", "bob"), "no ticket with the keys in")
-        look("the keys of somebody else", line(keys["alice-of-test"], "bob"), "no ticket with the keys in")
+        look("no such file", line(folder / "none.keytab", "bob"), "cannot obtain a ticket with keytab")
+        look("the keys of somebody else", line(keys["alice-of-test"], "bob"), "cannot obtain a ticket with keytab")
         old = folder / "old.keytab"
         old.write_bytes(keys["bob"].read_bytes())
         kdc.call("kadmin.local", "-r", REALM, "ktadd", "-k", str(keys["bob"]), "bob")

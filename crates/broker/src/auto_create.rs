@@ -71,12 +71,12 @@ async fn create(broker: &Broker, names: &[Str]) {
                 let error = ErrorCode::from_code(topic.error_code);
                 if !matches!(error, Some(ErrorCode::None | ErrorCode::TopicAlreadyExists)) {
                     let message = topic.error_message.unwrap_or_default();
-                    tracing::warn!("topic {} is not created: {message}", &*topic.name);
+                    tracing::warn!("cannot auto-create topic {}: {message}", &*topic.name);
                 }
             }
         }
-        Ok(_) => tracing::error!("the controller answered something else"),
-        Err(error) => tracing::warn!("topics are not created: {error}"),
+        Ok(_) => tracing::error!("unexpected response type from the controller"),
+        Err(error) => tracing::warn!("cannot auto-create topics: {error}"),
     }
 }
 

@@ -17,7 +17,7 @@ use crate::telemetry::Session;
 
 /// Answers the requests of a broker's listeners.
 #[derive(Debug)]
-pub struct BrokerDoor {
+pub struct BrokerHandler {
     broker: Arc<Broker>,
     /// `unstable.api.versions.enable`, which does not change while the broker runs.
     unstable_versions: bool,
@@ -33,7 +33,7 @@ pub(crate) struct ConnectionState {
     pub(crate) produce_order: OnceLock<ProduceOrder>,
 }
 
-impl BrokerDoor {
+impl BrokerHandler {
     /// Answers with this broker.
     pub fn new(broker: Arc<Broker>) -> Self {
         let unstable_versions = broker.config().node.unstable_api_versions_enable;
@@ -41,7 +41,7 @@ impl BrokerDoor {
     }
 }
 
-impl Handler for BrokerDoor {
+impl Handler for BrokerHandler {
     fn call(&self, connection: &Arc<Connection>, frame: Bytes) -> Call {
         let broker = &self.broker;
         let Some(state) = connection.state::<ConnectionState>() else {

@@ -101,7 +101,10 @@ impl Broker {
             }
             match log {
                 Ok(log) => coordinator.elected(index, epoch, log),
-                Err(error) => tracing::error!("{}-{index} is not served: {error}", S::TOPIC),
+                Err(error) => tracing::error!(
+                    "cannot start the coordinator for {}-{index}: {error}",
+                    S::TOPIC
+                ),
             }
         }
     }

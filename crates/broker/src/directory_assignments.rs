@@ -126,7 +126,7 @@ impl Assignments {
     ) {
         if response.error_code != ErrorCode::None.code() {
             let error = ErrorCode::from_code(response.error_code);
-            tracing::warn!(?error, "the controller takes no directories of replicas");
+            tracing::warn!(?error, "the controller rejected the log directory assignments");
             return self.failed(sent);
         }
         let results = response.directories.iter().flat_map(|directory| &directory.topics);

@@ -13,7 +13,7 @@ use wire::messages::{
 use wire::{ErrorCode, Request, Response, Str};
 
 use crate::error_map;
-use crate::other_brokers::{Question, Waiting};
+use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::state::Broker;
 
 /// What ListOffsets takes for the end of a partition in place of a timestamp.
@@ -28,7 +28,7 @@ pub(crate) struct RemoteEndOffset {
     partition: i32,
 }
 
-impl Question for RemoteEndOffset {
+impl RemoteRequest for RemoteEndOffset {
     type Answer = Result<i64, ErrorCode>;
 
     const PURPOSE: Purpose = Purpose::EndOffsets;

@@ -148,7 +148,7 @@ fn assignors(names: &[String]) -> Vec<Assignor> {
     let known = |name: &String| {
         let assignor = Assignor::from_name(name);
         if assignor.is_none() {
-            tracing::warn!("group.consumer.assignors: {name} is not known and left out");
+            tracing::warn!("group.consumer.assignors: ignoring unknown assignor {name}");
         }
         assignor
     };

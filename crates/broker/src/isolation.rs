@@ -20,5 +20,5 @@ pub(crate) fn sends_away(
     let is_any = error_codes.peek().is_some();
     let is_refusal = |code| code == ErrorCode::NotLeaderOrFollower.code();
     (is_any && error_codes.all(is_refusal))
-        .then_some("this broker is isolated, and others may lead its partitions")
+        .then_some("this broker is isolated, and its partitions may have new leaders")
 }

@@ -93,7 +93,7 @@ impl Answers {
     fn new(response: AlterPartitionResponse) -> Self {
         if response.error_code != ErrorCode::None.code() {
             let error = ErrorCode::from_code(response.error_code);
-            tracing::warn!(?error, "the controller takes no changes of ISRs");
+            tracing::warn!(?error, "the controller rejected the ISR changes");
             return Self::default();
         }
         let topics = response.topics.into_iter();

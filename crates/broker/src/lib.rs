@@ -39,7 +39,7 @@ mod transactions;
 mod view;
 mod writers;
 
-pub use connection::BrokerDoor;
+pub use connection::BrokerHandler;
 pub use directory_assignments::keep_directories_assigned;
 pub use isr_changes::keep_isrs_altered;
 pub use lag::{GroupLag, PartitionLag};

@@ -139,7 +139,7 @@ impl Loggers {
         }
         self.output.set_levels(&levels);
         drop(levels);
-        tracing::warn!("the log level of {name} and all below it is now {}", level.name());
+        tracing::warn!("set the log level of {name} and its child loggers to {}", level.name());
         names
     }
 
@@ -174,9 +174,9 @@ impl Loggers {
             for (name, operation, value) in changes {
                 match operation {
                     Some(Operation::Set) => {
-                        tracing::warn!("the log level of {name} is now {value}")
+                        tracing::warn!("set the log level of {name} to {value}")
                     }
-                    _ => tracing::warn!("the log level of {name} is not set any more"),
+                    _ => tracing::warn!("unset the log level of {name}"),
                 }
             }
         }

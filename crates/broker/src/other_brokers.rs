@@ -1,7 +1,7 @@
 //! Requests of this broker's coordinators and partitions to other brokers.
 //!
-//! A [`Question`] is about one transaction or one partition, and a request carries many. Questions
-//! of a kind that come while a request is on its way to the same broker share the next one.
+//! A [`RemoteRequest`] is about one transaction or one partition, and a request carries many.
+//! Those of a kind that come while a request is on its way to the same broker share the next one.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use wire::{ErrorCode, Request, Response};
 
 use crate::end_offset::RemoteEndOffset;
-use crate::share::StateQuestions;
+use crate::share::StateRequests;
 use crate::state::Broker;
 use crate::transactions::marker_request::RemoteMarkers;
 use crate::transactions::membership_request::RemoteMembership;
@@ -25,7 +25,7 @@ const QUESTIONS_MAX: usize = 256;
 const WAITING_MAX: usize = 100_000;
 
 /// Something that another broker is asked.
-pub(crate) trait Question: Send + Sync + Sized + 'static {
+pub(crate) trait RemoteRequest: Send + Sync + Sized + 'static {
     /// The answer of the other broker.
     type Answer: Send + 'static;
 
@@ -49,22 +49,22 @@ pub(crate) trait Question: Send + Sync + Sized + 'static {
 
 /// What other brokers are asked now.
 #[derive(Debug, Default)]
-pub(crate) struct Questions {
+pub(crate) struct RemoteRequests {
     pub(crate) markers: Waiting<RemoteMarkers>,
     pub(crate) memberships: Waiting<RemoteMembership>,
-    pub(crate) share_states: StateQuestions,
+    pub(crate) share_states: StateRequests,
     pub(crate) end_offsets: Waiting<RemoteEndOffset>,
 }
 
 /// The way back to who asked.
-type Asker<Q> = oneshot::Sender<Result<<Q as Question>::Answer, ErrorCode>>;
+type Asker<Q> = oneshot::Sender<Result<<Q as RemoteRequest>::Answer, ErrorCode>>;
 type Asked<Q> = (Q, Asker<Q>);
 
-/// Questions of one kind, by the broker that they are for. A broker is in the map as long as a task
+/// Requests of one kind, by the broker that they are for. A broker is in the map as long as a task
 /// works for it.
-pub(crate) struct Waiting<Q: Question>(Mutex<HashMap<i32, Vec<Asked<Q>>>>);
+pub(crate) struct Waiting<Q: RemoteRequest>(Mutex<HashMap<i32, Vec<Asked<Q>>>>);
 
-impl<Q: Question> Waiting<Q> {
+impl<Q: RemoteRequest> Waiting<Q> {
     fn lock(&self) -> MutexGuard<'_, HashMap<i32, Vec<Asked<Q>>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -92,13 +92,13 @@ impl<Q: Question> Waiting<Q> {
     }
 }
 
-impl<Q: Question> Default for Waiting<Q> {
+impl<Q: RemoteRequest> Default for Waiting<Q> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<Q: Question> fmt::Debug for Waiting<Q> {
+impl<Q: RemoteRequest> fmt::Debug for Waiting<Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Waiting").finish_non_exhaustive()
     }
@@ -110,7 +110,7 @@ impl Broker {
     /// # Errors
     /// `NETWORK_EXCEPTION` without an answer: the other broker may have done what it was asked.
     /// `UNSUPPORTED_VERSION` if it is too old.
-    pub(crate) fn ask_broker<Q: Question>(
+    pub(crate) fn ask_broker<Q: RemoteRequest>(
         self: &Arc<Self>,
         node_id: i32,
         question: Q,
@@ -133,7 +133,7 @@ impl Broker {
         async move { answer.await.unwrap_or(Err(ErrorCode::NetworkException)) }
     }
 
-    async fn ask_all<Q: Question>(self: Arc<Self>, node_id: i32) {
+    async fn ask_all<Q: RemoteRequest>(self: Arc<Self>, node_id: i32) {
         loop {
             let (questions, askers) = Q::waiting(&self).next(node_id);
             if questions.is_empty() {
@@ -180,7 +180,7 @@ impl Broker {
         };
         answer.map_err(|error| {
             let api = request.api_key();
-            tracing::debug!(broker = node_id, "no answer to {api}: {error}");
+            tracing::debug!(broker = node_id, "no response to {api}: {error}");
             match error {
                 Error::Unsupported(_) => ErrorCode::UnsupportedVersion,
                 _ => ErrorCode::NetworkException,

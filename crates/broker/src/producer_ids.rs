@@ -36,7 +36,7 @@ impl ProducerIds {
         if response.error_code != ErrorCode::None.code() {
             tracing::warn!(
                 error = ErrorCode::from_code(response.error_code).map(ErrorCode::name),
-                "no producer ids from the controller"
+                "cannot allocate producer IDs from the controller"
             );
             return Err(ErrorCode::CoordinatorLoadInProgress);
         }

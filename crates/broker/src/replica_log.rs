@@ -55,7 +55,7 @@ impl ShardLog for ReplicaLog {
     }
 
     fn append(&self, leader_epoch: i32, batch: Bytes, verified: Verified) -> Result<i64, LogError> {
-        let invalid = || LogError::Invalid("not a batch".to_owned());
+        let invalid = || LogError::Invalid("invalid record batch".to_owned());
         let batch = StampedBatch::new(&batch).ok().flatten().ok_or_else(invalid)?;
         let batch = ValidBatch { batch, log_append_time: -1 };
         let now_ms = self.env.clock().wall_ms();

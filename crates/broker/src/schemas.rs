@@ -111,7 +111,7 @@ impl Unfit {
                 let Some(Records::Bytes(batch)) = &data.records else { continue };
                 let verdict = match request.broker.schema_checks() {
                     Some(checks) => checks.check(rules.clone(), batch.clone()).await,
-                    None => Err("this broker has no registry of schemas".to_owned()),
+                    None => Err("this broker has no Schema Registry configured".to_owned()),
                 };
                 if !matches!(&verdict, Ok(faults) if faults.is_empty()) {
                     batches.insert((position, partition), verdict);
@@ -139,7 +139,7 @@ impl Unfit {
             }
             // Clients try that again.
             Err(error) => {
-                let message = format!("the records cannot be checked now: {error}");
+                let message = format!("schema validation is currently unavailable: {error}");
                 (ErrorCode::RequestTimedOut, message, &[][..])
             }
         };

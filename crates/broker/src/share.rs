@@ -23,5 +23,5 @@ pub(crate) use fetch::{FetchAsk, Found};
 pub(crate) use persister::{Attempts, ask_coordinators};
 pub(crate) use settings::is_enabled;
 pub(crate) use state::{StateCall, coordinator, state_key};
-pub(crate) use state_request::StateQuestions;
+pub(crate) use state_request::StateRequests;
 pub(crate) use table::Shares;

@@ -22,7 +22,7 @@ use crate::fetch_session::FetchSessions;
 use crate::groups;
 use crate::lag::KnownTimes;
 use crate::loggers::Loggers;
-use crate::other_brokers::Questions;
+use crate::other_brokers::RemoteRequests;
 use crate::producer_ids::ProducerIds;
 use crate::schemas::SchemaChecks;
 use crate::share::{self, Shares};
@@ -85,7 +85,7 @@ pub struct Broker {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) controller: Arc<dyn ToController>,
     pub(crate) peers: Peers,
-    pub(crate) questions: Questions,
+    pub(crate) questions: RemoteRequests,
     pub(crate) loggers: Arc<Loggers>,
     pub(crate) auto_creation: AutoCreation,
     pub(crate) streams_topics: StreamsTopics,
@@ -120,7 +120,8 @@ pub(crate) struct Failures {
 }
 
 impl Broker {
-    /// Makes a broker. It serves the connections that a [`BrokerDoor`](crate::BrokerDoor) gives it.
+    /// Makes a broker. It serves the connections that a [`BrokerHandler`](crate::BrokerHandler)
+    /// gives it.
     pub fn new(parts: BrokerParts) -> Arc<Self> {
         let telemetry_max_bytes = parts.config.load().node.telemetry_max_bytes;
         let slots = parts.config.load().fetch.max_incremental_fetch_session_cache_slots;
@@ -146,7 +147,7 @@ impl Broker {
             replicas: parts.replicas,
             controller: parts.controller,
             peers: parts.peers,
-            questions: Questions::default(),
+            questions: RemoteRequests::default(),
             loggers: parts.loggers,
             auto_creation: AutoCreation::default(),
             streams_topics: StreamsTopics::default(),

@@ -122,13 +122,13 @@ async fn create(broker: &Broker, topics: Vec<CreatableTopic>) -> Vec<(Str, Strin
                     let told = topic.error_message.filter(|message| !message.is_empty());
                     let text = || error.map_or("", ErrorCode::text).to_owned();
                     let message = told.map_or_else(text, |message| message.to_string());
-                    tracing::warn!("internal topic {} is not created: {message}", &*topic.name);
+                    tracing::warn!("cannot create internal topic {}: {message}", &*topic.name);
                     failures.push((topic.name.detach(), message));
                 }
             }
             failures
         }
-        Ok(_) => all("the controller answered something else".to_owned()),
+        Ok(_) => all("unexpected response type from the controller".to_owned()),
         Err(error) => all(error.to_string()),
     }
 }

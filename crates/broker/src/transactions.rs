@@ -66,7 +66,9 @@ impl Broker {
                         let _ = self.transactions.call_shard(origin.partition, allocated).await;
                     }
                     // The shard soon looks again for transactions that take too long.
-                    Err(error) => tracing::warn!("no producer id to end a transaction: {error}"),
+                    Err(error) => tracing::warn!(
+                        "cannot allocate a producer ID to end a transaction: {error}"
+                    ),
                 }
             }
         }

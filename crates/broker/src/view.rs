@@ -74,7 +74,10 @@ impl View {
             biased;
             () = caught_up => {}
             () = env.sleep(CATCH_UP_MAX) => {
-                tracing::warn!(committed, "replicas are slow to follow the cluster's metadata");
+                tracing::warn!(
+                    committed,
+                    "timed out waiting for this broker to apply the committed metadata"
+                );
             }
         }
     }

@@ -133,7 +133,10 @@ impl Active {
             return Ok(());
         }
         if let Err(fault) = self.machine.verify(&records) {
-            error!(%fault, "the controller decided on records that contradict the metadata");
+            error!(
+                %fault,
+                "the controller generated records that are inconsistent with the metadata"
+            );
             return Err(AppendFailure::Impossible(Error::standard(Reason::UnknownServerError)));
         }
         let batch_len = if is_atomic { records.len() } else { RECORDS_PER_BATCH_MAX };
@@ -148,7 +151,7 @@ impl Active {
         let encode = |record: &MetadataRecord| record.encode(record_version(record, version));
         let encoded: Result<Vec<Bytes>, _> = records.iter().map(encode).collect();
         let encoded = encoded.map_err(|fault| {
-            error!(%fault, "the controller decided on a record that cannot be written");
+            error!(%fault, "the controller generated a record that cannot be encoded");
             AppendFailure::Impossible(Error::standard(Reason::UnknownServerError))
         })?;
         let appended = match self.quorum.append(self.epoch, encoded).await {

@@ -200,7 +200,7 @@ impl BrokerWatch {
         };
         let context = RequestContext::of_this_node(HEARTBEAT_VERSION);
         if self.active.send(request.into(), context).await.is_ok() {
-            info!(broker = id, "told the active controller that a broker's process has ended");
+            info!(broker = id, "notified the active controller that a broker's process has exited");
             // At Apache Kafka's controller each of these requests keeps the broker's next process out.
             self.env.sleep(TOLD_PAUSE).await;
         }
@@ -245,7 +245,7 @@ impl Handle {
         let fenced = self.ask(None, move |ctx| {
             let decision = ctx.machine.fence_ended_broker(id, epoch)?;
             if !decision.records.is_empty() {
-                info!(broker = id, "fencing a broker whose process has ended");
+                info!(broker = id, "fencing a broker whose process has exited");
             }
             Ok(decision)
         });
@@ -267,7 +267,10 @@ impl Handle {
         let fenced = self.ask(None, move |ctx| {
             let decision = ctx.machine.fence_unreachable_broker(id, epoch, ctx.arrived)?;
             if !decision.records.is_empty() {
-                info!(broker = id, "fencing a broker that is silent and cannot be reached");
+                info!(
+                    broker = id,
+                    "fencing a broker that is unreachable and has stopped sending heartbeats"
+                );
             }
             Ok(decision)
         });

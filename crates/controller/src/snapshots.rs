@@ -19,7 +19,7 @@ impl SnapshotSource for Metadata {
         let records =
             records.map(move |record| match record.encode(record_version(&record, version)) {
                 Ok(bytes) => bytes,
-                Err(error) => unreachable!("a record that was read cannot be written: {error}"),
+                Err(error) => unreachable!("cannot re-encode a metadata record: {error}"),
             });
         Some(SnapshotImage {
             end_offset: provenance.last_contained_offset + 1,

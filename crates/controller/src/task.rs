@@ -92,7 +92,7 @@ impl ControllerTask {
                 Ok(()) => {}
                 Err(AppendFailure::NotLeader) => self.step_down().await,
                 Err(AppendFailure::Impossible(error)) => {
-                    error!(%error, "the controller cannot go on");
+                    error!(%error, "the controller has failed");
                     self.step_down().await;
                 }
                 Err(AppendFailure::Stopped) => break,
@@ -110,7 +110,7 @@ impl ControllerTask {
         if took > HELD_UP_MAX
             && let Some(active) = &mut self.active
         {
-            warn!(?took, "the controller was held up");
+            warn!(?took, "the controller stalled; extending broker sessions");
             active.machine.excuse_brokers(Millis::try_from(took.as_millis()).unwrap_or(0));
         }
     }
@@ -153,14 +153,14 @@ impl ControllerTask {
         let decision = decision.map_err(AppendFailure::Impossible)?;
         let count = decision.records.len();
         active.append(decision.records, decision.is_atomic).await?;
-        info!(epoch = change.epoch, records = count, "active controller");
+        info!(epoch = change.epoch, records = count, "became the active controller");
         Ok(())
     }
 
     /// Leaves the epoch to another leader: this node cannot write in it any more.
     async fn step_down(&mut self) {
         if let Some(active) = self.active.take() {
-            warn!(epoch = active.epoch, "giving up as the active controller");
+            warn!(epoch = active.epoch, "resigning as the active controller");
             self.quorum.resign(active.epoch).await;
             active.end(None);
         }
@@ -209,7 +209,7 @@ impl ControllerTask {
         let Some(active) = &mut self.active else { return Ok(()) };
         let now = self.env.now();
         if let Some(decision) = active.machine.fence_one_stale_broker(self.stopwatch.at(now)) {
-            info!(broker = decision.response, "fencing a broker not heard of for too long");
+            info!(broker = decision.response, "fencing a broker whose session has expired");
             active.append(decision.records, decision.is_atomic).await?;
         }
         if self.timers.is_balance_due(now) {
@@ -234,7 +234,7 @@ impl ControllerTask {
             let wall_ms = self.env.clock().wall_ms();
             let decision = active.machine.remove_expired_delegation_tokens(wall_ms);
             if decision.response > 0 {
-                info!(count = decision.response, "delegation tokens have expired");
+                info!(count = decision.response, "removing expired delegation tokens");
             }
             active.append(decision.records, decision.is_atomic).await?;
             self.timers.removed_tokens(now);
@@ -269,7 +269,7 @@ async fn elect(active: &mut Active, decision: Decision<bool>) -> Result<bool, Ap
     let count = decision.records.len();
     active.append(decision.records, decision.is_atomic).await?;
     if count > 0 {
-        info!(count, "elected leaders");
+        info!(count, "elected partition leaders");
     }
     Ok(decision.response)
 }

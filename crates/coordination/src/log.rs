@@ -61,25 +61,25 @@ pub trait ShardLog: Send + Sync + Debug + 'static {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     /// This broker does not lead the partition, or not in that leader epoch.
-    #[error("the partition is led elsewhere or in another epoch")]
+    #[error("this broker is not the partition leader in this epoch")]
     NotLeader,
     /// The partition does not exist here.
-    #[error("no such partition")]
+    #[error("unknown topic or partition")]
     UnknownPartition,
     /// Fewer replicas are in sync than `min.insync.replicas` asks for.
-    #[error("too few replicas are in sync")]
+    #[error("not enough in-sync replicas")]
     NotEnoughReplicas,
     /// The records were not replicated in time.
     #[error("the records were not replicated in time")]
     TimedOut,
     /// The batch is larger than the log takes.
-    #[error("the batch is larger than the log takes")]
+    #[error("the batch exceeds the maximum batch size of the log")]
     TooLarge,
     /// A newer producer writes in the transaction.
-    #[error("a newer producer writes in the transaction")]
+    #[error("the producer is fenced by a newer producer epoch")]
     InvalidProducerEpoch,
     /// A newer transaction coordinator wrote already.
-    #[error("a newer transaction coordinator wrote already")]
+    #[error("the transaction coordinator is fenced by a newer coordinator epoch")]
     TransactionCoordinatorFenced,
     /// The records are not part of an open transaction.
     #[error("the records are not part of an open transaction")]

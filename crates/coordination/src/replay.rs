@@ -75,7 +75,7 @@ impl<S: Shard> Replay<S> {
     fn replay(&mut self, bytes: &Bytes, high_watermark: i64, now_ms: i64) -> Result<(), String> {
         for batch in records::batches(bytes) {
             let batch =
-                batch.map_err(|error| format!("behind offset {}: {error}", self.next_offset))?;
+                batch.map_err(|error| format!("after offset {}: {error}", self.next_offset))?;
             // The shard forgets how to take back records that are committed.
             self.shard.committed(high_watermark);
             self.replay_batch(bytes, &batch, now_ms).map_err(|error| {
@@ -130,7 +130,13 @@ impl<S: Shard> Replay<S> {
             // As it is stored: it has the name of the group, or the transactional id.
             let key = key[..key.len().min(KEY_SHOWN_MAX)].escape_ascii();
             let (shard, offset) = (&self.name, record.offset);
-            tracing::error!(shard, offset, %key, reason, "a record cannot be read and is left out");
+            tracing::error!(
+                shard,
+                offset,
+                %key,
+                reason,
+                "skipping an unreadable coordinator record"
+            );
         }
     }
 }

@@ -139,7 +139,7 @@ impl<S: Shard> Standby<S> {
             }
             Err(reason) => {
                 let (topic, partition) = (S::TOPIC, self.partition);
-                tracing::debug!(topic, partition, reason, "the standby shard begins again later");
+                tracing::debug!(topic, partition, reason, "standby replay failed; retrying later");
                 *state = State::Paused(now + RETRY_PAUSE);
                 false
             }
@@ -166,7 +166,7 @@ impl<S: Shard> Standby<S> {
         let replay = replay.advance(common, bytes, high_watermark).await?;
         match replay.has_seen_all_below(replay.next_offset) {
             true => Ok(Box::new(replay)),
-            false => Err("compaction has taken records that were not replayed".to_owned()),
+            false => Err("compaction removed records that were not yet replayed".to_owned()),
         }
     }
 }

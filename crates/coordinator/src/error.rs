@@ -15,16 +15,16 @@ pub enum Error {
     #[error("the coordinator is not available")]
     CoordinatorNotAvailable,
     /// A newer producer writes in the transaction.
-    #[error("a newer producer writes in the transaction")]
+    #[error("the producer is fenced by a newer producer epoch")]
     InvalidProducerEpoch,
     /// A newer transaction coordinator has ended the transaction.
-    #[error("a newer transaction coordinator wrote already")]
+    #[error("the transaction coordinator is fenced by a newer coordinator epoch")]
     TransactionCoordinatorFenced,
     /// The partition has no open transaction of the producer.
     #[error("the records are not part of an open transaction")]
     InvalidTxnState,
     /// The log refuses the records, also when they are sent again.
-    #[error("the log refuses the records")]
+    #[error("the log rejected the records")]
     UnknownServerError,
 }
 

@@ -15,13 +15,13 @@ pub trait StoredRecord: Sized + Send + 'static {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// The bytes end early or hold impossible values.
-    #[error("not a coordinator's record: {0}")]
+    #[error("invalid coordinator record: {0}")]
     Malformed(#[from] DecodeError),
     /// Every record of a coordinator has a key.
-    #[error("a coordinator's record has no key")]
+    #[error("the coordinator record has no key")]
     NoKey,
     /// The value's version is negative or newer than this program.
-    #[error("version {version} of record type {record_type} is not known")]
+    #[error("unknown version {version} of record type {record_type}")]
     UnknownVersion {
         /// The first field of the key.
         record_type: i16,

@@ -62,7 +62,7 @@ impl Program {
     pub async fn wait(mut self, limit: Duration) -> io::Result<ExitStatus> {
         self.input = None;
         let Some(mut child) = self.child.take() else {
-            return Err(io::Error::other("the program has ended"));
+            return Err(io::Error::other("the process has exited"));
         };
         let mut ended = Handle::current().spawn_blocking(move || child.wait());
         let ended = match tokio::time::timeout(limit, &mut ended).await {
@@ -80,7 +80,7 @@ impl Program {
 fn refuse_if_open_to_all(path: &Path) -> io::Result<()> {
     for path in [Some(path), path.parent()].into_iter().flatten() {
         if !path.as_os_str().is_empty() && std::fs::metadata(path)?.permissions().mode() & 2 != 0 {
-            let text = format!("everybody may change {}: chmod o-w", path.display());
+            let text = format!("{} is world-writable; fix it with chmod o-w", path.display());
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
         }
     }
@@ -88,7 +88,7 @@ fn refuse_if_open_to_all(path: &Path) -> io::Result<()> {
 }
 
 fn pipes(child: &mut Child) -> io::Result<(Sender, Receiver, Receiver)> {
-    let missing = || io::Error::other("there is no pipe");
+    let missing = || io::Error::other("the child process has no pipe for its standard streams");
     let input = OwnedFd::from(child.stdin.take().ok_or_else(missing)?);
     let output = OwnedFd::from(child.stdout.take().ok_or_else(missing)?);
     let errors = OwnedFd::from(child.stderr.take().ok_or_else(missing)?);

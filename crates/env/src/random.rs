@@ -92,7 +92,7 @@ fn fill_from_os(buf: &mut [u8]) {
             Ok(got) => filled += got,
             Err(rustix::io::Errno::INTR) => {}
             // Every supported kernel has this call. Without random numbers, ids would collide.
-            Err(error) => panic!("the system has no source of randomness: {error}"),
+            Err(error) => panic!("cannot read from the system's random number generator: {error}"),
         }
     }
 }

@@ -6,32 +6,32 @@ use wire::Str;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The group id is empty (kafka-semantics 89).
-    #[error("the group id is empty")]
+    #[error("the group ID is empty")]
     InvalidGroupId,
     /// The session timeout is outside `group.min.session.timeout.ms` and
     /// `group.max.session.timeout.ms` (kafka-semantics 90).
-    #[error("the session timeout is outside what the broker allows")]
+    #[error("the session timeout is outside the range that the broker allows")]
     InvalidSessionTimeout,
     /// The member has to join again with the id in the answer (kafka-semantics 91).
-    #[error("the member must join again with the member id it was given")]
+    #[error("the member must rejoin with its assigned member ID")]
     MemberIdRequired,
     /// No such member, or no such group for a request of a member (kafka-semantics 92).
-    #[error("the group does not know the member")]
+    #[error("unknown member ID")]
     UnknownMemberId,
     /// Another member took over the group instance id (kafka-semantics 99).
-    #[error("another member uses the group instance id")]
+    #[error("another member uses the same group.instance.id")]
     FencedInstanceId,
     /// The generation is not the group's current one (kafka-semantics 102, 104, 112).
-    #[error("the generation is not the group's current one")]
+    #[error("the generation ID is not the group's current generation")]
     IllegalGeneration,
     /// The group is rebalancing, and the member has to join again (kafka-semantics 102, 104, 112).
     #[error("the group is rebalancing")]
     RebalanceInProgress,
     /// The protocol type or the protocols do not fit the group's (kafka-semantics 93).
-    #[error("the member's protocols do not fit those of the group")]
+    #[error("the member's protocols are incompatible with those of the group")]
     InconsistentGroupProtocol,
     /// `group.max.size` members are there already (kafka-semantics 101).
-    #[error("the group has as many members as it may have")]
+    #[error("the group has reached its maximum size")]
     GroupMaxSizeReached,
     /// No such group (kafka-semantics 112, 120). The text is Apache Kafka's: DescribeGroups
     /// carries it.
@@ -42,16 +42,16 @@ pub enum Error {
     #[error("Group {0} is not a classic group.")]
     NotClassicGroup(Str),
     /// The group has members (kafka-semantics 120).
-    #[error("the group has members")]
+    #[error("the group is not empty")]
     NonEmptyGroup,
     /// A member is subscribed to the topic whose offsets the request deletes (kafka-semantics 120).
     #[error("the group is subscribed to the topic")]
     GroupSubscribedToTopic,
     /// The metadata of a commit is longer than `offset.metadata.max.bytes` (kafka-semantics 114).
-    #[error("the offset's metadata is too long")]
+    #[error("the offset metadata is too large")]
     OffsetMetadataTooLarge,
     /// A transaction that is still open has a newer offset (kafka-semantics 117).
-    #[error("an open transaction holds a newer offset")]
+    #[error("an open transaction has a pending offset commit")]
     UnstableOffsetCommit,
     /// No such consumer group (kafka-semantics 124). The texts from here on are Apache Kafka's:
     /// answers carry them.
@@ -103,7 +103,7 @@ pub enum Error {
     #[error("The share group has reached its maximum capacity of {0} members.")]
     ShareGroupFull(usize),
     /// The epoch is not the member's (kafka-semantics 113).
-    #[error("the member epoch is not the one that the group knows")]
+    #[error("the member epoch is stale")]
     StaleMemberEpoch,
     /// A member of a consumer group needs a newer version of the request (kafka-semantics 113).
     #[error(
@@ -111,6 +111,6 @@ pub enum Error {
     )]
     UnsupportedVersion,
     /// The records of the request could not be written.
-    #[error("the group's state could not be written: {0}")]
+    #[error("cannot write the group state: {0}")]
     Write(#[from] coordinator::Error),
 }

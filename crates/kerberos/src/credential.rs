@@ -26,7 +26,8 @@ pub(crate) fn credential(identity: &Identity, usage: CredUsage) -> Result<Cred, 
     let mut store: Vec<(&CStr, CString)> = Vec::new();
     let mut put = |key, value: &str| {
         let value = CString::new(value);
-        let value = value.map_err(|_| KerberosError::Library("a NUL in a name".to_owned()))?;
+        let value = value
+            .map_err(|_| KerberosError::Library("a name contains a NUL character".to_owned()))?;
         store.push((key, value));
         Ok::<_, KerberosError>(())
     };

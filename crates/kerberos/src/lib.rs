@@ -24,15 +24,17 @@ pub use missing::{Acceptor, Initiator};
 pub enum KerberosError {
     /// The feature is missing.
     #[error(
-        "this build of Ottla has no Kerberos (GSSAPI): choose another SASL mechanism, or build it \
-         with `cargo build --release --features kerberos`"
+        "this build of Ottla does not include Kerberos (GSSAPI): choose another SASL mechanism, \
+         or build with `cargo build --release --features kerberos`"
     )]
     NotBuiltIn,
     /// A rule for short names cannot be read.
     #[error("sasl.kerberos.principal.to.local.rules: {0}")]
     Rule(#[from] InvalidRule),
     /// A client got no ticket with its keys.
-    #[error("Kerberos: no ticket with the keys in {keytab} (`klist -k` lists them): {why}")]
+    #[error(
+        "Kerberos: cannot obtain a ticket with keytab {keytab} (`klist -k` lists its keys): {why}"
+    )]
     Keys { keytab: String, why: String },
     /// The library has no key or no ticket.
     #[error("Kerberos: {0}")]

@@ -150,7 +150,8 @@ impl Initiator {
             Step::Offer => {
                 let offer = self.context.unwrap(message)?;
                 if offer.first().is_none_or(|layers| layers & NO_LAYER == 0) {
-                    let text = "the server insists on a security layer, which Kafka does not have";
+                    let text =
+                        "the server requires a SASL security layer, which Kafka does not support";
                     return Err(KerberosError::Library(text.to_owned()));
                 }
                 self.step = Step::Over;

@@ -30,7 +30,7 @@ pub enum Error {
     },
     /// The disk has less free space than is to be kept free, so nothing of clients is appended.
     #[error(
-        "log directory {} has {free} bytes left, and {min_free} are kept free; delete records or \
+        "log directory {} has {free} bytes free, and {min_free} are reserved; delete records or \
          topics, shorten the retention, or lower log.dirs.min.free.bytes",
         dir.display()
     )]
@@ -74,7 +74,8 @@ pub enum Error {
     },
     /// The offset lies outside of the log.
     #[error(
-        "offset {offset} is out of range: the log goes from {log_start_offset} to {log_end_offset}"
+        "offset {offset} is out of range: the log start offset is {log_start_offset} and the log \
+         end offset is {log_end_offset}"
     )]
     OffsetOutOfRange {
         /// What was asked for.
@@ -85,7 +86,7 @@ pub enum Error {
         log_end_offset: i64,
     },
     /// One append is larger than a segment may become (`RECORD_LIST_TOO_LARGE`).
-    #[error("an append of {size} bytes exceeds segment.bytes, {segment_bytes}")]
+    #[error("an append of {size} bytes exceeds segment.bytes ({segment_bytes})")]
     AppendTooLarge {
         /// Bytes to append.
         size: usize,
@@ -94,7 +95,7 @@ pub enum Error {
     },
     /// A batch does not continue the log: its offsets lie below the end of the log, or are not
     /// in order.
-    #[error("a batch at offset {offset} does not continue a log that ends at {expected}")]
+    #[error("cannot append a batch at offset {offset}: the log end offset is {expected}")]
     UnexpectedOffset {
         /// First offset of the batch.
         offset: i64,
@@ -102,12 +103,12 @@ pub enum Error {
         expected: i64,
     },
     /// Bytes to append are not a sequence of batches.
-    #[error("a batch to append is invalid: {0}")]
+    #[error("cannot append an invalid batch: {0}")]
     InvalidBatch(#[from] records::Error),
     /// Another process uses the log directory.
     #[error(
-        "{0}; two nodes cannot share a log directory: stop the other one, or choose another \
-         log.dirs"
+        "{0}; two nodes cannot share a log directory: stop the other node, or give each node its \
+         own log.dirs"
     )]
     Locked(LockError),
     /// A log directory belongs to another cluster or node, or is there twice.
@@ -126,8 +127,8 @@ pub enum Error {
     },
     /// A log directory has replicas but no `meta.properties`, so it cannot be told whose they are.
     #[error(
-        "{} holds replicas but no meta.properties, so it cannot be told which cluster they belong \
-         to; put the file back, or choose an empty directory",
+        "{} contains replicas but no meta.properties, so their cluster is unknown; restore the \
+         file, or move the directory aside and keep it",
         dir.display()
     )]
     NoIdentity {
@@ -135,7 +136,7 @@ pub enum Error {
         dir: PathBuf,
     },
     /// There is a replica of this partition already.
-    #[error("{} exists already", path.display())]
+    #[error("{} already exists", path.display())]
     Exists {
         /// Its directory.
         path: PathBuf,
@@ -150,7 +151,7 @@ fn advice(error: &io::Error) -> &'static str {
             "; if systemd starts the node, add the directory to ReadWritePaths with `systemctl edit`"
         }
         io::ErrorKind::PermissionDenied => {
-            "; the directory has to belong to the user that runs the node"
+            "; the directory must be owned by the user that runs the node"
         }
         _ => "",
     }
@@ -189,7 +190,7 @@ mod tests {
     fn a_directory_that_cannot_be_written_comes_with_advice() {
         for (kind, advice) in [
             (io::ErrorKind::ReadOnlyFilesystem, "ReadWritePaths"),
-            (io::ErrorKind::PermissionDenied, "belong to the user"),
+            (io::ErrorKind::PermissionDenied, "owned by the user"),
         ] {
             let error = Error::io("/data")(kind.into()).to_string();
             assert!(error.starts_with("/data: ") && error.contains(advice), "{error}");

@@ -11,22 +11,23 @@ pub(crate) type Result<T, E = ReplayError> = std::result::Result<T, E>;
 /// continue with an incomplete image.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
-    #[error("no topic with id {0}")]
+    #[error("no topic with ID {0}")]
     UnknownTopicId(Uuid),
     #[error("no topic named {0}")]
     UnknownTopicName(String),
     /// The topic exists already, with this or another id.
-    #[error("topic {name} exists already with id {id}")]
+    #[error("topic {name} already exists with ID {id}")]
     DuplicateTopic {
         name: String,
         /// The id of the existing topic.
         id: Uuid,
     },
-    #[error("no partition {index} of the topic with id {topic_id}")]
+    #[error("the topic with ID {topic_id} has no partition {index}")]
     UnknownPartition { topic_id: Uuid, index: i32 },
     /// Partitions must be numbered from 0 without gaps.
     #[error(
-        "partition {index} of the topic with id {topic_id} would leave a gap after {count} partitions"
+        "partition {index} of the topic with ID {topic_id} would leave a gap after {count} \
+         partitions"
     )]
     PartitionGap {
         topic_id: Uuid,
@@ -44,7 +45,7 @@ pub enum ReplayError {
         /// The broker epoch in the record.
         epoch: i64,
     },
-    #[error("no access control entry with id {0}")]
+    #[error("no ACL with ID {0}")]
     UnknownAcl(Uuid),
     /// A field has an undefined value.
     #[error("unknown {field} {value}")]

@@ -129,7 +129,9 @@ impl Loader {
         match record {
             MetadataRecord::BeginTransaction(_) => {
                 if self.transaction.is_some() {
-                    return Err(ReplayError::Transaction("a transaction begins inside another"));
+                    return Err(ReplayError::Transaction(
+                        "a metadata transaction begins inside another transaction",
+                    ));
                 }
                 self.transaction = Some(Transaction { before: self.delta.clone() });
                 Ok(())
@@ -150,7 +152,7 @@ impl Loader {
 
     fn take_transaction(&mut self) -> Result<Transaction, ReplayError> {
         let ended = self.transaction.take();
-        ended.ok_or(ReplayError::Transaction("a transaction ends that never began"))
+        ended.ok_or(ReplayError::Transaction("a metadata transaction ends without having begun"))
     }
 
     fn take_delta(&mut self) -> Delta {

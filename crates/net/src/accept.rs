@@ -12,7 +12,7 @@ use crate::foreign::{Foreign, answer_http};
 use crate::handler::{Connection, Transfers};
 use crate::open_connections::{Registration, Shard};
 use crate::server::Shared;
-use crate::strangers::Place;
+use crate::strangers::Slot;
 
 /// The pause after the system has refused to accept a connection.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -54,8 +54,8 @@ async fn admit(
     {
         tracing::warn!(
             listener = %shared.listeners[listener], more,
-            "a connection waits until another one ends: there are as many as max.connections or \
-             the system's limit of open files allows"
+            "connection limit reached (max.connections or the open file limit); new connections \
+             wait until one closes"
         );
     }
     let admitted = match shared.admission.admit(listener, peer.ip()).await {
@@ -74,12 +74,16 @@ async fn admit(
     } else {
         let detached = match socket.detach() {
             Ok(detached) => detached,
-            Err(error) => return tracing::debug!(%peer, "lost a connection: {error}"),
+            Err(error) => {
+                return tracing::debug!(%peer, "cannot set up an accepted connection: {error}");
+            }
         };
         target.executor.spawn("connection", async move {
             match detached.attach() {
                 Ok(socket) => run(shared, registration, socket).await,
-                Err(error) => tracing::debug!(%peer, "lost a connection: {error}"),
+                Err(error) => {
+                    tracing::debug!(%peer, "cannot set up an accepted connection: {error}")
+                }
             }
         })
     };
@@ -92,12 +96,12 @@ fn refuse(shared: &Arc<Shared>, shard: &Shard, listener: usize, socket: Socket, 
         match refusal {
             Refusal::TooMany(bound) => tracing::info!(
                 listener = %name, %peer, more,
-                "closed a connection: its address has {bound} already (max.connections.per.ip)"
+                "closed a connection: its IP address already has {bound} connections \
+                 (max.connections.per.ip)"
             ),
             Refusal::TooFast(_) => tracing::info!(
                 listener = %name, %peer, more,
-                "closed a connection: its address opens more than its quota allows \
-                 (connection_creation_rate)"
+                "closed a connection: its IP address exceeded the connection_creation_rate quota"
             ),
         }
     }
@@ -119,7 +123,9 @@ async fn run(shared: Arc<Shared>, registration: Registration, socket: Socket) {
         None => (socket.split(), None),
         Some(acceptor) => match acceptor.accept(socket) {
             Ok((reader, writer, tls)) => ((reader, writer), Some(tls)),
-            Err(error) => return tracing::warn!(listener = %name, %peer, "no TLS: {error}"),
+            Err(error) => {
+                return tracing::warn!(listener = %name, %peer, "cannot start TLS: {error}");
+            }
         },
     };
     let state = shared.handler.connected(peer, &name);
@@ -154,7 +160,8 @@ async fn serve(shared: &Shared, served: &mut Served) -> End {
             }
             () = &mut over => {
                 served.counters().strangers_closed.add(1);
-                return End::ByHandler(format!("no login within {} s", LOGIN_MAX.as_secs()));
+                let seconds = LOGIN_MAX.as_secs();
+                return End::ByHandler(format!("not authenticated within {seconds} s"));
             }
         }
         drop(place);
@@ -163,7 +170,7 @@ async fn serve(shared: &Shared, served: &mut Served) -> End {
 }
 
 /// Counts a connection among those that wait for a login. Too many of them close the oldest.
-fn place<'a>(shared: &'a Shared, served: &Served) -> Place<'a> {
+fn place<'a>(shared: &'a Shared, served: &Served) -> Slot<'a> {
     let member = served.member();
     let max = shared.admission.limits().strangers_max;
     let (place, is_full) = shared.strangers.enter(served.context.id, member, max);
@@ -172,7 +179,8 @@ fn place<'a>(shared: &'a Shared, served: &Served) -> Place<'a> {
         if let Some(more) = shared.gate.pass(shared.env.clock()) {
             tracing::warn!(
                 more,
-                "closed a connection: more than {max} wait for a login, and it did so longest"
+                "closed the oldest unauthenticated connection: more than {max} are waiting to \
+                 authenticate"
             );
         }
     }
@@ -187,7 +195,12 @@ fn report(shared: &Shared, served: &Served, end: &End) {
         End::Io(error) if served.context.tls.as_ref().is_some_and(|tls| !tls.is_known()) => {
             counters.handshakes_failed.add(1);
             let Some(more) = shared.gate.pass(shared.env.clock()) else { return };
-            tracing::info!(%listener, %peer, more, "closed a connection: no TLS: {error}");
+            tracing::info!(
+                %listener,
+                %peer,
+                more,
+                "closed a connection: TLS handshake failed: {error}"
+            );
         }
         End::Io(error) => tracing::debug!(%listener, %peer, "connection lost: {error}"),
         End::ByHandler(reason) => {
@@ -196,7 +209,11 @@ fn report(shared: &Shared, served: &Served, end: &End) {
         }
         End::Panic(message) => {
             counters.handler_panics.add(1);
-            tracing::error!(%listener, %peer, "closed a connection: its request panicked: {message}");
+            tracing::error!(
+                %listener,
+                %peer,
+                "closed a connection: the request handler panicked: {message}"
+            );
         }
         End::BadLength(length) => {
             counters.bad_lengths.add(1);
@@ -204,8 +221,8 @@ fn report(shared: &Shared, served: &Served, end: &End) {
             let bound = shared.limits.request_bytes_max;
             tracing::warn!(
                 %listener, %peer, more,
-                "closed a connection: it announced a request of {length} bytes, \
-                 0 to {bound} are allowed (socket.request.max.bytes)"
+                "closed a connection: request size {length} is outside the allowed range of 0 to \
+                 {bound} bytes (socket.request.max.bytes)"
             );
         }
         End::TooLong { api_key, length, max } => {
@@ -213,18 +230,18 @@ fn report(shared: &Shared, served: &Served, end: &End) {
             let Some(more) = shared.gate.pass(shared.env.clock()) else { return };
             tracing::warn!(
                 %listener, %peer, more,
-                "closed a connection: it announced a request of {length} bytes with API key \
-                 {api_key}, of which {max} are allowed"
+                "closed a connection: request size {length} exceeds the limit of {max} bytes for \
+                 API key {api_key}"
             );
         }
         End::Foreign(foreign) => {
             counters.foreign_protocols.add(1);
             let Some(more) = shared.gate.pass(shared.env.clock()) else { return };
             let what = match foreign {
-                Foreign::Http => "it speaks HTTP",
+                Foreign::Http => "received an HTTP request on a Kafka listener",
                 Foreign::Tls => {
-                    "it speaks TLS, and this listener is PLAINTEXT; is security.protocol of the \
-                     client SSL or SASL_SSL?"
+                    "received a TLS handshake on a listener without TLS; check the client's \
+                     security.protocol"
                 }
             };
             tracing::warn!(%listener, %peer, more, "closed a connection: {what}");

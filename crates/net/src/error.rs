@@ -8,7 +8,7 @@ use crate::SecurityProtocol;
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// A listener asks for what this version does not speak.
-    #[error("listener {listener} asks for {protocol} and has no key")]
+    #[error("listener {listener} uses {protocol} but has no TLS certificate and private key")]
     Unsupported {
         /// The listener's name.
         listener: String,
@@ -25,7 +25,7 @@ pub enum StartError {
         source: ListenError,
     },
     /// A data thread ended while the server started on it.
-    #[error("the data thread of listener {listener} is gone")]
+    #[error("the data thread of listener {listener} has stopped")]
     ThreadGone {
         /// The listener's name.
         listener: String,

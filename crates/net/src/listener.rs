@@ -82,7 +82,7 @@ pub enum SecurityProtocol {
 
 /// A name that is none of Kafka's security protocols.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no security protocol; there are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")]
+#[error("{0:?} is not a valid security protocol; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")]
 pub struct UnknownSecurityProtocol(pub String);
 
 impl FromStr for SecurityProtocol {

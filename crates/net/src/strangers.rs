@@ -13,7 +13,7 @@ pub(crate) struct Strangers(Mutex<BTreeMap<u64, Arc<Member>>>);
 
 /// The place of one of them. Dropping it gives it back.
 #[derive(Debug)]
-pub(crate) struct Place<'a> {
+pub(crate) struct Slot<'a> {
     strangers: &'a Strangers,
     id: u64,
 }
@@ -21,7 +21,7 @@ pub(crate) struct Place<'a> {
 impl Strangers {
     /// Gives a connection a place. If there are more than `max`, the one that has waited longest is
     /// closed; returns whether that was so.
-    pub(crate) fn enter(&self, id: u64, member: &Arc<Member>, max: usize) -> (Place<'_>, bool) {
+    pub(crate) fn enter(&self, id: u64, member: &Arc<Member>, max: usize) -> (Slot<'_>, bool) {
         let mut waiting = self.lock();
         waiting.insert(id, Arc::clone(member));
         let oldest = if waiting.len() > max { waiting.pop_first() } else { None };
@@ -29,7 +29,7 @@ impl Strangers {
         if let Some((_, member)) = &oldest {
             member.close();
         }
-        (Place { strangers: self, id }, oldest.is_some())
+        (Slot { strangers: self, id }, oldest.is_some())
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Member>>> {
@@ -37,7 +37,7 @@ impl Strangers {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for Slot<'_> {
     fn drop(&mut self) {
         self.strangers.lock().remove(&self.id);
     }

@@ -13,7 +13,9 @@ use crate::error::StartError;
 /// It is not of that form, or its host is unknown.
 pub async fn resolve(env: &Env, setting: &str, listener: &str) -> Result<SocketAddr, StartError> {
     let address = address(listener).ok_or_else(|| {
-        StartError::Unsupported(format!("{setting}: {listener} is not http://host:port"))
+        StartError::Unsupported(format!(
+            "{setting}: {listener} is not a valid listener; expected http://host:port"
+        ))
     })?;
     find(env, setting, address).await
 }
@@ -28,8 +30,10 @@ pub async fn resolve_any(
     listener: &str,
 ) -> Result<(SocketAddr, bool), StartError> {
     let (address, is_tls) = any_address(listener).ok_or_else(|| {
-        let what =
-            format!("{setting}: {listener} is neither http://host:port nor https://host:port");
+        let what = format!(
+            "{setting}: {listener} is not a valid listener; expected http://host:port or \
+                 https://host:port"
+        );
         StartError::Unsupported(what)
     })?;
     Ok((find(env, setting, address).await?, is_tls))

@@ -74,7 +74,7 @@ impl ToLeaders for LeaderConnections {
         let listener = self.listener.clone();
         Box::pin(async move {
             let address = address.ok_or_else(|| {
-                NoAnswer(format!("it is not registered with listener {listener}"))
+                NoAnswer(format!("the leader is not registered with listener {listener}"))
             })?;
             let purpose = Purpose::Replicas(fetcher.number);
             let answer = exchange(&peers, &address, purpose, request, timeout).await;

@@ -105,10 +105,12 @@ pub(crate) fn reconfigure(config: &ArcSwap<ServerConfig>, image: &Image) {
     let own = of(&current.node.node_id.to_string());
     match current.with_dynamic(of(""), own) {
         Ok((changed, unusable)) => {
-            unusable.iter().for_each(|error| tracing::warn!("a setting is not used: {error}"));
+            unusable
+                .iter()
+                .for_each(|error| tracing::warn!("ignoring an invalid dynamic setting: {error}"));
             config.store(Arc::new(changed));
         }
-        Err(error) => tracing::warn!("dynamic settings are not used: {error}"),
+        Err(error) => tracing::warn!("cannot apply dynamic settings: {error}"),
     }
 }
 

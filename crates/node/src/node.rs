@@ -92,14 +92,14 @@ impl Node {
         let ended = tokio::select! {
             biased;
             task = self.env.task_panicked() => {
-                return format!("the task \"{task}\" panicked, which is a fault of this program");
+                return format!("task \"{task}\" panicked; please report this bug in Ottla");
             }
             reason = self.dirs.all_failed() => return reason,
             ended = &mut self.cluster.publisher => ended,
         };
         match (self.cluster.quorum.stopped().await, ended) {
             (Err(error), _) => format!("the metadata log has failed: {error}"),
-            (Ok(()), Ok(error)) => format!("the metadata cannot be followed: {error}"),
+            (Ok(()), Ok(error)) => format!("cannot apply the cluster metadata: {error}"),
             (Ok(()), Err(error)) => error.to_string(),
         }
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use broker::{
-    Broker, BrokerDoor, BrokerParts, Introduction, KRaftVersion, Lifecycle, Loggers, ShutdownOrder,
-    TelemetryReceiver, View,
+    Broker, BrokerHandler, BrokerParts, Introduction, KRaftVersion, Lifecycle, Loggers,
+    ShutdownOrder, TelemetryReceiver, View,
 };
 use client::Security;
 use config::ServerConfig;
@@ -37,7 +37,7 @@ use crate::resources::Resources;
 use crate::{schema_checks, settings};
 
 /// Leaderships are given away before a stop for at most this long.
-const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(5);
+const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// It may take so long to connect to another broker.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
@@ -103,8 +103,8 @@ impl RunningBroker {
         let Some(listeners) = resources.client_server.take() else {
             return Err(StartError::Unsupported("a broker needs a listener".to_owned()));
         };
-        let door = Arc::new(BrokerDoor::new(Arc::clone(&broker)));
-        let server = listen(env, config, listeners, door).await?;
+        let handler = Arc::new(BrokerHandler::new(Arc::clone(&broker)));
+        let server = listen(env, config, listeners, handler).await?;
         tasks.extend(replicate(env, config, &broker, broker_epoch, in_sync, fetching));
         lifecycle.until_unfenced().await;
         broker.start_coordinators();
@@ -127,8 +127,8 @@ impl RunningBroker {
         tokio::select! {
             biased;
             () = leaving => {}
-            () = env.sleep(SHUTDOWN_PATIENCE) => {
-                tracing::warn!("the controller does not let this broker go; stopping all the same");
+            () = env.sleep(CONTROLLED_SHUTDOWN_TIMEOUT) => {
+                tracing::warn!("controlled shutdown timed out; stopping anyway");
             }
         }
         watch.enter(State::ShuttingDown);
@@ -283,7 +283,10 @@ async fn put_broker_together(
     });
     match schema_checks::checks(env, &config.load()) {
         Ok(checks) => checks.into_iter().for_each(|checks| broker.check_schemas_with(checks)),
-        Err(error) => tracing::error!("records are not checked, but refused: {error}"),
+        Err(error) => tracing::error!(
+            "schema validation is unavailable, so records that require it will be rejected: \
+             {error}"
+        ),
     }
     broker.subscribe_client_metrics(&broker.image());
     Assembled { broker, assignments, in_sync: InSync { proposals, leader_changes }, loaded }

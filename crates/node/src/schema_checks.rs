@@ -37,7 +37,9 @@ pub(crate) fn checks(
         (true, None) => return Ok(None),
     };
     let (HostPort { host, port }, is_tls) = any_address(url).ok_or_else(|| {
-        let what = format!("confluent.schema.registry.url: {url} is not http://host:port");
+        let what = format!(
+            "confluent.schema.registry.url: {url} is not a valid URL; expected http://host:port"
+        );
         StartError::Unsupported(what)
     })?;
     // Without a host a listener is on every interface.

@@ -218,9 +218,12 @@ pub fn acceptor(
 /// Takes new keys and certificates for new connections; the old connections go on.
 pub fn renew(acceptor: &tls::Acceptor, listener: &str) {
     match acceptor.renew() {
-        Ok(true) => tracing::info!("listener {listener} has new certificates"),
+        Ok(true) => tracing::info!("reloaded the TLS certificates of listener {listener}"),
         Ok(false) => {}
-        Err(error) => tracing::error!("listener {listener} keeps its old certificates: {error}"),
+        Err(error) => tracing::error!(
+            "cannot reload the TLS certificates of listener {listener}, keeping the previous \
+             ones: {error}"
+        ),
     }
 }
 
@@ -342,8 +345,8 @@ pub(crate) async fn limits(env: &Env, config: &ServerConfig) -> Limits {
                 overrides.insert(address.to_canonical(), limit);
             }
             Err(error) => tracing::warn!(
-                "max.connections.per.ip.overrides: {host} has no address, so it has no bound of \
-                 its own: {error}"
+                "max.connections.per.ip.overrides: cannot resolve {host}, ignoring its limit: \
+                 {error}"
             ),
         }
     }
@@ -386,7 +389,7 @@ pub(crate) async fn limit_addresses(
                     limits.connection_rate_overrides.insert(address.to_canonical(), rate);
                 }
                 Err(error) => {
-                    tracing::warn!("{host} has no address, so its quota limits nobody: {error}");
+                    tracing::warn!("cannot resolve {host}, ignoring its connection quota: {error}");
                 }
             },
         }
@@ -495,7 +498,7 @@ fn settings_of<'a>(
     };
     let (log_config, unusable) = config.topic_defaults.log_config_of_stored(overrides);
     for error in unusable {
-        tracing::warn!(topic, "a stored setting is not used: {error}");
+        tracing::warn!(topic, "ignoring an invalid stored topic setting: {error}");
     }
     Arc::new(TopicSettings::new(&log_config, broker))
 }

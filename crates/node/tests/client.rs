@@ -23,7 +23,7 @@ const CODECS: [Compression; 5] = [
     Compression::Lz4,
     Compression::Zstd,
 ];
-const PATIENCE: Duration = Duration::from_secs(10);
+const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
 async fn start(env: &Env) -> Node {
     let mut settings = StaticConfig::new();
@@ -99,8 +99,8 @@ fn member(cluster: &Cluster, auto_commit_interval: Option<Duration>) -> Consumer
 async fn read(consumer: &mut Consumer, count: usize) -> Vec<ConsumedRecord> {
     let mut all = Vec::new();
     loop {
-        let patience = if all.len() < count { PATIENCE } else { Duration::from_secs(1) };
-        let records = consumer.poll(patience).await.expect("records");
+        let timeout = if all.len() < count { POLL_TIMEOUT } else { Duration::from_secs(1) };
+        let records = consumer.poll(timeout).await.expect("records");
         if records.is_empty() {
             assert_eq!(all.len(), count);
             return all;

@@ -34,7 +34,7 @@ const SETTINGS: Settings = &[
     ("share.coordinator.state.topic.min.isr", "2"),
     ("group.initial.rebalance.delay.ms", "0"),
 ];
-const PATIENCE: Duration = Duration::from_secs(20);
+const POLL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Starts node `id` on host `n{id}`, broker and voter.
 async fn start_node(env: &Env, id: usize, more: Settings) -> Node {
@@ -86,7 +86,7 @@ fn client_of(env: &Env, servers: &str) -> Cluster {
 
 /// The values that a poll brings.
 async fn values(consumer: &mut Consumer) -> Vec<String> {
-    let records = consumer.poll(PATIENCE).await.expect("records");
+    let records = consumer.poll(POLL_TIMEOUT).await.expect("records");
     assert!(!records.is_empty(), "nothing comes any more");
     let value = |record: client::ConsumedRecord| record.value.expect("a value");
     records.into_iter().map(value).map(|it| String::from_utf8_lossy(&it).into_owned()).collect()
@@ -266,7 +266,7 @@ fn share_groups_keep_their_states_on_other_brokers() {
         producer.flush().await;
         let mut seen = BTreeSet::new();
         while seen.len() < 60 {
-            let records = first.poll(PATIENCE).await.expect("records");
+            let records = first.poll(POLL_TIMEOUT).await.expect("records");
             seen.extend(records.into_iter().map(|record| {
                 String::from_utf8_lossy(&record.value.expect("a value")).into_owned()
             }));
@@ -283,7 +283,7 @@ fn share_groups_keep_their_states_on_other_brokers() {
         producer.flush().await;
         let mut next = ShareConsumer::new(cluster, config, true).expect("a member");
         next.subscribe(&[TOPIC]);
-        let records = next.poll(PATIENCE).await.expect("records");
+        let records = next.poll(POLL_TIMEOUT).await.expect("records");
         let values: Vec<_> = records.iter().filter_map(|record| record.value.clone()).collect();
         assert_eq!(values, ["new"]);
         next.commit().await.expect("acknowledged");
@@ -398,7 +398,7 @@ fn share_groups_go_on_when_their_coordinators_die() {
                 let deadline = cluster.env().now() + Duration::from_secs(120);
                 while seen.len() < (round + 1) * 6 {
                     assert!(cluster.env().now() < deadline, "round {round}: {seen:?}");
-                    let records = consumer.poll(PATIENCE).await.expect("records");
+                    let records = consumer.poll(POLL_TIMEOUT).await.expect("records");
                     // Those of the broker that died may fail; their records come again.
                     consumer.take_acknowledged();
                     let value = |record: client::ConsumedRecord| record.value.expect("a value");

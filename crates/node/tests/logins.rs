@@ -206,5 +206,5 @@ fn a_node_that_cannot_know_its_clients_by_kerberos_does_not_start() {
     ]);
     // GSSAPI is what Apache Kafka offers if the settings do not say.
     let refused = requests::check_logins(&config).expect_err("no Kerberos").to_string();
-    assert!(refused.starts_with("listener CLIENTS offers GSSAPI: "), "{refused}");
+    assert!(refused.starts_with("cannot enable GSSAPI on listener CLIENTS: "), "{refused}");
 }

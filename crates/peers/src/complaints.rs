@@ -22,7 +22,8 @@ impl Complaints {
     pub(crate) fn of_connection(&self, env: &Env, to: &Address, error: &Error) {
         if error.needs_change() && self.is_due(env, to) {
             tracing::warn!(
-                "no connection to the node at {to}, and it will not help to wait: {error}"
+                "cannot connect to the node at {to}, and retrying will not help until the \
+                 configuration is fixed: {error}"
             );
         }
     }
@@ -42,10 +43,10 @@ impl Complaints {
         };
         if code == ErrorCode::ClusterAuthorizationFailed.code() && self.is_due(env, to) {
             tracing::warn!(
-                "the controller at {to} does not allow this node to take part in the cluster: add \
-                 the name with which the node connects to super.users of every controller (it is in \
-                 their audit log; on a PLAINTEXT listener it is User:ANONYMOUS), or allow it \
-                 ClusterAction on the cluster with kafka-acls"
+                "the controller at {to} denied this node access to the cluster: add the node's \
+                 principal to super.users on every controller (their audit log shows it; on a \
+                 PLAINTEXT listener it is User:ANONYMOUS), or grant it ClusterAction on the \
+                 cluster with kafka-acls"
             );
         }
     }

@@ -52,7 +52,7 @@ impl ToActiveController {
         let purpose = Purpose::Controller;
         let answer = self.exchange(&to, purpose, request, version, deadline).await;
         answer.map_err(|reason| {
-            tracing::debug!(controller = to.id, "no answer to {}: {reason}", request.api_key());
+            tracing::debug!(controller = to.id, "no response to {}: {reason}", request.api_key());
             Unanswered
         })
     }
@@ -70,7 +70,7 @@ impl ToActiveController {
     ) -> Result<Response, Unanswered> {
         let api = request.api_key();
         let sealed = seal(request, version, sender).map_err(|error| {
-            tracing::error!("{api} cannot be passed on: {error}");
+            tracing::error!("cannot forward {api} to the controller: {error}");
             Unanswered
         })?;
         let sealed = Request::Envelope(sealed);
@@ -85,7 +85,7 @@ impl ToActiveController {
                 }
                 Ok(_) => return Err(Unanswered),
                 Err(reason) => {
-                    tracing::debug!(controller = to.id, "{api} goes out again: {reason}")
+                    tracing::debug!(controller = to.id, "retrying {api}: {reason}")
                 }
             }
             self.peers.env().sleep(RETRY_PAUSE).await;
@@ -127,7 +127,7 @@ impl ToActiveController {
             }
             () = is_replaced => {
                 self.peers.forget(&address, purpose);
-                Err("another node leads".to_owned())
+                Err("the quorum leader changed".to_owned())
             }
         }
     }
@@ -143,13 +143,13 @@ fn answer_of(
         Some(ErrorCode::None) => {}
         Some(ErrorCode::NotController) => return None,
         error => {
-            tracing::warn!(?error, "the active controller refuses to take {api} from this node");
+            tracing::warn!(?error, "the active controller rejected {api} forwarded by this node");
             return Some(Err(Unanswered));
         }
     }
     let answer = unseal(api, version, response);
     Some(answer.map_err(|error| {
-        tracing::warn!("the active controller's answer to {api} cannot be read: {error}");
+        tracing::warn!("cannot decode the active controller's response to {api}: {error}");
         Unanswered
     }))
 }

@@ -19,16 +19,16 @@ pub enum BatchError {
     #[error(transparent)]
     Batch(#[from] records::Error),
     /// A control record that cannot be read.
-    #[error("a control record cannot be read: {0}")]
+    #[error("cannot read a control record: {0}")]
     Control(#[from] wire::DecodeError),
     /// The last batch is not complete.
-    #[error("the last batch is cut off at byte {position}")]
+    #[error("the last batch is truncated at byte {position}")]
     Partial {
         /// Where it starts.
         position: usize,
     },
     /// A record without a value, or of an old format.
-    #[error("a record of the metadata log has no value, or is of an old format")]
+    #[error("a metadata log record has no value or uses a legacy format")]
     NoValue,
 }
 

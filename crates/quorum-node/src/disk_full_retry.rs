@@ -22,7 +22,7 @@ impl DiskFullRetry {
     /// Waits before the next try.
     pub(crate) async fn wait(&mut self, env: &Env, error: &log::Error) {
         if self.tries.is_multiple_of(SAY_AGAIN_AFTER) {
-            tracing::error!("the metadata log waits for room on its disk: {error}");
+            tracing::error!("metadata log writes are waiting for disk space: {error}");
         }
         self.tries += 1;
         env.sleep(PAUSE).await;

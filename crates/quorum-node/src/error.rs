@@ -37,7 +37,7 @@ pub enum Error {
         reason: String,
     },
     /// The metadata log could not be read.
-    #[error("cannot read the metadata log from offset {from} on: {source}")]
+    #[error("cannot read the metadata log from offset {from}: {source}")]
     ReadLog {
         /// Where reading began.
         from: i64,
@@ -89,7 +89,7 @@ pub enum AppendError {
         epoch: i32,
     },
     /// The records do not fit into one batch: nothing was appended.
-    #[error("{size} bytes of records do not fit into one batch of at most {max} bytes")]
+    #[error("{size} bytes of records exceed the maximum batch size of {max} bytes")]
     TooLarge {
         /// Their size as a batch.
         size: usize,

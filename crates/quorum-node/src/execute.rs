@@ -39,7 +39,7 @@ impl Node {
                 self.append_fetched(&bytes).await?;
             }
             Command::Truncate { end_offset } => {
-                tracing::info!(end_offset, "the metadata log is cut back to where the leader's is");
+                tracing::info!(end_offset, "truncating the metadata log to match the leader");
                 self.log.truncate(end_offset)?;
             }
             Command::Reply { token, response } => self.reply(token, response)?,
@@ -63,7 +63,7 @@ impl Node {
             Command::InstallSnapshot { id } => return self.install(id).await.map(Some),
             Command::LeaderChanged { epoch, leader } => match leader {
                 Some(leader) => tracing::info!(epoch, leader, "the quorum has a leader"),
-                None => tracing::info!(epoch, "the quorum's leader is not known"),
+                None => tracing::info!(epoch, "the quorum leader is unknown"),
             },
             // Everyone sees it in the status.
             Command::HighWatermarkAdvanced { .. } => {}
@@ -188,7 +188,7 @@ impl Node {
 
     fn keep_piece(&mut self, id: SnapshotId, position: u64, bytes: &[u8]) -> Result<(), Error> {
         if position == 0 {
-            tracing::info!(snapshot = %id, "downloading a snapshot of the metadata");
+            tracing::info!(snapshot = %id, "downloading a metadata snapshot");
             self.download = Some(self.store.download(id)?);
         }
         match &mut self.download {
@@ -210,7 +210,10 @@ impl Node {
                 Ok(Event::SnapshotInstalled { id, size, kraft_version, voters })
             }
             Err(error) => {
-                tracing::warn!(snapshot = %id, "a downloaded snapshot is not sound: {error}");
+                tracing::warn!(
+                    snapshot = %id,
+                    "the downloaded metadata snapshot is invalid: {error}"
+                );
                 Ok(Event::SnapshotUnsound { id })
             }
         }

@@ -28,7 +28,7 @@ pub struct Handle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
     /// It is not one of the quorum's requests.
-    #[error("not a request of the quorum")]
+    #[error("not a quorum request")]
     NotOurs,
     /// The node has stopped.
     #[error("the quorum node has stopped")]

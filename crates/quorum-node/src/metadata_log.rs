@@ -107,7 +107,7 @@ impl MetadataLog {
                 offset = summary.last_offset + 1;
             }
             if offset == before {
-                return Err(Error::corrupt_log(offset, "there is no batch"));
+                return Err(Error::corrupt_log(offset, "no batch found"));
             }
         }
         Ok(scan)
@@ -128,7 +128,7 @@ impl MetadataLog {
         let corrupt = |reason: String| Error::corrupt_log(end_offset, reason);
         let stamped = StampedBatch::new(batch)
             .map_err(|error| corrupt(error.to_string()))?
-            .ok_or_else(|| corrupt("the batch is not complete".to_owned()))?;
+            .ok_or_else(|| corrupt("truncated batch".to_owned()))?;
         assert_eq!(
             stamped.header().base_offset(),
             end_offset,

@@ -17,10 +17,10 @@ pub enum QuorumStateError {
     #[error("not a JSON object: {0}")]
     Json(String),
     /// A field is missing or has the wrong type.
-    #[error("field {0} is missing or not of its type")]
+    #[error("field {0} is missing or has the wrong type")]
     Field(&'static str),
     /// Written by a newer release.
-    #[error("data_version {0} is not known here")]
+    #[error("unsupported data_version {0}")]
     Version(i64),
 }
 

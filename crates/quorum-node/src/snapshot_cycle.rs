@@ -85,13 +85,13 @@ impl SnapshotCycle {
         self.is_writing = false;
         match result {
             Ok(size) => {
-                tracing::info!(snapshot = %id, size, "wrote a snapshot of the metadata");
+                tracing::info!(snapshot = %id, size, "wrote a metadata snapshot");
                 self.next_retention_ms = now_ms;
                 Some(size)
             }
             Err(error) => {
                 // The log is still there: nothing is lost, and the next one may succeed.
-                tracing::error!(snapshot = %id, "cannot write a snapshot of the metadata: {error}");
+                tracing::error!(snapshot = %id, "cannot write a metadata snapshot: {error}");
                 None
             }
         }
@@ -175,7 +175,7 @@ impl Node {
                     .collect::<Result<Vec<_>, Error>>()?;
                 let keep = oldest_to_keep(&with_time, log_size, now_ms, &settings);
                 for (id, ..) in with_time.iter().take_while(|(id, ..)| Some(*id) < keep) {
-                    tracing::info!(snapshot = %id, "removing a snapshot of the metadata");
+                    tracing::info!(snapshot = %id, "removing a metadata snapshot");
                     store.remove(*id)?;
                 }
                 Ok::<_, Error>(keep)

@@ -216,7 +216,7 @@ fn read_batches(
         });
     }
     if committed.is_empty() {
-        return Err(Error::corrupt_log(from, "the batch there is not complete"));
+        return Err(Error::corrupt_log(from, "truncated batch"));
     }
     Ok(committed)
 }

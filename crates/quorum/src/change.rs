@@ -65,7 +65,10 @@ impl Machine {
         self.check_change("adding")?;
         let key = &request.voter;
         if key.id < 0 || key.directory_id.is_zero() {
-            return refuse(Refusal::InvalidRequest, "a voter has an id and a directory id");
+            return refuse(
+                Refusal::InvalidRequest,
+                "a voter requires a valid node ID and directory ID",
+            );
         }
         if !request.endpoints.iter().any(|e| e.name == self.config.listener) {
             let listener = &self.config.listener;
@@ -172,7 +175,9 @@ impl Machine {
         let KRaftVersions { min, max } = versions;
         refuse(
             Refusal::InvalidRequest,
-            format!("the voter supports kraft.version {min} to {max}, in use is {version}"),
+            format!(
+                "the voter supports kraft.version {min} to {max}, but the cluster uses {version}"
+            ),
         )
     }
 
@@ -197,11 +202,14 @@ impl Machine {
             return refuse(Refusal::NotLeaderOrFollower, "this replica is not the leader");
         };
         let Some(high_watermark) = leader.high_watermark else {
-            return refuse(Refusal::RequestTimedOut, "the leader has not committed anything yet");
+            return refuse(
+                Refusal::RequestTimedOut,
+                "the leader has not yet committed a record in its epoch",
+            );
         };
         let is_committed = self.membership.voters_offset().is_none_or(|at| at < high_watermark);
         if leader.change.is_some() || !is_committed {
-            return refuse(Refusal::RequestTimedOut, "another voter change is under way");
+            return refuse(Refusal::RequestTimedOut, "another voter change is in progress");
         }
         Ok(())
     }

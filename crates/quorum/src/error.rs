@@ -7,10 +7,10 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Refusal {
     /// The request's epoch is over.
-    #[error("the request is of an epoch that is over")]
+    #[error("the request's epoch is older than the current epoch")]
     FencedLeaderEpoch,
     /// The request's epoch is newer than the one known here.
-    #[error("the request is of an epoch not known here yet")]
+    #[error("the request's epoch is newer than the current epoch")]
     UnknownLeaderEpoch,
     /// Only the leader can do this.
     #[error("this replica is not the leader")]
@@ -19,28 +19,28 @@ pub enum Refusal {
     #[error("this replica is shutting down")]
     BrokerNotAvailable,
     /// A field has an invalid value, or contradicts a known fact.
-    #[error("the request contradicts itself or what is known")]
+    #[error("the request is invalid or inconsistent with the quorum state")]
     InvalidRequest,
     /// The request is meant for another cluster.
-    #[error("the request is meant for another cluster")]
+    #[error("the request's cluster ID does not match")]
     InconsistentClusterId,
     /// The request is meant for another replica.
-    #[error("the request is meant for another replica")]
+    #[error("the request's voter key does not match this replica")]
     InvalidVoterKey,
     /// The snapshot does not exist, or not any more.
-    #[error("there is no such snapshot")]
+    #[error("snapshot not found")]
     SnapshotNotFound,
     /// The position is beyond the end of the snapshot.
     #[error("the position is not within the snapshot")]
     PositionOutOfRange,
     /// The voter set already contains the node.
-    #[error("the node is a voter already")]
+    #[error("the node is already a voter")]
     DuplicateVoter,
     /// The voter set does not contain this replica.
-    #[error("there is no such voter")]
+    #[error("voter not found")]
     VoterNotFound,
     /// The present `kraft.version` or the peer's protocol does not support this.
-    #[error("the version in use does not support this")]
+    #[error("the current version does not support this operation")]
     UnsupportedVersion,
     /// The change was not complete in time. The sender may try again.
     #[error("the request timed out")]
@@ -49,10 +49,10 @@ pub enum Refusal {
     #[error("the feature cannot be set to that version")]
     InvalidUpdateVersion,
     /// The sender has no right to do this.
-    #[error("the sender is not allowed to do this")]
+    #[error("the sender is not authorized")]
     NotAuthorized,
     /// Any other error that a peer returned, as Kafka's error code.
-    #[error("the peer answered error {0}")]
+    #[error("the peer returned error code {0}")]
     Other(i16),
 }
 
@@ -70,8 +70,8 @@ pub enum AppendRefusal {
 pub enum Violation {
     /// The leader asks to truncate committed records.
     #[error(
-        "leader {leader} of epoch {epoch} asks to truncate to offset {to}, \
-         below the high watermark {high_watermark}"
+        "leader {leader} of epoch {epoch} requested truncation to offset {to}, below the high \
+         watermark {high_watermark}"
     )]
     TruncationBelowHighWatermark {
         leader: i32,

@@ -9,7 +9,7 @@ use crate::varint::{Cursor, MalformedRecord};
 use crate::{BatchView, Compression, Error, NO_TIMESTAMP, TimestampType};
 
 const OVERSIZED: MalformedRecord =
-    MalformedRecord("message is larger than what is left of its set");
+    MalformedRecord("message size exceeds the remaining bytes of its message set");
 
 /// The facts about an entry that are needed to read its messages.
 #[derive(Debug, Clone, Copy)]

@@ -170,7 +170,7 @@ fn read_layout(cursor: &mut Cursor<'_>, base: &Base) -> Result<Layout, Malformed
     let body_size = cursor.varint()?;
     let body_at = cursor.position();
     if body_size < 0 || body_size as usize > cursor.remaining() {
-        return Err(MalformedRecord("record is larger than what is left of its batch"));
+        return Err(MalformedRecord("record size exceeds the remaining bytes of its batch"));
     }
     cursor.u8()?;
     let timestamp = base.timestamp.wrapping_add(cursor.varlong()?);
@@ -187,7 +187,7 @@ fn read_layout(cursor: &mut Cursor<'_>, base: &Base) -> Result<Layout, Malformed
         skip_headers(cursor, header_count)?;
     }
     if cursor.position() - body_at != body_size as usize {
-        return Err(MalformedRecord("record size differs from what its fields take"));
+        return Err(MalformedRecord("record size does not match the size of its fields"));
     }
     let timestamp = base.log_append_time.unwrap_or(timestamp);
     let shape = RecordShape { offset, timestamp, key_size, value_size };

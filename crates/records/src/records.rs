@@ -120,7 +120,7 @@ impl<'a> Records<'a> {
     pub(crate) fn shapes(&self) -> impl Iterator<Item = Result<RecordShape, MalformedRecord>> {
         let mut records = self.iter();
         let no_shape =
-            |_: &mut Cursor<'_>, _: &legacy::Base| Err(MalformedRecord("not of magic 2"));
+            |_: &mut Cursor<'_>, _: &legacy::Base| Err(MalformedRecord("magic is not 2"));
         std::iter::from_fn(move || records.read(read_shape, no_shape))
     }
 
@@ -162,7 +162,7 @@ impl<'r> RecordIter<'r> {
                 self.left = self.left.checked_sub(1)?;
                 let record = v2(&mut self.cursor, base);
                 if self.left == 0 && record.is_ok() && self.cursor.remaining() > 0 {
-                    Err(MalformedRecord("bytes remain behind the last record of the batch"))
+                    Err(MalformedRecord("trailing bytes after the last record of the batch"))
                 } else {
                     record
                 }

@@ -4,7 +4,7 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// This replica does not lead, or it does not know the follower that asks.
-    #[error("this broker is not the leader, or not a follower, of the partition")]
+    #[error("this broker is not the leader or a follower of the partition")]
     NotLeaderOrFollower,
     /// The client knows an older leader epoch (kafka-apis 39).
     #[error("the leader epoch in the request is older than the current one")]
@@ -13,7 +13,7 @@ pub enum Refusal {
     #[error("the leader epoch in the request is newer than the current one")]
     UnknownLeaderEpoch,
     /// Too few replicas are in sync for acks=-1 (kafka-semantics 38).
-    #[error("{isr} replicas are in sync, and at least {minimum} have to be")]
+    #[error("the ISR has {isr} replicas, but min.insync.replicas requires {minimum}")]
     NotEnoughReplicas {
         /// The size of the ISR.
         isr: usize,

@@ -48,7 +48,7 @@ impl Replicas {
                     failed = &mut worker => break failed,
                     () = self.env().sleep(SILENCE_MAX) => {
                         let left = left.lock().unwrap_or_else(PoisonError::into_inner).len();
-                        tracing::info!(left, of = count, "bringing logs onto the disk");
+                        tracing::info!(left, of = count, "flushing logs to disk");
                     }
                 }
             });
@@ -56,7 +56,7 @@ impl Replicas {
         let replicas = Arc::clone(&self);
         self.env().blocking(move || replicas.mark_clean(broker_epoch, &failed)).await;
         let took = self.env().now().saturating_duration_since(began);
-        tracing::debug!(logs = count, ?took, "logs are closed");
+        tracing::debug!(logs = count, ?took, "closed all logs");
     }
 
     /// Closes logs until none is left; the directories in which that failed.
@@ -86,7 +86,10 @@ impl Replicas {
                 continue;
             }
             if let Err(error) = dir.mark_clean(broker_epoch) {
-                tracing::error!("cannot mark {} clean: {error}", dir.path().display());
+                tracing::error!(
+                    "cannot write the clean shutdown marker in {}: {error}",
+                    dir.path().display()
+                );
             }
         }
     }

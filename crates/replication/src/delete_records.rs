@@ -92,7 +92,7 @@ async fn keep_starts(env: &Env, deletions: &[Deletion]) -> Kept {
             let starts: Vec<_> =
                 starts.iter().map(|(name, start)| (name.clone(), *start)).collect();
             *outcome = dir.keep_log_starts(&starts).map_err(|error| {
-                tracing::error!("records are not deleted: {error}");
+                tracing::error!("cannot delete records: {error}");
                 error.to_string().into()
             });
         }
@@ -111,7 +111,7 @@ async fn forget_starts(env: &Env, mut kept: Kept) {
         for KeptIn { dir, starts, .. } in kept.values() {
             for name in starts.keys() {
                 if let Err(error) = dir.forget_log_start(name) {
-                    tracing::error!("the log start of {name} cannot be taken back: {error}");
+                    tracing::error!("cannot roll back the log start offset of {name}: {error}");
                 }
             }
         }

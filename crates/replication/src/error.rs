@@ -6,10 +6,10 @@ use replica::{ProducerError, Refusal};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LookupError {
     /// No such topic or partition.
-    #[error("no such partition")]
+    #[error("unknown topic or partition")]
     UnknownTopicOrPartition,
     /// It exists, but this broker has no replica of it, or does not lead it.
-    #[error("this broker does not lead the partition")]
+    #[error("this broker is not the leader of the partition")]
     NotLeaderOrFollower,
     /// Its log directory failed.
     #[error("the log directory of the partition is offline")]
@@ -26,7 +26,7 @@ pub enum AppendError {
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The caller leads by an epoch that has been replaced.
-    #[error("leader epoch {requested} was replaced by {current}")]
+    #[error("leader epoch {requested} is fenced by the current epoch {current}")]
     Fenced {
         /// The epoch of the caller.
         requested: i32,
@@ -37,7 +37,7 @@ pub enum AppendError {
     #[error("the batch was written, but to fewer in-sync replicas than required")]
     NotEnoughReplicasAfterAppend,
     /// Not all in-sync replicas had the batch by the deadline; it may still be committed.
-    #[error("the in-sync replicas did not acknowledge in time")]
+    #[error("timed out waiting for the in-sync replicas to acknowledge")]
     TimedOut,
     /// The producer's epoch or sequence numbers do not fit.
     #[error(transparent)]

@@ -79,7 +79,7 @@ impl Replicas {
         let isolation = &self.context.isolation;
         isolation.heard_controller.store(self.context.elapsed_ms(), Ordering::Relaxed);
         if isolation.is_isolated.swap(false, Ordering::Relaxed) {
-            tracing::info!("the controller answers again");
+            tracing::info!("the controller is reachable again");
         }
     }
 
@@ -104,8 +104,8 @@ impl Replicas {
         }
         if isolation.is_isolated() {
             tracing::warn!(
-                "neither a controller nor a follower was heard for {} ms: clients that wait for them \
-                 are sent away",
+                "no contact with a controller or follower for {} ms: this broker is isolated and \
+                 rejects requests that wait for them",
                 silence_max.as_millis()
             );
             self.online().iter().for_each(|partition| partition.waiters.wake_all());

@@ -32,13 +32,15 @@ pub(crate) async fn mend(partition: &Partition, rotten: &RottenBatch, others: &d
             Ok(true) => {
                 let (path, offset) = (rotten.path.display(), rotten.offset);
                 tracing::info!(
-                    "{path} is mended: broker {broker} had the records from {offset} on"
+                    "repaired {path} with the records of broker {broker} from offset {offset}"
                 );
                 return;
             }
-            Ok(false) => tracing::debug!("{partition:?}: broker {broker} has other batches"),
+            Ok(false) => tracing::debug!(
+                "cannot repair {partition:?} from broker {broker}: its batches differ"
+            ),
             // Whoever takes a directory offline says so.
-            Err(error) => return tracing::debug!("{partition:?} is not mended: {error}"),
+            Err(error) => return tracing::debug!("cannot repair {partition:?}: {error}"),
         }
     }
 }

@@ -84,7 +84,7 @@ impl Scrubber {
                     drop(thread.spawn("scrubber", Arc::clone(self).run()));
                     state.thread = Some(thread);
                 }
-                Err(error) => tracing::error!("cannot start the thread that scrubs: {error}"),
+                Err(error) => tracing::error!("cannot start the log scrubber thread: {error}"),
             }
         } else if bytes_per_second <= 0.0 {
             state.thread = None;
@@ -135,7 +135,7 @@ impl Scrubber {
                 Ok(None) => return,
                 // Whoever takes a directory offline says so.
                 Err(error) => {
-                    tracing::debug!("{partition:?} is not scrubbed to its end: {error}");
+                    tracing::debug!("cannot finish scrubbing {partition:?}: {error}");
                     return;
                 }
             }

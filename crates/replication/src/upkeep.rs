@@ -109,10 +109,10 @@ fn repair_indexes(partition: &Partition) {
         let repaired =
             job.run().and_then(|repaired| repaired.put_in_place(&mut partition.lock().log));
         if let Err(error) = repaired {
-            tracing::warn!("the indexes of {partition:?} cannot be made anew yet: {error}");
+            tracing::warn!("cannot rebuild the indexes of {partition:?} yet: {error}");
             break;
         }
-        tracing::info!("indexes of {partition:?} are made anew");
+        tracing::info!("rebuilt the indexes of {partition:?}");
     }
     partition.lock().log.keep_distrusted();
 }

@@ -51,8 +51,8 @@ struct Ordered {
 pub enum AccessError {
     /// The authorizer is another Java class.
     #[error(
-        "authorizer.class.name is {0}, and Java classes are not loaded; only \
-         {STANDARD_AUTHORIZER} is built in"
+        "authorizer.class.name={0} is not supported: Java classes cannot be loaded; use the \
+         built-in {STANDARD_AUTHORIZER}"
     )]
     UnknownAuthorizer(String),
     /// A name in `super.users` has no type.

@@ -33,7 +33,7 @@ pub fn describe(
         permission_type: request.permission_type,
     };
     if !filter.knows_resources() || !filter.knows_entries() {
-        return refused(ErrorCode::InvalidRequest, "The filter has a type that is not known.");
+        return refused(ErrorCode::InvalidRequest, "The ACL filter contains an unknown type.");
     }
     let mut resources = BTreeMap::<(i8, &Str, i8), Vec<AclDescription>>::new();
     for acl in image.acls.acls.values().filter(|acl| filter.matches(acl)) {

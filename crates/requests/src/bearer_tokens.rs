@@ -25,13 +25,13 @@ pub(crate) enum TokenCheck {
 pub enum TokenSettingsError {
     #[error("sasl.jaas.config: {0}")]
     Jaas(#[from] JaasError),
-    #[error("{JWKS_URL}={0} is no URL of http, https or file")]
+    #[error("{JWKS_URL}={0} is not a valid http, https or file URL")]
     Url(String),
-    #[error("{HANDLER} asks for signed tokens: set {JWKS_URL}, or they cannot be checked")]
+    #[error("{HANDLER} requires signed tokens: set {JWKS_URL} so that they can be validated")]
     NoKeys,
     #[error(
-        "{HANDLER}={0} is a Java class, and these are not loaded; without it tokens are checked as \
-         sasl.oauthbearer.* says"
+        "{HANDLER}={0} is not supported: Java classes cannot be loaded; remove it to validate \
+         tokens with the sasl.oauthbearer.* settings"
     )]
     Class(String),
 }
@@ -113,8 +113,8 @@ impl TokenSettings {
         match self {
             Self::Unsecured(rules) => {
                 tracing::warn!(
-                    "listener {listener} accepts tokens that nobody has signed, so that clients can \
-                     take any name; set {JWKS_URL}"
+                    "listener {listener} accepts unsigned OAUTHBEARER tokens, so clients can \
+                     claim any principal; set {JWKS_URL}"
                 );
                 TokenCheck::Unsecured(rules)
             }
@@ -136,7 +136,9 @@ impl TokenCheck {
                     NotValid::UnknownKey(id) => {
                         keys.fetch_early();
                         let id: String = id.chars().take(100).collect();
-                        BadToken::new(format!("no key fits that of the token, {id:?}"))
+                        BadToken::new(format!(
+                            "no key in the JWKS matches the token's key ID {id:?}"
+                        ))
                     }
                 })
             }

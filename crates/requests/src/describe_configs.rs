@@ -88,7 +88,7 @@ fn too_much(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
     DescribeConfigsResult {
         error_code: ErrorCode::InvalidRequest.code(),
         error_message: Some(Str::from(
-            "This is more than can be described at once; ask for fewer resources.",
+            "The response would be too large; describe fewer resources per request.",
         )),
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),

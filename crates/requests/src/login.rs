@@ -126,7 +126,7 @@ impl Login {
                 Err(Reply::close(text).into())
             }
             _ if self.now_ms() > self.ends_ms.load(Ordering::Relaxed) => {
-                Err(Reply::close("the session has ended (connections.max.reauth.ms)").into())
+                Err(Reply::close("the SASL session has expired (connections.max.reauth.ms)").into())
             }
             _ => Ok(received),
         }

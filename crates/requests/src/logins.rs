@@ -67,13 +67,13 @@ pub enum LoginsError {
     #[error("listener {listener}: {source}")]
     Tokens { listener: String, source: TokenSettingsError },
     /// Nobody can log in by Kerberos.
-    #[error("listener {listener} offers GSSAPI: {source}")]
+    #[error("cannot enable GSSAPI on listener {listener}: {source}")]
     Kerberos { listener: String, source: KerberosError },
     /// PLAIN without users.
     #[error(
-        "listener {listener} offers PLAIN, and nothing says who its users are: set {setting} to \
-         org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=\"PASSWORD\"; \
-         (files named by java.security.auth.login.config are not read)"
+        "listener {listener} enables SASL/PLAIN but has no users: set {setting} to \
+         org.apache.kafka.common.security.plain.PlainLoginModule required \
+         user_NAME=\"PASSWORD\"; (files named by java.security.auth.login.config are not read)"
     )]
     NoUsers { listener: String, setting: String },
 }
@@ -267,9 +267,10 @@ impl Users for Known<'_> {
     }
 
     fn bearer(&self, token: &str) -> Result<Proven, BadToken> {
-        let tokens = self.0.tokens.as_ref().ok_or_else(|| BadToken::new("no rules for tokens"))?;
+        let tokens =
+            self.0.tokens.as_ref().ok_or_else(|| BadToken::new("OAUTHBEARER is not configured"))?;
         tokens.check(token, self.0.env.clock().wall_ms()).inspect_err(|bad| {
-            tracing::debug!("a token was refused: {bad}");
+            tracing::debug!("rejected an OAUTHBEARER token: {bad}");
         })
     }
 }

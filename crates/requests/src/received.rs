@@ -44,10 +44,10 @@ enum Unanswered {
     NotServed(ApiKey),
     #[error(transparent)]
     NoController(#[from] NoController),
-    #[error("{api} version {version} is not supported; this node knows {min} to {max}")]
+    #[error("{api} version {version} is not supported; this node supports versions {min} to {max}")]
     Version { api: ApiKey, version: i16, min: i16, max: i16 },
     /// The version cannot carry the response: a fault of the handler.
-    #[error("no response to {api} version {version}: {source}")]
+    #[error("cannot encode the response to {api} version {version}: {source}")]
     Response { api: ApiKey, version: i16, source: EncodeError },
 }
 

@@ -68,7 +68,7 @@ impl KeySource {
         if let Location::File(path) = &settings.location {
             match read(env.files(), path) {
                 Ok(keys) => source.keys.store(Arc::new(keys)),
-                Err(error) => tracing::error!("nobody can log in with a token: {error}"),
+                Err(error) => tracing::error!("OAUTHBEARER authentication is unavailable: {error}"),
             }
         }
         let (own, early) = (env.clone(), Arc::clone(&source.early));
@@ -101,15 +101,19 @@ async fn keep_fetching(
         let pause = match result {
             Ok(keys) => {
                 if fetched.replace(env.now()).is_none() {
-                    tracing::info!("the keys of the identity provider are here");
+                    tracing::info!("loaded the identity provider's JWKS");
                 }
                 source.keys.store(Arc::new(keys));
                 backoff = settings.backoff;
                 settings.refresh
             }
             Err(error) => {
-                let effect = if fetched.is_some() { "the old ones stay" } else { "none are known" };
-                tracing::warn!("no new keys to check tokens with, {effect}: {error}");
+                let effect = if fetched.is_some() {
+                    "keeping the previous keys"
+                } else {
+                    "no keys are available to validate tokens"
+                };
+                tracing::warn!("cannot refresh the JWKS, {effect}: {error}");
                 let pause = backoff;
                 backoff = (backoff * 2).min(settings.backoff_max);
                 pause
@@ -144,7 +148,7 @@ async fn fetch(env: &Env, settings: &KeySettings) -> Result<TokenKeys, String> {
     let reply = ask_over(env, tls, server, question, ANSWER_MAX).await?;
     match reply.status {
         200 => parse(&reply.body),
-        status => Err(format!("the answer has status {status}")),
+        status => Err(format!("the JWKS endpoint returned HTTP status {status}")),
     }
     .map_err(|error| format!("{}:{}{}: {error}", target.host, target.port, target.path))
 }
@@ -156,7 +160,7 @@ fn read(files: &Files, path: &str) -> Result<TokenKeys, String> {
 
 fn parse(content: &[u8]) -> Result<TokenKeys, String> {
     if content.len() > BYTES_MAX {
-        return Err(format!("a set of keys has no more than {BYTES_MAX} bytes"));
+        return Err(format!("the JWKS exceeds the limit of {BYTES_MAX} bytes"));
     }
     TokenKeys::parse(content).map_err(|error| error.to_string())
 }

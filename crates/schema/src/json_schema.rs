@@ -40,7 +40,7 @@ impl Schema {
     ) -> Result<Self, Error> {
         let json = json::read(text, Dialect::Plain)?;
         if json.as_object().is_none() && json.as_bool().is_none() {
-            let what = format!("a schema is an object or a boolean, not {}", json.kind());
+            let what = format!("a schema must be an object or a boolean, not {}", json.kind());
             return Err(Error::in_text(text, json.offset as usize, "", what));
         }
         let canonical = json.to_string();

@@ -40,11 +40,11 @@ impl Schema {
         checks: Checks,
     ) -> Result<Self, Error> {
         if references.len() > MAX_REFERENCES {
-            return Err(Error::TooLarge { what: "references of a schema", limit: MAX_REFERENCES });
+            return Err(Error::TooLarge { what: "schema references", limit: MAX_REFERENCES });
         }
         let bytes: usize = references.iter().map(|reference| reference.schema.len()).sum();
         if bytes > MAX_REFERENCE_BYTES {
-            let what = "bytes of references";
+            let what = "bytes of referenced schemas";
             return Err(Error::TooLarge { what, limit: MAX_REFERENCE_BYTES });
         }
         let file = read(text)?;

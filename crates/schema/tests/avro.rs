@@ -176,15 +176,12 @@ fn references_are_named_but_not_written_out() {
     assert!(schema.resolved().expect("short").contains(r#""name":"Money","fields""#));
     assert_eq!(schema.record_name().as_deref(), Some("n.Order"));
     let missing = Schema::parse(order, &[], Checks::New).expect_err("Money is missing");
-    assert_eq!(
-        missing.to_string(),
-        "line 1, column 66, at fields[0].type: there is no type 'n.Money'"
-    );
+    assert_eq!(missing.to_string(), "line 1, column 66, at fields[0].type: unknown type 'n.Money'");
     let broken = [ReferencedSchema { name: "n.Money", schema: "{" }];
     let error = Schema::parse(order, &broken, Checks::New).expect_err("no JSON").to_string();
     assert_eq!(
         error,
-        "reference 'n.Money', line 1, column 2: the text ends in the middle of a JSON value"
+        "reference 'n.Money', line 1, column 2: unexpected end of input in a JSON value"
     );
 }
 
@@ -204,12 +201,12 @@ fn errors_name_the_place() {
     let record = r#"{"a":[{},{"k":7}]}"#;
     assert_eq!(
         schema.record_from_json(record).expect_err(record).to_string(),
-        "at a[1].k: a value of a union is null or an object with the name of its type, such as \
+        "at a[1].k: a union value must be null or an object keyed by its type name, such as \
          {\"int\": …}; found a number"
     );
     assert_eq!(
         schema.record_to_json(&[2, 2, 2, b'k', 4]).expect_err("cut").to_string(),
-        "at a[0].k: there is no number 2 among the 2 branches of the union"
+        "at a[0].k: index 2 is out of range for 2 union branches"
     );
 }
 

@@ -147,8 +147,8 @@ fn references_are_found_and_never_fetched() {
     );
     assert_eq!(
         parse(order).expect_err("no reference").to_string(),
-        "line 1, column 60: 'money.json#/definitions/cents' is in none of the references, nor in the \
-         schema itself"
+        "line 1, column 60: cannot resolve 'money.json#/definitions/cents' in the schema or its \
+         references"
     );
 }
 
@@ -162,6 +162,9 @@ fn loops_and_depth_end() {
     assert!(deep.cannot_read(&deep, Policy::Strict).is_ok());
     assert!(matches!(parse(&r#"{"not":"#.repeat(100_000)), Err(Error::TooLarge { .. })));
     let error = |text: &str| parse(text).expect_err(text).to_string();
-    assert!(error(r#"{"type":"text"}"#).starts_with("line 1, column 9: a type is \"null\""));
-    assert_eq!(error("[]"), "line 1, column 1: a schema is an object or a boolean, not an array");
+    assert!(error(r#"{"type":"text"}"#).starts_with("line 1, column 9: a type must be \"null\""));
+    assert_eq!(
+        error("[]"),
+        "line 1, column 1: a schema must be an object or a boolean, not an array"
+    );
 }

@@ -86,7 +86,7 @@ fn types_come_from_references() {
     );
     assert_eq!(
         parse(order).expect_err("no reference").to_string(),
-        "line 1, column 54, at Order: field 'sum': there is no type 'm.Money'"
+        "line 1, column 54, at Order: field 'sum': unknown type 'm.Money'"
     );
 }
 
@@ -111,11 +111,14 @@ fn errors_name_the_place() {
         ),
         (
             "syntax = \"proto3\"; message A { int32 a = 1; int32 b = 1; }",
-            "line 1, column 45, at A: fields 'a' and 'b' have one number, 1",
+            "line 1, column 45, at A: fields 'a' and 'b' have the same number, 1",
         ),
         ("edition = \"2023\";", "line 1, column 1: editions are not supported"),
-        ("Q29uZmx1ZW50", "the text is neither a .proto file nor a file's descriptor in Base64"),
-        ("/* no end", "line 1, column 1: this comment has no end"),
+        (
+            "Q29uZmx1ZW50",
+            "the schema is neither a .proto file nor a base64-encoded file descriptor",
+        ),
+        ("/* no end", "line 1, column 1: unterminated comment"),
     ];
     for (text, expected) in cases {
         let error = parse(text).expect_err(text).to_string();
@@ -169,10 +172,13 @@ fn records_that_are_wrong_name_the_field() {
     );
     let to_json =
         |bytes: &[u8]| schema.record_to_json("r.Record", bytes).map_err(|e| e.to_string());
-    assert_eq!(to_json(&[0x62, 5, b'a']), Err("the bytes are no message".to_owned()));
+    assert_eq!(
+        to_json(&[0x62, 5, b'a']),
+        Err("the bytes are not a valid Protobuf message".to_owned())
+    );
     assert_eq!(
         to_json(&[0x62, 1, 0xFF]),
-        Err("at text: the value was not written as string".to_owned())
+        Err("at text: the value is not encoded as string".to_owned())
     );
     // Fields that the schema does not know are passed over.
     assert_eq!(to_json(&[0xC0, 0x3E, 1]), to_json(&[]));
@@ -248,7 +254,7 @@ fn names_in_json_belong_to_one_field() {
     let twice = "message M { int32 a = 1 [json_name = \"x\"]; int32 b = 2 [json_name = \"x\"]; }";
     let schema = parse(&format!("syntax = \"proto3\"; {twice}")).expect("a schema");
     let refused = schema.record_to_json("M", b"").expect_err("ambiguous").to_string();
-    assert!(refused.contains("one name in JSON"), "{refused}");
+    assert!(refused.contains("the same JSON name"), "{refused}");
     let swapped = "message M { optional int32 a = 1 [json_name = \"b\"]; optional int32 b = 2 \
                    [json_name = \"c\"]; }";
     let schema = parse(&format!("syntax = \"proto3\"; {swapped}")).expect("a schema");

@@ -91,11 +91,15 @@ impl KerberosExchange {
                 if token.is_empty() { self.offer() } else { Ok(Next::Message(token)) }
             }
             Step::Offer if message.is_empty() => self.offer(),
-            Step::Offer => Err(SaslError::untold("the client goes on after its last token")),
+            Step::Offer => {
+                Err(SaslError::untold("the client sent data after its final GSSAPI token"))
+            }
             Step::Choice => {
                 let choice = self.context.unwrap(message).map_err(SaslError::untold)?;
                 if choice.len() < CHOICE_MIN || choice[0] != NO_LAYER {
-                    return Err(SaslError::untold("the client wants a security layer"));
+                    return Err(SaslError::untold(
+                        "the client requested a SASL security layer, which is not supported",
+                    ));
                 }
                 // As in Apache Kafka, it does not matter whom the client wants to be.
                 self.context.client().map(Next::Client).map_err(SaslError::untold)
@@ -172,10 +176,16 @@ mod tests {
     fn whoever_leaves_the_protocol_is_refused() {
         for (messages, error) in [
             (vec![&b"x"[..]], "no ticket"),
-            (vec![b"two", b"early"], "the client goes on after its last token"),
+            (vec![b"two", b"early"], "the client sent data after its final GSSAPI token"),
             (vec![b"two", b"", b"\x01\0\0\0"], "not signed"),
-            (vec![b"two", b"", b"client\x04\0\0\0"], "the client wants a security layer"),
-            (vec![b"two", b"", b"client\x01"], "the client wants a security layer"),
+            (
+                vec![b"two", b"", b"client\x04\0\0\0"],
+                "the client requested a SASL security layer, which is not supported",
+            ),
+            (
+                vec![b"two", b"", b"client\x01"],
+                "the client requested a SASL security layer, which is not supported",
+            ),
         ] {
             let said = play(b"end", &messages);
             assert_eq!(said.last().map(String::as_str), Some(&*format!("error: {error}")));

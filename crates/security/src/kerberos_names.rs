@@ -32,7 +32,10 @@ struct OwnRule {
 
 /// A rule cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no rule such as DEFAULT or RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*//")]
+#[error(
+    "{0:?} is not a valid rule; expected DEFAULT or a rule such as \
+     RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*//"
+)]
 pub struct InvalidRule(pub String);
 
 impl KerberosNames {
@@ -59,19 +62,21 @@ impl KerberosNames {
         };
         let parts: Vec<&str> = [realm].into_iter().chain(name.split('/')).collect();
         if realm.contains(['@', '/']) || parts.len() > 3 {
-            return Err(format!("{principal} is no name of Kerberos with at most two parts"));
+            return Err(format!(
+                "{principal} is not a valid Kerberos principal with at most two components"
+            ));
         }
         let found = self.rules.iter().find_map(|rule| match rule {
             Rule::Default => (realm == self.realm).then(|| parts[1].to_owned()),
             Rule::Own(rule) => rule.apply(&parts),
         });
         let none =
-            || format!("no rule of sasl.kerberos.principal.to.local.rules is about {principal}");
+            || format!("no rule in sasl.kerberos.principal.to.local.rules matches {principal}");
         let short = found.ok_or_else(none)?;
         if short.contains(['@', '/']) {
             return Err(format!(
-                "sasl.kerberos.principal.to.local.rules makes {short} of {principal}, which is \
-                 still no short name"
+                "sasl.kerberos.principal.to.local.rules maps {principal} to {short}, which is \
+                 not a valid short name"
             ));
         }
         Ok(short)

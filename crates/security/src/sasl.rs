@@ -34,8 +34,7 @@ const MECHANISMS: [(Mechanism, &str); 5] = [
 /// There is no such mechanism.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "there is no SASL mechanism {0}; there are PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER \
-     and GSSAPI"
+    "unknown SASL mechanism {0}; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"
 )]
 pub struct UnknownMechanism(pub String);
 
@@ -170,14 +169,17 @@ impl SaslServer {
     ) -> Result<SaslAnswer, SaslError> {
         match (std::mem::replace(&mut self.state, ServerState::Ended), self.mechanism) {
             (ServerState::Begins, Mechanism::Plain) => {
-                let known = users.plain().ok_or_else(|| SaslError::untold("no users are known"))?;
+                let known = users
+                    .plain()
+                    .ok_or_else(|| SaslError::untold("no SASL/PLAIN users are configured"))?;
                 let user = plain::check(message, known)?;
                 Ok(SaslAnswer { message: Vec::new(), user: Some(Proven::user(user)) })
             }
             (ServerState::Begins, Mechanism::OAuthBearer) => self.take_token(message, users),
             (ServerState::Begins, Mechanism::Gssapi) => {
                 let context = users.kerberos();
-                let context = context.ok_or_else(|| SaslError::untold("there is no Kerberos"))?;
+                let context =
+                    context.ok_or_else(|| SaslError::untold("Kerberos is not configured"))?;
                 self.answer_kerberos(KerberosExchange::new(context), message)
             }
             (ServerState::Kerberos(exchange), _) => self.answer_kerberos(exchange, message),
@@ -191,7 +193,9 @@ impl SaslServer {
                 let message = exchange.finish(message)?;
                 Ok(SaslAnswer { message, user: Some(exchange.proven) })
             }
-            (ServerState::Ended, _) => Err(SaslError::untold("the exchange is over")),
+            (ServerState::Ended, _) => {
+                Err(SaslError::untold("the SASL exchange has already ended"))
+            }
         }
     }
 

@@ -107,7 +107,7 @@ impl ServerExchange {
         let (credential, proven) = match first.is_token {
             true => {
                 let token = users.delegation_token(hash, &first.user);
-                token.ok_or_else(|| SaslError::untold("there is no such delegation token"))?
+                token.ok_or_else(|| SaslError::untold("unknown delegation token"))?
             }
             false => {
                 let credential = users.scram(hash, &first.user).ok_or_else(|| {
@@ -271,7 +271,7 @@ impl ClientExchange {
         if let Some(expected) = &self.expected {
             return match bool::from(message.as_bytes().ct_eq(expected.as_bytes())) {
                 true => Ok(None),
-                false => Err(SaslError::untold("the server does not know the password")),
+                false => Err(SaslError::untold("the server's SCRAM signature is invalid")),
             };
         }
         let mut parts = message.split(',');
@@ -281,7 +281,7 @@ impl ClientExchange {
         let salt = salt.and_then(|salt| BASE64.decode(salt).ok()).ok_or_else(invalid)?;
         let iterations: i32 = iterations.and_then(|it| it.parse().ok()).ok_or_else(invalid)?;
         if !(ITERATIONS_MIN..=ITERATIONS_ACCEPTED_MAX).contains(&iterations) {
-            return Err(SaslError::untold("the server asks for too few or too many iterations"));
+            return Err(SaslError::untold("the server's SCRAM iteration count is out of range"));
         }
         let salted = self.hash.salted(password, &salt, iterations);
         let client_key = self.hash.hmac(&salted, &[b"Client Key"]);

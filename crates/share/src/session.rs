@@ -33,13 +33,13 @@ pub struct TopicIdPartition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SessionError {
     /// The member has no session.
-    #[error("there is no such session")]
+    #[error("share session not found")]
     NotFound,
     /// The session expects another epoch.
-    #[error("the session expects another epoch")]
+    #[error("invalid share session epoch")]
     InvalidEpoch,
     /// There are too many sessions, or too many partitions in them.
-    #[error("there are too many sessions")]
+    #[error("the share session limit has been reached")]
     LimitReached,
 }
 

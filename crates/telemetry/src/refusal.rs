@@ -5,22 +5,22 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// No client can have this id.
-    #[error("no client can have this instance id")]
+    #[error("invalid client instance ID")]
     InvalidInstanceId,
     /// The client has already sent its last push.
-    #[error("the client said before that it was its last request")]
+    #[error("the client has already sent its terminating request")]
     Terminated,
     /// The push interval has not passed yet.
-    #[error("the push interval has not passed yet")]
+    #[error("the push interval has not elapsed")]
     TooEarly,
     /// The subscriptions have changed, or the id belongs to another client.
-    #[error("the client's subscription id is another one")]
+    #[error("unknown subscription ID")]
     UnknownSubscriptionId,
     /// No codec has this id.
     #[error("unknown compression type {0}")]
     UnsupportedCompressionType(i8),
     /// The push is larger than `telemetry.max.bytes`.
-    #[error("{length} bytes are more than {max}")]
+    #[error("the payload of {length} bytes exceeds the limit of {max}")]
     TooLarge {
         /// In bytes.
         length: usize,

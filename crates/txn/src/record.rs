@@ -63,7 +63,7 @@ fn decode(value: &Bytes) -> Result<Option<Transaction>, RecordError> {
     let value = TransactionLogValue::decode(&mut reader, version)?;
     let level = value.client_transaction_version;
     let status = Status::from_id(value.transaction_status)
-        .ok_or_else(|| unknown(value.transaction_status.into(), "the state of a transaction"))?;
+        .ok_or_else(|| unknown(value.transaction_status.into(), "a known transaction state"))?;
     let partitions = value.transaction_partitions.filter(|_| status != Status::Empty);
     Ok(Some(Transaction {
         producer_id: value.producer_id,
@@ -227,7 +227,7 @@ mod tests {
             )
         };
         let unknown = read("0000 0001 78", &with("07", "00"));
-        assert_eq!(unknown, Err(super::unknown(7, "the state of a transaction")));
+        assert_eq!(unknown, Err(super::unknown(7, "a known transaction state")));
         let unknown = read("0000 0001 78", &with("00", "01 02 02 0003"));
         assert_eq!(unknown, Err(super::unknown(3, "a known transaction version")));
     }

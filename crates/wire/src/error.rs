@@ -6,7 +6,10 @@
 #[non_exhaustive]
 pub enum DecodeError {
     /// The bytes end inside a field.
-    #[error("{wanted} bytes wanted at byte {position}, {remaining} left")]
+    #[error(
+        "unexpected end of message: {wanted} bytes expected at byte {position}, {remaining} \
+         remaining"
+    )]
     Truncated {
         /// The bytes that the field needs.
         wanted: usize,
@@ -16,20 +19,22 @@ pub enum DecodeError {
         position: usize,
     },
     /// A length is below -1, which stands for null, or the type does not allow it.
-    #[error("length {length} is not possible at byte {position}")]
+    #[error("invalid length {length} at byte {position}")]
     InvalidLength {
         length: i64,
         /// The position in the frame.
         position: usize,
     },
     /// A value is null, but this version does not allow it.
-    #[error("null before byte {position}, where null is not allowed")]
+    #[error("unexpected null in a non-nullable field before byte {position}")]
     UnexpectedNull {
         /// The position in the frame.
         position: usize,
     },
     /// An array claims more elements than the rest of the frame can contain.
-    #[error("{count} elements claimed at byte {position}, {remaining} bytes left")]
+    #[error(
+        "array at byte {position} declares {count} elements, but only {remaining} bytes remain"
+    )]
     ArrayTooLong {
         /// The number of elements that the array claims.
         count: usize,
@@ -39,13 +44,13 @@ pub enum DecodeError {
         position: usize,
     },
     /// The arrays of this message would need more memory than a frame of this size may use.
-    #[error("arrays need more memory than a frame of {frame} bytes is granted")]
+    #[error("arrays exceed the memory limit for a frame of {frame} bytes")]
     OverBudget {
         /// The length of the frame.
         frame: usize,
     },
     /// A string is not UTF-8.
-    #[error("string before byte {position} is not UTF-8")]
+    #[error("string before byte {position} is not valid UTF-8")]
     InvalidUtf8 {
         /// The position in the frame.
         position: usize,
@@ -57,20 +62,20 @@ pub enum DecodeError {
         position: usize,
     },
     /// The size of a tagged field differs from the size that it states.
-    #[error("tagged field {tag} does not have the size it states")]
+    #[error("tagged field {tag} does not match its declared size")]
     TagSize { tag: u32 },
     /// Bytes are left after the message.
-    #[error("{count} bytes left over after the message")]
+    #[error("{count} trailing bytes after the message")]
     TrailingBytes { count: usize },
     /// The message does not have this version.
-    #[error("{message} has no version {version}")]
+    #[error("{message} does not support version {version}")]
     UnsupportedVersion {
         /// The name of the message.
         message: &'static str,
         version: i32,
     },
     /// No API has this key.
-    #[error("unknown api key {0}")]
+    #[error("unknown API key {0}")]
     UnknownApiKey(i16),
     /// No stored record of this kind has this type.
     #[error("unknown {kind} record type {record_type}")]
@@ -90,14 +95,14 @@ pub enum DecodeError {
 #[non_exhaustive]
 pub enum EncodeError {
     /// The message does not have this version.
-    #[error("{message} has no version {version}")]
+    #[error("{message} does not support version {version}")]
     UnsupportedVersion {
         /// The name of the message.
         message: &'static str,
         version: i16,
     },
     /// A field is set that must not be lost, but this version does not have it.
-    #[error("{structure}.{field} is set, but version {version} does not have it")]
+    #[error("{structure}.{field} is set, but version {version} does not support it")]
     UnsupportedField {
         /// The name of the struct.
         structure: &'static str,
@@ -113,7 +118,7 @@ pub enum EncodeError {
         version: i16,
     },
     /// A string, byte or array field is longer than its length prefix can express.
-    #[error("length {0} is more than the field can state")]
+    #[error("length {0} exceeds the maximum for the field")]
     TooLong(usize),
     /// Unknown tagged fields are set, but this version is not flexible.
     #[error("tagged fields are set, but the version is not flexible")]

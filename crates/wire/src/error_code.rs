@@ -73,247 +73,247 @@ macro_rules! error_codes {
 error_codes! {
     -1, UnknownServerError, "UNKNOWN_SERVER_ERROR", Fatal,
         "The server experienced an unexpected error when processing the request.",
-        "The broker's log names the cause; look there at the time of the error.";
+        "Check the broker log at the time of the error for the cause.";
     0, None, "NONE", Fatal,
         "NONE",
-        "There is nothing to do.";
+        "No action is needed.";
     1, OffsetOutOfRange, "OFFSET_OUT_OF_RANGE", Fatal,
         "The requested offset is not within the range of offsets maintained by the server.",
-        "The records are deleted or the offset was never reached: `auto.offset.reset` decides where a consumer goes on, or reset the group's offsets. If it happens often, `retention.ms` is too short for how far the group is behind.";
+        "The records were deleted, or the offset is beyond the log end. `auto.offset.reset` decides where the consumer resumes; you can also reset the group's offsets. If this happens often, `retention.ms` is too short for the group's lag.";
     2, CorruptMessage, "CORRUPT_MESSAGE", Retry,
         "This message has failed its CRC checksum, exceeds the valid size, has a null key for a compacted topic, or is otherwise corrupt.",
-        "Clients try again. If it stays, a record without key goes to a compacted topic, or a disk is damaged: the broker's log names the file.";
+        "Clients retry. If the error persists, either a record without a key is being sent to a compacted topic, or data on disk is corrupt: the broker log names the file.";
     3, UnknownTopicOrPartition, "UNKNOWN_TOPIC_OR_PARTITION", Refresh,
         "This server does not host this topic-partition.",
-        "Check the name of the topic, and create it if it is missing. Right after a topic was created or deleted this passes by itself.";
+        "Check the topic name, and create the topic if it does not exist. The error is transient right after a topic is created or deleted.";
     4, InvalidFetchSize, "INVALID_FETCH_SIZE", Fatal,
         "The requested fetch size is invalid.",
-        "Set `fetch.max.bytes` and `max.partition.fetch.bytes` to more than nothing.";
+        "Set `fetch.max.bytes` and `max.partition.fetch.bytes` to positive values.";
     5, LeaderNotAvailable, "LEADER_NOT_AVAILABLE", Refresh,
         "There is no leader for this topic-partition as we are in the middle of a leadership election.",
-        "It passes when a leader is elected. If it stays, all replicas of the partition are down: start one of their brokers.";
+        "Transient until a leader is elected. If the error persists, all replicas of the partition are offline: start one of their brokers.";
     6, NotLeaderOrFollower, "NOT_LEADER_OR_FOLLOWER", Refresh,
         "For requests intended only for the leader, this error indicates that the broker is not the current leader. For requests intended for any replica, this error indicates that the broker is not a replica of the topic partition.",
-        "Clients look for the new leader by themselves.";
+        "Clients discover the new leader automatically.";
     7, RequestTimedOut, "REQUEST_TIMED_OUT", Retry,
         "The request timed out.",
-        "Clients try again. If it stays, brokers are overloaded or followers do not keep up; with acks=all look for partitions that are not in sync.";
+        "Clients retry. If the error persists, brokers are overloaded or followers are lagging; with acks=all, check for under-replicated partitions.";
     8, BrokerNotAvailable, "BROKER_NOT_AVAILABLE", Fatal,
         "The broker is not available.",
-        "The broker is not part of the cluster now: start it, or name another.";
+        "The broker is not currently in the cluster: start it, or specify another broker.";
     9, ReplicaNotAvailable, "REPLICA_NOT_AVAILABLE", Refresh,
         "The replica is not available for the requested topic-partition. Produce/Fetch requests and other requests intended only for the leader or follower return NOT_LEADER_OR_FOLLOWER if the broker is not a replica of the topic-partition.",
-        "It passes when the replica is there. If it stays, its broker or its disk is down.";
+        "Transient until the replica is online. If the error persists, its broker or disk is down.";
     10, MessageTooLarge, "MESSAGE_TOO_LARGE", Fatal,
         "The request included a message larger than the max message size the server will accept.",
         "Send smaller records, compress them, or raise `max.message.bytes` of the topic (and `max.request.size` of the producer).";
     11, StaleControllerEpoch, "STALE_CONTROLLER_EPOCH", Fatal,
         "The controller moved to another broker.",
-        "Nothing: the new controller is asked instead.";
+        "No action is needed: the request is retried on the new controller.";
     12, OffsetMetadataTooLarge, "OFFSET_METADATA_TOO_LARGE", Fatal,
         "The metadata field of the offset request was too large.",
         "Commit less metadata with the offset, or raise `offset.metadata.max.bytes`.";
     13, NetworkException, "NETWORK_EXCEPTION", Refresh,
         "The server disconnected before a response was received.",
-        "Clients connect again. If it stays, look whether the broker runs, and whether something between closes connections.";
+        "Clients reconnect. If the error persists, check that the broker is running and that no proxy or firewall closes connections.";
     14, CoordinatorLoadInProgress, "COORDINATOR_LOAD_IN_PROGRESS", Retry,
         "The coordinator is loading and hence can't process requests.",
-        "It passes when the coordinator has read its log.";
+        "Transient until the coordinator has loaded its state.";
     15, CoordinatorNotAvailable, "COORDINATOR_NOT_AVAILABLE", Retry,
         "The coordinator is not available.",
-        "It passes when the internal topic is there and has a leader. If it stays, fewer brokers run than `offsets.topic.replication.factor` or `transaction.state.log.replication.factor` ask for.";
+        "Transient until the internal topic exists and has a leader. If the error persists, fewer brokers are running than `offsets.topic.replication.factor` or `transaction.state.log.replication.factor` requires.";
     16, NotCoordinator, "NOT_COORDINATOR", Retry,
         "This is not the correct coordinator.",
-        "Clients look for the new coordinator by themselves.";
+        "Clients discover the new coordinator automatically.";
     17, InvalidTopicException, "INVALID_TOPIC_EXCEPTION", Fatal,
         "The request attempted to perform an operation on an invalid topic.",
-        "A name has up to 249 letters, digits, dots, dashes and underscores; internal topics are not written by clients.";
+        "Use a topic name of up to 249 letters, digits, dots, hyphens and underscores. Clients cannot write to internal topics.";
     18, RecordListTooLarge, "RECORD_LIST_TOO_LARGE", Fatal,
         "The request included message batch larger than the configured segment size on the server.",
         "Set `batch.size` below the `segment.bytes` of the topic.";
     19, NotEnoughReplicas, "NOT_ENOUGH_REPLICAS", Retry,
         "Messages are rejected since there are fewer in-sync replicas than required.",
-        "Bring missing replicas back, or lower `min.insync.replicas` if fewer copies are enough.";
+        "Bring the missing replicas back online, or lower `min.insync.replicas` if lower durability is acceptable.";
     20, NotEnoughReplicasAfterAppend, "NOT_ENOUGH_REPLICAS_AFTER_APPEND", Retry,
         "Messages are written to the log, but to fewer in-sync replicas than required.",
-        "The record may be written twice if it is sent again without idempotence. Bring missing replicas back, as for NOT_ENOUGH_REPLICAS.";
+        "A retry without idempotence may duplicate the record. Bring the missing replicas back online, as for NOT_ENOUGH_REPLICAS.";
     21, InvalidRequiredAcks, "INVALID_REQUIRED_ACKS", Fatal,
         "Produce request specified an invalid value for required acks.",
         "Set `acks` to 0, 1 or all.";
     22, IllegalGeneration, "ILLEGAL_GENERATION", Fatal,
         "Specified group generation id is not valid.",
-        "The group was rebalanced without this member: it joins again by itself. If it happens often, processing takes longer than `max.poll.interval.ms`.";
+        "The group rebalanced without this member, which rejoins automatically. If this happens often, processing takes longer than `max.poll.interval.ms`.";
     23, InconsistentGroupProtocol, "INCONSISTENT_GROUP_PROTOCOL", Fatal,
         "The group member's supported protocols are incompatible with those of existing members or first group member tried to join with empty protocol type or empty protocol list.",
         "All members need an assignor in common: compare their `partition.assignment.strategy`.";
     24, InvalidGroupId, "INVALID_GROUP_ID", Fatal,
         "The group id is invalid.",
-        "Give the consumer a `group.id` that is not empty.";
+        "Set a non-empty `group.id` on the consumer.";
     25, UnknownMemberId, "UNKNOWN_MEMBER_ID", Fatal,
         "The coordinator is not aware of this member.",
-        "The member joins again by itself. If it happens often, raise `session.timeout.ms` or `max.poll.interval.ms`.";
+        "The member rejoins automatically. If this happens often, raise `session.timeout.ms` or `max.poll.interval.ms`.";
     26, InvalidSessionTimeout, "INVALID_SESSION_TIMEOUT", Fatal,
         "The session timeout is not within the range allowed by the broker (as configured by group.min.session.timeout.ms and group.max.session.timeout.ms).",
-        "Choose a `session.timeout.ms` within the broker's bounds.";
+        "Set `session.timeout.ms` within the range that the broker allows.";
     27, RebalanceInProgress, "REBALANCE_IN_PROGRESS", Fatal,
         "The group is rebalancing, so a rejoin is needed.",
-        "The member joins again by itself; commit offsets after that.";
+        "The member rejoins automatically; commit offsets after the rebalance.";
     28, InvalidCommitOffsetSize, "INVALID_COMMIT_OFFSET_SIZE", Fatal,
         "The committing offset data size is not valid.",
         "Commit fewer offsets or less metadata at a time.";
     29, TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED", Fatal,
         "Topic authorization failed.",
-        "Allow the principal to do it: `kafka-acls --add --topic`.";
+        "Grant the principal the required permission: `kafka-acls --add --topic`.";
     30, GroupAuthorizationFailed, "GROUP_AUTHORIZATION_FAILED", Fatal,
         "Group authorization failed.",
-        "Allow the principal to do it: `kafka-acls --add --group`.";
+        "Grant the principal the required permission: `kafka-acls --add --group`.";
     31, ClusterAuthorizationFailed, "CLUSTER_AUTHORIZATION_FAILED", Fatal,
         "Cluster authorization failed.",
-        "Allow the principal to do it: `kafka-acls --add --cluster`.";
+        "Grant the principal the required permission: `kafka-acls --add --cluster`.";
     32, InvalidTimestamp, "INVALID_TIMESTAMP", Fatal,
         "The timestamp of the message is out of acceptable range.",
-        "Send a time near to now, or widen `message.timestamp.before.max.ms` and `message.timestamp.after.max.ms` of the topic.";
+        "Send a timestamp closer to the current time, or raise `message.timestamp.before.max.ms` and `message.timestamp.after.max.ms` of the topic.";
     33, UnsupportedSaslMechanism, "UNSUPPORTED_SASL_MECHANISM", Fatal,
         "The broker does not support the requested SASL mechanism.",
         "Set `sasl.mechanism` to one of the broker's `sasl.enabled.mechanisms`.";
     34, IllegalSaslState, "ILLEGAL_SASL_STATE", Fatal,
         "Request is not valid given the current SASL state.",
-        "The client does not follow the order of authentication; use a released client.";
+        "The client sent SASL requests out of order; use a released version of the client.";
     35, UnsupportedVersion, "UNSUPPORTED_VERSION", Fatal,
         "The version of API is not supported.",
-        "Client and broker are too far apart in age: upgrade the older one.";
+        "The client and broker versions are incompatible: upgrade the older one.";
     36, TopicAlreadyExists, "TOPIC_ALREADY_EXISTS", Fatal,
         "Topic with this name already exists.",
-        "Use the topic that is there, or choose another name.";
+        "Use the existing topic, or choose another name.";
     37, InvalidPartitions, "INVALID_PARTITIONS", Fatal,
         "Number of partitions is below 1.",
-        "Ask for at least one partition, and for more than there are when adding some.";
+        "Specify at least one partition. When adding partitions, specify more than the current count.";
     38, InvalidReplicationFactor, "INVALID_REPLICATION_FACTOR", Fatal,
         "Replication factor is below 1 or larger than the number of available brokers.",
-        "Ask for no more replicas than brokers run.";
+        "Use a replication factor between 1 and the number of running brokers.";
     39, InvalidReplicaAssignment, "INVALID_REPLICA_ASSIGNMENT", Fatal,
         "Replica assignment is invalid.",
-        "Name brokers that exist, each once, and as many for every partition.";
+        "List only existing brokers, without duplicates, and the same number of replicas for every partition.";
     40, InvalidConfig, "INVALID_CONFIG", Fatal,
         "Configuration is invalid.",
-        "The message names the setting and what it may be; `docs/reference/config.md` lists all.";
+        "The error message names the setting and its valid values; `docs/reference/config.md` lists all settings.";
     41, NotController, "NOT_CONTROLLER", Retry,
         "This is not the correct controller for this cluster.",
-        "Clients look for the active controller by themselves.";
+        "Clients discover the active controller automatically.";
     42, InvalidRequest, "INVALID_REQUEST", Fatal,
         "This most likely occurs because of a request being malformed by the client library or the message was sent to an incompatible broker. See the broker logs for more details.",
-        "The message says what does not fit together. If a released client sends it, its version and the broker's log help to report it.";
+        "The error message says what is invalid. If a released client causes this, report it with the client version and the broker log.";
     43, UnsupportedForMessageFormat, "UNSUPPORTED_FOR_MESSAGE_FORMAT", Fatal,
         "The message format version on the broker does not support the request.",
         "Use a newer client.";
     44, PolicyViolation, "POLICY_VIOLATION", Fatal,
         "Request parameters do not satisfy the configured policy.",
-        "Follow the rule that the message names, or ask whoever runs the cluster.";
+        "Follow the policy that the error message names, or contact the cluster administrator.";
     45, OutOfOrderSequenceNumber, "OUT_OF_ORDER_SEQUENCE_NUMBER", Fatal,
         "The broker received an out of order sequence number.",
-        "Records may be missing before this one. The producer starts a new epoch or has to be created anew; look in the broker's log for data that was lost.";
+        "Earlier records may be missing. The producer bumps its epoch or must be recreated; check the broker log for data loss.";
     46, DuplicateSequenceNumber, "DUPLICATE_SEQUENCE_NUMBER", Fatal,
         "The broker received a duplicate sequence number.",
-        "Nothing: the record is there already.";
+        "No action is needed: the record was already written.";
     47, InvalidProducerEpoch, "INVALID_PRODUCER_EPOCH", Fatal,
         "Producer attempted to produce with an old epoch.",
-        "Another producer with the same `transactional.id` took over, or the transaction took too long. Close this one.";
+        "Another producer with the same `transactional.id` took over, or the transaction timed out. Close this producer.";
     48, InvalidTxnState, "INVALID_TXN_STATE", Fatal,
         "The producer attempted a transactional operation in an invalid state.",
-        "Begin, send and commit in this order. The message names what was asked at the wrong time.";
+        "Begin the transaction, send, then commit. The error message names the operation that was out of order.";
     49, InvalidProducerIdMapping, "INVALID_PRODUCER_ID_MAPPING", Fatal,
         "The producer attempted to use a producer id which is not currently assigned to its transactional id.",
-        "The id was forgotten after `transactional.id.expiration.ms`: create the producer anew.";
+        "The transactional ID expired after `transactional.id.expiration.ms`: recreate the producer.";
     50, InvalidTransactionTimeout, "INVALID_TRANSACTION_TIMEOUT", Fatal,
         "The transaction timeout is larger than the maximum value allowed by the broker (as configured by transaction.max.timeout.ms).",
         "Set `transaction.timeout.ms` to no more than the broker's `transaction.max.timeout.ms`.";
     51, ConcurrentTransactions, "CONCURRENT_TRANSACTIONS", Retry,
         "The producer attempted to update a transaction while another concurrent operation on the same transaction was ongoing.",
-        "It passes when the transaction before is complete.";
+        "Transient until the previous transaction completes.";
     52, TransactionCoordinatorFenced, "TRANSACTION_COORDINATOR_FENCED", Fatal,
         "Indicates that the transaction coordinator sending a WriteTxnMarker is no longer the current coordinator for a given producer.",
-        "Nothing: the new coordinator is asked instead.";
+        "No action is needed: the new coordinator takes over.";
     53, TransactionalIdAuthorizationFailed, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", Fatal,
         "Transactional Id authorization failed.",
-        "Allow the principal to do it: `kafka-acls --add --transactional-id`.";
+        "Grant the principal the required permission: `kafka-acls --add --transactional-id`.";
     54, SecurityDisabled, "SECURITY_DISABLED", Fatal,
         "Security features are disabled.",
-        "Set `authorizer.class.name` before using access control lists.";
+        "Set `authorizer.class.name` before using ACLs.";
     55, OperationNotAttempted, "OPERATION_NOT_ATTEMPTED", Fatal,
         "The broker did not attempt to execute this operation. This may happen for batched RPCs where some operations in the batch failed, causing the broker to respond without trying the rest.",
-        "Something else in the same request failed; mend that and send it again.";
+        "Another operation in the same request failed; fix it and retry.";
     56, KafkaStorageError, "KAFKA_STORAGE_ERROR", Refresh,
         "Disk error when trying to access log file on the disk.",
-        "A disk of the broker failed or is full. Its log names the directory; clients go on with another leader if there is one.";
+        "A disk of the broker has failed or is full; the broker log names the directory. Clients fail over to another leader if there is one.";
     57, LogDirNotFound, "LOG_DIR_NOT_FOUND", Fatal,
         "The user-specified log directory is not found in the broker config.",
-        "Name a directory of the broker's `log.dirs`.";
+        "Specify a directory from the broker's `log.dirs`.";
     58, SaslAuthenticationFailed, "SASL_AUTHENTICATION_FAILED", Fatal,
         "SASL Authentication failed.",
-        "Check user name and password, and that the user exists for this mechanism.";
+        "Check the username and password, and that the user exists for this SASL mechanism.";
     59, UnknownProducerId, "UNKNOWN_PRODUCER_ID", Fatal,
         "This exception is raised by the broker if it could not locate the producer metadata associated with the producerId in question. This could happen if, for instance, the producer's records were deleted because their retention time had elapsed. Once the last records of the producerId are removed, the producer's metadata is removed from the broker, and future appends by the producer will return this exception.",
-        "What the producer wrote is deleted already; it starts a new epoch by itself.";
+        "The producer's records have been deleted; it bumps its epoch automatically.";
     60, ReassignmentInProgress, "REASSIGNMENT_IN_PROGRESS", Fatal,
         "A partition reassignment is in progress.",
-        "Wait for the reassignment to end, or cancel it: `kafka-reassign-partitions --cancel`.";
+        "Wait for the reassignment to finish, or cancel it: `kafka-reassign-partitions --cancel`.";
     61, DelegationTokenAuthDisabled, "DELEGATION_TOKEN_AUTH_DISABLED", Fatal,
         "Delegation Token feature is not enabled.",
         "Set `delegation.token.secret.key` on all brokers.";
     62, DelegationTokenNotFound, "DELEGATION_TOKEN_NOT_FOUND", Fatal,
         "Delegation Token is not found on server.",
-        "The token is expired or was never made: create one.";
+        "The token has expired or never existed: create a new one.";
     63, DelegationTokenOwnerMismatch, "DELEGATION_TOKEN_OWNER_MISMATCH", Fatal,
         "Specified Principal is not valid Owner/Renewer.",
-        "Ask as the owner of the token or as one of its renewers.";
+        "Authenticate as the token's owner or as one of its renewers.";
     64, DelegationTokenRequestNotAllowed, "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", Fatal,
         "Delegation Token requests are not allowed on PLAINTEXT/1-way SSL channels and on delegation token authenticated channels.",
-        "Ask over a listener with SASL or TLS, and not with a token.";
+        "Connect to a SASL or mTLS listener, and authenticate without a delegation token.";
     65, DelegationTokenAuthorizationFailed, "DELEGATION_TOKEN_AUTHORIZATION_FAILED", Fatal,
         "Delegation Token authorization failed.",
-        "Allow the principal to do it: `kafka-acls --add --delegation-token`.";
+        "Grant the principal the required permission: `kafka-acls --add --delegation-token`.";
     66, DelegationTokenExpired, "DELEGATION_TOKEN_EXPIRED", Fatal,
         "Delegation Token is expired.",
-        "Create a new token; renew the next one in time.";
+        "Create a new token, and renew it before it expires.";
     67, InvalidPrincipalType, "INVALID_PRINCIPAL_TYPE", Fatal,
         "Supplied principalType is not supported.",
-        "Principals are of the type `User`.";
+        "Use the principal type `User`.";
     68, NonEmptyGroup, "NON_EMPTY_GROUP", Fatal,
         "The group is not empty.",
         "Stop the members of the group first.";
     69, GroupIdNotFound, "GROUP_ID_NOT_FOUND", Fatal,
         "The group id does not exist.",
-        "Check the group's id: `kafka-groups --list` shows all.";
+        "Check the group ID: `kafka-groups --list` lists all groups.";
     70, FetchSessionIdNotFound, "FETCH_SESSION_ID_NOT_FOUND", Retry,
         "The fetch session ID was not found.",
-        "Clients open a new session by themselves.";
+        "Clients open a new session automatically.";
     71, InvalidFetchSessionEpoch, "INVALID_FETCH_SESSION_EPOCH", Retry,
         "The fetch session epoch is invalid.",
-        "Clients open a new session by themselves.";
+        "Clients open a new session automatically.";
     72, ListenerNotFound, "LISTENER_NOT_FOUND", Refresh,
         "There is no listener on the leader broker that matches the listener on which metadata request was processed.",
-        "Give all brokers the listeners that clients use.";
+        "Configure the listeners that clients use on every broker.";
     73, TopicDeletionDisabled, "TOPIC_DELETION_DISABLED", Fatal,
         "Topic deletion is disabled.",
         "Set `delete.topic.enable=true` on the brokers.";
     74, FencedLeaderEpoch, "FENCED_LEADER_EPOCH", Refresh,
         "The leader epoch in the request is older than the epoch on the broker.",
-        "Clients fetch new metadata by themselves.";
+        "Clients refresh their metadata automatically.";
     75, UnknownLeaderEpoch, "UNKNOWN_LEADER_EPOCH", Retry,
         "The leader epoch in the request is newer than the epoch on the broker.",
-        "It passes when the broker has heard of the new leader.";
+        "Transient until the broker learns of the new leader epoch.";
     76, UnsupportedCompressionType, "UNSUPPORTED_COMPRESSION_TYPE", Fatal,
         "The requesting client does not support the compression type of given partition.",
         "Use another `compression.type`, or newer brokers.";
     77, StaleBrokerEpoch, "STALE_BROKER_EPOCH", Fatal,
         "Broker epoch has changed.",
-        "The broker registers again by itself.";
+        "The broker re-registers automatically.";
     78, OffsetNotAvailable, "OFFSET_NOT_AVAILABLE", Retry,
         "The leader high watermark has not caught up from a recent leader election so the offsets cannot be guaranteed to be monotonically increasing.",
-        "It passes when the new leader knows how far its followers are.";
+        "Transient until the new leader's high watermark catches up.";
     79, MemberIdRequired, "MEMBER_ID_REQUIRED", Fatal,
         "The group member needs to have a valid member id before actually entering a consumer group.",
-        "Nothing: the client joins again with the id that it was given.";
+        "No action is needed: the client rejoins with the assigned member ID.";
     80, PreferredLeaderNotAvailable, "PREFERRED_LEADER_NOT_AVAILABLE", Refresh,
         "The preferred leader was not available.",
         "Start the broker of the preferred replica, and wait until it is in sync.";
@@ -322,91 +322,91 @@ error_codes! {
         "Stop some members, or raise `group.max.size`.";
     82, FencedInstanceId, "FENCED_INSTANCE_ID", Fatal,
         "The broker rejected this static consumer since another consumer with the same group.instance.id has registered with a different member.id.",
-        "Another member uses the same `group.instance.id`: give each its own.";
+        "Another member uses the same `group.instance.id`: give each member a unique one.";
     83, EligibleLeadersNotAvailable, "ELIGIBLE_LEADERS_NOT_AVAILABLE", Refresh,
         "Eligible topic partition leaders are not available.",
-        "Start a broker with a replica in sync, or accept losing records with an unclean election.";
+        "Start a broker that hosts an in-sync replica, or run an unclean leader election, which can lose records.";
     84, ElectionNotNeeded, "ELECTION_NOT_NEEDED", Refresh,
         "Leader election not needed for topic partition.",
-        "Nothing: the right replica leads already.";
+        "No action is needed: the partition already has the requested leader.";
     85, NoReassignmentInProgress, "NO_REASSIGNMENT_IN_PROGRESS", Fatal,
         "No partition reassignment is in progress.",
-        "Nothing: no reassignment is under way.";
+        "No action is needed: there is no reassignment to cancel.";
     86, GroupSubscribedToTopic, "GROUP_SUBSCRIBED_TO_TOPIC", Fatal,
         "Deleting offsets of a topic is forbidden while the consumer group is actively subscribed to it.",
         "Stop the members that are subscribed to the topic first.";
     87, InvalidRecord, "INVALID_RECORD", Fatal,
         "This record has failed the validation on broker and hence will be rejected.",
-        "The message says what is wrong; a compacted topic takes no records without key.";
+        "The error message says what is invalid. For example, a compacted topic rejects records without a key.";
     88, UnstableOffsetCommit, "UNSTABLE_OFFSET_COMMIT", Retry,
         "There are unstable offsets that need to be cleared.",
-        "It passes when the transaction that commits these offsets is complete.";
+        "Transient until the transaction that commits these offsets completes.";
     89, ThrottlingQuotaExceeded, "THROTTLING_QUOTA_EXCEEDED", Retry,
         "The throttling quota has been exceeded.",
-        "Ask for fewer changes at a time, or raise the quota for mutations of the controller.";
+        "Make fewer changes at a time, or raise the `controller_mutation_rate` quota.";
     90, ProducerFenced, "PRODUCER_FENCED", Fatal,
         "There is a newer producer with the same transactionalId which fences the current one.",
-        "A newer producer with the same `transactional.id` took over: close this one, and give each instance its own id.";
+        "A newer producer with the same `transactional.id` took over: close this producer, and give each instance a unique transactional ID.";
     91, ResourceNotFound, "RESOURCE_NOT_FOUND", Fatal,
         "A request illegally referred to a resource that does not exist.",
-        "Check the name of what is to be changed.";
+        "Check the resource name.";
     92, DuplicateResource, "DUPLICATE_RESOURCE", Fatal,
         "A request illegally referred to the same resource twice.",
-        "Name each thing once in a request.";
+        "List each resource only once per request.";
     93, UnacceptableCredential, "UNACCEPTABLE_CREDENTIAL", Fatal,
         "Requested credential would not meet criteria for acceptability.",
-        "Give a user name that is not empty, and 4,096 to 16,384 iterations.";
+        "Specify a non-empty username and 4,096 to 16,384 iterations.";
     94, InconsistentVoterSet, "INCONSISTENT_VOTER_SET", Fatal,
         "Indicates that the either the sender or recipient of a voter-only request is not one of the expected voters.",
-        "Give all controllers the same `controller.quorum.voters`.";
+        "Set the same `controller.quorum.voters` on all controllers.";
     95, InvalidUpdateVersion, "INVALID_UPDATE_VERSION", Fatal,
         "The given update version was invalid.",
-        "Ask again with a level above the present one.";
+        "Retry with a feature level above the current one.";
     96, FeatureUpdateFailed, "FEATURE_UPDATE_FAILED", Fatal,
         "Unable to update finalized features due to an unexpected server error.",
-        "The message names the feature: all nodes have to know the level, and lowering it may need `unsafe-downgrade`.";
+        "The error message names the feature. All nodes must support the level, and a downgrade may require `unsafe-downgrade`.";
     97, PrincipalDeserializationFailure, "PRINCIPAL_DESERIALIZATION_FAILURE", Fatal,
         "Request principal deserialization failed during forwarding. This indicates an internal error on the broker cluster security setup.",
         "Use the same `principal.builder.class` on all brokers.";
     98, SnapshotNotFound, "SNAPSHOT_NOT_FOUND", Fatal,
         "Requested snapshot was not found.",
-        "The node fetches a newer snapshot by itself.";
+        "The node fetches a newer snapshot automatically.";
     99, PositionOutOfRange, "POSITION_OUT_OF_RANGE", Fatal,
         "Requested position is not greater than or equal to zero, and less than the size of the snapshot.",
-        "The node fetches the snapshot anew by itself.";
+        "The node restarts the snapshot download automatically.";
     100, UnknownTopicId, "UNKNOWN_TOPIC_ID", Refresh,
         "This server does not host this topic ID.",
-        "The topic was deleted or created anew; clients fetch new metadata by themselves.";
+        "The topic was deleted or recreated; clients refresh their metadata automatically.";
     101, DuplicateBrokerRegistration, "DUPLICATE_BROKER_REGISTRATION", Fatal,
         "This broker ID is already in use.",
-        "Another broker with this `node.id` is alive: give each its own, or wait until the old one's session has expired.";
+        "Another running broker has this `node.id`: give each broker a unique one, or wait until the old broker's session expires.";
     102, BrokerIdNotRegistered, "BROKER_ID_NOT_REGISTERED", Fatal,
         "The given broker ID was not registered.",
-        "The broker registers by itself; if it stays, it was unregistered and has to be started again.";
+        "The broker registers automatically. If the error persists, it was unregistered and must be restarted.";
     103, InconsistentTopicId, "INCONSISTENT_TOPIC_ID", Refresh,
         "The log's topic ID did not match the topic ID in the request.",
-        "The topic was created anew; clients fetch new metadata by themselves.";
+        "The topic was recreated; clients refresh their metadata automatically.";
     104, InconsistentClusterId, "INCONSISTENT_CLUSTER_ID", Fatal,
         "The clusterId in the request does not match that found on the server.",
         "The node belongs to another cluster: check its addresses, and `cluster.id` in `meta.properties`.";
     105, TransactionalIdNotFound, "TRANSACTIONAL_ID_NOT_FOUND", Fatal,
         "The transactionalId could not be found.",
-        "Check the id: `kafka-transactions list` shows all.";
+        "Check the transactional ID: `kafka-transactions list` lists all of them.";
     106, FetchSessionTopicIdError, "FETCH_SESSION_TOPIC_ID_ERROR", Retry,
         "The fetch session encountered inconsistent topic ID usage.",
-        "Clients open a new session by themselves.";
+        "Clients open a new session automatically.";
     107, IneligibleReplica, "INELIGIBLE_REPLICA", Fatal,
         "The new ISR contains at least one ineligible replica.",
-        "Nothing: the leader tries again when the replica may join.";
+        "No action is needed: the leader retries when the replica is eligible.";
     108, NewLeaderElected, "NEW_LEADER_ELECTED", Fatal,
         "The AlterPartition request successfully updated the partition state but the leader has changed.",
-        "Nothing: the new leader is asked instead.";
+        "No action is needed: the new leader takes over.";
     109, OffsetMovedToTieredStorage, "OFFSET_MOVED_TO_TIERED_STORAGE", Fatal,
         "The requested offset is moved to tiered storage.",
-        "Nothing: the follower reads from tiered storage.";
+        "No action is needed: the follower reads from tiered storage.";
     110, FencedMemberEpoch, "FENCED_MEMBER_EPOCH", Fatal,
         "The member epoch is fenced by the group coordinator. The member must abandon all its partitions and rejoin.",
-        "The member joins again by itself.";
+        "The member rejoins automatically.";
     111, UnreleasedInstanceId, "UNRELEASED_INSTANCE_ID", Fatal,
         "The instance ID is still used by another member in the consumer group. That member must leave first.",
         "Stop the other member with this `group.instance.id`, or wait until its session has expired.";
@@ -415,67 +415,67 @@ error_codes! {
         "Set `group.remote.assignor` to one of the broker's `group.consumer.assignors`.";
     113, StaleMemberEpoch, "STALE_MEMBER_EPOCH", Fatal,
         "The member epoch is stale. The member must retry after receiving its updated member epoch via the ConsumerGroupHeartbeat API.",
-        "The member learns its new epoch with its next heartbeat, and commits again.";
+        "The member receives its new epoch with the next heartbeat and retries the commit.";
     114, MismatchedEndpointType, "MISMATCHED_ENDPOINT_TYPE", Fatal,
         "The request was sent to an endpoint of the wrong type.",
         "Use `bootstrap.servers` for brokers and `bootstrap.controllers` for controllers.";
     115, UnsupportedEndpointType, "UNSUPPORTED_ENDPOINT_TYPE", Fatal,
         "This endpoint type is not supported yet.",
-        "Ask a broker instead of a controller, or the other way round.";
+        "Send the request to a broker instead of a controller, or vice versa.";
     116, UnknownControllerId, "UNKNOWN_CONTROLLER_ID", Fatal,
         "This controller ID is not known.",
-        "Name a controller that `kafka-metadata-quorum describe --status` shows.";
+        "Specify a controller listed by `kafka-metadata-quorum describe --status`.";
     117, UnknownSubscriptionId, "UNKNOWN_SUBSCRIPTION_ID", Fatal,
         "Client sent a push telemetry request with an invalid or outdated subscription ID.",
-        "Clients ask for their subscription again by themselves.";
+        "Clients request their subscription again automatically.";
     118, TelemetryTooLarge, "TELEMETRY_TOO_LARGE", Fatal,
         "Client sent a push telemetry request larger than the maximum size the broker will accept.",
         "Subscribe to fewer metrics, or raise `telemetry.max.bytes`.";
     119, InvalidRegistration, "INVALID_REGISTRATION", Fatal,
         "The controller has considered the broker registration to be invalid.",
-        "Compare the broker's listeners and features with those of the cluster; the controller's log names the difference.";
+        "Compare the broker's listeners and features with those of the cluster; the controller log names the mismatch.";
     120, TransactionAbortable, "TRANSACTION_ABORTABLE", Fatal,
         "The server encountered an error with the transaction. The client can abort the transaction to continue using this transactional ID.",
-        "Abort the transaction and begin it again.";
+        "Abort the transaction and retry it.";
     121, InvalidRecordState, "INVALID_RECORD_STATE", Fatal,
         "The record state is invalid. The acknowledgement of delivery could not be completed.",
-        "The record was acknowledged already, or its lock has expired: process faster, or raise `group.share.record.lock.duration.ms`.";
+        "The record was already acknowledged, or its acquisition lock expired: process records faster, or raise `group.share.record.lock.duration.ms`.";
     122, ShareSessionNotFound, "SHARE_SESSION_NOT_FOUND", Retry,
         "The share session was not found.",
-        "Clients open a new session by themselves.";
+        "Clients open a new session automatically.";
     123, InvalidShareSessionEpoch, "INVALID_SHARE_SESSION_EPOCH", Retry,
         "The share session epoch is invalid.",
-        "Clients open a new session by themselves.";
+        "Clients open a new session automatically.";
     124, FencedStateEpoch, "FENCED_STATE_EPOCH", Fatal,
         "The share coordinator rejected the request because the share-group state epoch did not match.",
-        "Nothing: the new leader of the share partition goes on.";
+        "No action is needed: the new leader of the share partition takes over.";
     125, InvalidVoterKey, "INVALID_VOTER_KEY", Fatal,
         "The voter key doesn't match the receiving replica's key.",
-        "Check the directory id of the controller: it is in its `meta.properties`.";
+        "Check the controller's `directory.id` in its `meta.properties`.";
     126, DuplicateVoter, "DUPLICATE_VOTER", Fatal,
         "The voter is already part of the set of voters.",
-        "Nothing: the controller is a voter already.";
+        "No action is needed: the controller is already a voter.";
     127, VoterNotFound, "VOTER_NOT_FOUND", Fatal,
         "The voter is not part of the set of voters.",
-        "Name a voter that `kafka-metadata-quorum describe --replication` shows.";
+        "Specify a voter listed by `kafka-metadata-quorum describe --replication`.";
     128, InvalidRegularExpression, "INVALID_REGULAR_EXPRESSION", Fatal,
         "The regular expression is not valid.",
-        "Write the pattern as RE2 understands it: without look-around and back-references.";
+        "Use RE2 syntax, which has no lookaround or backreferences.";
     129, RebootstrapRequired, "REBOOTSTRAP_REQUIRED", Fatal,
         "Client metadata is stale. The client should rebootstrap to obtain new metadata.",
-        "Clients begin again with their `bootstrap.servers` by themselves.";
+        "Clients rebootstrap from `bootstrap.servers` automatically.";
     130, StreamsInvalidTopology, "STREAMS_INVALID_TOPOLOGY", Fatal,
         "The supplied topology is invalid.",
-        "Correct the topology of the application; the message names what does not fit.";
+        "Fix the application's topology; the error message says what is invalid.";
     131, StreamsInvalidTopologyEpoch, "STREAMS_INVALID_TOPOLOGY_EPOCH", Fatal,
         "The supplied topology epoch is invalid.",
-        "Start all instances of the application with the same version.";
+        "Run the same version of the application on all instances.";
     132, StreamsTopologyFenced, "STREAMS_TOPOLOGY_FENCED", Fatal,
         "The supplied topology epoch is outdated.",
         "A newer topology is in use: upgrade this instance.";
     133, ShareSessionLimitReached, "SHARE_SESSION_LIMIT_REACHED", Retry,
         "The limit of share sessions has been reached.",
-        "It passes when other consumers close their sessions; raise `group.share.max.share.sessions` if it stays.";
+        "Transient until other consumers close their sessions. If the error persists, raise `group.share.max.share.sessions`.";
 }
 
 impl ErrorCode {

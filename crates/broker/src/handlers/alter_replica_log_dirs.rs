@@ -59,7 +59,7 @@ fn alter(replicas: &Replicas, topic: &Str, index: i32, path: &Str) -> ErrorCode 
     match replicas.alter_log_dir(topic, index, path) {
         Ok(()) => ErrorCode::None,
         Err(error) => {
-            tracing::warn!("{topic}-{index} does not move to {path}: {error}");
+            tracing::warn!("cannot move {topic}-{index} to {path}: {error}");
             error_map::alter_log_dir(&error)
         }
     }

@@ -180,7 +180,10 @@ fn transaction<'a>(request: &Request, message: &'a ProduceRequest) -> Transactio
         _ if !is_part => Transaction::None,
         Some(transactional_id) => Transaction::Of(transactional_id),
         None => {
-            tracing::debug!(client = &*request.client_id, "a transaction without an id");
+            tracing::debug!(
+                client = &*request.client_id,
+                "transactional produce request without a transactional ID"
+            );
             Transaction::Nameless
         }
     }
@@ -198,7 +201,7 @@ async fn verify(
 /// Answers every partition of the request with one error.
 fn error_for_all(message: ProduceRequest, error: ErrorCode) -> Reply<ProduceResponse> {
     if message.acks == NONE {
-        return Reply::Close("a produce request with acks=0 was refused");
+        return Reply::Close("a produce request with acks=0 was rejected");
     }
     let responses = message.topic_data.into_iter().map(|topic| TopicProduceResponse {
         name: topic.name,

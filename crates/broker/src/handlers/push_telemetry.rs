@@ -32,7 +32,7 @@ pub(crate) async fn handle(
         Ok(client) => match receive(&request, &client, &message) {
             Ok(()) => ErrorCode::None,
             Err(error) => {
-                tracing::debug!("the metrics of client instance {id} are not received: {error}");
+                tracing::debug!("rejected the metrics of client instance {id}: {error}");
                 telemetry.not_received(id);
                 ErrorCode::InvalidRecord
             }

@@ -17,7 +17,7 @@ use wire::{ErrorCode, Str, Uuid};
 
 use crate::error_map;
 use crate::request::Request;
-use crate::transactions::membership::{Question, Support};
+use crate::transactions::membership::{MembershipCheck, Support};
 
 /// The first version whose clients can handle COORDINATOR_LOAD_IN_PROGRESS (kafka-apis 44).
 const LOAD_IN_PROGRESS_FROM: i16 = 2;
@@ -138,7 +138,7 @@ async fn verify(
     if guard.is_some() {
         let partition = TopicPartition { topic: Str::from_static(GROUP_TOPIC), partition: index };
         let partitions = BTreeSet::from([partition]);
-        let question = Question { transactional_id, producer, partitions, support };
+        let question = MembershipCheck { transactional_id, producer, partitions, support };
         if let Some((_, code)) = broker.ask_transaction(&question).await.into_iter().next() {
             return Err(in_terms_of_groups(code));
         }

@@ -58,7 +58,13 @@ impl Broker {
             partitions.entry(topic_id).or_default().insert(partition);
             if let Err((error, text)) = result {
                 let (group, index) = (&**group_id, partition);
-                tracing::warn!(group, %topic_id, index, %error, "no share state begins: {text}");
+                tracing::warn!(
+                    group,
+                    %topic_id,
+                    index,
+                    %error,
+                    "cannot initialize the share partition state: {text}"
+                );
                 failed.insert((topic_id, partition), (error, text));
             }
         }

@@ -248,7 +248,7 @@ impl<'a> Fetch<'a> {
             let walked = match walk(range, until, reads_markers) {
                 Ok(walked) => walked,
                 Err(error) => {
-                    tracing::error!(partition = ?shared.replica, "cannot be fetched: {error}");
+                    tracing::error!(partition = ?shared.replica, "share fetch failed: {error}");
                     return Attempt::Found(Found::Failed(ErrorCode::KafkaStorageError));
                 }
             };

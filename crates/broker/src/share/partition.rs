@@ -23,7 +23,7 @@ use super::persister::{Attempts, ask_coordinators};
 use super::settings::OffsetReset;
 use super::state::StateRefusal;
 use crate::error_map;
-use crate::other_brokers::Question;
+use crate::other_brokers::RemoteRequest;
 use crate::state::Broker;
 
 /// The visibility for the search for the latest offset.
@@ -295,7 +295,11 @@ impl SharedPartition {
             let _ = told.send(written.clone());
         }
         if let Err((error, text)) = &written {
-            tracing::debug!(key = ?self.key, %error, "share state is not written: {text}");
+            tracing::debug!(
+                key = ?self.key,
+                %error,
+                "cannot write the share partition state: {text}"
+            );
             broker.shares.remove(self, *error);
         }
         if look {
@@ -321,7 +325,7 @@ impl SharedPartition {
             offset => offset,
         };
         SharePartition::new(leader_epoch, &state, start_offset).map_err(|error| {
-            tracing::error!(key = ?self.key, "the state of a share partition cannot be: {error}");
+            tracing::error!(key = ?self.key, "invalid share partition state: {error}");
             ErrorCode::UnknownServerError
         })
     }
@@ -403,7 +407,7 @@ impl SharedPartition {
     async fn ask<C, A>(&self, broker: &Arc<Broker>, call: impl Fn() -> C) -> Result<A>
     where
         C: Call<Shard = coordinator::Shard, Answer = std::result::Result<A, coordinator::Error>>
-            + Question<Answer = Result<A>>,
+            + RemoteRequest<Answer = Result<A>>,
         A: Send + 'static,
     {
         let answers =

@@ -12,7 +12,7 @@ use wire::{ErrorCode, Str};
 use super::state::{StateRefusal, refused};
 use crate::auto_create::AutoCreation;
 use crate::error_map;
-use crate::other_brokers::Question;
+use crate::other_brokers::RemoteRequest;
 use crate::state::Broker;
 
 /// How long coordinators that are not ready are asked again.
@@ -41,7 +41,8 @@ pub(crate) async fn ask_coordinators<C, A>(
     attempts: Attempts,
 ) -> Vec<(ShareKey, Result<A, StateRefusal>)>
 where
-    C: Call<Shard = Shard, Answer = Result<A, Error>> + Question<Answer = Result<A, StateRefusal>>,
+    C: Call<Shard = Shard, Answer = Result<A, Error>>
+        + RemoteRequest<Answer = Result<A, StateRefusal>>,
     A: Send + 'static,
 {
     let (mut results, mut left) = (Vec::with_capacity(keys.len()), keys);
@@ -90,7 +91,8 @@ type Answer<A> = Pin<Box<dyn Future<Output = Result<A, StateRefusal>> + Send>>;
 /// Asks the coordinator of a share partition, once.
 fn ask<C, A>(broker: &Arc<Broker>, key: &ShareKey, call: C) -> Answer<A>
 where
-    C: Call<Shard = Shard, Answer = Result<A, Error>> + Question<Answer = Result<A, StateRefusal>>,
+    C: Call<Shard = Shard, Answer = Result<A, Error>>
+        + RemoteRequest<Answer = Result<A, StateRefusal>>,
     A: Send + 'static,
 {
     let no_answer = |code: ErrorCode| (code, Str::from(code.text()));

@@ -83,7 +83,7 @@ impl Broker {
                 let _ = self.share_states.call_shard(partition, pruned).await;
             }
             Some(Err(error)) => {
-                tracing::warn!("{SHARE_TOPIC}-{partition} is not pruned: {error}");
+                tracing::warn!("cannot prune {SHARE_TOPIC}-{partition}: {error}");
             }
             None => {}
         }

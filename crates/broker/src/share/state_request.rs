@@ -16,12 +16,12 @@ use wire::messages::{
 use wire::{ErrorCode, Request, Response, Str, Uuid};
 
 use super::state::StateRefusal;
-use crate::other_brokers::{Question, Waiting};
+use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::state::Broker;
 
 /// The requests about share states that wait for other brokers.
 #[derive(Debug, Default)]
-pub(crate) struct StateQuestions {
+pub(crate) struct StateRequests {
     initialize: Waiting<Initialize>,
     read: Waiting<Read>,
     write: Waiting<Write>,
@@ -30,7 +30,7 @@ pub(crate) struct StateQuestions {
 }
 
 /// Where the result for a partition stands in a response.
-type Place = (Uuid, i32);
+type PartitionKey = (Uuid, i32);
 
 /// Declares the wire form of one of these requests. `partition` makes the question about a partition;
 /// `answer` reads the result.
@@ -41,7 +41,7 @@ macro_rules! state_question {
         partition: $partition:expr,
         answer: $answer:expr => $found:ty,
     ) => {
-        impl Question for $question {
+        impl RemoteRequest for $question {
             type Answer = Result<$found, StateRefusal>;
 
             const PURPOSE: Purpose = Purpose::ShareStates;
@@ -78,7 +78,7 @@ macro_rules! state_question {
 
             fn answers(questions: &[Self], response: Response) -> Vec<Option<Self::Answer>> {
                 let Response::$response(response) = response else { return Vec::new() };
-                let mut answers: BTreeMap<Place, Self::Answer> = BTreeMap::new();
+                let mut answers: BTreeMap<PartitionKey, Self::Answer> = BTreeMap::new();
                 for topic in response.results {
                     for result in topic.partitions {
                         let place = (topic.topic_id, result.partition);
@@ -166,7 +166,7 @@ state_question! {
     } => Summary,
 }
 
-fn place(key: &ShareKey) -> Place {
+fn place(key: &ShareKey) -> PartitionKey {
     (key.topic_id, key.partition)
 }
 

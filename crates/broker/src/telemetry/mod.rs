@@ -129,9 +129,13 @@ impl Broker {
             match ClientMetricsConfig::new(&settings) {
                 Ok(config) => match Subscription::new(&config) {
                     Ok(subscription) => return Some(subscription),
-                    Err(error) => tracing::warn!("subscription {name} is for nobody: {error}"),
+                    Err(error) => tracing::warn!(
+                        "client metrics subscription {name} matches no clients: {error}"
+                    ),
                 },
-                Err(error) => tracing::warn!("subscription {name} is not used: {error}"),
+                Err(error) => {
+                    tracing::warn!("ignoring client metrics subscription {name}: {error}")
+                }
             }
             None
         });

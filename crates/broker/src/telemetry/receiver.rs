@@ -92,7 +92,7 @@ impl Receiver {
             let is_due = complained.is_none_or(|then| now - then >= COMPLAINT_INTERVAL);
             if dropped > 0 && is_due {
                 let path = self.path.display();
-                tracing::warn!("{path}: metrics of clients were dropped {dropped} times: {reason}");
+                tracing::warn!("{path}: dropped {dropped} client metrics pushes: {reason}");
                 (complained, dropped) = (Some(now), 0);
             }
         }

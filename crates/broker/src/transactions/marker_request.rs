@@ -11,7 +11,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Request, Response, Str};
 
-use crate::other_brokers::{Question, Waiting};
+use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::state::Broker;
 
 /// The end of one transaction in the partitions that a broker leads.
@@ -21,7 +21,7 @@ pub(crate) struct RemoteMarkers {
     pub(crate) partitions: BTreeSet<TopicPartition>,
 }
 
-impl Question for RemoteMarkers {
+impl RemoteRequest for RemoteMarkers {
     /// The result for each partition.
     type Answer = BTreeMap<TopicPartition, ErrorCode>;
 

@@ -131,11 +131,11 @@ fn result(code: ErrorCode, partition: &TopicPartition) -> MarkerResult {
         }
         // Another broker becomes the leader, or is not there yet.
         ErrorCode::NotLeaderOrFollower | ErrorCode::NetworkException => {
-            tracing::debug!("a marker for {topic}-{partition} has to be tried again: {code}");
+            tracing::debug!("retrying the transaction marker for {topic}-{partition}: {code}");
             MarkerResult::Retry
         }
         code => {
-            tracing::info!("a marker for {topic}-{partition} has to be tried again: {code}");
+            tracing::info!("retrying the transaction marker for {topic}-{partition}: {code}");
             MarkerResult::Retry
         }
     }

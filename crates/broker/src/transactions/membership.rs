@@ -52,7 +52,7 @@ impl Support {
 
 /// A question to the coordinator of a transaction.
 #[derive(Clone, Debug)]
-pub(crate) struct Question {
+pub(crate) struct MembershipCheck {
     pub(crate) transactional_id: Str,
     pub(crate) producer: ProducerIdAndEpoch,
     pub(crate) partitions: BTreeSet<TopicPartition>,
@@ -103,7 +103,7 @@ impl Broker {
     /// (kafka-semantics 141).
     pub(crate) async fn ask_transaction(
         self: &Arc<Self>,
-        question: &Question,
+        question: &MembershipCheck,
     ) -> BTreeMap<TopicPartition, ErrorCode> {
         let retry = RetryLimit::of(self);
         loop {
@@ -118,14 +118,14 @@ impl Broker {
 
     async fn ask_once(
         self: &Arc<Self>,
-        question: &Question,
+        question: &MembershipCheck,
     ) -> BTreeMap<TopicPartition, ErrorCode> {
-        let Question { partitions, support, .. } = question;
+        let MembershipCheck { partitions, support, .. } = question;
         let answers = match self.transaction_coordinator(&question.transactional_id) {
             None => Err(ErrorCode::CoordinatorNotAvailable),
             Some(node_id) if node_id == self.node_id => self.ask_here(question).await,
             Some(node_id) => {
-                let Question { transactional_id, producer, .. } = question;
+                let MembershipCheck { transactional_id, producer, .. } = question;
                 let asked = RemoteMembership {
                     transactional_id: transactional_id.clone(),
                     producer: *producer,
@@ -160,9 +160,9 @@ impl Broker {
 
     async fn ask_here(
         &self,
-        question: &Question,
+        question: &MembershipCheck,
     ) -> Result<BTreeMap<TopicPartition, ErrorCode>, ErrorCode> {
-        let Question { transactional_id, producer, partitions, support } = question;
+        let MembershipCheck { transactional_id, producer, partitions, support } = question;
         let (producer, partitions) = (*producer, partitions.clone());
         let id = transactional_id.clone();
         if *support == Support::Add {

@@ -1,4 +1,4 @@
-//! Questions about transactions that another broker coordinates (AddPartitionsToTxn from version 4
+//! Requests about transactions that another broker coordinates (AddPartitionsToTxn from version 4
 //! on, kafka-semantics 141, 142).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ use wire::messages::{
 use wire::{ErrorCode, Request, Response, Str};
 
 use super::marker_request::by_topic;
-use crate::other_brokers::{Question, Waiting};
+use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::state::Broker;
 
 /// Whether partitions are part of a transaction, or that they become a part of it.
@@ -24,7 +24,7 @@ pub(crate) struct RemoteMembership {
     pub(crate) verify_only: bool,
 }
 
-impl Question for RemoteMembership {
+impl RemoteRequest for RemoteMembership {
     /// The partitions that are not part of the transaction, with the reason.
     type Answer = BTreeMap<TopicPartition, ErrorCode>;
 
@@ -62,7 +62,10 @@ impl Question for RemoteMembership {
         let known = |code| ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
         let of_all = known(response.error_code);
         if of_all != ErrorCode::None {
-            tracing::warn!("a transaction coordinator refuses this broker: {of_all}");
+            tracing::warn!(
+                "the transaction coordinator rejected this broker's AddPartitionsToTxn request: \
+                 {of_all}"
+            );
             let all = |question: &Self| {
                 question.partitions.iter().map(|it| (it.clone(), of_all)).collect()
             };

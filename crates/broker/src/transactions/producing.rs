@@ -11,7 +11,7 @@ use txn::{ProducerIdAndEpoch, TopicPartition};
 use wire::messages::ProduceRequest;
 use wire::{Bytes, ErrorCode, Records, Str};
 
-use super::membership::{Question, Support};
+use super::membership::{MembershipCheck, Support};
 use crate::error_map;
 use crate::request::Request;
 
@@ -98,7 +98,7 @@ pub(crate) async fn verify(
     }
     let partitions: BTreeSet<_> = asked.keys().cloned().collect();
     let transactional_id = transactional_id.clone();
-    let question = Question { transactional_id, producer, partitions, support };
+    let question = MembershipCheck { transactional_id, producer, partitions, support };
     for (partition, code) in broker.ask_transaction(&question).await {
         if let Some(position) = asked.get(&partition) {
             verification.errors.insert(*position, batch_error(code, support));

@@ -56,7 +56,10 @@ impl Handle {
         };
         let Some(answer) = answer else { return refuse(ErrorCode::InvalidRequest) };
         enclosed.answer(&answer).unwrap_or_else(|error| {
-            tracing::error!("no answer to an enclosed {}: {error}", answer.api_key());
+            tracing::error!(
+                "cannot encode the response to a forwarded {} request: {error}",
+                answer.api_key()
+            );
             refuse(ErrorCode::UnknownServerError)
         })
     }

@@ -132,7 +132,11 @@ impl<S: Shard> ActiveShard<S> {
                 Err(Error::NotCoordinator)
             }
             Err(error) => {
-                tracing::warn!(shard = self.context.name, %error, "a batch could not be written");
+                tracing::warn!(
+                    shard = self.context.name,
+                    %error,
+                    "cannot write a batch of coordinator records"
+                );
                 self.fail_batch(base_offset, events, Error::from(&error));
                 Err(Error::from(&error))
             }
@@ -164,7 +168,11 @@ impl<S: Shard> ActiveShard<S> {
                 reply.send(Err(Error::NotCoordinator));
             }
             Err(error) => {
-                tracing::info!(shard = self.context.name, %error, "a marker is not written");
+                tracing::info!(
+                    shard = self.context.name,
+                    %error,
+                    "cannot write a transaction marker"
+                );
                 self.shard.revert(offset);
                 reply.send(Err(Error::from(&error)));
             }

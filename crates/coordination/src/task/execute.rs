@@ -152,7 +152,7 @@ impl<S: Shard> ActiveShard<S> {
             records.into_iter().map(encode).collect();
         encoded.map_err(|error| {
             let reason = error.to_string();
-            tracing::warn!(shard = self.context.name, reason, "a record cannot be written");
+            tracing::warn!(shard = self.context.name, reason, "cannot write a coordinator record");
             Error::from(&LogError::Invalid(reason))
         })
     }

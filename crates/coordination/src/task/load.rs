@@ -94,7 +94,7 @@ fn report<S: Shard>(context: &Context<S>, counts: &Counts, from_offset: i64, beg
     let Context { name, leader_epoch, common, .. } = context;
     let took_ms = common.env.now().duration_since(began).as_millis() as u64;
     if *bytes == 0 {
-        tracing::debug!(shard = name, leader_epoch, "the shard is empty");
+        tracing::debug!(shard = name, leader_epoch, "loaded an empty coordinator shard");
     } else {
         tracing::info!(
             shard = name,
@@ -105,7 +105,7 @@ fn report<S: Shard>(context: &Context<S>, counts: &Counts, from_offset: i64, beg
             bytes,
             from_offset,
             took_ms,
-            "the shard is loaded"
+            "loaded the coordinator shard"
         );
     }
 }

@@ -99,11 +99,14 @@ pub(crate) async fn run<S: Shard>(
         let shard = match load::load(&context, standby.take()).await {
             Ok(shard) => shard,
             Err(LoadError::Moved) => {
-                tracing::info!(shard = context.name, "the shard moved away while it was loaded");
+                tracing::info!(
+                    shard = context.name,
+                    "lost leadership while loading the coordinator shard"
+                );
                 break;
             }
             Err(LoadError::Broken(reason)) => {
-                tracing::error!(shard = context.name, reason, "the shard cannot be loaded");
+                tracing::error!(shard = context.name, reason, "cannot load the coordinator shard");
                 break;
             }
         };
@@ -118,13 +121,17 @@ pub(crate) async fn run<S: Shard>(
         context = active.context;
         match stop {
             Stop::Lost(error) => {
-                tracing::info!(shard = context.name, %error, "the log is lost");
+                tracing::info!(
+                    shard = context.name,
+                    %error,
+                    "unloading the coordinator shard: its log is no longer writable"
+                );
                 break;
             }
             Stop::OutOfStep => {
                 tracing::error!(
                     shard = context.name,
-                    "the log is not where the shard expected it; loading again"
+                    "the coordinator shard is out of sync with its log; reloading"
                 );
             }
         }

@@ -188,7 +188,7 @@ fn a_port_is_taken_once_and_the_refusal_says_what_to_do() {
         env.network().bind(address, &ListenOptions::default()).unwrap();
         let elsewhere = "192.0.2.1:0".parse().unwrap();
         let refused = env.network().bind(elsewhere, &ListenOptions::default()).unwrap_err();
-        assert!(refused.to_string().contains("no interface of this machine"), "{refused}");
+        assert!(refused.to_string().contains("no network interface of this host"), "{refused}");
     });
 }
 

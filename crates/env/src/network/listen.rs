@@ -43,16 +43,16 @@ fn cause(address: SocketAddr, source: &io::Error) -> String {
     let port = address.port();
     match source.raw_os_error().map(Errno::from_raw_os_error) {
         Some(Errno::ADDRINUSE) => format!(
-            "the port is in use; stop the program that has it \
-             (`ss -ltunp 'sport = :{port}'` shows which) or choose another port"
+            "the port is in use; stop the process that uses it (`ss -ltunp 'sport = :{port}'` \
+             shows which) or choose another port"
         ),
         Some(Errno::ADDRNOTAVAIL) => {
-            "no interface of this machine has the address; use one that `ip address` shows, \
-             0.0.0.0 for all of them, or 127.0.0.1 for this machine alone"
+            "no network interface of this host has that address; use one listed by `ip address`, \
+             0.0.0.0 for all interfaces, or 127.0.0.1 for local connections only"
                 .to_owned()
         }
         Some(Errno::ACCESS) => {
-            format!("{source}; ports below 1024 need a privilege, choose a higher one")
+            format!("{source}; ports below 1024 require privileges, choose a higher port")
         }
         _ => source.to_string(),
     }

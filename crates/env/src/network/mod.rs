@@ -92,7 +92,10 @@ impl Network {
             Kind::Sim(node) => node.resolve(host, port)?,
         };
         if addresses.is_empty() {
-            return Err(io::Error::new(io::ErrorKind::NotFound, format!("{host} has no address")));
+            return Err(io::Error::new(
+                io::ErrorKind::NotFound,
+                format!("{host} does not resolve to any address"),
+            ));
         }
         Ok(addresses)
     }

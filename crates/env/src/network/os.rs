@@ -149,7 +149,8 @@ pub(super) async fn accept(listener: &TcpListener) -> io::Result<(Socket, Socket
 fn explained(error: io::Error) -> io::Error {
     match error.raw_os_error().map(Errno::from_raw_os_error) {
         Some(Errno::MFILE | Errno::NFILE) => {
-            let advice = "raise the limit of open files (`ulimit -n`, or LimitNOFILE of a service)";
+            let advice =
+                "raise the open file limit (`ulimit -n`, or LimitNOFILE for a systemd service)";
             io::Error::new(error.kind(), format!("{error}; {advice}"))
         }
         _ => error,

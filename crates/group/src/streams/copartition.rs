@@ -43,7 +43,7 @@ impl<'a> Copartitioning<'a> {
         for part in parts {
             for group in &part.copartition_groups {
                 let topics = part.copartitioned(group).ok_or_else(|| {
-                    Undecided::invalid("A copartition group refers to a topic that is not there.")
+                    Undecided::invalid("A copartition group refers to an unknown topic.")
                 })?;
                 self.enforce_one(&topics, counts)?;
             }

@@ -84,7 +84,7 @@ impl Topology {
         let items: usize = self.subtopologies.iter().map(Subtopology::item_count).sum();
         if items > TOPOLOGY_ITEMS_MAX {
             return refuse(format!(
-                "The topology names {items} topics and settings, more than {TOPOLOGY_ITEMS_MAX}."
+                "The topology has {items} topics and configs, more than {TOPOLOGY_ITEMS_MAX}."
             ));
         }
         for topic in self.subtopologies.iter().flat_map(|part| &part.state_changelog_topics) {
@@ -195,19 +195,19 @@ impl Subtopology {
         let refuse = |what: &str| Err(TopologyError(format!("Subtopology {id}: {what}")));
         for topics in [&self.state_changelog_topics, &self.repartition_source_topics] {
             if !all_different(topics.iter().map(|topic| &*topic.name)) {
-                return refuse("an internal topic is named twice.");
+                return refuse("an internal topic is listed twice.");
             }
             for topic in topics {
                 if topic.partitions < 0 {
                     return refuse("the number of partitions of an internal topic is negative.");
                 }
                 if !all_different(topic.configs.iter().map(|(key, _)| key.as_str())) {
-                    return refuse("a setting of an internal topic is given twice.");
+                    return refuse("a config of an internal topic is listed twice.");
                 }
             }
         }
         if self.copartition_groups.iter().any(|group| self.copartitioned(group).is_none()) {
-            return refuse("a copartition group refers to a topic that is not there.");
+            return refuse("a copartition group refers to an unknown topic.");
         }
         Ok(())
     }

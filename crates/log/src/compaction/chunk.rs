@@ -34,11 +34,11 @@ impl Chunk {
         self.fill(segment, position, self.size.min(left))?;
         let size = match BatchHeader::parse(&self.buf) {
             Ok(Some(header)) => header.size(),
-            Ok(None) => return Err(corrupt(&"the header of a batch is cut off")),
+            Ok(None) => return Err(corrupt(&"truncated batch header")),
             Err(error) => return Err(corrupt(&error)),
         };
         if size > left {
-            return Err(corrupt(&"a batch reaches over the end of the segment"));
+            return Err(corrupt(&"batch extends past the end of the segment"));
         }
         if size > self.buf.len() {
             self.fill(segment, position, size)?;

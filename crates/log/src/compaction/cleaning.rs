@@ -48,7 +48,7 @@ pub struct CleaningOptions {
 #[derive(Debug, thiserror::Error)]
 pub enum CleanError {
     /// The log was closed, truncated, or its front deleted. It may be cleaned another time.
-    #[error("the log changed while it was cleaned")]
+    #[error("the log changed during compaction")]
     Aborted,
     /// What is stored cannot be read, or the new segments cannot be written.
     #[error(transparent)]

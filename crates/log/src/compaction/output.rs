@@ -70,7 +70,11 @@ impl Output {
             .filter(|position| u64::from(*position) + bytes.len() as u64 <= i32::MAX as u64);
         let Some(position) = position else {
             let path = self.segment.path(SegmentFile::Log);
-            return Err(Error::corrupt(path, self.size(), "a compacted segment grows too large"));
+            return Err(Error::corrupt(
+                path,
+                self.size(),
+                "the compacted segment exceeds the maximum segment size",
+            ));
         };
         self.active.appended(&self.segment, batch, position, self.index_interval_bytes)?;
         self.next_offset = batch.next_offset();
@@ -139,7 +143,10 @@ pub(crate) fn remove_files(segment: &Arc<Segment>) {
     for path in paths {
         match segment.home.dir.files().remove_file(&path) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                tracing::warn!(path = %path.display(), "cannot remove an unfinished file: {error}");
+                tracing::warn!(
+                    path = %path.display(),
+                    "cannot remove an incomplete compaction file: {error}"
+                );
             }
             _ => {}
         }

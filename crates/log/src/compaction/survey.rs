@@ -44,8 +44,8 @@ impl Survey {
         if is_invalid && !cleanup.delete {
             tracing::warn!(
                 log = %active.home.path().display(),
-                "cleaning begins at the log start, {first_dirty_offset}, since the log does not \
-                 contain the offset it was cleaned up to ({:?})",
+                "compacting from the log start offset {first_dirty_offset}, because the cleaner \
+                 checkpoint ({:?}) is outside the log",
                 self.bounds.cleaned_up_to
             );
         }

@@ -215,7 +215,7 @@ impl LogDir {
                 tracing::error!(
                     dir = %self.path().display(),
                     path = %path.display(),
-                    "log directory goes offline: {source}"
+                    "taking the log directory offline: {source}"
                 );
                 // What was not synced may be lost by now. The disk may refuse this, too.
                 _ = self.files().remove_file(self.path().join(RUNNING_FILE));
@@ -248,7 +248,10 @@ impl LogDir {
             bytes => self.checked(&path, bytes)?,
         };
         Ok(decode_offsets(&bytes).unwrap_or_else(|malformed| {
-            tracing::error!(path = %path.display(), "{malformed}; the checkpoint counts as empty");
+            tracing::error!(
+                path = %path.display(),
+                "{malformed}; treating the checkpoint as empty"
+            );
             HashMap::new()
         }))
     }
@@ -478,7 +481,10 @@ impl LogDir {
         };
         for Removal { path, .. } in due {
             if let Err(error) = remove(self.files(), &path) {
-                tracing::warn!(path = %path.display(), "cannot remove what was deleted: {error}");
+                tracing::warn!(
+                    path = %path.display(),
+                    "cannot remove files scheduled for deletion: {error}"
+                );
             }
         }
     }

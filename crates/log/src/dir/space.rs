@@ -73,11 +73,16 @@ impl Room {
         if is_low {
             tracing::warn!(
                 %dir, free, min_free,
-                "the disk is nearly full: batches of clients are refused until there is room \
+                "the disk is nearly full: rejecting produce requests until space is freed \
                  (log.dirs.min.free.bytes)"
             );
         } else {
-            tracing::info!(%dir, free, min_free, "there is room on the disk again");
+            tracing::info!(
+                %dir,
+                free,
+                min_free,
+                "disk space is available again; accepting produce requests"
+            );
         }
     }
 }

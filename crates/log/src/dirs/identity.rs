@@ -48,7 +48,8 @@ pub(crate) fn establish(env: &Env, options: &LogDirsOptions) -> Result<Identity,
         for (path, ..) in empty {
             tracing::warn!(
                 dir = %path.display(),
-                "the log directory is empty and is made part of the cluster; is its disk mounted?"
+                "formatting an empty log directory for this cluster; if it should hold data, \
+                 check that its disk is mounted"
             );
         }
     }
@@ -130,7 +131,7 @@ fn make_dir(files: &Files, path: &Path) -> io::Result<()> {
         missing.push(ancestor);
     }
     files.create_dir_all(path).map_err(|error| {
-        let text = format!("the directory cannot be made ({error}); choose another log.dirs");
+        let text = format!("cannot create the directory ({error}); check log.dirs");
         io::Error::new(error.kind(), text)
     })?;
     missing.iter().try_for_each(|made| match made.parent() {
@@ -176,15 +177,15 @@ fn check(
         Err(Error::Identity { path: file.to_owned(), key, found, expected, remedy })
     };
     if meta.version == 0 {
-        let remedy = "the directory was used with ZooKeeper: migrate its cluster to KRaft with \
-                      Apache Kafka 3.9 first, or choose an empty directory";
+        let remedy = "the directory belongs to a ZooKeeper-mode cluster: migrate it to KRaft \
+             with Apache Kafka 3.9 first, or keep the directory and remove it from log.dirs";
         return mismatch("version", "0".into(), "1".into(), remedy);
     }
     if let Some(found) = meta.node_id
         && found != node_id
     {
-        let remedy = "set node.id to the node that the directory belongs to, or choose the \
-                      directory of this node";
+        let remedy = "set node.id to the ID of the directory's node, or point log.dirs at \
+             this node's directory";
         return mismatch("node.id", found.to_string(), node_id.to_string(), remedy);
     }
     match (&meta.cluster_id, &*cluster_id) {
@@ -192,11 +193,11 @@ fn check(
             let remedy = match asked_for {
                 true => {
                     "the directory belongs to another cluster: start the node with that cluster \
-                     id, or choose the directory of this cluster"
+                     ID, or point log.dirs at this cluster's directory"
                 }
                 false => {
-                    "the directories in log.dirs belong to different clusters: leave out those of \
-                     the other one"
+                    "the directories in log.dirs belong to different clusters: remove the other \
+                     cluster's directories from the log.dirs setting"
                 }
             };
             mismatch("cluster.id", found.clone(), expected.clone(), remedy)
@@ -219,9 +220,10 @@ fn check_unique<'a>(
             return Err(Error::Identity {
                 path: path.join(META_PROPERTIES_FILE),
                 key: "directory.id",
-                found: format!("that of {}", other.display()),
-                expected: "an id of its own".into(),
-                remedy: "one of the two is a copy: leave it out of log.dirs",
+                found: format!("the same as in {}", other.display()),
+                expected: "a unique ID".into(),
+                remedy: "one directory is a copy of the other: remove the copy from the log.dirs \
+                     setting",
             });
         }
         seen.push((id, path));

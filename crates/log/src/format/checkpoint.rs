@@ -123,18 +123,19 @@ fn decode(bytes: &[u8], mut entry: impl FnMut(&str) -> Option<()>) -> Result<(),
         return Err(Malformed::new(1, reason));
     }
     let Some((_, count)) = lines.next() else {
-        return Err(Malformed::new(2, "the number of entries is missing"));
+        return Err(Malformed::new(2, "the entry count is missing"));
     };
     let Ok(expected) = count.trim().parse::<usize>() else {
-        return Err(Malformed::new(2, format!("{count:?} is not a number of entries")));
+        return Err(Malformed::new(2, format!("{count:?} is not a valid entry count")));
     };
     let mut found = 0;
     for (number, line) in lines {
-        entry(line).ok_or_else(|| Malformed::new(number, format!("{line:?} is not an entry")))?;
+        entry(line)
+            .ok_or_else(|| Malformed::new(number, format!("{line:?} is not a valid entry")))?;
         found += 1;
     }
     if found != expected {
-        let reason = format!("{expected} entries are announced, {found} are there");
+        let reason = format!("expected {expected} entries, found {found}");
         return Err(Malformed::new(2, reason));
     }
     Ok(())
@@ -144,7 +145,7 @@ fn decode(bytes: &[u8], mut entry: impl FnMut(&str) -> Option<()>) -> Result<(),
 pub(crate) fn text_of(bytes: &[u8]) -> Result<&str, Malformed> {
     std::str::from_utf8(bytes).map_err(|error| {
         let line = 1 + bytes[..error.valid_up_to()].iter().filter(|b| **b == b'\n').count();
-        Malformed::new(line, "not UTF-8 text")
+        Malformed::new(line, "not valid UTF-8")
     })
 }
 

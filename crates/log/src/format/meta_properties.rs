@@ -57,7 +57,7 @@ impl MetaProperties {
         }
         let id = if version == 0 { BROKER_ID } else { NODE_ID };
         let directory_id = properties.0.get(DIRECTORY_ID).map(|(line, text)| {
-            text.parse().map_err(|_| Malformed::new(*line, format!("{text:?} is not a UUID")))
+            text.parse().map_err(|_| Malformed::new(*line, format!("{text:?} is not a valid UUID")))
         });
         let read = Self {
             version,
@@ -143,7 +143,7 @@ fn unescaped(text: &str, line: usize) -> Result<String, Malformed> {
             continue;
         }
         match chars.next() {
-            None => return Err(Malformed::new(line, "a value that goes over several lines")),
+            None => return Err(Malformed::new(line, "multi-line values are not supported")),
             Some('t') => plain.push('\t'),
             Some('n') => plain.push('\n'),
             Some('r') => plain.push('\r'),
@@ -151,7 +151,7 @@ fn unescaped(text: &str, line: usize) -> Result<String, Malformed> {
             Some('u') => {
                 let code: String = chars.by_ref().take(4).collect();
                 let char = u32::from_str_radix(&code, 16).ok().and_then(char::from_u32);
-                plain.push(char.ok_or_else(|| Malformed::new(line, "an invalid \\u escape"))?);
+                plain.push(char.ok_or_else(|| Malformed::new(line, "invalid \\u escape"))?);
             }
             Some(other) => plain.push(other),
         }

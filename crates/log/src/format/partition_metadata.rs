@@ -34,7 +34,7 @@ pub fn decode(bytes: &[u8]) -> Result<Option<Uuid>, Malformed> {
     };
     match id.parse::<Uuid>() {
         Ok(id) if !id.is_zero() => Ok(Some(id)),
-        _ => Err(Malformed::new(2, format!("{id:?} is not a topic id"))),
+        _ => Err(Malformed::new(2, format!("{id:?} is not a valid topic ID"))),
     }
 }
 

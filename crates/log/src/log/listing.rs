@@ -57,7 +57,7 @@ impl Listing {
                 let name = file.name(base_offset);
                 tracing::warn!(
                     path = %home.path().join(&name).display(),
-                    "found an orphaned index file, with no corresponding log file; it is removed"
+                    "removing an orphaned index file that has no corresponding log file"
                 );
                 remove(home, &name)?;
             }
@@ -109,7 +109,7 @@ fn finish_cleaning(
     }
     for file in swaps {
         let (from, to) = (name(&file), file.file.name(file.base_offset));
-        tracing::info!(file = from, "finishing an interrupted swap");
+        tracing::info!(file = from, "completing an interrupted segment swap");
         let path = home.path();
         let renamed = home.dir.files().rename(path.join(from), path.join(to));
         home.checked(&path, renamed)?;

@@ -95,7 +95,8 @@ fn find_end(
     {
         tracing::warn!(
             log = %home.path().display(),
-            "removing all segments: the log ends at {end_offset}, before its start {}",
+            "removing all segments: the log end offset {end_offset} is below the log start \
+             offset {}",
             known.log_start_offset
         );
         recovery.clear(segments)?;
@@ -110,7 +111,7 @@ fn read_topic_id(home: &Home, known: &Known) -> Result<Option<Uuid>, Error> {
     match partition_metadata::decode(&bytes) {
         // Before the first flush a power loss can leave anything.
         Err(malformed) if !known.clean && known.recovery_point == 0 => {
-            tracing::warn!(path = %path.display(), "{malformed}; the topic id is not known");
+            tracing::warn!(path = %path.display(), "{malformed}; the topic ID is unknown");
             listing::remove(home, PARTITION_METADATA_FILE)?;
             Ok(None)
         }
@@ -138,7 +139,7 @@ fn open_segments(
         let size = home.checked(&path, home.dir.files().metadata(&path))?.len;
         let size = u32::try_from(size).ok().filter(|size| *size <= i32::MAX as u32);
         let Some(size) = size else {
-            return Err(Error::corrupt(path, 0, "a segment of more than 2^31 bytes"));
+            return Err(Error::corrupt(path, 0, "the segment is larger than 2^31 bytes"));
         };
         if size == 0 {
             // A power loss may take the records and leave this. Nobody would write over it.
@@ -154,7 +155,7 @@ fn open_segments(
         if base_offset < recovered && !has_indexes {
             tracing::error!(
                 path = %path.display(),
-                "could not find the index files of a log file, rebuilding them"
+                "rebuilding the missing index files of a segment"
             );
             segment = rebuild_indexes(&segment, &known.settings)?;
         }
@@ -174,7 +175,10 @@ fn read_leader_epochs(home: &Home, segments: &[Arc<Segment>]) -> Result<LeaderEp
         }
         Err(malformed) => malformed,
     };
-    tracing::error!(path = %path.display(), "{malformed}; leader epochs are read from the log");
+    tracing::error!(
+        path = %path.display(),
+        "{malformed}; rebuilding the leader epoch cache from the log"
+    );
     let mut epochs = LeaderEpochs::default();
     for segment in segments {
         let mut scanner = Scanner::new(segment.log(), 0, segment.size(), LOOKUP_CHUNK);

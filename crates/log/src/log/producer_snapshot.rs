@@ -112,7 +112,7 @@ pub(crate) fn load_newest(
             Err(reason) => {
                 tracing::warn!(
                     path = %path.display(),
-                    "a producer snapshot is corrupt and is removed: {reason}"
+                    "removing a corrupt producer snapshot: {reason}"
                 );
                 snapshots.pop();
                 remove(home, offset)?;

@@ -110,7 +110,7 @@ impl<'a> Recovery<'a> {
                 Ok(Some((Active::unread(self.known.now_ms, jitter), end_offset)))
             }
             Err(error @ Error::Corrupt { .. }) => {
-                tracing::error!("{error}; the segment is recovered although the stop was clean");
+                tracing::error!("{error}; recovering the segment despite a clean shutdown");
                 self.damaged = true;
                 self.recover_from(segments, segments.len() - 1, last.base_offset)
             }
@@ -181,7 +181,7 @@ impl<'a> Recovery<'a> {
                 self.damaged = true;
                 tracing::warn!(
                     log = %recovered.log().path().display(),
-                    "the log is cut at offset {end_offset}; what follows is removed"
+                    "truncating the log to offset {end_offset} and removing all later segments"
                 );
                 for segment in segments.drain(index + 1..) {
                     self.remove(&segment)?;
@@ -444,7 +444,9 @@ impl<'a> Pass<'a> {
             || last_offset < base_offset
             || !self.old.can_hold(last_offset)
         {
-            return Err(format!("offsets {base_offset} to {last_offset} do not belong here"));
+            return Err(format!(
+                "offsets {base_offset} to {last_offset} are out of order or outside the segment"
+            ));
         }
         // The checksum does not cover the base offset. Where a batch leaves a gap and the next one
         // lies before it, the gap is no work of compaction.
@@ -453,13 +455,19 @@ impl<'a> Pass<'a> {
                 self.old.batch_at(self.position + batch.size() as u32, self.old.size())
             && next.base_offset <= last_offset
         {
-            return Err(format!("offset {base_offset} comes before {}", next.base_offset));
+            return Err(format!(
+                "the batch at offset {base_offset} overlaps the next batch at offset {}",
+                next.base_offset
+            ));
         }
         // A lower epoch after a higher one is what a truncation removed and a power loss brought
         // back behind what was written in its place.
         let epoch = batch.partition_leader_epoch();
         if epoch < self.epoch {
-            return Err(format!("leader epoch {epoch} comes after {}", self.epoch));
+            return Err(format!(
+                "leader epoch {epoch} is lower than the preceding epoch {}",
+                self.epoch
+            ));
         }
         marker_of(batch).map_err(|error| error.to_string())?;
         Ok(())

@@ -107,7 +107,7 @@ fn reindex(segment: &Arc<Segment>, settings: &LogSettings) -> Result<Arc<Segment
             }
             Ok(None) => break,
             Err(error @ Error::Corrupt { .. }) => {
-                tracing::error!("{error}; records from offset {next_offset} on cannot be read");
+                tracing::error!("{error}; cannot read records from offset {next_offset} onward");
                 break;
             }
             Err(error) => return Err(error),

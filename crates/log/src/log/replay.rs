@@ -37,7 +37,9 @@ pub(crate) fn producers(
         };
         match of_segment(producers, segment, start, size, to) {
             Err(error @ Error::Corrupt { .. }) => {
-                tracing::error!("{error}; what it told of producers is not known any more");
+                tracing::error!(
+                    "{error}; the producer state in the corrupt range cannot be restored"
+                );
             }
             result => result?,
         }

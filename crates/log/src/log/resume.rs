@@ -87,11 +87,11 @@ pub(super) fn end_offset(segment: &Arc<Segment>) -> Result<i64, Error> {
             return Err(Error::corrupt(
                 segment.log().path(),
                 position.into(),
-                "the index points to another batch",
+                "the index points to the wrong batch",
             ));
         }
         if batch.base_offset() < end || !segment.can_hold(batch.last_offset()) {
-            let reason = "the offsets of a batch do not belong here";
+            let reason = "batch offsets are out of order or outside the segment";
             return Err(Error::corrupt(segment.log().path(), position.into(), reason));
         }
         end = batch.next_offset();

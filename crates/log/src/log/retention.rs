@@ -33,7 +33,7 @@ enum Rule {
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::LogStart => "they lie below the log start",
+            Self::LogStart => "they are below the log start offset",
             Self::Size => "the log is larger than retention.bytes",
             Self::Time => "they are older than retention.ms",
         })
@@ -121,8 +121,8 @@ impl LogReader {
                 if age_ms < 0 {
                     tracing::warn!(
                         log = %segment.log().path().display(),
-                        "a segment has a timestamp {} ms in the future; it is not deleted before \
-                         that has passed",
+                        "a segment has a timestamp {} ms in the future; time-based retention \
+                         will not delete it before then",
                         age_ms.saturating_neg()
                     );
                 }
@@ -212,7 +212,8 @@ impl Log {
         producer_snapshot::remove_old(self);
         tracing::info!(
             log = %self.path().display(),
-            "deleted {count} segments with {bytes} bytes because {rule}; the log now starts at {}",
+            "deleted {count} segments ({bytes} bytes) because {rule}; the log start offset is \
+             now {}",
             self.log_start_offset()
         );
         expired.segments += count;

@@ -160,7 +160,9 @@ impl Scrubbing {
             && next_segment.is_none_or(|next| last_offset < next.base_offset);
         match belongs {
             true => Ok(()),
-            false => Err(format!("offsets {base_offset} to {last_offset} do not belong here")),
+            false => Err(format!(
+                "offsets {base_offset} to {last_offset} are out of order or outside the segment"
+            )),
         }
     }
 }

@@ -84,7 +84,7 @@ impl SegmentIo<'_> {
         if read {
             return Ok(());
         }
-        Err(Error::corrupt(self.path(), position, "the file ends before"))
+        Err(Error::corrupt(self.path(), position, "unexpected end of file"))
     }
 
     pub(crate) fn write_all_at(&self, bytes: &[u8], position: u64) -> Result<(), Error> {

@@ -290,7 +290,7 @@ impl Segment {
                 return Err(Error::corrupt(
                     self.log().path(),
                     position.into(),
-                    "the index points to another batch",
+                    "the index points to the wrong batch",
                 ));
             }
             if last_offset >= offset {
@@ -315,7 +315,11 @@ impl Segment {
 
     /// What a read is told that asks for what is rotten.
     pub(crate) fn rotten(self: &Arc<Self>, stretch: Stretch) -> Error {
-        Error::corrupt(self.log().path(), stretch.position.into(), "it is not what was written")
+        Error::corrupt(
+            self.log().path(),
+            stretch.position.into(),
+            "the data failed an integrity check",
+        )
     }
 
     /// The batch at `position`.
@@ -367,7 +371,10 @@ impl Segment {
         if !self.suspect.swap(true, Ordering::Relaxed) && !self.is_discarded() {
             self.home.dir.note_distrusted();
             let path = self.io(SegmentFile::OffsetIndex).path();
-            tracing::error!(path = %path.display(), "an index contradicts its log and will be rebuilt");
+            tracing::error!(
+                path = %path.display(),
+                "an index is inconsistent with its segment and will be rebuilt"
+            );
         }
     }
 

@@ -90,8 +90,8 @@ impl RottenBatch {
     pub fn report(&self) {
         let Self { path, position, end, offset, reason } = self;
         tracing::error!(
-            "{} is corrupt at byte {position}: {reason}; records from offset {offset} on up to \
-             byte {end} are not served",
+            "{} is corrupt at byte {position}: {reason}; records from offset {offset} up to byte \
+             {end} will not be served",
             path.display()
         );
     }

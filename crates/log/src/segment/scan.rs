@@ -56,7 +56,7 @@ impl<'a> Scanner<'a> {
         let bytes = &self.buf[(position - self.buf_position) as usize..];
         match BatchHeader::parse(bytes) {
             Ok(Some(header)) => Ok(Some((position, header))),
-            _ => Err(self.corrupt("the header of a batch is cut off")),
+            _ => Err(self.corrupt("truncated batch header")),
         }
     }
 
@@ -72,7 +72,7 @@ impl<'a> Scanner<'a> {
         let bytes = &self.buf[(position - self.buf_position) as usize..];
         match BatchView::first(bytes) {
             Ok(Some(batch)) => Ok(Some((position, batch))),
-            _ => Err(self.corrupt("a batch is cut off")),
+            _ => Err(self.corrupt("truncated batch")),
         }
     }
 
@@ -86,12 +86,12 @@ impl<'a> Scanner<'a> {
         let bytes = &self.buf[(self.position - self.buf_position) as usize..];
         let header = match BatchHeader::parse(bytes) {
             Ok(Some(header)) => header,
-            Ok(None) => return Err(self.corrupt("the header of a batch is cut off")),
+            Ok(None) => return Err(self.corrupt("truncated batch header")),
             Err(error) => return Err(self.corrupt(error)),
         };
         match u32::try_from(header.size()) {
             Ok(size) if size <= self.end - self.position => Ok(size),
-            _ => Err(self.corrupt("a batch reaches over the end of the segment")),
+            _ => Err(self.corrupt("batch extends past the end of the segment")),
         }
     }
 

@@ -121,8 +121,7 @@ impl<'a> Reader<'a> {
     fn entries(&self, numbers: Range<u64>) -> Result<Vec<AbortedTransaction>, Error> {
         let [start, end] = [numbers.start, numbers.end].map(|at| self.len.min(at * SIZE as u64));
         let path = || self.segment.path(SegmentFile::TxnIndex);
-        let corrupt =
-            |at| Error::corrupt(path(), start + at, "not an entry of a transaction index");
+        let corrupt = |at| Error::corrupt(path(), start + at, "invalid transaction index entry");
         let mut bytes = vec![0; (end - start) as usize];
         match self.file.read_exact_at(&mut bytes, start) {
             Ok(()) => decode(&bytes).map_err(corrupt),

@@ -68,7 +68,10 @@ fn kafka_storage_4_1_directories_of_others_are_refused_with_the_reason() {
         for (dirs, words) in [
             (&["mine", "other-cluster"][..], ["cluster.id is cluster-b", "expected cluster-a"]),
             (&["other-node"], ["node.id is 2", "expected 1"]),
-            (&["mine", "copy"], ["directory.id is that of", "leave it out"]),
+            (
+                &["mine", "copy"],
+                ["directory.id is the same as in", "remove the copy from the log.dirs setting"],
+            ),
             (&["zookeeper"], ["version is 0", "ZooKeeper"]),
         ] {
             let options = node.options(dirs);

@@ -294,7 +294,7 @@ impl ClusterImage {
             0 => None,
             1 => Some(true),
             value => {
-                return Err(ReplayError::unknown("change of the controlled shutdown", value));
+                return Err(ReplayError::unknown("controlled shutdown state", value));
             }
         };
         let broker = self.broker_mut(record.broker_id, record.broker_epoch)?;

@@ -103,7 +103,7 @@ fn errors_name_the_offset() {
     assert_eq!(
         error.to_string(),
         format!(
-            "metadata record at offset 6: topic a exists already with id {}",
+            "metadata record at offset 6: topic a already exists with ID {}",
             wire::Uuid([1; 16])
         )
     );

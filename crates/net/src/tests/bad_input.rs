@@ -118,7 +118,7 @@ fn other_protocols_than_plaintext_are_refused_with_the_reason() {
         let ssl = ListenerSpec { protocol: SecurityProtocol::SaslSsl, ..spec("SAFE") };
         let refused = Server::bind(&rig.env, &rig.executors, vec![ssl]);
         let text = refused.err().unwrap().to_string();
-        assert!(text.contains("listener SAFE asks for SASL_SSL"), "{text}");
+        assert!(text.contains("listener SAFE uses SASL_SSL"), "{text}");
         assert_eq!("sasl_plaintext".parse(), Ok(SecurityProtocol::SaslPlaintext));
         assert!("TLS".parse::<SecurityProtocol>().is_err());
 

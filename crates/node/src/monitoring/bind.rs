@@ -110,7 +110,7 @@ async fn listen(
         match listening {
             Ok(listening) => listeners.push(listening),
             Err(source) if is_asked_for => return Err(StartError::Watch(source)),
-            Err(error) => tracing::info!("metrics are not served ({SETTING}): {error}"),
+            Err(error) => tracing::info!("cannot serve metrics ({SETTING}): {error}"),
         }
     }
     Ok(listeners)

@@ -12,7 +12,7 @@ use super::restart;
 use super::sources::Sources;
 
 /// A thread that does nothing else for this long does not live.
-const PATIENCE: Duration = Duration::from_secs(5);
+const LIVENESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Tells whether a node lives.
 #[derive(Clone)]
@@ -29,7 +29,7 @@ impl Life {
         let threads = sources.as_ref().map_or(&[][..], |sources| &sources.parts.executors);
         let signs: Vec<_> =
             threads.iter().map(|thread| thread.spawn("sign of life", async {})).collect();
-        let deadline = self.env.now() + PATIENCE;
+        let deadline = self.env.now() + LIVENESS_TIMEOUT;
         for (number, sign) in signs.into_iter().enumerate() {
             tokio::select! {
                 biased;
@@ -50,7 +50,7 @@ impl Life {
 /// Whether all data threads do something.
 pub(crate) async fn live(life: Life) -> Response {
     match life.stuck_thread().await {
-        Some(number) => json(503, "stuck", &format!("data thread {number} does not answer")),
+        Some(number) => json(503, "stuck", &format!("data thread {number} is not responding")),
         None => json(200, "live", ""),
     }
 }
@@ -65,14 +65,14 @@ pub(crate) async fn ready(
     asks_for_restart: bool,
 ) -> Response {
     if state != State::Running {
-        return json(503, state.name(), "the node does not serve");
+        return json(503, state.name(), "the node is not serving requests");
     }
     // A node that is only a controller serves no clients who could have to wait.
     let Some(sources) = sources else { return json(200, "ready", "") };
     let broker = &sources.parts.broker;
     let image = broker.image();
     if !image.cluster.is_active(broker.node_id()) {
-        return json(503, "fenced", "the controller does not let this broker serve");
+        return json(503, "fenced", "this broker is fenced or in controlled shutdown");
     }
     if broker.replicas().dirs().dirs().iter().all(log::LogDir::is_offline) {
         return json(503, "offline", "all log directories have failed");

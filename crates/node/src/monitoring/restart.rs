@@ -14,7 +14,7 @@ use wire::{Response, Str};
 use super::sources::Sources;
 
 /// A probe waits at most this long for the leader of the quorum.
-const PATIENCE: Duration = Duration::from_millis(500);
+const QUORUM_TIMEOUT: Duration = Duration::from_millis(500);
 /// The version of DescribeQuorum that is sent.
 const VERSION: i16 = 1;
 const MIN_IN_SYNC: &str = "min.insync.replicas";
@@ -74,10 +74,10 @@ pub(super) async fn obstacle(env: &Env, sources: &Sources) -> Option<String> {
     let answered = tokio::select! {
         biased;
         voters = voters(sources) => voters,
-        () = env.sleep(PATIENCE) => None,
+        () = env.sleep(QUORUM_TIMEOUT) => None,
     };
     let Some(voters) = answered else {
-        return Some("the leader of the quorum does not answer".to_owned());
+        return Some("the quorum leader is not responding".to_owned());
     };
     check.quorum(&voters);
     check.obstacle()

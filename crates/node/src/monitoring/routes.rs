@@ -33,7 +33,7 @@ impl Handler for Routes {
         let sources = self.sources.load_full();
         let (env, state) = (self.env.clone(), self.phase.get());
         if !matches!(request.method.as_str(), "GET" | "HEAD") {
-            return now(Response::text(405, "only GET"));
+            return now(Response::text(405, "method not allowed; use GET or HEAD"));
         }
         match request.path.as_str() {
             "/metrics" => {

@@ -108,7 +108,7 @@ impl Selection {
             "off" => Partitions::None,
             pattern => Partitions::Of(compile(pattern).map_err(|error| {
                 StartError::Unsupported(format!(
-                    "metrics.partition.level is neither on, nor off, nor a regular expression: \
+                    "metrics.partition.level must be on, off or a valid regular expression: \
                      {error}"
                 ))
             })?),

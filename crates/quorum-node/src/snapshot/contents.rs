@@ -28,7 +28,7 @@ pub enum SnapshotError {
     #[error("the snapshot has no footer")]
     NoFooter,
     /// There is something behind the footer.
-    #[error("the snapshot goes on behind its footer, at byte {position}")]
+    #[error("the snapshot has data after its footer, at byte {position}")]
     TrailingBytes {
         /// Where.
         position: usize,

@@ -16,15 +16,15 @@ pub(super) fn decompress(input: &[u8], output: &mut Output) -> Result<(), Failur
     if !input.starts_with(&MAGIC) {
         return block(input, output);
     }
-    let mut rest = input.get(HEADER.len()..).ok_or_else(|| Failure::stream("short header"))?;
+    let mut rest = input.get(HEADER.len()..).ok_or_else(|| Failure::stream("truncated header"))?;
     while !rest.is_empty() {
         // If streams are concatenated, each begins with its own header.
         if rest.starts_with(&MAGIC) {
-            rest = rest.get(HEADER.len()..).ok_or_else(|| Failure::stream("short header"))?;
+            rest = rest.get(HEADER.len()..).ok_or_else(|| Failure::stream("truncated header"))?;
             continue;
         }
         let (length, after) =
-            rest.split_first_chunk().ok_or_else(|| Failure::stream("short block length"))?;
+            rest.split_first_chunk().ok_or_else(|| Failure::stream("truncated block length"))?;
         let length = u32::from_be_bytes(*length) as usize;
         if length > after.len() {
             return Err(Failure::stream("block is longer than the input"));
@@ -39,7 +39,7 @@ pub(super) fn decompress(input: &[u8], output: &mut Output) -> Result<(), Failur
 fn block(compressed: &[u8], output: &mut Output) -> Result<(), Failure> {
     let claimed = snap::raw::decompress_len(compressed).map_err(Failure::stream)?;
     if claimed > compressed.len() * EXPANSION_MAX {
-        return Err(Failure::stream("block claims more than it can hold"));
+        return Err(Failure::stream("block declares an impossible uncompressed size"));
     }
     if claimed > output.allowance() {
         return Err(Failure::TooLarge);

@@ -107,7 +107,7 @@ impl Cleaner {
                     state.threads.push(thread);
                 }
                 Err(error) => {
-                    tracing::error!("cannot start a thread of the log cleaner: {error}");
+                    tracing::error!("cannot start a log cleaner thread: {error}");
                     break;
                 }
             }
@@ -159,15 +159,14 @@ impl Cleaner {
                 true
             }
             Ok(None) | Err(Failure::Aborted) => {
-                tracing::debug!(
-                    "{partition:?} changed while it was compacted; it is left for later"
-                );
+                tracing::debug!("{partition:?} changed during compaction; retrying later");
                 false
             }
             Err(Failure::Log(error)) if error.is_offline() => false,
             Err(Failure::Log(error)) if error.is_for_want_of_space() => {
                 tracing::warn!(
-                    "{partition:?} is not compacted until there is room for it: {error}"
+                    "compaction of {partition:?} is postponed until disk space is available: \
+                     {error}"
                 );
                 false
             }
@@ -279,7 +278,7 @@ impl Cleaner {
 /// Why a log could not be compacted.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    #[error("it changed meanwhile")]
+    #[error("the log changed during compaction")]
     Aborted,
     #[error(transparent)]
     Log(log::Error),
@@ -313,7 +312,7 @@ fn report(partition: &Partition, cleanable: &Cleanable, summary: &CleaningSummar
         dirty_bytes = summary.dirty_bytes,
         records_before = summary.records_before,
         records_after = summary.records_after,
-        "compacted {partition:?}, dirty from offset {} up to {}: {} bytes became {}",
+        "compacted {partition:?} (dirty offsets {} to {}) from {} bytes to {}",
         cleanable.first_dirty_offset,
         summary.end_offset,
         summary.bytes_before,

@@ -194,7 +194,7 @@ impl Partitions {
     /// epoch by now.
     pub(super) fn give_up(&mut self, key: Key, error: &AppendError) {
         if !matches!(error, AppendError::Fenced { .. }) {
-            tracing::warn!("a replica does not follow its leader until the next start: {error}");
+            tracing::warn!("stopped replicating a partition until the next restart: {error}");
         }
         self.leave(key);
     }

@@ -91,7 +91,7 @@ impl Fetcher {
             };
             let failed = match answer {
                 Ok(Response::Fetch(response)) => self.take_in(response, &settings).await,
-                Ok(_) => Some("it answers something else".to_owned()),
+                Ok(_) => Some("unexpected response type".to_owned()),
                 Err(error) => Some(error.to_string()),
             };
             if !self.judge(failed, &settings).await {
@@ -150,7 +150,7 @@ impl Fetcher {
                 self.session.reset();
                 return None;
             }
-            error => return Some(format!("it refuses fetches: {error:?}")),
+            error => return Some(format!("the fetch request failed with {error:?}")),
         }
         let mut out_of_range = Vec::new();
         for topic in response.responses {
@@ -180,7 +180,7 @@ impl Fetcher {
     ) {
         if data.error_code != ErrorCode::None.code() {
             let error = ErrorCode::from_code(data.error_code);
-            tracing::debug!("{:?} is not fetched yet: {error:?}", following.partition());
+            tracing::debug!("cannot fetch {:?} yet: {error:?}", following.partition());
             self.pause(key, settings);
             return;
         }
@@ -256,7 +256,9 @@ impl Fetcher {
         let failures = self.pause(key, settings);
         if failures == 1 && !error.is_of_a_cut() {
             let (partition, leader) = (following.partition(), self.id.leader);
-            tracing::warn!("{partition:?} cannot take what broker {leader} sends, yet: {error}");
+            tracing::warn!(
+                "cannot append records from broker {leader} to {partition:?}, retrying: {error}"
+            );
         }
     }
 
@@ -275,7 +277,7 @@ impl Fetcher {
                 self.losses.found(leader);
             }
             if self.failures > 1 {
-                tracing::info!("broker {leader} answers fetches again");
+                tracing::info!("resumed fetching from broker {leader}");
             }
             self.failures = 0;
             return true;
@@ -286,7 +288,7 @@ impl Fetcher {
             self.losses.lost(leader, self.env.now());
         }
         if self.failures == 2 {
-            tracing::warn!("nothing can be fetched from broker {leader}: {reason}");
+            tracing::warn!("cannot fetch from broker {leader}: {reason}");
         }
         let until = self.env.now() + pause_after(self.failures, settings);
         while self.env.now() < until {

@@ -213,14 +213,14 @@ impl Flusher {
                 }
                 Err(error) => {
                     drop(state);
-                    tracing::error!("{partition:?} cannot be flushed: {error}");
+                    tracing::error!("cannot flush {partition:?}: {error}");
                     // Whoever waits learns that the log directory is offline.
                     partition.waiters.wake_all();
                     return;
                 }
             }
             if std::mem::take(&mut state.flushing.no_room) {
-                tracing::info!("{partition:?} is flushed: there is room again");
+                tracing::info!("flushed {partition:?}: disk space is available again");
             }
             let (unflushed, recovery_point) =
                 (state.log.unflushed_bytes(), state.log.recovery_point());
@@ -247,7 +247,7 @@ impl Flusher {
         let is_first = !std::mem::replace(&mut state.flushing.no_room, true);
         drop(state);
         if is_first {
-            tracing::warn!("{partition:?} is not flushed until there is room for it: {error}");
+            tracing::warn!("cannot flush {partition:?} until disk space is available: {error}");
         }
         self.call_after(ROOM_PAUSE, "flush again", partition.me.clone(), Self::try_again);
     }

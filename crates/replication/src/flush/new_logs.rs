@@ -42,7 +42,10 @@ pub(crate) fn flush_together(partitions: impl Iterator<Item = Arc<Partition>>, n
     dirs.retain(|dir| match dir.sync_file_system() {
         Ok(()) => true,
         Err(error) => {
-            tracing::debug!("logs are flushed one by one in {}: {error}", dir.path().display());
+            tracing::debug!(
+                "cannot sync the file system of {}, flushing logs individually: {error}",
+                dir.path().display()
+            );
             false
         }
     });

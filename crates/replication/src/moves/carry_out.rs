@@ -39,7 +39,8 @@ impl Replicas {
                 Err(error) if error.is_for_want_of_space() => {
                     if std::mem::replace(&mut has_room, false) {
                         tracing::warn!(
-                            "{:?} waits for room in its new directory: {error}",
+                            "the move of {:?} is waiting for disk space in the destination log \
+                             directory: {error}",
                             a.partition
                         );
                     }
@@ -126,14 +127,14 @@ impl Replicas {
         let (from, to) = (old.dir().clone(), a.target.clone());
         tracing::info!(
             ?pause,
-            "{partition:?} has moved from {} to {}",
+            "moved {partition:?} from {} to {}",
             from.path().display(),
             to.path().display()
         );
         let clean_up = move || {
             drop(old);
             if let Err(error) = to.sync().and_then(|()| from.sync()) {
-                tracing::error!("after a move: {error}");
+                tracing::error!("cannot sync the log directories after a replica move: {error}");
             }
             let of_both = |path: &Path| path == from.path() || path == to.path();
             replicas.write_checkpoints(of_both);
@@ -166,7 +167,7 @@ impl Replicas {
     /// A move that cannot go on: a copy in a failed directory is left behind, any other waits to
     /// be asked for again.
     fn give_up(&self, a: &Move, error: &MoveError) {
-        tracing::error!("{:?} cannot move to {}: {error}", a.partition, a.target.path().display());
+        tracing::error!("cannot move {:?} to {}: {error}", a.partition, a.target.path().display());
         let mut guard = a.partition.future.lock();
         let Some(copy) = guard.as_mut().filter(|copy| copy.number == a.number) else { return };
         copy.is_carried_out = false;

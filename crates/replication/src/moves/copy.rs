@@ -49,7 +49,7 @@ pub(crate) struct Done {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MoveError {
     /// The move was ended by somebody else.
-    #[error("the move has ended")]
+    #[error("the replica move has ended")]
     Ended,
     /// The log in use cannot be read.
     #[error("cannot read the replica: {0}")]
@@ -58,7 +58,7 @@ pub(crate) enum MoveError {
     #[error("cannot read the replica: {0}")]
     Records(io::Error),
     /// The copy cannot be written.
-    #[error("cannot write the copy: {0}")]
+    #[error("cannot write the future replica: {0}")]
     Target(log::Error),
 }
 
@@ -135,7 +135,7 @@ pub(crate) fn swap(
     let Copy { log: old, .. } = *copy;
     if let Err(error) = dirs.delete(&old) {
         // Its directory is offline now; when it comes back the metadata tells which log counts.
-        tracing::error!("the replica that was moved away cannot be removed: {error}");
+        tracing::error!("cannot remove the old log of a moved replica: {error}");
     }
     state.flushing.want_all();
     let pause = partition.context.now().saturating_duration_since(began);
@@ -155,7 +155,10 @@ pub(crate) fn is_prefix_of(partition: &Partition, copy: &Log) -> bool {
 fn line_up(partition: &Partition, future: &mut Log, now_ms: i64) -> Result<(), MoveError> {
     let common = common_end(&partition.lock(), future);
     if common < future.log_end_offset() {
-        tracing::info!("the copy of {partition:?} is cut at {common}, as the replica was");
+        tracing::info!(
+            "truncating the future replica of {partition:?} to offset {common} to match the \
+             current replica"
+        );
         future.truncate_to(common, now_ms).map_err(MoveError::Target)?;
     }
     let start = partition.log_start_offset();

@@ -18,10 +18,10 @@ const PREFERRED_MAX: usize = 100_000;
 #[derive(Debug, thiserror::Error)]
 pub enum AlterError {
     /// The name of the topic does not fit into that of a future directory.
-    #[error("the topic name is too long for a replica on its way to another directory")]
+    #[error("the topic name is too long for the directory name of a future replica")]
     TopicNameTooLong,
     /// It is none of this broker's directories.
-    #[error("it is not one of log.dirs")]
+    #[error("the directory is not in log.dirs")]
     NoSuchDirectory,
     /// The directory failed.
     #[error("the log directory is offline")]
@@ -91,7 +91,7 @@ impl Replicas {
         let guard = partition.future.lock();
         let Some(copy) = partition.future.detach(guard) else { return Ok(()) };
         tracing::info!(
-            "{partition:?} does not move to {} any more",
+            "cancelled the move of {partition:?} to {}",
             copy.log.dir().path().display()
         );
         partition.waiters.wake_all();
@@ -132,7 +132,7 @@ impl Replicas {
                 self.forget_checkpoints(&dir, &name);
                 let log = self.dirs().create_future(&dir, &name, topic_id, settings)?;
                 tracing::info!(
-                    "{partition:?} moves from {} to {}",
+                    "moving {partition:?} from {} to {}",
                     current.path().display(),
                     dir.path().display()
                 );
@@ -156,7 +156,7 @@ impl Replicas {
         if preferred.len() < PREFERRED_MAX || preferred.contains_key(&name) {
             preferred.insert(name, directory);
         } else {
-            tracing::warn!("the directory for {name} is not remembered: there are too many");
+            tracing::warn!("ignoring the preferred log directory for {name}: too many are pending");
         }
     }
 }

@@ -202,7 +202,8 @@ impl Following {
             }
         };
         tracing::info!(
-            "{:?} ended at {end} and goes on at {new_end}, as its leader, broker {}, has it",
+            "resetting the log end offset of {:?} from {end} to {new_end} to match its leader, \
+             broker {}",
             self.partition,
             self.leader
         );

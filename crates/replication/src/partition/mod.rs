@@ -179,9 +179,7 @@ impl Partition {
     }
 
     pub(crate) fn mark_uncleanable(&self, reason: String) {
-        tracing::warn!(
-            "{self:?} cannot be compacted, and is left as it is until the next start: {reason}"
-        );
+        tracing::warn!("cannot compact {self:?}; skipping it until the next restart: {reason}");
         // Whoever was first has said why.
         let _ = self.uncleanable.set(reason);
     }

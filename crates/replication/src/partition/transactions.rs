@@ -40,7 +40,8 @@ pub(super) fn begin_verification(
 /// The batch that ends a transaction.
 pub(super) fn marker(end: &TransactionEnd, now_ms: i64) -> Result<StampedBatch, AppendError> {
     let bytes = end.marker.batch(end.producer_id, end.producer_epoch, now_ms);
-    let not_a_batch = log::Error::InvalidBatch(records::Error::Record("no marker"));
+    let not_a_batch =
+        log::Error::InvalidBatch(records::Error::Record("the transaction marker batch is empty"));
     let batch = StampedBatch::new(&bytes).map_err(log::Error::InvalidBatch)?;
     Ok(batch.ok_or(not_a_batch)?)
 }

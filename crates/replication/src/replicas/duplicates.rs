@@ -36,9 +36,9 @@ impl Replicas {
             };
             let logs: Vec<String> = chosen.iter().map(log).collect();
             tracing::error!(
-                "{} is offline, since it has several logs with different records: {}. Nothing of \
-                 them is changed. Stop the node, move those that are not to be served out of \
-                 log.dirs, and start again",
+                "{} is offline because it has multiple logs with different records: {}. None of \
+                 them was modified. Stop the node, move the logs that should not be served \
+                 aside, out of log.dirs, and restart",
                 chosen[0].log.topic_partition(),
                 logs.join(", ")
             );
@@ -49,7 +49,7 @@ impl Replicas {
 
     fn remove_copy(&self, copy: &Log, of: &Log) {
         tracing::info!(
-            "{} has nothing that {} does not have, and is removed",
+            "removing the duplicate log {}: all of its records are also in {}",
             copy.path().display(),
             of.path().display()
         );

@@ -399,7 +399,7 @@ impl Replicas {
 
     pub(crate) fn retire(&self, retire: impl FnOnce() -> Result<(), log::Error>) {
         if let Err(error) = retire() {
-            tracing::error!("a replica cannot be taken out of use: {error}");
+            tracing::error!("cannot take a replica out of service: {error}");
         }
     }
 

@@ -41,15 +41,17 @@ impl Replicas {
             topic.partition(name.partition).is_some_and(|p| p.replicas.contains(&self.node_id))
         });
         let Some(topic) = placed else {
-            tracing::warn!("{name} is not placed on this broker; its log is set aside");
+            tracing::warn!(
+                "{name} is not assigned to this broker; setting its log aside as a stray log"
+            );
             self.retire(|| self.dirs().set_aside(&loaded.log));
             return None;
         };
         match loaded.log.topic_id() {
             Some(id) if id != topic.id => {
                 tracing::warn!(
-                    "the log of {name} is of an earlier topic of that name (id {id}, now {}); it \
-                     is set aside",
+                    "the log of {name} belongs to an earlier topic with the same name (topic ID \
+                     {id}, now {}); setting it aside as a stray log",
                     topic.id
                 );
                 self.retire(|| self.dirs().set_aside(&loaded.log));
@@ -105,8 +107,8 @@ impl Replicas {
             if is_lost {
                 log.dir().keep_start_of_unserved(log.topic_partition(), log.log_start_offset());
                 tracing::warn!(
-                    "{} is not served: its directory is in lost.log.dirs, and the partition has \
-                     been started anew",
+                    "not serving {}: its directory is in lost.log.dirs, and the partition has \
+                     been recreated",
                     log.path().display()
                 );
             }
@@ -146,7 +148,7 @@ impl Replicas {
                 self.set(&topic.name, name.partition, Slot::Offline);
                 tracing::warn!(
                     path = %loaded.log.path().display(),
-                    "the log that this is a copy of is offline; the copy stays as it is"
+                    "the current replica is offline; leaving its future replica unchanged"
                 );
             }
             Slot::Online(partition) => {
@@ -158,7 +160,7 @@ impl Replicas {
                     return self.take_in_instead(&partition, loaded);
                 }
                 tracing::info!(
-                    "{name} goes on moving from {} to {}",
+                    "resuming the move of {name} from {} to {}",
                     current.path().display(),
                     dir.path().display()
                 );
@@ -174,11 +176,11 @@ impl Replicas {
             Ok(()) => {
                 tracing::warn!(
                     path = %path.display(),
-                    "the log that this is a copy of is gone; the copy takes its place"
+                    "the current replica is missing; promoting its future replica"
                 );
                 self.admit(image, topic, index, log, high_watermark);
             }
-            Err(error) => tracing::error!("a copy cannot take the place of its log: {error}"),
+            Err(error) => tracing::error!("cannot promote a future replica: {error}"),
         }
     }
 
@@ -187,12 +189,12 @@ impl Replicas {
         let from = log.path();
         let mut state = partition.lock();
         if let Err(error) = self.dirs().promote_alone(&mut log, state.log.log_start_offset()) {
-            tracing::error!("a copy cannot take the place of its log: {error}");
+            tracing::error!("cannot promote a future replica: {error}");
             return;
         }
         tracing::warn!(
             path = %from.display(),
-            "the copy has {} records that its log has lost; it takes its place",
+            "the future replica has {} records that the current replica has lost; promoting it",
             log.log_end_offset() - state.log.log_end_offset()
         );
         partition.view.set_reader(log.reader());

@@ -35,7 +35,7 @@ impl Replicas {
             for (.., stray) in same {
                 tracing::warn!(
                     path = %stray.path().display(),
-                    "{}-{index} has several logs that were set aside; they stay as they are",
+                    "{}-{index} has multiple stray logs; leaving them unchanged",
                     topic.name
                 );
             }
@@ -54,7 +54,7 @@ impl Replicas {
         if is_missing || current.as_ref().is_some_and(|current| current.log_end_offset() > 0) {
             tracing::warn!(
                 path = %path.display(),
-                "this log of {name} was set aside with records; it stays as it is, since the \
+                "this stray log of {name} contains records; leaving it unchanged because the \
                  partition has records of its own"
             );
             return;
@@ -74,7 +74,7 @@ impl Replicas {
             Ok(log) => {
                 tracing::warn!(
                     path = %path.display(),
-                    "{name} is served again from the log that was set aside, up to offset {}",
+                    "restored {name} from its stray log, up to offset {}",
                     log.log_end_offset()
                 );
                 let end = log.log_end_offset();
@@ -82,7 +82,7 @@ impl Replicas {
             }
             Err(error) => tracing::error!(
                 path = %path.display(),
-                "the log of {name} that was set aside cannot be served: {error}"
+                "cannot restore {name} from its stray log: {error}"
             ),
         }
     }

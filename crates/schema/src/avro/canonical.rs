@@ -28,7 +28,7 @@ struct Printer<'a> {
 impl<'a> Printer<'a> {
     fn open(&mut self, bracket: char) -> Result<(), Error> {
         if self.depth == MAX_NESTING {
-            let what = "levels of types inside each other, as JSON";
+            let what = "levels of nested types, as JSON";
             return Err(Error::TooLarge { what, limit: MAX_NESTING });
         }
         self.depth += 1;

@@ -62,7 +62,7 @@ impl<'a> Comparison<'a> {
             return Ok(Rc::clone(known.as_ref().unwrap_or(&self.compatible)));
         }
         if self.depth > MAX_NESTING {
-            let what = "levels of types inside each other, to compare the schemas";
+            let what = "levels of nested types to compare";
             return Err(Error::TooLarge { what, limit: MAX_NESTING });
         }
         self.known.insert((reader, writer), None);

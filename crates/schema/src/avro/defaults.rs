@@ -16,7 +16,7 @@ pub(super) fn check(text: &str, types: &Types, first: usize) -> Result<(), Error
                 let (name, word) = (&field.name, types[field.kind].kind.branch_name());
                 let record = record.name.full();
                 let what = format!(
-                    "the default of field '{name}' of record '{record}' does not fit its type, \
+                    "the default of field '{name}' of record '{record}' does not match its type, \
                      {word}"
                 );
                 return Err(Error::in_text(text, default.offset as usize, "", what));
@@ -43,7 +43,7 @@ impl Check<'_> {
             return Err(Error::TooLarge { what: "steps to check defaults", limit: MAX_STEPS });
         }
         if depth > MAX_NESTING {
-            let what = "levels of records that defaults leave out";
+            let what = "levels of nested records omitted from defaults";
             return Err(Error::TooLarge { what, limit: MAX_NESTING });
         }
         let number = value.as_number();

@@ -7,16 +7,16 @@ use crate::json::{Json, Number, Value};
 use crate::limits::MAX_NESTING;
 
 /// A type and the schema it is from.
-type Place<'a> = (&'a Types, TypeId);
+type TypeRef<'a> = (&'a Types, TypeId);
 
 /// Whether both describe the same data; documentation and aliases do not count.
-pub(super) fn same(one: Place<'_>, other: Place<'_>) -> bool {
+pub(super) fn same(one: TypeRef<'_>, other: TypeRef<'_>) -> bool {
     Comparison { one: one.0, other: other.0, documentation: false, seen: HashSet::new() }
         .types(one.1, other.1, 0)
 }
 
 /// Whether both are the same in documentation and aliases, too.
-pub(super) fn same_with_documentation(one: Place<'_>, other: Place<'_>) -> bool {
+pub(super) fn same_with_documentation(one: TypeRef<'_>, other: TypeRef<'_>) -> bool {
     Comparison { one: one.0, other: other.0, documentation: true, seen: HashSet::new() }
         .types(one.1, other.1, 0)
 }

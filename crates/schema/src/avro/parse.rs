@@ -23,11 +23,14 @@ pub(super) fn parse(
     checks: Checks,
 ) -> Result<Parsed, Error> {
     if references.len() > MAX_REFERENCES {
-        return Err(Error::TooLarge { what: "references of a schema", limit: MAX_REFERENCES });
+        return Err(Error::TooLarge { what: "schema references", limit: MAX_REFERENCES });
     }
     let bytes: usize = references.iter().map(|reference| reference.schema.len()).sum();
     if bytes > MAX_REFERENCE_BYTES {
-        return Err(Error::TooLarge { what: "bytes of references", limit: MAX_REFERENCE_BYTES });
+        return Err(Error::TooLarge {
+            what: "bytes of referenced schemas",
+            limit: MAX_REFERENCE_BYTES,
+        });
     }
     let mut scope = Scope::default();
     let mut known = Vec::new();
@@ -66,7 +69,7 @@ fn parse_one(text: &str, scope: &mut Scope, checks: Checks) -> Result<TypeId, Er
     for (offset, before, second) in again {
         if !equality::same((&scope.types, before), (&scope.types, second)) {
             let name = scope.types[second].kind.branch_name();
-            let what = format!("'{name}' is defined already, and otherwise");
+            let what = format!("'{name}' is already defined differently");
             return Err(Error::in_text(text, offset as usize, "", what));
         }
     }
@@ -109,7 +112,7 @@ impl Parser<'_> {
             Value::Array(branches) => self.union(json, branches, namespace),
             Value::Object(object) => self.object(json, object, namespace),
             _ => {
-                let what = "a schema is a name, an object or an array";
+                let what = "a schema must be a type name, an object or an array";
                 Err(self.error(json, format!("{what}, not {}", json.kind())))
             }
         }
@@ -144,7 +147,7 @@ impl Parser<'_> {
         for (at, branch) in branches.iter().enumerate() {
             self.path.enter_index(at);
             if branch.as_array().is_some() {
-                return Err(self.error(branch, "a union must not stand directly in a union"));
+                return Err(self.error(branch, "a union must not directly contain another union"));
             }
             ids.push(self.schema(branch, namespace)?);
             self.path.leave();
@@ -161,7 +164,7 @@ impl Parser<'_> {
         namespace: Option<&str>,
     ) -> Result<TypeId, Error> {
         let Some(word) = object.get("type").and_then(Json::as_text) else {
-            return Err(self.error(json, "a schema that is an object needs a \"type\", a string"));
+            return Err(self.error(json, "a schema object requires a \"type\" string"));
         };
         let kind = match word {
             "record" | "error" => self.record(json, object, namespace)?,
@@ -199,7 +202,7 @@ impl Parser<'_> {
         namespace: Option<&str>,
     ) -> Result<TypeId, Error> {
         let Some(part) = object.get(field) else {
-            return Err(self.error(json, format!("this type needs \"{field}\", a schema")));
+            return Err(self.error(json, format!("this type requires a schema in \"{field}\"")));
         };
         self.path.enter(field);
         let id = self.schema(part, namespace)?;
@@ -209,7 +212,7 @@ impl Parser<'_> {
 
     fn name(&self, json: &Json, object: &Object, around: Option<&str>) -> Result<Name, Error> {
         let Some(written) = text(object, "name") else {
-            return Err(self.error(json, "a named type needs a \"name\", a string"));
+            return Err(self.error(json, "a named type requires a \"name\" string"));
         };
         let name = Name::new(written, text(object, "namespace").or(around));
         let at = &object["name"];
@@ -220,7 +223,7 @@ impl Parser<'_> {
             }
         }
         if name.namespace.is_none() && Kind::primitive(&name.name).is_some() {
-            let what = format!("a type must not be called '{}', which is a type", name.name);
+            let what = format!("'{}' is a primitive type and cannot be used as a name", name.name);
             return Err(self.error(at, what));
         }
         Ok(name)
@@ -265,7 +268,7 @@ impl Parser<'_> {
     ) -> Result<Kind, Error> {
         let name = self.name(json, object, around)?;
         let Some(written) = object.get("fields").and_then(Json::as_array) else {
-            return Err(self.error(json, "a record needs \"fields\", an array"));
+            return Err(self.error(json, "a record requires a \"fields\" array"));
         };
         let mut fields = Vec::with_capacity(written.len());
         let mut positions = HashMap::with_capacity(written.len());
@@ -275,7 +278,8 @@ impl Parser<'_> {
             self.path.enter_index(at);
             let field = self.field(json, name.namespace.as_deref())?;
             if positions.insert(field.name.clone(), at).is_some() {
-                let what = format!("record '{}' has a field '{}' already", name.full(), field.name);
+                let what =
+                    format!("record '{}' has a duplicate field '{}'", name.full(), field.name);
                 return Err(self.error(json, what));
             }
             for alias in &field.aliases {
@@ -293,14 +297,14 @@ impl Parser<'_> {
 
     fn field(&mut self, json: &Json, namespace: Option<&str>) -> Result<Field, Error> {
         let Some(object) = json.as_object() else {
-            return Err(self.error(json, format!("a field is an object, not {}", json.kind())));
+            return Err(self.error(json, format!("a field must be an object, not {}", json.kind())));
         };
         let Some(name) = text(object, "name") else {
-            return Err(self.error(json, "a field needs a \"name\", a string"));
+            return Err(self.error(json, "a field requires a \"name\" string"));
         };
         self.check_name(&object["name"], name)?;
         let Some(written) = object.get("type") else {
-            return Err(self.error(json, format!("field '{name}' needs a \"type\"")));
+            return Err(self.error(json, format!("field '{name}' requires a \"type\"")));
         };
         self.path.enter("type");
         let kind = self.schema(written, namespace)?;
@@ -337,7 +341,7 @@ impl Parser<'_> {
         let is_float = matches!(self.scope.types[kind].kind, Kind::Float | Kind::Double);
         let Some(text) = json.as_text().filter(|_| is_float) else { return Ok(json.clone()) };
         let Some(number) = java_float(text) else {
-            return Err(self.error(json, format!("the default \"{text}\" is no number")));
+            return Err(self.error(json, format!("the default \"{text}\" is not a number")));
         };
         Ok(Json { offset: json.offset, value: Value::Number(json::Number::Float(number)) })
     }
@@ -350,17 +354,17 @@ impl Parser<'_> {
     ) -> Result<Kind, Error> {
         let name = self.name(json, object, around)?;
         let Some(written) = object.get("symbols").and_then(Json::as_array) else {
-            return Err(self.error(json, "an enum needs \"symbols\", an array"));
+            return Err(self.error(json, "an enum requires a \"symbols\" array"));
         };
         let mut symbols = Vec::with_capacity(written.len());
         let mut positions = HashMap::with_capacity(written.len());
         for (at, symbol) in written.iter().enumerate() {
             let Some(text) = symbol.as_text() else {
-                return Err(self.error(symbol, "a symbol of an enum is a string"));
+                return Err(self.error(symbol, "an enum symbol must be a string"));
             };
             self.check_name(symbol, text)?;
             if positions.insert(text.to_owned(), at).is_some() {
-                let what = format!("enum '{}' has a symbol '{text}' already", name.full());
+                let what = format!("enum '{}' has a duplicate symbol '{text}'", name.full());
                 return Err(self.error(symbol, what));
             }
             symbols.push(text.to_owned());
@@ -368,7 +372,7 @@ impl Parser<'_> {
         let default = text(object, "default").map(str::to_owned);
         if let Some(default) = default.as_ref().filter(|default| !positions.contains_key(*default))
         {
-            let what = format!("the default '{default}' is no symbol of enum '{}'", name.full());
+            let what = format!("the default '{default}' is not a symbol of enum '{}'", name.full());
             return Err(self.error(&object["default"], what));
         }
         let aliases = self.aliases_of(object, &name)?;
@@ -381,7 +385,7 @@ impl Parser<'_> {
         let size = object.get("size").and_then(Json::as_number).and_then(json::Number::as_i64);
         let size = size.and_then(|size| i32::try_from(size).ok());
         let Some(size) = size.and_then(|size| usize::try_from(size).ok()) else {
-            let what = "a fixed needs a \"size\", a whole number of 31 bits";
+            let what = "a fixed type requires a \"size\" between 0 and 2147483647";
             return Err(self.error(object.get("size").unwrap_or(json), what));
         };
         let aliases = self.aliases_of(object, &name)?;

@@ -57,14 +57,14 @@ impl Writer<'_> {
                 self.out.push(u8::from(value));
             }
             Kind::Int => {
-                let value = self.whole(json, "an int, a whole number of 32 bits")?;
+                let value = self.whole(json, "an int (32-bit integer)")?;
                 if i32::try_from(value).is_err() {
-                    return Err(self.error(format!("{value} does not fit an int of 32 bits")));
+                    return Err(self.error(format!("{value} is out of range for a 32-bit int")));
                 }
                 self.long(value);
             }
             Kind::Long => {
-                let value = self.whole(json, "a long, a whole number of 64 bits")?;
+                let value = self.whole(json, "a long (64-bit integer)")?;
                 self.long(value);
             }
             Kind::Float => {
@@ -133,16 +133,19 @@ impl Writer<'_> {
     fn bytes(&self, json: &Json) -> Result<Vec<u8>, Error> {
         let text = json.as_text().ok_or_else(|| self.mismatch("bytes as a string", json))?;
         let byte = |c| {
-            let what = format!("'{c}' is no byte: characters of bytes end at U+00FF");
+            let what = format!(
+                "'{c}' is not a valid byte: characters must be in the range U+0000 to U+00FF"
+            );
             u8::try_from(c).map_err(|_| self.error(what))
         };
         text.chars().map(byte).collect()
     }
 
     fn symbol(&mut self, of: &Enum, json: &Json) -> Result<(), Error> {
-        let text = json.as_text().ok_or_else(|| self.mismatch("a symbol, a string", json))?;
+        let text =
+            json.as_text().ok_or_else(|| self.mismatch("an enum symbol as a string", json))?;
         let Some(&position) = of.positions.get(text) else {
-            let what = format!("'{text}' is no symbol of enum '{}'", of.name.full());
+            let what = format!("'{text}' is not a symbol of enum '{}'", of.name.full());
             return Err(self.error(what));
         };
         self.length(position);
@@ -187,7 +190,7 @@ impl Writer<'_> {
             _ => {
                 let names: Vec<_> = names.filter(|name| name != "null").collect();
                 let what = format!(
-                    "a value of a union is null or an object with the name of its type, such as \
+                    "a union value must be null or an object keyed by its type name, such as \
                      {{\"{}\": …}}; found {}",
                     names.first().map_or("type", String::as_str),
                     json.kind()
@@ -198,7 +201,9 @@ impl Writer<'_> {
         let names: Vec<_> = names.collect();
         let Some(position) = names.iter().position(|candidate| candidate == name) else {
             let names = names.join("', '");
-            return Err(self.error(format!("'{name}' is no type of this union; it has '{names}'")));
+            return Err(self.error(format!(
+                "'{name}' is not a branch of this union; expected one of '{names}'"
+            )));
         };
         self.length(position);
         self.value(branches[position], value)
@@ -207,7 +212,7 @@ impl Writer<'_> {
     fn record(&mut self, record: &Record, json: &Json) -> Result<(), Error> {
         let name = record.name.full();
         let Some(object) = json.as_object() else {
-            return Err(self.mismatch(&format!("an object, record '{name}'"), json));
+            return Err(self.mismatch(&format!("an object for record '{name}'"), json));
         };
         for field in &record.fields {
             let Some(value) = object.get(&field.name) else {

@@ -39,7 +39,9 @@ impl Schema {
         translation.value(self.top, reader.top, &mut out)?;
         match translation.bytes.left() {
             0 => Ok(out),
-            left => Err(translation.error(format!("{left} bytes follow the end of the record"))),
+            left => {
+                Err(translation.error(format!("{left} trailing bytes after the end of the record")))
+            }
         }
     }
 }
@@ -71,7 +73,10 @@ impl<'a> Translation<'a> {
 
     fn value(&mut self, writer: TypeId, reader: TypeId, out: &mut String) -> Result<(), Error> {
         if self.path.depth() > MAX_RECORD_LEVELS {
-            return Err(Error::TooLarge { what: "levels of a record", limit: MAX_RECORD_LEVELS });
+            return Err(Error::TooLarge {
+                what: "levels of nesting in a record",
+                limit: MAX_RECORD_LEVELS,
+            });
         }
         if out.len() > MAX_RECORD_BYTES {
             let what = "bytes of a record as JSON";
@@ -80,8 +85,7 @@ impl<'a> Translation<'a> {
         let (written, read) = (&self.writer[writer].kind, &self.reader[reader].kind);
         match (written, read) {
             (Kind::Union(branches), _) => {
-                let index =
-                    self.take(|bytes| bytes.index(branches.len(), "branches of the union"))?;
+                let index = self.take(|bytes| bytes.index(branches.len(), "union branches"))?;
                 self.value(branches[index], reader, out)
             }
             (_, Kind::Union(branches)) => self.branch(writer, reader, branches, out),
@@ -133,7 +137,7 @@ impl<'a> Translation<'a> {
             _ => {
                 let (written, read) = (written.branch_name(), read.branch_name());
                 return Err(
-                    self.error(format!("'{written}' was written, which '{read}' cannot read"))
+                    self.error(format!("writer type '{written}' cannot be read as '{read}'"))
                 );
             }
         }
@@ -158,7 +162,9 @@ impl<'a> Translation<'a> {
         };
         let Some(chosen) = chosen else {
             let written = self.writer[writer].kind.branch_name();
-            return Err(self.error(format!("'{written}' was written, which the union cannot read")));
+            return Err(self.error(format!(
+                "writer type '{written}' matches no branch of the reader's union"
+            )));
         };
         let kind = &self.reader[branches[chosen]].kind;
         if matches!(kind, Kind::Null) {
@@ -188,12 +194,12 @@ impl<'a> Translation<'a> {
     }
 
     fn symbol(&mut self, written: &Enum, read: &Enum, out: &mut String) -> Result<(), Error> {
-        let index = self.take(|bytes| bytes.index(written.symbols.len(), "symbols of the enum"))?;
+        let index = self.take(|bytes| bytes.index(written.symbols.len(), "enum symbols"))?;
         let symbol = &written.symbols[index];
         let known = read.positions.contains_key(symbol).then_some(symbol);
         let Some(symbol) = known.or(read.default.as_ref()) else {
             let name = read.name.full();
-            return Err(self.error(format!("'{symbol}' is no symbol of enum '{name}'")));
+            return Err(self.error(format!("'{symbol}' is not a symbol of enum '{name}'")));
         };
         write_text(out, symbol);
         Ok(())
@@ -289,7 +295,10 @@ impl<'a> Translation<'a> {
     /// Passes over a value that the reader does not know.
     fn skip(&mut self, writer: TypeId) -> Result<(), Error> {
         if self.path.depth() > MAX_RECORD_LEVELS {
-            return Err(Error::TooLarge { what: "levels of a record", limit: MAX_RECORD_LEVELS });
+            return Err(Error::TooLarge {
+                what: "levels of nesting in a record",
+                limit: MAX_RECORD_LEVELS,
+            });
         }
         match &self.writer[writer].kind {
             Kind::Null => {}
@@ -300,8 +309,7 @@ impl<'a> Translation<'a> {
             Kind::Bytes | Kind::String => drop(self.take(Bytes::with_length)?),
             Kind::Fixed(fixed) => drop(self.take(|bytes| bytes.some(fixed.size))?),
             Kind::Union(branches) => {
-                let index =
-                    self.take(|bytes| bytes.index(branches.len(), "branches of the union"))?;
+                let index = self.take(|bytes| bytes.index(branches.len(), "union branches"))?;
                 self.skip(branches[index])?;
             }
             Kind::Record(record) => {

@@ -19,7 +19,7 @@ pub(super) fn names(
     for name in later {
         let found = scope.names.get(&name.full).or_else(|| scope.names.get(&name.written));
         let Some(&found) = found else {
-            let what = format!("there is no type '{}'", name.full);
+            let what = format!("unknown type '{}'", name.full);
             return Err(Error::in_text(text, name.offset as usize, &name.path, what));
         };
         places.insert(name.stand_in, found);
@@ -56,7 +56,7 @@ pub(super) fn check_unions(
         for branch in branches {
             let name = types[*branch].kind.branch_name();
             if seen.contains(&name) {
-                let what = format!("this union has two branches '{name}'");
+                let what = format!("this union has a duplicate branch '{name}'");
                 return Err(Error::in_text(text, *offset as usize, "", what));
             }
             seen.insert(name);

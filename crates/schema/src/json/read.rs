@@ -37,7 +37,7 @@ pub fn read_at_most(
     }
     match reader.peek() {
         None => Ok(value),
-        Some(_) => Err(reader.error("there is more text after the end of the value")),
+        Some(_) => Err(reader.error("unexpected text after the JSON value")),
     }
 }
 
@@ -64,7 +64,7 @@ impl Reader<'_> {
                 Some(b' ' | b'\t' | b'\n' | b'\r') => self.at += 1,
                 Some(b'/') if self.dialect == Dialect::Avro => self.comment()?,
                 Some(byte) => return Ok(byte),
-                None => return Err(self.error("the text ends in the middle of a JSON value")),
+                None => return Err(self.error("unexpected end of input in a JSON value")),
             }
         }
     }
@@ -78,7 +78,7 @@ impl Reader<'_> {
         } else {
             return Err(self.error("expected a value, found '/'"));
         };
-        let length = length.ok_or_else(|| self.error("the text ends in this comment"))?;
+        let length = length.ok_or_else(|| self.error("unterminated comment"))?;
         self.at += length;
         Ok(())
     }
@@ -89,7 +89,10 @@ impl Reader<'_> {
         let value = match first {
             b'{' | b'[' => {
                 if self.depth == MAX_NESTING {
-                    return Err(Error::TooLarge { what: "levels of JSON", limit: MAX_NESTING });
+                    return Err(Error::TooLarge {
+                        what: "levels of JSON nesting",
+                        limit: MAX_NESTING,
+                    });
                 }
                 self.depth += 1;
                 self.at += 1;
@@ -134,7 +137,7 @@ impl Reader<'_> {
                     self.at += 1;
                     return Ok(Value::Array(values));
                 }
-                _ => return Err(self.error("expected ',' or ']' after a value of an array")),
+                _ => return Err(self.error("expected ',' or ']' after an array element")),
             }
         }
     }
@@ -147,11 +150,11 @@ impl Reader<'_> {
         }
         loop {
             if self.next()? != b'"' {
-                return Err(self.error("expected the name of a field, in double quotes"));
+                return Err(self.error("expected a field name in double quotes"));
             }
             let name = self.string()?;
             if self.next()? != b':' {
-                return Err(self.error("expected ':' after the name of a field"));
+                return Err(self.error("expected ':' after a field name"));
             }
             self.at += 1;
             let value = self.value()?;
@@ -162,7 +165,7 @@ impl Reader<'_> {
                     self.at += 1;
                     return Ok(Value::Object(Box::new(object)));
                 }
-                _ => return Err(self.error("expected ',' or '}' after the value of a field")),
+                _ => return Err(self.error("expected ',' or '}' after a field value")),
             }
         }
     }
@@ -174,7 +177,7 @@ impl Reader<'_> {
         }
         let leading_zero = self.peek() == Some(b'0');
         if self.digits()? > 1 && leading_zero {
-            return Err(self.error("a number must not begin with a zero"));
+            return Err(self.error("a number must not have a leading zero"));
         }
         if self.peek() == Some(b'.') {
             self.at += 1;
@@ -188,7 +191,7 @@ impl Reader<'_> {
             self.digits()?;
         }
         let number = Number::of(&self.text[start..self.at], self.dialect);
-        number.ok_or_else(|| self.error("this number has an exponent beyond 32 bits"))
+        number.ok_or_else(|| self.error("the exponent of this number exceeds 32 bits"))
     }
 
     /// Skips one digit or more, and tells how many.
@@ -209,7 +212,7 @@ impl Reader<'_> {
         loop {
             let rest = &self.text[self.at..];
             let Some(length) = rest.find(|c| c == '"' || c == '\\' || c < ' ') else {
-                return Err(self.error("this string has no end"));
+                return Err(self.error("unterminated string"));
             };
             text.push_str(&rest[..length]);
             self.at += length;
@@ -220,7 +223,9 @@ impl Reader<'_> {
                 }
                 b'\\' => text.push(self.escape()?),
                 _ => {
-                    return Err(self.error("a string must not contain a bare control character"));
+                    return Err(
+                        self.error("a string must not contain an unescaped control character")
+                    );
                 }
             }
         }
@@ -240,7 +245,7 @@ impl Reader<'_> {
             Some(b'u') => return self.unicode(),
             _ => {
                 self.at -= 1;
-                return Err(self.error("there is no such escape after '\\'"));
+                return Err(self.error("invalid escape sequence after '\\'"));
             }
         })
     }
@@ -257,7 +262,7 @@ impl Reader<'_> {
         let mut characters = char::decode_utf16(units[..length].iter().copied());
         match (characters.next(), characters.next()) {
             (Some(Ok(character)), None) => Ok(character),
-            _ => Err(self.error("this escape is half a character: its other half is missing")),
+            _ => Err(self.error("unpaired surrogate in a Unicode escape")),
         }
     }
 

@@ -139,7 +139,7 @@ impl Comparison<'_> {
             return Ok(Rc::clone(known));
         }
         if self.open.len() > MAX_SCHEMA_LEVELS {
-            let what = "levels of schemas inside each other, to compare them";
+            let what = "levels of nested schemas to compare";
             return Err(Error::TooLarge { what, limit: MAX_SCHEMA_LEVELS });
         }
         if !self.open.insert(pair) {

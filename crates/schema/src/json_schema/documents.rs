@@ -16,7 +16,7 @@ pub(super) struct Documents {
     /// The schema itself first.
     all: Vec<Document>,
     /// Documents and schemas inside them that have an address.
-    places: HashMap<String, Place>,
+    places: HashMap<String, Location>,
 }
 
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ struct Document {
 
 /// A document and the steps from its top.
 #[derive(Clone, Debug)]
-struct Place {
+struct Location {
     document: usize,
     steps: Vec<String>,
 }
@@ -47,11 +47,11 @@ pub(super) struct Found<'a> {
 impl Documents {
     pub(super) fn new(json: Json, references: &[ReferencedSchema<'_>]) -> Result<Self, Error> {
         if references.len() > MAX_REFERENCES {
-            return Err(Error::TooLarge { what: "references of a schema", limit: MAX_REFERENCES });
+            return Err(Error::TooLarge { what: "schema references", limit: MAX_REFERENCES });
         }
         let bytes: usize = references.iter().map(|reference| reference.schema.len()).sum();
         if bytes > MAX_REFERENCE_BYTES {
-            let what = "bytes of references";
+            let what = "bytes of referenced schemas";
             return Err(Error::TooLarge { what, limit: MAX_REFERENCE_BYTES });
         }
         let mut documents = Documents { all: Vec::new(), places: HashMap::new() };
@@ -63,7 +63,7 @@ impl Documents {
             documents.add(json, &uri::join(&base, reference.name))?;
             // A schema without an address of its own may call it by the plain name, too.
             let steps = Vec::new();
-            let place = Place { document: documents.all.len() - 1, steps };
+            let place = Location { document: documents.all.len() - 1, steps };
             documents.places.entry(reference.name.to_owned()).or_insert(place);
         }
         Ok(documents)
@@ -72,13 +72,13 @@ impl Documents {
     fn add(&mut self, json: Json, address: &str) -> Result<(), Error> {
         let main_draft = self.all.first().map_or(Draft::Seven, |main| main.draft);
         let (draft, document) = (Draft::of(&json).unwrap_or(main_draft), self.all.len());
-        let place = Place { document, steps: Vec::new() };
+        let place = Location { document, steps: Vec::new() };
         self.places.entry(address.to_owned()).or_insert(place);
         let mut steps = Vec::new();
         self.find_addresses(&json, draft, address, document, &mut steps);
         self.all.push(Document { json, draft, address: address.to_owned() });
         if self.places.len() > MAX_ADDRESSES {
-            let what = "schemas with an address of their own";
+            let what = "subschemas with their own $id or anchor";
             return Err(Error::TooLarge { what, limit: MAX_ADDRESSES });
         }
         Ok(())
@@ -109,11 +109,15 @@ impl Documents {
         if let Some(id) = text(draft.id_keyword()) {
             let address = uri::join(around, id);
             let address = address.strip_suffix('#').unwrap_or(&address).to_owned();
-            self.places.entry(address).or_insert_with(|| Place { document, steps: steps.clone() });
+            self.places
+                .entry(address)
+                .or_insert_with(|| Location { document, steps: steps.clone() });
         }
         for anchor in ["$anchor", "$dynamicAnchor"].into_iter().filter_map(text) {
             let address = uri::join(&base, &format!("#{anchor}"));
-            self.places.entry(address).or_insert_with(|| Place { document, steps: steps.clone() });
+            self.places
+                .entry(address)
+                .or_insert_with(|| Location { document, steps: steps.clone() });
         }
         for (name, value) in object {
             // These hold values, not schemas.
@@ -157,7 +161,7 @@ impl Documents {
         })
     }
 
-    fn at(&self, place: &Place, steps: &[String]) -> Option<Found<'_>> {
+    fn at(&self, place: &Location, steps: &[String]) -> Option<Found<'_>> {
         let Document { json, draft, address } = &self.all[place.document];
         let (mut schema, mut base) = (json, address.clone());
         for step in place.steps.iter().chain(steps) {

@@ -67,12 +67,15 @@ impl<'a> Loader<'a> {
             Value::Object(object) => object,
             _ => {
                 let what =
-                    format!("a schema is an object or a boolean, not {}", found.schema.kind());
+                    format!("a schema must be an object or a boolean, not {}", found.schema.kind());
                 return Err(self.error(found.schema, what));
             }
         };
         if self.depth > MAX_SCHEMA_LEVELS {
-            return Err(Error::TooLarge { what: "levels of schemas", limit: MAX_SCHEMA_LEVELS });
+            return Err(Error::TooLarge {
+                what: "levels of nested schemas",
+                limit: MAX_SCHEMA_LEVELS,
+            });
         }
         self.depth += 1;
         let base = found.draft.base_inside(found.schema, &found.base);
@@ -158,7 +161,7 @@ impl<'a> Loader<'a> {
             let text = if schemas.len() > 1 { schema.to_string() } else { String::new() };
             self.compared_bytes += text.len();
             if self.compared_bytes > MAX_COMPARED_BYTES {
-                let what = "bytes of subschemas inside each other";
+                let what = "bytes of nested subschemas";
                 return Err(Error::TooLarge { what, limit: MAX_COMPARED_BYTES });
             }
             if texts.insert(text) {
@@ -186,7 +189,7 @@ impl<'a> Loader<'a> {
             if is_meta_schema(&address) {
                 return Ok(id);
             }
-            let what = format!("'{text}' is in none of the references, nor in the schema itself");
+            let what = format!("cannot resolve '{text}' in the schema or its references");
             return Err(self.error(reference, what));
         };
         let before = std::mem::replace(&mut self.is_referenced, !address.starts_with('#'));

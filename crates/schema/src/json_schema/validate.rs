@@ -79,16 +79,19 @@ impl<'a> Checker<'a> {
 
     fn check(&mut self, found: &Found<'a>, value: &Json) -> Verdict {
         let object = match &found.schema.value {
-            Value::Bool(false) => return Err(self.error("nothing is allowed here")),
+            Value::Bool(false) => return Err(self.error("the schema allows no value here")),
             Value::Object(object) => object,
             _ => return Ok(Seen::default()),
         };
         self.checks += 1;
         if self.checks > MAX_CHECKS {
-            return Err(Error::TooLarge { what: "checks for one record", limit: MAX_CHECKS });
+            return Err(Error::TooLarge {
+                what: "validation steps for one record",
+                limit: MAX_CHECKS,
+            });
         }
         if self.depth > MAX_SCHEMA_LEVELS {
-            let what = "levels of schemas that refer to each other";
+            let what = "levels of nested schema references";
             return Err(Error::TooLarge { what, limit: MAX_SCHEMA_LEVELS });
         }
         self.depth += 1;
@@ -159,19 +162,23 @@ impl<'a> Checker<'a> {
                 }
             }
             if fitting == 0 {
-                let what =
-                    format!("this fits none of the {} schemas of \"{keyword}\"", schemas.len());
+                let what = format!(
+                    "the value matches none of the {} schemas of \"{keyword}\"",
+                    schemas.len()
+                );
                 return Err(self.error(what));
             }
             if fitting > 1 && keyword == "oneOf" {
-                let what = format!("this fits {fitting} schemas of \"oneOf\", not one");
+                let what = format!(
+                    "the value matches {fitting} schemas of \"oneOf\", expected exactly one"
+                );
                 return Err(self.error(what));
             }
         }
         if let Some(schema) = object.get("not")
             && self.fits(&Self::inner(found, schema), value)?.is_some()
         {
-            return Err(self.error("this fits the schema of \"not\""));
+            return Err(self.error("the value must not match the schema of \"not\""));
         }
         Ok(())
     }

@@ -115,7 +115,7 @@ impl Comparison<'_> {
         scopes: &Scopes,
     ) -> Result<(), Error> {
         if self.open.len() > MAX_NESTING {
-            let what = "levels of messages inside each other, to compare the schemas";
+            let what = "levels of nested messages to compare";
             return Err(Error::TooLarge { what, limit: MAX_NESTING });
         }
         if !self.open.insert(scopes.writer.clone()) {

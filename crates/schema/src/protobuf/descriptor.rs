@@ -28,7 +28,7 @@ pub(super) fn from_base64(text: &str) -> Option<Vec<u8>> {
 pub(super) fn read(bytes: &[u8]) -> Result<File, Error> {
     let file = Values::read(bytes).and_then(|values| file(&values));
     file.ok_or_else(|| {
-        let what = "the text is neither a .proto file nor a file's descriptor in Base64";
+        let what = "the schema is neither a .proto file nor a base64-encoded file descriptor";
         let (path, what) = (String::new(), what.to_owned());
         Error::Invalid(Box::new(Problem { reference: None, position: None, path, what }))
     })

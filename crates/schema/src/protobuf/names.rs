@@ -119,7 +119,7 @@ pub(super) fn check(text: &str, file: &File, names: &Names) -> Result<(), Error>
     let calls = file.services.iter().flat_map(|service| &service.calls);
     for kind in calls.flat_map(|call| [&call.request, &call.response]) {
         if names.resolve(kind, package).is_none() {
-            return Err(check.error(0, package, format!("there is no type '{kind}'")));
+            return Err(check.error(0, package, format!("unknown type '{kind}'")));
         }
     }
     Ok(())
@@ -158,7 +158,7 @@ impl Check<'_> {
     fn extends(&self, extends: &[Extend], scope: &str) -> Result<(), Error> {
         for extend in extends {
             if self.names.resolve(&extend.name, scope).is_none() {
-                let what = format!("there is no message '{}' to extend", extend.name);
+                let what = format!("cannot extend unknown message '{}'", extend.name);
                 return Err(self.error(0, scope, what));
             }
             extend.fields.iter().try_for_each(|field| self.field(field, scope))?;
@@ -172,11 +172,12 @@ impl Check<'_> {
             self.field(field, name)?;
             if let Some(other) = numbers.insert(field.number, &field.name) {
                 let (field_name, number) = (&field.name, field.number);
-                let what = format!("fields '{other}' and '{field_name}' have one number, {number}");
+                let what =
+                    format!("fields '{other}' and '{field_name}' have the same number, {number}");
                 return Err(self.error(field.offset, name, what));
             }
             if !names.insert(&field.name) {
-                let what = format!("there are two fields '{}'", field.name);
+                let what = format!("duplicate field '{}'", field.name);
                 return Err(self.error(field.offset, name, what));
             }
         }
@@ -193,21 +194,21 @@ impl Check<'_> {
             Kind::Named(kind) => kind,
             Kind::Map(key, value) => {
                 if !is_scalar(key) || matches!(key.as_str(), "float" | "double" | "bytes") {
-                    let what = format!("'{key}' cannot be the key of a map");
+                    let what = format!("'{key}' is not a valid map key type");
                     return Err(self.error(field.offset, scope, what));
                 }
                 value
             }
         };
         if !is_scalar(kind) && self.names.resolve(kind, scope).is_none() {
-            let what = format!("field '{}': there is no type '{kind}'", field.name);
+            let what = format!("field '{}': unknown type '{kind}'", field.name);
             return Err(self.error(field.offset, scope, what));
         }
         let number = field.number;
         if !(1..=MAX_NUMBER).contains(&number) || (19_000..20_000).contains(&number) {
             let what = format!(
-                "field '{}' cannot have the number {number}: numbers go from 1 to {MAX_NUMBER}, \
-                 without 19000 to 19999",
+                "field '{}' has the invalid number {number}: use 1 to {MAX_NUMBER}, excluding \
+                 19000 to 19999",
                 field.name
             );
             return Err(self.error(field.offset, scope, what));
@@ -217,10 +218,12 @@ impl Check<'_> {
 
     fn enumeration(&self, of: &Enum, name: &str) -> Result<(), Error> {
         match of.constants.first() {
-            None => Err(self.error(0, name, "an enum needs a constant".to_owned())),
+            None => Err(self.error(0, name, "an enum requires at least one value".to_owned())),
             Some(first) if self.is_proto3 && first.number != 0 => {
-                let what =
-                    format!("the first constant of proto3's enums is 0, '{}' is not", first.name);
+                let what = format!(
+                    "the first value of a proto3 enum must be 0, but '{}' is not",
+                    first.name
+                );
                 Err(self.error(0, name, what))
             }
             Some(_) => Ok(()),

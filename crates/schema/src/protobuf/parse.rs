@@ -41,7 +41,7 @@ impl Parser<'_> {
                 }
                 "syntax" => self.syntax(&mut file)?,
                 "edition" => {
-                    let what = "editions are not supported; say syntax = \"proto3\" or \"proto2\"";
+                    let what = "editions are not supported; use syntax = \"proto3\" or \"proto2\"";
                     return Err(self.reader.error_at(start, what));
                 }
                 "package" => {
@@ -57,7 +57,7 @@ impl Parser<'_> {
                         Definition::Enum(self.enumeration()?.into())
                     };
                     if !names.insert(definition.name().to_owned()) {
-                        let what = format!("'{}' is defined already", definition.name());
+                        let what = format!("'{}' is already defined", definition.name());
                         return Err(self.reader.error_at(start, what));
                     }
                     file.types.push(definition);
@@ -81,7 +81,7 @@ impl Parser<'_> {
             "proto2" => Some(Syntax::Proto2),
             "proto3" => Some(Syntax::Proto3),
             other => {
-                let what = format!("the syntax is \"proto2\" or \"proto3\", not \"{other}\"");
+                let what = format!("the syntax must be \"proto2\" or \"proto3\", not \"{other}\"");
                 return Err(self.reader.error_at(start, what));
             }
         };

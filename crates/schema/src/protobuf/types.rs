@@ -84,7 +84,7 @@ impl Types<'_> {
         let known = names.resolve(&format!(".{full_name}"), "");
         let found = known.and_then(|(_, known)| Some((known.definition.message()?, &known.origin)));
         let (message, origin) =
-            found.ok_or_else(|| wrong(format!("there is no message '{full_name}'")))?;
+            found.ok_or_else(|| wrong(format!("unknown message '{full_name}'")))?;
         self.known.insert(full_name.to_owned(), None);
         let is_proto3 = origin.syntax == Some(Syntax::Proto3);
         let fields = self.fields(message, full_name, is_proto3)?;
@@ -142,7 +142,7 @@ impl Types<'_> {
             return Ok(ValueType::Scalar(word.to_owned()));
         }
         let names = self.names;
-        let missing = || wrong(format!("there is no type '{word}'"));
+        let missing = || wrong(format!("unknown type '{word}'"));
         let (full_name, known) = names.resolve(word, scope).ok_or_else(missing)?;
         Ok(match &known.definition {
             Definition::Message(_) => ValueType::Message(self.message(&full_name)?),

@@ -26,7 +26,8 @@ pub(super) struct Jwt<'a> {
 
 impl<'a> Jwt<'a> {
     pub(super) fn parse(token: &'a str) -> Result<Self, BadToken> {
-        let malformed = || BadToken::new("the token does not have three parts with dots between");
+        let malformed =
+            || BadToken::new("the token is not a JWT: expected three dot-separated parts");
         let (signed, signature) = token.rsplit_once('.').ok_or_else(malformed)?;
         let (header, claims) = signed.split_once('.').ok_or_else(malformed)?;
         if claims.contains('.') {
@@ -34,7 +35,7 @@ impl<'a> Jwt<'a> {
         }
         let decode = |text: &str| {
             let decoded = BASE64_URL.decode(text);
-            decoded.map_err(|_| BadToken::new("a part of the token is not base64"))
+            decoded.map_err(|_| BadToken::new("a part of the token is not valid base64"))
         };
         let object = |text: &str| match serde_json::from_slice(&decode(text)?) {
             Ok(Value::Object(object)) => Ok(object),
@@ -61,13 +62,13 @@ impl<'a> Jwt<'a> {
         match self.claim(name) {
             None => Ok(None),
             Some(Value::String(text)) => Ok(Some(text)),
-            Some(_) => Err(BadToken::new(format!("the claim {name} is not a text"))),
+            Some(_) => Err(BadToken::new(format!("claim {name} is not a string"))),
         }
     }
 
     /// A claim that is a text or a list of texts.
     pub(super) fn texts(&self, name: &str) -> Result<Vec<&str>, BadToken> {
-        let wrong = || BadToken::new(format!("the claim {name} is neither a text nor a list"));
+        let wrong = || BadToken::new(format!("claim {name} is neither a string nor an array"));
         match self.claim(name) {
             None => Ok(Vec::new()),
             Some(Value::String(text)) => Ok(vec![text]),
@@ -81,7 +82,7 @@ impl<'a> Jwt<'a> {
     /// A point in time, in ms since the Unix epoch.
     pub(super) fn time_ms(&self, name: &str) -> Result<Option<i64>, BadToken> {
         let Some(value) = self.claim(name) else { return Ok(None) };
-        let wrong = || BadToken::new(format!("the claim {name} is not a time in seconds"));
+        let wrong = || BadToken::new(format!("claim {name} is not a timestamp in seconds"));
         let seconds = value.as_f64().filter(|seconds| *seconds >= 0.0).ok_or_else(wrong)?;
         // A conversion to a whole number keeps to the bounds of its type.
         Ok(Some((seconds * 1_000.0).round() as i64))

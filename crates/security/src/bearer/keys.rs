@@ -22,9 +22,9 @@ pub struct TokenKeys(Vec<Key>);
 /// The text is not a set of keys, or none of them can be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidKeys {
-    #[error("this is no JSON Web Key Set: it has no list \"keys\"")]
+    #[error("not a valid JSON Web Key Set: the \"keys\" array is missing")]
     NoSet,
-    #[error("the key set has no public key for signatures by RSA, ECDSA or Ed25519")]
+    #[error("the JWKS contains no RSA, ECDSA or Ed25519 public key for signatures")]
     NoKey,
 }
 
@@ -61,9 +61,9 @@ impl TokenKeys {
     /// It is not by one of these keys.
     pub(super) fn verify(&self, token: &Jwt<'_>) -> Result<(), NotSigned> {
         let bad = |reason: &str| NotSigned::Bad(BadToken::new(reason));
-        let algorithm = token.header("alg").ok_or_else(|| bad("the token has no algorithm"))?;
+        let algorithm = token.header("alg").ok_or_else(|| bad("the token has no alg header"))?;
         if token.header.contains_key("crit") {
-            return Err(bad("the token has critical headers that are not known here"));
+            return Err(bad("the token has unsupported critical headers (crit)"));
         }
         let id = token.header("kid");
         let fits = |key: &&Key| {
@@ -80,7 +80,7 @@ impl TokenKeys {
         };
         match candidates.any(is_right) {
             true => Ok(()),
-            false => Err(bad("the signature of the token is wrong")),
+            false => Err(bad("the token signature is invalid")),
         }
     }
 }

@@ -52,7 +52,7 @@ impl TokenRules {
         self.check_scope(&token)?;
         let name = token.text(&self.sub_claim)?.map_or("", str::trim);
         if name.is_empty() {
-            return Err(bad(format!("the claim {} has no name in it", self.sub_claim)));
+            return Err(bad(format!("the principal claim {} is missing or empty", self.sub_claim)));
         }
         Ok(Proven { name: name.to_owned(), expires_ms: Some(expires_ms), is_by_token: false })
     }
@@ -61,7 +61,7 @@ impl TokenRules {
     fn check_times(&self, token: &Jwt<'_>, now_ms: i64) -> Result<i64, NotValid> {
         let times = (token.time_ms("exp")?, token.time_ms("iat")?, token.time_ms("nbf")?);
         let (Some(expires), Some(issued), begins) = times else {
-            return Err(bad("the token does not say when it was issued and when it expires"));
+            return Err(bad("the token must have both iat and exp claims"));
         };
         if now_ms.saturating_sub(self.clock_skew_ms) >= expires {
             return Err(bad("the token has expired"));
@@ -70,14 +70,14 @@ impl TokenRules {
             return Err(bad("the token is not valid yet"));
         }
         if expires < issued || begins.is_some_and(|begins| expires < begins) {
-            return Err(bad("the token expires before it begins"));
+            return Err(bad("the token expires before it becomes valid"));
         }
         Ok(expires)
     }
 
     fn check_addresses(&self, token: &Jwt<'_>) -> Result<(), NotValid> {
         if self.expected_issuer.is_some() && token.text("iss")? != self.expected_issuer.as_deref() {
-            return Err(bad("the token has another issuer than sasl.oauthbearer.expected.issuer"));
+            return Err(bad("the token issuer does not match sasl.oauthbearer.expected.issuer"));
         }
         let audience = token.texts("aud")?;
         let is_expected = |name: &&str| self.expected_audience.iter().any(|known| known == name);
@@ -85,9 +85,9 @@ impl TokenRules {
         let is_for_all = self.expected_audience.is_empty() && token.claim("aud").is_none();
         match is_for_all || audience.iter().any(is_expected) {
             true => Ok(()),
-            false => Err(bad(
-                "the audience of the token is not among those of sasl.oauthbearer.expected.audience",
-            )),
+            false => {
+                Err(bad("the token audience does not match sasl.oauthbearer.expected.audience"))
+            }
         }
     }
 
@@ -99,7 +99,7 @@ impl TokenRules {
         let mut seen = BTreeSet::new();
         for scope in token.texts(claim)?.into_iter().map(str::trim) {
             if scope.is_empty() || !seen.insert(scope) {
-                return Err(bad(format!("the claim {claim} has an empty or a doubled scope")));
+                return Err(bad(format!("claim {claim} contains an empty or duplicate scope")));
             }
         }
         Ok(())

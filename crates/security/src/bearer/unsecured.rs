@@ -51,15 +51,16 @@ impl UnsecuredRules {
         let token = Jwt::parse(token)?;
         if token.header("alg") != Some("none") || !token.signature.is_empty() {
             return Err(BadToken::new(
-                "the token is signed, and nothing says by whom: set \
+                "the token is signed, but no keys are configured to verify it: set \
                  sasl.oauthbearer.jwks.endpoint.url",
             ));
         }
         let name = token.text(&self.principal_claim)?.unwrap_or_default();
         if name.trim().is_empty() {
-            return Err(BadToken::new("the token names nobody"));
+            return Err(BadToken::new("the token's principal claim is missing or empty"));
         }
-        let expires = token.time_ms("exp")?.ok_or_else(|| BadToken::new("it never expires"))?;
+        let expires =
+            token.time_ms("exp")?.ok_or_else(|| BadToken::new("the token has no exp claim"))?;
         let issued = token.time_ms("iat")?;
         if issued.is_some_and(|issued| issued > now_ms.saturating_add(self.clock_skew_ms)) {
             return Err(BadToken::new("the token was issued in the future"));
@@ -68,12 +69,15 @@ impl UnsecuredRules {
             return Err(BadToken::new("the token has expired"));
         }
         if issued.is_some_and(|issued| expires <= issued) {
-            return Err(BadToken::new("the token expires before it begins"));
+            return Err(BadToken::new("the token expires before it becomes valid"));
         }
         let scope: Vec<&str> = token.texts(&self.scope_claim)?.into_iter().map(str::trim).collect();
         if !self.required_scope.iter().all(|required| scope.contains(&required.as_str())) {
             let missing_scope = Some(format!("[{}]", self.required_scope.join(", ")));
-            return Err(BadToken { reason: "the token lacks a scope".to_owned(), missing_scope });
+            return Err(BadToken {
+                reason: "the token lacks a required scope".to_owned(),
+                missing_scope,
+            });
         }
         Ok(Proven { name: name.to_owned(), expires_ms: Some(expires), is_by_token: false })
     }

@@ -13,15 +13,15 @@ pub enum Error {
     #[error("Read operation on uninitialized share partition not allowed.")]
     ReadUninitialized,
     /// The state would have more ranges than a coordinator keeps.
-    #[error("The state of the share partition is in too many pieces.")]
+    #[error("The share partition state has too many state batches.")]
     TooManyBatches,
     /// A newer leader of the partition has read the state (kafka-semantics 168).
-    #[error("a newer leader of the partition has the state")]
+    #[error("fenced by a newer leader epoch of the partition")]
     FencedLeaderEpoch,
     /// The state was initialized again since (kafka-semantics 168).
-    #[error("the state was initialized anew")]
+    #[error("fenced by a newer state epoch")]
     FencedStateEpoch,
     /// The cluster has no such partition.
-    #[error("there is no such partition")]
+    #[error("unknown topic or partition")]
     UnknownTopicOrPartition,
 }

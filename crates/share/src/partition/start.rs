@@ -12,13 +12,13 @@ use crate::coordinator::ReadState;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StartError {
     /// A range starts below the start offset, or in the range before.
-    #[error("the state from offset {0} on overlaps what is before it")]
+    #[error("the state batch at offset {0} overlaps the previous batch")]
     Overlap(i64),
     /// A range ends before it starts.
-    #[error("the state from offset {0} on ends before it begins")]
+    #[error("the state batch at offset {0} ends before it starts")]
     Backwards(i64),
     /// The number of the state is unknown.
-    #[error("{0} is not a state of a record")]
+    #[error("{0} is not a valid delivery state")]
     UnknownState(i8),
 }
 

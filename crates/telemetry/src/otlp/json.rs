@@ -47,7 +47,7 @@ impl Writer<'_> {
     fn message(&mut self, schema: &'static [Field], bytes: &[u8]) -> Result<(), Error> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(Error::Malformed("messages inside one another without end"));
+            return Err(Error::Malformed("messages are nested too deeply"));
         }
         let mut found: Vec<(usize, Value<'_>)> = Vec::new();
         for field in Fields(bytes) {
@@ -130,7 +130,7 @@ impl Writer<'_> {
             }
             (Kind::Text, Value::Delimited(bytes)) => {
                 let text = std::str::from_utf8(bytes);
-                write_text(out, text.map_err(|_| Error::Malformed("text that is not UTF-8"))?);
+                write_text(out, text.map_err(|_| Error::Malformed("a string is not valid UTF-8"))?);
                 Ok(())
             }
             (Kind::Bytes, Value::Delimited(bytes)) => {
@@ -154,7 +154,7 @@ impl Writer<'_> {
                 write_double(out, f64::from_bits(bits));
                 Ok(())
             }
-            _ => return Err(Error::Malformed("a field of another type")),
+            _ => return Err(Error::Malformed("a field has the wrong wire type")),
         };
         if self.out.len() > self.max { Err(Error::TooLarge(self.max)) } else { Ok(()) }
     }

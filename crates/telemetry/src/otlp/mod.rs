@@ -14,9 +14,9 @@ pub use json::json_line;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The bytes are not valid protobuf, or not the expected message.
-    #[error("no metrics of OTLP: {0}")]
+    #[error("invalid OTLP metrics: {0}")]
     Malformed(&'static str),
     /// The JSON would be larger than this limit.
-    #[error("the metrics take more than {0} bytes as JSON")]
+    #[error("the metrics exceed {0} bytes as JSON")]
     TooLarge(usize),
 }

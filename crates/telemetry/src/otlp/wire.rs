@@ -36,7 +36,7 @@ impl<'a> Fields<'a> {
         let tag = varint(&mut self.0)?;
         let number = u32::try_from(tag >> 3).unwrap_or(0);
         if number == 0 {
-            return Err(Error::Malformed("a field without a number"));
+            return Err(Error::Malformed("invalid field number"));
         }
         let value = match tag & 7 {
             0 => Value::Varint(varint(&mut self.0)?),
@@ -50,7 +50,7 @@ impl<'a> Fields<'a> {
                 take(&mut self.0, 4)?;
                 Value::Fixed32
             }
-            _ => return Err(Error::Malformed("a field of an unknown type")),
+            _ => return Err(Error::Malformed("unknown wire type")),
         };
         Ok((number, value))
     }
@@ -66,7 +66,7 @@ pub(super) fn varint(bytes: &mut &[u8]) -> Result<u64, Error> {
             return Ok(value);
         }
     }
-    Err(Error::Malformed("a number that does not end"))
+    Err(Error::Malformed("unterminated varint"))
 }
 
 /// Reads eight bytes, the lowest first.
@@ -76,7 +76,8 @@ pub(super) fn fixed64(bytes: &mut &[u8]) -> Result<u64, Error> {
 }
 
 fn take<'a>(bytes: &mut &'a [u8], length: usize) -> Result<&'a [u8], Error> {
-    let (taken, rest) = bytes.split_at_checked(length).ok_or(Error::Malformed("it is cut off"))?;
+    let (taken, rest) =
+        bytes.split_at_checked(length).ok_or(Error::Malformed("truncated message"))?;
     *bytes = rest;
     Ok(taken)
 }

@@ -51,7 +51,7 @@ impl fmt::Debug for Uuid {
 
 /// The error for a text that is not 22 characters of URL-safe base64.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not a UUID: 22 characters of URL-safe base64 are wanted")]
+#[error("not a valid UUID: expected 22 characters of URL-safe base64")]
 pub struct ParseUuidError;
 
 impl FromStr for Uuid {

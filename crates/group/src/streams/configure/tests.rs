@@ -219,7 +219,7 @@ fn huge_topologies_are_refused() {
     assert!(configured(&many, "in=1").starts_with("invalid: The topology has 2001 subtopologies"));
     let names: Vec<_> = (0..100_001).map(|name| format!("t{name}")).collect();
     let wide = format!("0: {} |", names.join(","));
-    assert!(configured(&wide, "").starts_with("invalid: The topology names 100001"));
+    assert!(configured(&wide, "").starts_with("invalid: The topology has 100001"));
     let tasks: String = (0..20).map(|id| format!("{id}: in |\n")).collect();
     assert!(configured(&tasks, "in=50001").starts_with("invalid: The topology has 1000020 tasks"));
 }

@@ -309,7 +309,8 @@ fn a_topic_with_schemas_refuses_what_does_not_fit() {
         let schema = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"string"}]}"#;
         let schema = serde_json::json!({ "schema": schema }).to_string();
         for subject in ["orders-value", "other-value"] {
-            let other = schema.replace("Order", if subject == "orders-value" { "Order" } else { "Other" });
+            let other =
+                schema.replace("Order", if subject == "orders-value" { "Order" } else { "Other" });
             let register = format!("/subjects/{subject}/versions");
             let asked = world.ask(8081, None, (Method::POST, &register), &other).await;
             assert_eq!(asked.0, 200, "{}", asked.1);
@@ -318,15 +319,23 @@ fn a_topic_with_schemas_refuses_what_does_not_fit() {
         let cluster = Cluster::new(&world.env, client);
         let configs = [
             ("confluent.value.schema.validation", "true"),
-            ("confluent.value.subject.name.strategy", "io.confluent.kafka.serializers.subject.TopicNameStrategy"),
+            (
+                "confluent.value.subject.name.strategy",
+                "io.confluent.kafka.serializers.subject.TopicNameStrategy",
+            ),
             ("confluent.key.schema.validation", "false"),
-            ("confluent.key.subject.name.strategy", "io.confluent.kafka.serializers.subject.RecordNameStrategy"),
+            (
+                "confluent.key.subject.name.strategy",
+                "io.confluent.kafka.serializers.subject.RecordNameStrategy",
+            ),
             ("schema.validation.strict", "true"),
         ];
         let topic = client::NewTopic {
             name: Str::from_static("orders"),
             partitions: Some(1),
-            configs: configs.map(|(name, value)| (Str::from_static(name), Str::from_static(value))).into(),
+            configs: configs
+                .map(|(name, value)| (Str::from_static(name), Str::from_static(value)))
+                .into(),
             ..client::NewTopic::default()
         };
         let created = Admin::new(&cluster).create_topics(vec![topic]).await.expect("an answer");
@@ -337,7 +346,11 @@ fn a_topic_with_schemas_refuses_what_does_not_fit() {
             (&b"plain text"[..], "the value has no id of a schema before it"),
             (b"\0\0\0\0\x09\x02b", "the registry has no schema 9"),
             (b"\0\0\0\0\x02\x02b", "schema 2 is not one of subject 'orders-value'"),
-            (b"\0\0\0\0\x01\x08b", "the value does not fit schema 1: at id: the record ends here: 4 bytes expected, 1 left"),
+            (
+                b"\0\0\0\0\x01\x08b",
+                "the value does not fit schema 1: at id: unexpected end of record: 4 bytes \
+                 expected, 1 remaining",
+            ),
         ] {
             let (code, message, errors) = produce(&cluster, value).await;
             assert_eq!((code, errors), (87, vec![format!("1 {wrong}")]));

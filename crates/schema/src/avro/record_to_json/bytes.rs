@@ -21,7 +21,9 @@ impl<'a> Bytes<'a> {
     pub(super) fn some(&mut self, length: usize) -> Result<&'a [u8], String> {
         let Some((taken, rest)) = self.rest.split_at_checked(length) else {
             let left = self.rest.len();
-            return Err(format!("the record ends here: {length} bytes expected, {left} left"));
+            return Err(format!(
+                "unexpected end of record: {length} bytes expected, {left} remaining"
+            ));
         };
         self.rest = rest;
         Ok(taken)
@@ -29,7 +31,7 @@ impl<'a> Bytes<'a> {
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], String> {
         let bytes = self.some(N)?;
-        bytes.try_into().map_err(|_| "the record ends here".to_owned())
+        bytes.try_into().map_err(|_| "unexpected end of record".to_owned())
     }
 
     pub(super) fn long(&mut self) -> Result<i64, String> {
@@ -45,20 +47,20 @@ impl<'a> Bytes<'a> {
                 return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
             }
         }
-        Err("a number of more than 64 bits".to_owned())
+        Err("a varint exceeds 64 bits".to_owned())
     }
 
     pub(super) fn int(&mut self) -> Result<i64, String> {
         let value = self.long()?;
         let fits = i32::try_from(value).is_ok();
-        if fits { Ok(value) } else { Err(format!("{value} does not fit an int of 32 bits")) }
+        if fits { Ok(value) } else { Err(format!("{value} is out of range for a 32-bit int")) }
     }
 
     pub(super) fn boolean(&mut self) -> Result<bool, String> {
         match self.array()? {
             [0] => Ok(false),
             [1] => Ok(true),
-            [other] => Err(format!("a boolean is 0 or 1, not {other}")),
+            [other] => Err(format!("a boolean must be 0 or 1, not {other}")),
         }
     }
 
@@ -72,7 +74,7 @@ impl<'a> Bytes<'a> {
 
     pub(super) fn with_length(&mut self) -> Result<&'a [u8], String> {
         let length = self.long()?;
-        self.some(usize::try_from(length).map_err(|_| format!("{length} is no length"))?)
+        self.some(usize::try_from(length).map_err(|_| format!("{length} is not a valid length"))?)
     }
 
     pub(super) fn text(&mut self) -> Result<&'a str, String> {
@@ -84,7 +86,7 @@ impl<'a> Bytes<'a> {
     pub(super) fn index(&mut self, count: usize, things: &str) -> Result<usize, String> {
         let index = self.long()?;
         let place = usize::try_from(index).ok().filter(|&place| place < count);
-        place.ok_or_else(|| format!("there is no number {index} among the {count} {things}"))
+        place.ok_or_else(|| format!("index {index} is out of range for {count} {things}"))
     }
 
     /// How many items follow; none at the end of an array or a map.
@@ -104,6 +106,6 @@ impl<'a> Bytes<'a> {
             self.empty_items += 1;
         }
         let over = self.empty_items > MAX_STEPS;
-        if over { Err(format!("more than {MAX_STEPS} items that take no bytes")) } else { Ok(()) }
+        if over { Err(format!("more than {MAX_STEPS} zero-length items")) } else { Ok(()) }
     }
 }

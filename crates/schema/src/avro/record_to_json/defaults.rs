@@ -15,11 +15,14 @@ impl Translation<'_> {
         }
         let name = &field.name;
         let Some(default) = &field.default else {
-            let what = format!("field '{name}' was not written and has no default");
+            let what =
+                format!("field '{name}' is missing from the writer schema and has no default");
             return Err(self.error(what));
         };
         if !defaults::fits(self.reader, field.kind, default)? {
-            return Err(self.error(format!("the default of field '{name}' does not fit its type")));
+            return Err(
+                self.error(format!("the default of field '{name}' does not match its type"))
+            );
         }
         let mut text = String::new();
         self.default_value(field.kind, default, 0, &mut text)?;

@@ -102,7 +102,7 @@ impl<'a> Loader<'a> {
             Some("object") => Family::Object,
             _ => {
                 let what = format!(
-                    "a type is \"null\", \"boolean\", \"string\", \"number\", \"integer\", \
+                    "a type must be \"null\", \"boolean\", \"string\", \"number\", \"integer\", \
                      \"array\" or \"object\", not {word}"
                 );
                 return Err(self.error(word, what));

@@ -61,7 +61,7 @@ impl<'a> Checker<'a> {
             };
             let others = || items[..at].iter().any(|other| values::same(other, item));
             if !is_new && (item.as_number().is_none() || others()) {
-                return Err(self.error(format!("item {at} is in the array already")));
+                return Err(self.error(format!("item {at} is a duplicate")));
             }
         }
         Ok(())
@@ -86,14 +86,14 @@ impl<'a> Checker<'a> {
         }
         let has_limits = found.draft >= Draft::Draft2019;
         if fitting == 0 && !(has_limits && object.contains_key("minContains")) {
-            return Err(self.error("no item fits the schema of \"contains\""));
+            return Err(self.error("no item matches the schema of \"contains\""));
         }
         if has_limits {
             self.count(
                 object,
                 ("minContains", "maxContains"),
                 fitting,
-                "items that fit \"contains\"",
+                "items that match \"contains\"",
             )?;
         }
         Ok(())
@@ -184,7 +184,7 @@ impl<'a> Checker<'a> {
                     continue;
                 }
                 if schema.as_array().is_some() {
-                    self.required(Some(schema), fields, &format!(", which '{name}' needs"))?;
+                    self.required(Some(schema), fields, &format!(", which '{name}' requires"))?;
                 } else {
                     seen.extend(self.check(&Self::inner(found, schema), value)?);
                 }

@@ -58,20 +58,20 @@ impl<'a> Checker<'a> {
             if let Some(limit) = limit(keyword) {
                 let distance = (value - limit.as_f64()) * sign;
                 if distance < 0.0 || (is_exclusive && distance == 0.0) {
-                    return Err(
-                        self.error(format!("{value} is {word} than allowed, {}", limit.as_f64()))
-                    );
+                    return Err(self
+                        .error(format!("{value} is {word} than the limit of {}", limit.as_f64())));
                 }
             }
             if let Some(limit) = limit(exclusive).filter(|_| draft > Draft::Four)
                 && (value - limit.as_f64()) * sign <= 0.0
             {
-                return Err(self.error(format!("{value} is not beyond {}", limit.as_f64())));
+                return Err(self
+                    .error(format!("{value} violates the exclusive limit of {}", limit.as_f64())));
             }
         }
         match limit("multipleOf") {
             Some(unit) if !number.is_multiple_of(unit) => {
-                Err(self.error(format!("{value} is no multiple of {}", unit.as_f64())))
+                Err(self.error(format!("{value} is not a multiple of {}", unit.as_f64())))
             }
             _ => Ok(()),
         }
@@ -83,7 +83,7 @@ impl<'a> Checker<'a> {
         if let Some(pattern) = object.get("pattern").and_then(Json::as_text)
             && self.finds(pattern, text) == Some(false)
         {
-            return Err(self.error(format!("the string does not fit the pattern '{pattern}'")));
+            return Err(self.error(format!("the string does not match the pattern '{pattern}'")));
         }
         Ok(())
     }
@@ -101,10 +101,10 @@ impl<'a> Checker<'a> {
         #[allow(clippy::cast_precision_loss)]
         let exact = count as f64;
         if let Some(least) = limit(least).filter(|least| exact < *least) {
-            return Err(self.error(format!("there are {count} {things}, at least {least} needed")));
+            return Err(self.error(format!("found {count} {things}, at least {least} required")));
         }
         if let Some(most) = limit(most).filter(|most| exact > *most) {
-            return Err(self.error(format!("there are {count} {things}, at most {most} allowed")));
+            return Err(self.error(format!("found {count} {things}, at most {most} allowed")));
         }
         Ok(())
     }

@@ -36,7 +36,10 @@ impl Parser<'_> {
             path.extend(self.further_names()?);
         }
         if path.len() > MAX_NESTING {
-            return Err(Error::TooLarge { what: "parts of an option's name", limit: MAX_NESTING });
+            return Err(Error::TooLarge {
+                what: "components of an option name",
+                limit: MAX_NESTING,
+            });
         }
         let mut value = self.value()?;
         let first = path.remove(0);
@@ -64,7 +67,7 @@ impl Parser<'_> {
         let start = self.reader.place();
         let word = self.reader.word()?;
         let Some(names) = word.strip_prefix('.') else {
-            return Err(self.reader.error_at(start, "expected '=' after the name of an option"));
+            return Err(self.reader.error_at(start, "expected '=' after an option name"));
         };
         let names = names.split('.').filter(|name| !name.is_empty());
         Ok(names.map(|name| (name.to_owned(), false)).collect())
@@ -72,7 +75,10 @@ impl Parser<'_> {
 
     fn value(&mut self) -> Result<Value, Error> {
         if self.depth == MAX_NESTING {
-            return Err(Error::TooLarge { what: "levels of a schema", limit: MAX_NESTING });
+            return Err(Error::TooLarge {
+                what: "levels of nesting in a schema",
+                limit: MAX_NESTING,
+            });
         }
         self.depth += 1;
         let value = if self.reader.take('{')? {

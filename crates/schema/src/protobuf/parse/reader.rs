@@ -34,7 +34,7 @@ impl<'a> Reader<'a> {
                 rest.find('\n').unwrap_or(rest.len())
             } else if let Some(inside) = rest.strip_prefix("/*") {
                 let end = inside.find("*/");
-                end.ok_or_else(|| self.error_at(self.at, "this comment has no end"))? + 4
+                end.ok_or_else(|| self.error_at(self.at, "unterminated comment"))? + 4
             } else {
                 return Ok(());
             };
@@ -50,7 +50,7 @@ impl<'a> Reader<'a> {
     fn next(&mut self) -> Result<char, Error> {
         self.skip()?;
         let next = self.text[self.at..].chars().next();
-        next.ok_or_else(|| self.error_at(self.at, "the text ends in the middle of a statement"))
+        next.ok_or_else(|| self.error_at(self.at, "unexpected end of input in a statement"))
     }
 
     pub(super) fn is(&mut self, sign: char) -> Result<bool, Error> {
@@ -80,7 +80,7 @@ impl<'a> Reader<'a> {
         let rest = &text[self.at..];
         let length = rest.find(|c| !is_part_of_word(c)).unwrap_or(rest.len());
         if length == 0 {
-            return Err(self.error_at(self.at, format!("expected a word, found '{found}'")));
+            return Err(self.error_at(self.at, format!("expected an identifier, found '{found}'")));
         }
         self.at += length;
         Ok(&rest[..length])
@@ -105,7 +105,7 @@ impl<'a> Reader<'a> {
             Some(digits) => i32::from_str_radix(digits, 16),
             None => word.parse(),
         };
-        let what = || self.error_at(start, format!("expected a whole number, found '{word}'"));
+        let what = || self.error_at(start, format!("expected an integer, found '{word}'"));
         number.map_err(|_| what())
     }
 
@@ -125,7 +125,7 @@ impl<'a> Reader<'a> {
             self.at += 1;
             loop {
                 let Some(c) = self.text[self.at..].chars().next() else {
-                    return Err(self.error_at(start, "this string has no end"));
+                    return Err(self.error_at(start, "unterminated string"));
                 };
                 self.at += c.len_utf8();
                 match c {
@@ -148,12 +148,12 @@ impl<'a> Reader<'a> {
         if is_plain(&text) {
             return Ok(text);
         }
-        Err(self.error_at(start, "quotes, backslashes and control characters must not stand here"))
+        Err(self.error_at(start, "quotes, backslashes and control characters are not allowed here"))
     }
 
     fn escape(&mut self) -> Result<char, Error> {
         let Some(c) = self.text[self.at..].chars().next() else {
-            return Err(self.error_at(self.at, "the text ends in a string"));
+            return Err(self.error_at(self.at, "unterminated string"));
         };
         let (radix, most) = match c {
             'x' | 'X' => (16, 2),

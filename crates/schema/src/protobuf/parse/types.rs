@@ -17,7 +17,10 @@ enum FieldOrGroup {
 impl Parser<'_> {
     pub(super) fn message(&mut self) -> Result<Message, Error> {
         if self.depth == MAX_NESTING {
-            return Err(Error::TooLarge { what: "levels of a schema", limit: MAX_NESTING });
+            return Err(Error::TooLarge {
+                what: "levels of nesting in a schema",
+                limit: MAX_NESTING,
+            });
         }
         self.depth += 1;
         let mut message = Message { name: self.reader.name()?, ..Message::default() };
@@ -64,7 +67,7 @@ impl Parser<'_> {
             match self.field(start, word)? {
                 FieldOrGroup::Field(field) => fields.push(field),
                 FieldOrGroup::Group(_) => {
-                    return Err(self.reader.error_at(start, "a group must not stand here"));
+                    return Err(self.reader.error_at(start, "a group is not allowed here"));
                 }
             }
         }
@@ -75,7 +78,9 @@ impl Parser<'_> {
     fn field(&mut self, start: usize, word: &str) -> Result<FieldOrGroup, Error> {
         let label = match word {
             "required" if self.syntax == Some(Syntax::Proto3) => {
-                return Err(self.reader.error_at(start, "proto3 has no \"required\" fields"));
+                return Err(self
+                    .reader
+                    .error_at(start, "\"required\" fields are not allowed in proto3"));
             }
             "required" => Some(Label::Required),
             "optional" => Some(Label::Optional),
@@ -89,7 +94,7 @@ impl Parser<'_> {
         let is_map = kind == "map" && self.reader.is('<')?;
         if label.is_none() && !is_map && self.syntax != Some(Syntax::Proto3) {
             let what = format!(
-                "'{word}' is neither a statement nor a label; fields of proto2 begin with \
+                "'{word}' is neither a statement nor a label; proto2 fields must begin with \
                  \"optional\", \"required\" or \"repeated\""
             );
             return Err(self.reader.error_at(start, what));
@@ -185,7 +190,7 @@ impl Parser<'_> {
             "max" => Some(MAX_NUMBER),
             word => word.parse().ok(),
         };
-        let what = "expected a whole number or \"max\"";
+        let what = "expected an integer or \"max\"";
         let last = last.ok_or_else(|| self.reader.error_at(start, what))?;
         Ok(Reserved::Range(first, last))
     }

@@ -24,18 +24,21 @@ impl Writer<'_> {
 
     pub(super) fn message(&mut self, name: &str, json: &Json) -> Result<Vec<u8>, Error> {
         if self.path.depth() > MAX_RECORD_LEVELS {
-            return Err(Error::TooLarge { what: "levels of a record", limit: MAX_RECORD_LEVELS });
+            return Err(Error::TooLarge {
+                what: "levels of nesting in a record",
+                limit: MAX_RECORD_LEVELS,
+            });
         }
         if let Some(bytes) = special::from_json(self, name, json)? {
             return Ok(bytes);
         }
         let layout = self.layouts.get(name);
         let layout = layout.ok_or_else(|| {
-            let why = "it is not there, or two of its fields have one name in JSON";
+            let why = "it is undefined, or two of its fields have the same JSON name";
             self.error(format!("message '{name}' cannot be used: {why}"))
         })?;
         let Some(object) = json.as_object() else {
-            let what = format!("expected an object, message '{name}', found {}", json.kind());
+            let what = format!("expected an object for message '{name}', found {}", json.kind());
             return Err(self.error(what));
         };
         if let Some(unknown) = object.keys().find(|name| !layout.names.contains(*name)) {
@@ -56,7 +59,7 @@ impl Writer<'_> {
             if let Some(oneof) = &slot.oneof
                 && !oneofs.insert(oneof)
             {
-                return Err(self.error(format!("two fields of '{oneof}' are set")));
+                return Err(self.error(format!("more than one field of oneof '{oneof}' is set")));
             }
             self.path.enter(&slot.name);
             self.field(slot, value, &mut out)?;
@@ -154,11 +157,11 @@ impl Writer<'_> {
             return Ok(vec![0]);
         }
         let Some(name) = json.as_text() else {
-            let what = format!("expected a constant of enum '{}', found {}", of.name, json.kind());
+            let what = format!("expected a value of enum '{}', found {}", of.name, json.kind());
             return scalars::from_json("int32", json).ok_or_else(|| self.error(what));
         };
         let constant = of.constants.iter().find(|constant| constant.name == name);
-        let what = || self.error(format!("enum '{}' has no constant '{name}'", of.name));
+        let what = || self.error(format!("enum '{}' has no value '{name}'", of.name));
         let mut out = Vec::new();
         write_number(&mut out, i64::from(constant.ok_or_else(what)?.number).cast_unsigned());
         Ok(out)

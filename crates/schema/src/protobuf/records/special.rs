@@ -40,7 +40,8 @@ pub(super) fn to_json(
                 "Timestamp" => time::timestamp(whole(0), whole(1)),
                 _ => time::duration(whole(0), whole(1)),
             };
-            let what = format!("{} seconds and {} nanoseconds are no {name}", whole(0), whole(1));
+            let what =
+                format!("{} seconds and {} nanoseconds is not a valid {name}", whole(0), whole(1));
             write_text(out, &text.ok_or_else(|| reader.error(what))?);
         }
         "FieldMask" => {
@@ -88,7 +89,7 @@ pub(super) fn from_json(
             }
         }
         "FieldMask" => {
-            let what = || writer.error("expected the paths of fields, a string");
+            let what = || writer.error("expected a string of field paths");
             let paths = json.as_text().ok_or_else(what)?.split(',');
             paths
                 .filter(|path| !path.is_empty())

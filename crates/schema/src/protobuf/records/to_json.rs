@@ -28,7 +28,10 @@ impl Reader<'_> {
         out: &mut String,
     ) -> Result<(), Error> {
         if self.path.depth() > MAX_RECORD_LEVELS {
-            return Err(Error::TooLarge { what: "levels of a record", limit: MAX_RECORD_LEVELS });
+            return Err(Error::TooLarge {
+                what: "levels of nesting in a record",
+                limit: MAX_RECORD_LEVELS,
+            });
         }
         if out.len() > MAX_RECORD_BYTES {
             let what = "bytes of a record as JSON";
@@ -36,7 +39,7 @@ impl Reader<'_> {
         }
         let layout = self.layouts.get(name);
         let layout = layout.ok_or_else(|| {
-            let why = "it is not there, or two of its fields have one name in JSON";
+            let why = "it is undefined, or two of its fields have the same JSON name";
             self.error(format!("message '{name}' cannot be used: {why}"))
         })?;
         let values = self.values(&layout, bytes)?;
@@ -65,7 +68,8 @@ impl Reader<'_> {
         let mut values = vec![Vec::new(); layout.slots.len()];
         let mut last = HashMap::new();
         for field in Fields::new(bytes) {
-            let (number, raw) = field.ok_or_else(|| self.error("the bytes are no message"))?;
+            let (number, raw) =
+                field.ok_or_else(|| self.error("the bytes are not a valid Protobuf message"))?;
             let Ok(at) = layout.slots.binary_search_by_key(&number, |slot| slot.number) else {
                 continue;
             };
@@ -104,7 +108,7 @@ impl Reader<'_> {
             Form::One(of) => self.value(of, values.last().copied(), out),
             Form::Many(of) => {
                 let values = unpacked(of, values);
-                let values = values.ok_or_else(|| self.error("the last value is cut off"))?;
+                let values = values.ok_or_else(|| self.error("the last value is truncated"))?;
                 out.push('[');
                 for (at, raw) in values.into_iter().enumerate() {
                     if at > 0 {
@@ -133,7 +137,7 @@ impl Reader<'_> {
             let Raw::Bytes(bytes) = entry else { continue };
             let (mut key_raw, mut value_raw) = (None, None);
             for field in Fields::new(bytes) {
-                match field.ok_or_else(|| self.error("the bytes are no entry of a map"))? {
+                match field.ok_or_else(|| self.error("the bytes are not a valid map entry"))? {
                     (1, raw) => key_raw = Some(raw),
                     (2, raw) => value_raw = Some(raw),
                     _ => {}
@@ -176,9 +180,9 @@ impl Reader<'_> {
             (Type::Scalar(word), raw) => {
                 let written =
                     scalars::to_json(word, raw.unwrap_or_else(|| scalars::default(word)), out);
-                written.ok_or_else(|| self.error(format!("the value was not written as {word}")))
+                written.ok_or_else(|| self.error(format!("the value is not encoded as {word}")))
             }
-            _ => Err(self.error("the value was written as another type")),
+            _ => Err(self.error("the value has the wrong wire type")),
         }
     }
 }
