@@ -25,14 +25,14 @@ const KEPT_SHARE: u64 = 20;
 const KEPT_MAX: u64 = 1 << 30;
 /// The size of the test file.
 const PROBE_BYTES: usize = 4096;
-const MORE_ROOM: &str = "Shorten retention.ms or set retention.bytes of large topics, or add a \
-                         disk; writes are refused before it is full (log.dirs.min.free.bytes).";
+const MORE_ROOM: &str = "Lower retention.ms or set retention.bytes on large topics, or add a \
+     disk. Writes are rejected below log.dirs.min.free.bytes.";
 /// File systems in memory, or on which a log is not safe.
 const UNFIT: &[(&str, &str)] = &[
-    ("tmpfs", "is in memory: all records are gone when the machine stops"),
-    ("nfs", "is on the network, where a lock or a sync may not hold"),
-    ("nfs4", "is on the network, where a lock or a sync may not hold"),
-    ("cifs", "is on the network, where a lock or a sync may not hold"),
+    ("tmpfs", "is in memory: all records are lost on reboot"),
+    ("nfs", "is network-mounted: file locks and fsync may be unreliable"),
+    ("nfs4", "is network-mounted: file locks and fsync may be unreliable"),
+    ("cifs", "is network-mounted: file locks and fsync may be unreliable"),
 ];
 
 /// Checks all directories. `cluster_id` is the cluster in the node's configuration, if it has one.
@@ -49,7 +49,7 @@ pub(super) fn look(env: &Env, configuration: &ServerConfig, cluster_id: Option<&
             Ok(Some(pid)) => node = Some(pid),
             Ok(None) => {}
             Err(error) => {
-                findings.bad(format!("{dir} cannot be written: {error}"), remedy(&error));
+                findings.bad(format!("{dir} is not writable: {error}"), remedy(&error));
                 continue;
             }
         }
@@ -60,7 +60,7 @@ pub(super) fn look(env: &Env, configuration: &ServerConfig, cluster_id: Option<&
         match node {
             Some(Some(pid)) => findings.good(format!("{dir} is in use by process {pid}")),
             Some(None) => findings.good(format!("{dir} is in use by another process")),
-            None if is_well && foreign.is_none() => findings.good(format!("{dir} can be used")),
+            None if is_well && foreign.is_none() => findings.good(format!("{dir} is writable")),
             None => {}
         }
     }
@@ -88,7 +88,7 @@ fn foreign(
         log::Error::Io { .. } => {}
         other => findings.bad(
             other.to_string(),
-            "A node does not start like this: mend the file, or name another directory in log.dirs.",
+            "The node does not start: fix the file, or set another directory in log.dirs.",
         ),
     }
     findings.all.pop()
@@ -98,14 +98,15 @@ fn foreign(
 fn remedy(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::PermissionDenied => {
-            "Give it to the user that runs the node (`chown`), or name another in log.dirs."
+            "Make the user that runs the node its owner (`chown`), or set another directory in \
+             log.dirs."
         }
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => MORE_ROOM,
         io::ErrorKind::ReadOnlyFilesystem => {
-            "A disk is mounted read-only by intent or after an error, which `dmesg` tells: mount it \
-             for writing, or name another directory in log.dirs."
+            "The file system is read-only, possibly after a disk error (see `dmesg`). Remount it \
+             read-write, or set another directory in log.dirs."
         }
-        _ => "Name another directory in log.dirs.",
+        _ => "Set another directory in log.dirs.",
     }
 }
 
@@ -150,7 +151,7 @@ fn room(env: &Env, dir: &str, kept: Option<u64>, findings: &mut Findings) {
         && space.total > 0
     {
         let percent = space.free * 100 / space.total;
-        let free = format!("{percent} % ({} MiB) of the disk are free for {dir}", space.free >> 20);
+        let free = format!("low disk space for {dir}: {percent}% ({} MiB) free", space.free >> 20);
         let kept = kept.unwrap_or_else(|| (space.total / KEPT_SHARE).min(KEPT_MAX));
         let refuses = space.free <= kept;
         if refuses || percent < FREE_PERCENT_MIN {
@@ -163,7 +164,7 @@ fn room(env: &Env, dir: &str, kept: Option<u64>, findings: &mut Findings) {
     if let Some((kind, why)) = UNFIT.iter().find(|(unfit, _)| Some(*unfit) == kind.as_deref()) {
         findings.warning(
             format!("{dir} is on a file system ({kind}) that {why}"),
-            "Name a directory on a local disk in log.dirs.",
+            "Set log.dirs to a directory on a local disk.",
         );
     }
 }

@@ -16,9 +16,9 @@ pub(super) fn look(env: &Env) -> Vec<Finding> {
     let files = env.raise_open_files_limit();
     if files < OPEN_FILES {
         findings.warning(
-            format!("a process may have {files} files and connections open"),
-            "Raise it for a node with many partitions or clients: `ulimit -Hn 1048576` before the \
-             start, or LimitNOFILE=1048576 in a systemd unit.",
+            format!("the limit on open files is only {files}"),
+            "Raise it for many partitions or clients: run `ulimit -Hn 1048576` before starting, \
+             or set LimitNOFILE=1048576 in the systemd unit.",
         );
     }
     if let Some(swappiness) = number(env, "/proc/sys/vm/swappiness")
@@ -26,18 +26,18 @@ pub(super) fn look(env: &Env) -> Vec<Finding> {
         && has_swap(env)
     {
         findings.warning(
-            format!("the kernel swaps readily (vm.swappiness is {swappiness})"),
-            "A node that is swapped out answers late: `sysctl vm.swappiness=1`.",
+            format!("vm.swappiness is high ({swappiness})"),
+            "Swapping increases latency: run `sysctl vm.swappiness=1`.",
         );
     }
     if env.clock().wall_ms() < CLOCK_MS_MIN {
         findings.bad(
-            "the clock of this machine is not set",
-            "Records get wrong times, and retention follows them: run a time service.",
+            "the system clock is not set",
+            "Record timestamps and retention depend on it: enable time synchronization (NTP).",
         );
     }
     if findings.all.is_empty() {
-        findings.good(format!("{files} files and connections may be open"));
+        findings.good(format!("the limit on open files is {files}"));
     }
     findings.all
 }

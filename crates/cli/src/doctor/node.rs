@@ -40,8 +40,11 @@ async fn look_at(env: &Env, server: &str, findings: &mut Findings) -> Result<(),
     let mut reached = 0_i64;
     for broker in &cluster.brokers {
         if broker.is_fenced {
-            let text = format!("broker {} does not serve: it is fenced", broker.broker_id);
-            findings.bad(text, "Start it again, or look at its log: its heartbeats do not arrive.");
+            let text = format!("broker {} is fenced", broker.broker_id);
+            findings.bad(
+                text,
+                "The controller receives no heartbeats from it: restart it, or check its log.",
+            );
         } else if let Err(error) = admin.cluster().broker(broker.broker_id).await {
             findings.failed(&error.into());
         } else {
@@ -65,8 +68,8 @@ async fn log_dirs(admin: &Admin, broker: i32, findings: &mut Findings) -> Result
         if check(dir.error_code, None).is_err() {
             findings.bad(
                 format!("broker {broker}: log directory {} is offline", dir.log_dir),
-                "Its disk has failed or was taken away; the broker's log names the error. Mend it \
-                 and start the broker again.",
+                "Its disk failed or was removed; see the broker's log for the error. Fix the disk \
+                 and restart the broker.",
             );
         }
     }
@@ -90,14 +93,14 @@ fn partitions(topics: &[MetadataResponseTopic], findings: &mut Findings) {
     }
     if !offline.is_empty() {
         findings.bad(
-            format!("without a leader: {}", some_of(&offline)),
-            "Nobody can read or write them: start the brokers that have their replicas.",
+            format!("offline (no leader): {}", some_of(&offline)),
+            "They cannot be read or written: start the brokers that host their replicas.",
         );
     }
     if !behind.is_empty() {
         findings.bad(
-            format!("with too few copies in sync: {}", some_of(&behind)),
-            "A broker is down or does not keep up: start it, or look at its disk and network.",
+            format!("under-replicated: {}", some_of(&behind)),
+            "A broker is down or lagging: start it, or check its disk and network.",
         );
     }
 }
@@ -114,16 +117,17 @@ async fn groups(admin: &Admin, findings: &mut Findings) -> Result<(), Error> {
         let records: i64 = positions.iter().filter_map(|position| position.lag()).sum();
         if age > LAG_MS_MAX {
             let text = format!(
-                "group {} is {} behind, the oldest from {} ago",
+                "group {} has a lag of {}; the oldest is {} old",
                 group.group_id,
                 counted(records, "record"),
                 span(age)
             );
             let remedy = match &*group.group_state {
-                "Empty" => "It has no members: start them, or delete the group if it is not used.",
-                _ => {
-                    "Its members are too slow or stuck: look at their logs, or start more of them."
+                "Empty" => {
+                    "It has no active members: start its consumers, or delete the group if it is \
+                     unused."
                 }
+                _ => "Its consumers are slow or stuck: check their logs, or add consumers.",
             };
             findings.warning(text, remedy);
         }
@@ -136,9 +140,9 @@ async fn groups(admin: &Admin, findings: &mut Findings) -> Result<(), Error> {
             let was = before.is_some_and(|known| rebalancing(&known.group_state));
             if was && rebalancing(&group.group_state) {
                 findings.warning(
-                    format!("group {} does not come out of its rebalance", group.group_id),
-                    "A member does not join again: it may process for longer than \
-                     max.poll.interval.ms, or hang.",
+                    format!("group {} is stuck in a rebalance", group.group_id),
+                    "A member is not rejoining: it may be hung, or processing for longer than \
+                     max.poll.interval.ms.",
                 );
             }
         }
@@ -161,12 +165,10 @@ async fn transactions(
     let found = hanging::find(admin, &partitions, None, since).await?;
     for (topic, partition) in found.into_iter().map(|open| open.at) {
         findings.bad(
+            format!("hanging transaction in {topic}-{partition} blocks read_committed consumers"),
             format!(
-                "a transaction hangs in {topic}-{partition}: readers of what is committed wait"
-            ),
-            format!(
-                "`ottla kafka-transactions --bootstrap-server ADDRESS find-hanging --topic \
-                 {topic}` tells which, `abort` ends it."
+                "Find it with `ottla kafka-transactions --bootstrap-server ADDRESS find-hanging \
+                 --topic {topic}`, then end it with `abort`."
             ),
         );
     }

@@ -21,8 +21,8 @@ pub(super) async fn look(env: &Env, configuration: &ServerConfig) -> Vec<Finding
             Ok(address) => address,
             Err(error) => {
                 findings.bad(
-                    format!("{name}: the name {host} has no address: {error}"),
-                    "Correct it, or leave the host out to listen on all addresses.",
+                    format!("{name}: cannot resolve host name {host}: {error}"),
+                    "Correct the host name, or omit it to listen on all interfaces.",
                 );
                 continue;
             }
@@ -40,7 +40,7 @@ pub(super) async fn look(env: &Env, configuration: &ServerConfig) -> Vec<Finding
     }
     advertised(env, configuration, &mut findings).await;
     if !free.is_empty() {
-        findings.good(format!("free to listen on: {}", free.join(", ")));
+        findings.good(format!("available: {}", free.join(", ")));
     }
     findings.all
 }
@@ -84,11 +84,11 @@ async fn advertised(env: &Env, configuration: &ServerConfig, findings: &mut Find
         }
         findings.warning(
             format!(
-                "listener {} tells clients to come to {host}, which has no address here",
+                "listener {} advertises {host}, which does not resolve on this host",
                 told.listener
             ),
-            "Clients connect to what advertised.listeners says: is the name spelled right, and \
-             does the name server of clients know it?",
+            "Clients connect to the address in advertised.listeners: check its spelling, and that \
+             their DNS resolves it.",
         );
     }
 }

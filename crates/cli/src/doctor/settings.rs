@@ -14,16 +14,19 @@ pub(super) fn look(configuration: &Result<ServerConfig, String>) -> Vec<Finding>
             for warning in configuration.warnings() {
                 findings.warning(
                     warning,
-                    "Correct it or take it out; docs/reference/config.md lists all settings.",
+                    "Correct or remove the setting; docs/reference/config.md lists all settings.",
                 );
             }
             listeners(configuration, &mut findings);
             if findings.all.is_empty() {
-                findings.good("the configuration can be used");
+                findings.good("the configuration is valid");
             }
         }
         Err(reason) => {
-            findings.bad(reason, "A node does not start like this; correct the setting.");
+            findings.bad(
+                reason,
+                "The node does not start with this configuration: correct the setting.",
+            );
         }
     }
     findings.all
@@ -36,16 +39,20 @@ fn listeners(configuration: &ServerConfig, findings: &mut Findings) {
         let is_for_all = !is_loopback(host);
         if is_for_all && bound.protocol == SecurityProtocol::Plaintext {
             findings.warning(
-                format!("listener {} lets in whoever reaches port {}", bound.listener, bound.port),
-                "Nothing asks for a password there: keep the port inside a network you trust.",
+                format!(
+                    "listener {} accepts unauthenticated connections on port {}",
+                    bound.listener, bound.port
+                ),
+                "Restrict the port to a trusted network, or enable authentication (SASL or mTLS).",
             );
         }
         let advertised = listeners.advertised.iter().find(|known| known.listener == bound.listener);
         let advertised = advertised.and_then(|known| known.host.as_deref()).unwrap_or_default();
         if is_for_all && is_loopback(advertised) {
             findings.warning(
-                format!("listener {} tells other machines to come to {advertised}", bound.listener),
-                "That is each machine itself: set advertised.listeners to a name they know.",
+                format!("listener {} advertises {advertised} to remote clients", bound.listener),
+                "They would connect to themselves: set advertised.listeners to a host name that \
+                 they can resolve.",
             );
         }
     }
