@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use env::{Backoff, Random};
 use metadata::Image;
 use replication::DirectoryAssignment;
 use requests::RequestContext;
@@ -74,7 +75,7 @@ pub async fn keep_directories_assigned(
             Ok(Response::AssignReplicasToDirs(response)) => assignments.answered(sent, &response),
             _ => assignments.failed(sent),
         }
-        if let Some(pause) = assignments.pause() {
+        if let Some(pause) = assignments.pause(broker.env.random()) {
             broker.env.sleep(pause).await;
         }
     }
@@ -146,9 +147,8 @@ impl Assignments {
         }
     }
 
-    fn pause(&self) -> Option<Duration> {
-        let doublings = self.failures.checked_sub(1)?.min(16);
-        Some((BACKOFF * (1 << doublings)).min(BACKOFF_MAX))
+    fn pause(&self, random: &Random) -> Option<Duration> {
+        Some(Backoff::delay(BACKOFF, BACKOFF_MAX, self.failures.checked_sub(1)?, random))
     }
 }
 

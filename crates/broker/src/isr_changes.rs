@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use env::Backoff;
 use replica::AlterPartitionAnswer;
 use replication::Proposed;
 use requests::RequestContext;
@@ -30,7 +31,7 @@ pub async fn keep_isrs_altered(
     broker: Arc<Broker>,
     mut proposals: mpsc::UnboundedReceiver<Proposed>,
 ) {
-    let mut failures = 0;
+    let mut backoff = Backoff::new(BACKOFF, BACKOFF_MAX);
     while let Some(first) = proposals.recv().await {
         let mut sent = vec![first];
         while sent.len() < PER_REQUEST_MAX
@@ -52,9 +53,10 @@ pub async fn keep_isrs_altered(
         let has_failed = answers.0.is_empty();
         // Leaders without an answer propose the same again.
         sent.into_iter().for_each(|proposed| answers.tell(proposed));
-        failures = if has_failed { failures + 1 } else { 0 };
-        if let Some(doublings) = u32::checked_sub(failures, 1) {
-            broker.env.sleep((BACKOFF * (1 << doublings.min(16))).min(BACKOFF_MAX)).await;
+        if has_failed {
+            broker.env.sleep(backoff.next(broker.env.random())).await;
+        } else {
+            backoff.reset();
         }
     }
 }

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Env, Task};
+use env::{Backoff, Env, Task};
 use metadata::Image;
 use metadata::controller::{Decision, Error, Reason};
 use peers::{Address, Peers};
@@ -112,7 +112,7 @@ impl BrokerWatch {
         address: &Address,
         is_reached: &Notify,
     ) {
-        let (mut was_connected, mut backoff) = (false, BACKOFF);
+        let (mut was_connected, mut backoff) = (false, Backoff::new(BACKOFF, BACKOFF_MAX));
         loop {
             match self.peers.dial(address).await {
                 Ok(connection) => {
@@ -128,16 +128,14 @@ impl BrokerWatch {
                         () = connection.closed() => {}
                         () = report => {}
                     }
-                    (was_connected, backoff) = (true, BACKOFF);
+                    was_connected = true;
+                    backoff.reset();
                 }
                 Err(error) if was_connected && error.nothing_listens() => {
                     self.fence(registration).await;
                     self.env.sleep(ENDED_PAUSE).await;
                 }
-                Err(_) => {
-                    self.env.sleep(backoff).await;
-                    backoff = (backoff * 2).min(BACKOFF_MAX);
-                }
+                Err(_) => self.env.sleep(backoff.next(self.env.random())).await,
             }
         }
     }

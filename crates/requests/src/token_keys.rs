@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use env::{Env, Files, Instant};
+use env::{Backoff, Env, Files, Instant};
 use security::TokenKeys;
 use tls::Connector;
 use tokio::sync::Notify;
@@ -93,7 +93,7 @@ async fn keep_fetching(
     source: Weak<KeySource>,
     early: Arc<Notify>,
 ) {
-    let mut backoff = settings.backoff;
+    let mut backoff = Backoff::new(settings.backoff, settings.backoff_max);
     let mut fetched: Option<Instant> = None;
     loop {
         let result = fetch(&env, &settings).await;
@@ -104,7 +104,7 @@ async fn keep_fetching(
                     tracing::info!("loaded the identity provider's JWKS");
                 }
                 source.keys.store(Arc::new(keys));
-                backoff = settings.backoff;
+                backoff.reset();
                 settings.refresh
             }
             Err(error) => {
@@ -114,9 +114,7 @@ async fn keep_fetching(
                     "no keys are available to validate tokens"
                 };
                 tracing::warn!("cannot refresh the JWKS, {effect}: {error}");
-                let pause = backoff;
-                backoff = (backoff * 2).min(settings.backoff_max);
-                pause
+                backoff.next(env.random())
             }
         };
         drop(source);

@@ -78,7 +78,7 @@ fn the_one_who_asked_learns_that_the_controller_knows() {
     assert_eq!(to_wire(&sent)[0].id, B);
     assignments.answered(sent, &answer(ErrorCode::None, ErrorCode::None));
     assert_eq!(is_accepted.try_recv(), Ok(()));
-    assert_eq!(assignments.pause(), None);
+    assert_eq!(assignments.pause(&Random::seeded(1)), None);
 }
 
 #[test]
@@ -123,12 +123,15 @@ fn failures_are_tried_again_after_growing_pauses() {
         let sent = assignments.take(1, &image());
         let of_partition = ErrorCode::UnknownTopicId;
         assignments.answered(sent, &answer(error, of_partition));
-        pauses.push(assignments.pause().unwrap().as_millis());
+        pauses.push(assignments.pause(&Random::seeded(1)).unwrap().as_millis());
     }
-    assert_eq!(pauses, [100, 200, 400]);
+    for (pause, base) in pauses.into_iter().zip([100, 200, 400]) {
+        assert!(pause.abs_diff(base) <= base / 5, "{pause} ms is not about {base} ms");
+    }
     (0..20).for_each(|_| assignments.failures += 1);
-    assert_eq!(assignments.pause(), Some(BACKOFF_MAX));
+    let longest = assignments.pause(&Random::seeded(1)).unwrap();
+    assert!((BACKOFF_MAX * 4 / 5..=BACKOFF_MAX).contains(&longest));
     let sent = assignments.take(1, &image());
     assignments.answered(sent, &answer(ErrorCode::None, ErrorCode::None));
-    assert_eq!(assignments.pause(), None);
+    assert_eq!(assignments.pause(&Random::seeded(1)), None);
 }

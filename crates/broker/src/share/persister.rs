@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::Call;
+use env::Backoff;
 use share::ShareKey;
 use share::coordinator::{Error, SHARE_TOPIC, Shard};
 use wire::{ErrorCode, Str};
@@ -46,7 +47,7 @@ where
     A: Send + 'static,
 {
     let (mut results, mut left) = (Vec::with_capacity(keys.len()), keys);
-    let mut pause = PAUSE_MIN;
+    let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     for attempt in 1.. {
         let asked: Vec<_> = left
             .drain(..)
@@ -69,8 +70,7 @@ where
         if broker.image().topics.by_name(SHARE_TOPIC).is_none() {
             AutoCreation::start(broker, &[Str::from_static(SHARE_TOPIC)]);
         }
-        broker.env.sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        broker.env.sleep(backoff.next(broker.env.random())).await;
     }
     results
 }

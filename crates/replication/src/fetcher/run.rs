@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Env, Instant};
+use env::{Backoff, Env, Instant};
 use replica::{EpochEndOffset, LogOffsets};
 use tokio::sync::mpsc;
 use wire::messages::fetch_request::ReplicaState;
@@ -123,7 +123,8 @@ impl Fetcher {
         };
         Some(FetchRequest {
             replica_state,
-            max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
+            // Rounded up: a wait of 0 for the last fraction of a pause would fetch in a busy loop.
+            max_wait_ms: i32::try_from(wait.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX),
             min_bytes: settings.min_bytes,
             max_bytes: settings.response_max_bytes,
             session_id: self.session.id,
@@ -265,7 +266,7 @@ impl Fetcher {
     /// Tries a partition again after a while; how often it has failed.
     pub(super) fn pause(&mut self, key: Key, settings: &FetcherSettings) -> u32 {
         let failures = self.partitions.count_failure(key);
-        self.partitions.pause(key, self.env.now() + pause_after(failures, settings));
+        self.partitions.pause(key, self.env.now() + pause_after(failures, settings, &self.env));
         failures
     }
 
@@ -290,7 +291,7 @@ impl Fetcher {
         if self.failures == 2 {
             tracing::warn!("cannot fetch from broker {leader}: {reason}");
         }
-        let until = self.env.now() + pause_after(self.failures, settings);
+        let until = self.env.now() + pause_after(self.failures, settings, &self.env);
         while self.env.now() < until {
             if !self.wait_until(Some(until)).await {
                 return false;
@@ -326,9 +327,8 @@ impl Fetcher {
     }
 }
 
-fn pause_after(failures: u32, settings: &FetcherSettings) -> Duration {
-    let doublings = failures.saturating_sub(1).min(16);
-    (BACKOFF * (1 << doublings)).min(settings.backoff_max)
+fn pause_after(failures: u32, settings: &FetcherSettings, env: &Env) -> Duration {
+    Backoff::delay(BACKOFF, settings.backoff_max, failures.saturating_sub(1), env.random())
 }
 
 /// The range of a leader's log.
