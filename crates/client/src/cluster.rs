@@ -12,6 +12,7 @@ use wire::messages::{
 };
 use wire::{ApiKey, ApiRequest, ErrorCode, Str};
 
+use crate::CallFuture;
 use crate::connection::{Connection, Dialing};
 use crate::error::{Error, check};
 use crate::security::Security;
@@ -115,27 +116,30 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::NoBootstrapServer`].
-    pub async fn any(&self) -> Result<Connection, Error> {
-        let (known, search) = {
-            let mut state = self.0.state.lock().await;
-            if let Some(open) = state.connections.values().find(|open| open.is_open()) {
-                return Ok(open.clone());
+    pub fn any(&self) -> CallFuture<'_, Connection> {
+        Box::pin(async move {
+            let (known, search) = {
+                let mut state = self.0.state.lock().await;
+                if let Some(open) = state.connections.values().find(|open| open.is_open()) {
+                    return Ok(open.clone());
+                }
+                state.searches += 1;
+                (state.brokers.values().cloned().collect::<Vec<_>>(), state.searches - 1)
+            };
+            let mut servers: Vec<_> =
+                self.0.config.bootstrap_servers.iter().chain(&known).collect();
+            let count = servers.len().max(1);
+            servers.rotate_left(search % count);
+            let mut reasons = Vec::new();
+            for (host, port) in servers {
+                match self.to(host, *port).await {
+                    Ok(connection) => return Ok(connection),
+                    Err(error) if error.is_denial() => return Err(error),
+                    Err(error) => reasons.push(error),
+                }
             }
-            state.searches += 1;
-            (state.brokers.values().cloned().collect::<Vec<_>>(), state.searches - 1)
-        };
-        let mut servers: Vec<_> = self.0.config.bootstrap_servers.iter().chain(&known).collect();
-        let count = servers.len().max(1);
-        servers.rotate_left(search % count);
-        let mut reasons = Vec::new();
-        for (host, port) in servers {
-            match self.to(host, *port).await {
-                Ok(connection) => return Ok(connection),
-                Err(error) if error.is_denial() => return Err(error),
-                Err(error) => reasons.push(error),
-            }
-        }
-        Err(Error::NoBootstrapServer(reasons))
+            Err(Error::NoBootstrapServer(reasons))
+        })
     }
 
     /// Connects to a server that accepts changes of the cluster: any broker, or the active
@@ -143,23 +147,26 @@ impl Cluster {
     ///
     /// # Errors
     /// No such server can be reached.
-    pub async fn control(&self) -> Result<Connection, Error> {
-        let any = self.any().await?;
-        if !self.0.config.controllers {
-            return Ok(any);
-        }
-        let request = DescribeClusterRequest {
-            endpoint_type: CONTROLLERS,
-            ..DescribeClusterRequest::default()
-        };
-        let response = any.call(&request).await?;
-        check(response.error_code, response.error_message.as_deref())?;
-        let active = response.brokers.iter().find(|node| node.broker_id == response.controller_id);
-        let active =
-            active.ok_or_else(|| Error::refused(ErrorCode::LeaderNotAvailable.code(), None))?;
-        let port = u16::try_from(active.port)
-            .map_err(|_| Error::refused(ErrorCode::LeaderNotAvailable.code(), None))?;
-        self.to(&active.host, port).await
+    pub fn control(&self) -> CallFuture<'_, Connection> {
+        Box::pin(async move {
+            let any = self.any().await?;
+            if !self.0.config.controllers {
+                return Ok(any);
+            }
+            let request = DescribeClusterRequest {
+                endpoint_type: CONTROLLERS,
+                ..DescribeClusterRequest::default()
+            };
+            let response = any.call(&request).await?;
+            check(response.error_code, response.error_message.as_deref())?;
+            let active =
+                response.brokers.iter().find(|node| node.broker_id == response.controller_id);
+            let active =
+                active.ok_or_else(|| Error::refused(ErrorCode::LeaderNotAvailable.code(), None))?;
+            let port = u16::try_from(active.port)
+                .map_err(|_| Error::refused(ErrorCode::LeaderNotAvailable.code(), None))?;
+            self.to(&active.host, port).await
+        })
     }
 
     /// Sends a request to the server that accepts changes of the cluster. Retries after temporary
@@ -175,14 +182,16 @@ impl Cluster {
     ///
     /// # Errors
     /// The broker is unknown or cannot be reached.
-    pub async fn broker(&self, id: i32) -> Result<Connection, Error> {
-        if !self.0.state.lock().await.brokers.contains_key(&id) {
-            self.metadata(Some(&[])).await?;
-        }
-        let address = self.0.state.lock().await.brokers.get(&id).cloned();
-        let (host, port) =
-            address.ok_or_else(|| Error::refused(ErrorCode::BrokerNotAvailable.code(), None))?;
-        self.advertised(id, &host, port).await
+    pub fn broker(&self, id: i32) -> CallFuture<'_, Connection> {
+        Box::pin(async move {
+            if !self.0.state.lock().await.brokers.contains_key(&id) {
+                self.metadata(Some(&[])).await?;
+            }
+            let address = self.0.state.lock().await.brokers.get(&id).cloned();
+            let (host, port) = address
+                .ok_or_else(|| Error::refused(ErrorCode::BrokerNotAvailable.code(), None))?;
+            self.advertised(id, &host, port).await
+        })
     }
 
     /// Connects to the address that a broker advertises.
@@ -195,30 +204,32 @@ impl Cluster {
     ///
     /// # Errors
     /// The server cannot be reached.
-    pub async fn to(&self, host: &str, port: u16) -> Result<Connection, Error> {
-        let key = (host.to_owned(), port);
-        let found = self.0.state.lock().await.connections.get(&key).cloned();
-        if let Some(connection) = found.filter(Connection::is_open) {
-            return Ok(connection);
-        }
-        let Inner { env, config, client_id, .. } = &*self.0;
-        let dialing = Dialing {
-            env: env.clone(),
-            thread: None,
-            security: config.security.clone(),
-            client_id: client_id.clone(),
-            timeout: config.request_timeout,
-            silence_max: None,
-        };
-        let opened = dialing.open(host, port).await?;
-        let connections = &mut self.0.state.lock().await.connections;
-        // Another task may have connected first. All tasks must use the same connection, because
-        // requests on two connections can change their order.
-        if let Some(first) = connections.get(&key).filter(|first| first.is_open()) {
-            return Ok(first.clone());
-        }
-        connections.insert(key, opened.clone());
-        Ok(opened)
+    pub fn to<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
+        Box::pin(async move {
+            let key = (host.to_owned(), port);
+            let found = self.0.state.lock().await.connections.get(&key).cloned();
+            if let Some(connection) = found.filter(Connection::is_open) {
+                return Ok(connection);
+            }
+            let Inner { env, config, client_id, .. } = &*self.0;
+            let dialing = Dialing {
+                env: env.clone(),
+                thread: None,
+                security: config.security.clone(),
+                client_id: client_id.clone(),
+                timeout: config.request_timeout,
+                silence_max: None,
+            };
+            let opened = dialing.open(host, port).await?;
+            let connections = &mut self.0.state.lock().await.connections;
+            // Another task may have connected first. All tasks must use the same connection, because
+            // requests on two connections can change their order.
+            if let Some(first) = connections.get(&key).filter(|first| first.is_open()) {
+                return Ok(first.clone());
+            }
+            connections.insert(key, opened.clone());
+            Ok(opened)
+        })
     }
 
     /// Sends a request to any server.
@@ -242,55 +253,59 @@ impl Cluster {
     ///
     /// # Errors
     /// The same as [`Connection::call`].
-    pub async fn metadata_creating(
-        &self,
-        topics: Option<&[Str]>,
+    pub fn metadata_creating<'a>(
+        &'a self,
+        topics: Option<&'a [Str]>,
         may_create: bool,
-    ) -> Result<MetadataResponse, Error> {
-        let connection = self.any().await?;
-        let version = connection.version(ApiKey::Metadata, i16::MAX)?;
-        let named = |name: &Str| MetadataRequestTopic {
-            name: Some(name.clone()),
-            ..MetadataRequestTopic::default()
-        };
-        let request = MetadataRequest {
-            topics: topics.map(|topics| topics.iter().map(named).collect()),
-            allow_auto_topic_creation: may_create || version < 4,
-            ..MetadataRequest::default()
-        };
-        let response = connection.call(&request).await?;
-        let brokers = response.brokers.iter().filter_map(|broker| {
-            let port = u16::try_from(broker.port).ok()?;
-            Some((broker.node_id, (broker.host.to_string(), port)))
-        });
-        self.0.state.lock().await.brokers = brokers.collect();
-        Ok(response)
+    ) -> CallFuture<'a, MetadataResponse> {
+        Box::pin(async move {
+            let connection = self.any().await?;
+            let version = connection.version(ApiKey::Metadata, i16::MAX)?;
+            let named = |name: &Str| MetadataRequestTopic {
+                name: Some(name.clone()),
+                ..MetadataRequestTopic::default()
+            };
+            let request = MetadataRequest {
+                topics: topics.map(|topics| topics.iter().map(named).collect()),
+                allow_auto_topic_creation: may_create || version < 4,
+                ..MetadataRequest::default()
+            };
+            let response = connection.call(&request).await?;
+            let brokers = response.brokers.iter().filter_map(|broker| {
+                let port = u16::try_from(broker.port).ok()?;
+                Some((broker.node_id, (broker.host.to_string(), port)))
+            });
+            self.0.state.lock().await.brokers = brokers.collect();
+            Ok(response)
+        })
     }
 
     /// Returns the partitions of a topic, ordered by index.
     ///
     /// # Errors
     /// The topic is unknown or cannot be described.
-    pub async fn partitions(
-        &self,
-        topic: &Str,
+    pub fn partitions<'a>(
+        &'a self,
+        topic: &'a Str,
         may_create: bool,
-    ) -> Result<Vec<MetadataResponsePartition>, Error> {
-        let response = self
-            .retrying(|| async {
-                let asked = std::slice::from_ref(topic);
-                let response = self.metadata_creating(Some(asked), may_create).await?;
-                let found = response.topics.into_iter().next();
-                let found = found.ok_or_else(|| {
-                    Error::refused(ErrorCode::UnknownTopicOrPartition.code(), None)
-                })?;
-                check(found.error_code, None)?;
-                Ok(found)
-            })
-            .await?;
-        let mut partitions = response.partitions;
-        partitions.sort_by_key(|partition| partition.partition_index);
-        Ok(partitions)
+    ) -> CallFuture<'a, Vec<MetadataResponsePartition>> {
+        Box::pin(async move {
+            let response = self
+                .retrying(|| async {
+                    let asked = std::slice::from_ref(topic);
+                    let response = self.metadata_creating(Some(asked), may_create).await?;
+                    let found = response.topics.into_iter().next();
+                    let found = found.ok_or_else(|| {
+                        Error::refused(ErrorCode::UnknownTopicOrPartition.code(), None)
+                    })?;
+                    check(found.error_code, None)?;
+                    Ok(found)
+                })
+                .await?;
+            let mut partitions = response.partitions;
+            partitions.sort_by_key(|partition| partition.partition_index);
+            Ok(partitions)
+        })
     }
 
     /// Connects to the coordinator of a group.
@@ -305,8 +320,8 @@ impl Cluster {
     ///
     /// # Errors
     /// The same as [`coordinator`](Self::coordinator).
-    pub async fn coordinator_node(&self, group_id: &str) -> Result<(Connection, i32), Error> {
-        self.retrying(|| self.find_coordinator(GROUP, group_id)).await
+    pub fn coordinator_node<'a>(&'a self, group_id: &'a str) -> CallFuture<'a, (Connection, i32)> {
+        Box::pin(async move { self.retrying(|| self.find_coordinator(GROUP, group_id)).await })
     }
 
     /// Connects to the coordinator of a transactional id.
@@ -322,8 +337,11 @@ impl Cluster {
     ///
     /// # Errors
     /// None is found in time.
-    pub async fn transaction_coordinator_node(&self, id: &str) -> Result<(Connection, i32), Error> {
-        self.retrying(|| self.find_coordinator(TRANSACTION, id)).await
+    pub fn transaction_coordinator_node<'a>(
+        &'a self,
+        id: &'a str,
+    ) -> CallFuture<'a, (Connection, i32)> {
+        Box::pin(async move { self.retrying(|| self.find_coordinator(TRANSACTION, id)).await })
     }
 
     async fn find_coordinator(&self, kind: i8, key: &str) -> Result<(Connection, i32), Error> {
@@ -370,7 +388,7 @@ impl Cluster {
         loop {
             match call().await {
                 Err(error) if error.is_retriable() && self.0.env.now() < deadline => {
-                    tracing::debug!("asking again: {error}");
+                    tracing::debug!("retrying: {error}");
                     self.0.env.sleep(RETRY_BACKOFF).await;
                 }
                 result => return result,

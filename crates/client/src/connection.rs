@@ -18,6 +18,7 @@ use wire::{
     request_frame,
 };
 
+use crate::CallFuture;
 use crate::error::Error;
 use crate::foreign::Speaks;
 use crate::security::Security;
@@ -59,54 +60,58 @@ impl Dialing {
     ///
     /// # Errors
     /// The server cannot be reached, does not use Kafka's protocol, or does not let the client in.
-    pub async fn open(&self, host: &str, port: u16) -> Result<Connection, Error> {
-        let Self { env, thread, security, client_id, timeout, silence_max } = self;
-        let timeout = *timeout;
-        let address = format!("{host}:{port}");
-        let failed = |source: io::Error| Error::Connection {
-            address: address.clone(),
-            source: Arc::new(source),
-        };
-        let timed_out =
-            || Error::TimedOut { address: address.clone(), timeout_ms: timeout.as_millis() as u64 };
-        let addresses = env.network().resolve(host, port).await.map_err(|source| {
-            Error::Unresolved { host: host.to_owned(), port, source: Arc::new(source) }
-        })?;
-        let opening = async {
-            let socket = connect(env, &addresses, *silence_max).await?;
-            security.open(env, socket, host).await
-        };
-        let halves = within(env, timeout, opening).await.ok_or_else(timed_out)?;
-        let (reader, writer) = halves.map_err(failed)?;
-        let (requests, outgoing) = mpsc::channel(IN_FLIGHT_MAX);
-        let foreign = Arc::new(OnceLock::new());
-        let running = run(reader, writer, outgoing, Arc::clone(&foreign));
-        let task = match thread {
-            Some(thread) => thread.spawn("client connection", running),
-            None => env.spawn("client connection", running),
-        };
-        let mut shared = Shared {
-            env: env.clone(),
-            address,
-            client_id: client_id.clone(),
-            requests,
-            versions: HashMap::new(),
-            api_versions: ApiVersionsResponse::default(),
-            timeout,
-            foreign,
-            ends: OnceLock::new(),
-            _task: AbortOnDrop(task),
-        };
-        shared.api_versions = shared.ask_versions().await?;
-        let keys = shared.api_versions.api_keys.iter();
-        shared.versions =
-            keys.map(|key| (key.api_key, (key.min_version, key.max_version))).collect();
-        let connection = Connection(Arc::new(shared));
-        if let Some(lifetime) = security.begin(env, &connection).await? {
-            // The requests of the last moments still get their answers.
-            let _ = connection.0.ends.set(env.now() + lifetime.mul_f64(SESSION_USED));
-        }
-        Ok(connection)
+    pub fn open<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
+        Box::pin(async move {
+            let Self { env, thread, security, client_id, timeout, silence_max } = self;
+            let timeout = *timeout;
+            let address = format!("{host}:{port}");
+            let failed = |source: io::Error| Error::Connection {
+                address: address.clone(),
+                source: Arc::new(source),
+            };
+            let timed_out = || Error::TimedOut {
+                address: address.clone(),
+                timeout_ms: timeout.as_millis() as u64,
+            };
+            let addresses = env.network().resolve(host, port).await.map_err(|source| {
+                Error::Unresolved { host: host.to_owned(), port, source: Arc::new(source) }
+            })?;
+            let opening = async {
+                let socket = connect(env, &addresses, *silence_max).await?;
+                security.open(env, socket, host).await
+            };
+            let halves = within(env, timeout, opening).await.ok_or_else(timed_out)?;
+            let (reader, writer) = halves.map_err(failed)?;
+            let (requests, outgoing) = mpsc::channel(IN_FLIGHT_MAX);
+            let foreign = Arc::new(OnceLock::new());
+            let running = run(reader, writer, outgoing, Arc::clone(&foreign));
+            let task = match thread {
+                Some(thread) => thread.spawn("client connection", running),
+                None => env.spawn("client connection", running),
+            };
+            let mut shared = Shared {
+                env: env.clone(),
+                address,
+                client_id: client_id.clone(),
+                requests,
+                versions: HashMap::new(),
+                api_versions: ApiVersionsResponse::default(),
+                timeout,
+                foreign,
+                ends: OnceLock::new(),
+                _task: AbortOnDrop(task),
+            };
+            shared.api_versions = shared.ask_versions().await?;
+            let keys = shared.api_versions.api_keys.iter();
+            shared.versions =
+                keys.map(|key| (key.api_key, (key.min_version, key.max_version))).collect();
+            let connection = Connection(Arc::new(shared));
+            if let Some(lifetime) = security.begin(env, &connection).await? {
+                // The requests of the last moments still get their answers.
+                let _ = connection.0.ends.set(env.now() + lifetime.mul_f64(SESSION_USED));
+            }
+            Ok(connection)
+        })
     }
 }
 
@@ -148,22 +153,24 @@ impl Connection {
     ///
     /// # Errors
     /// The server cannot be reached, or does not use Kafka's protocol.
-    pub async fn open(
-        env: &Env,
-        host: &str,
+    pub fn open<'a>(
+        env: &'a Env,
+        host: &'a str,
         port: u16,
-        client_id: &Str,
+        client_id: &'a Str,
         timeout: Duration,
-    ) -> Result<Self, Error> {
-        let dialing = Dialing {
-            env: env.clone(),
-            thread: None,
-            security: Security::default(),
-            client_id: client_id.clone(),
-            timeout,
-            silence_max: None,
-        };
-        dialing.open(host, port).await
+    ) -> CallFuture<'a, Self> {
+        Box::pin(async move {
+            let dialing = Dialing {
+                env: env.clone(),
+                thread: None,
+                security: Security::default(),
+                client_id: client_id.clone(),
+                timeout,
+                silence_max: None,
+            };
+            dialing.open(host, port).await
+        })
     }
 
     /// Returns the server's address as host:port.
@@ -234,19 +241,21 @@ impl Connection {
     ///
     /// # Errors
     /// As [`call`](Self::call).
-    pub async fn exchange(
-        &self,
-        request: &Request,
+    pub fn exchange<'a>(
+        &'a self,
+        request: &'a Request,
         version: i16,
         timeout: Duration,
-    ) -> Result<Response, Error> {
-        let api = request.api_key();
-        let body = self.0.answer_to(api, request, version, timeout).await?;
-        let mut reader = Reader::new(body);
-        ResponseHeader::decode(&mut reader, api.response_header_version(version))?;
-        let response = Response::decode(api, &mut reader, version)?;
-        reader.finish()?;
-        Ok(response)
+    ) -> CallFuture<'a, Response> {
+        Box::pin(async move {
+            let api = request.api_key();
+            let body = self.0.answer_to(api, request, version, timeout).await?;
+            let mut reader = Reader::new(body);
+            ResponseHeader::decode(&mut reader, api.response_header_version(version))?;
+            let response = Response::decode(api, &mut reader, version)?;
+            reader.finish()?;
+            Ok(response)
+        })
     }
 
     /// Sends a request in the highest common version that is not above `at_most`, without waiting
@@ -261,7 +270,8 @@ impl Connection {
     ) -> Result<Answer<R>, Error> {
         let version = self.version(R::API, at_most)?;
         let (answer, body) = oneshot::channel();
-        self.0.put(R::API, request, version, Some(answer)).await?;
+        let request = self.0.encode(R::API, request, version)?;
+        self.0.put(Outgoing { answer: Some(answer), ..request }).await?;
         let due = self.0.env.now() + self.0.timeout;
         Ok(Answer { connection: self.clone(), body, version, due, request: PhantomData })
     }
@@ -279,7 +289,7 @@ impl Connection {
     /// The connection is closed.
     pub async fn send<R: ApiRequest>(&self, request: &R) -> Result<(), Error> {
         let version = self.version(R::API, i16::MAX)?;
-        self.0.put(R::API, request, version, None).await
+        self.0.put(self.0.encode(R::API, request, version)?).await
     }
 }
 
@@ -351,37 +361,45 @@ impl Shared {
         decode(R::API, version, body)
     }
 
-    async fn answer_to(
+    /// Encodes a request, which is all that depends on its type, and returns its round trip.
+    fn answer_to(
         &self,
         api: ApiKey,
         request: &impl Encode,
         version: i16,
         timeout: Duration,
-    ) -> Result<Bytes, Error> {
-        let (answer, body) = oneshot::channel();
-        self.put(api, request, version, Some(answer)).await?;
-        match within(&self.env, timeout, body).await {
-            Some(Ok(body)) => Ok(body),
-            Some(Err(_)) => Err(self.closed()),
-            None => Err(Error::TimedOut {
-                address: self.address.clone(),
-                timeout_ms: timeout.as_millis() as u64,
-            }),
-        }
+    ) -> CallFuture<'_, Bytes> {
+        self.round_trip(self.encode(api, request, version), timeout)
     }
 
-    async fn put(
+    fn round_trip(
         &self,
-        api: ApiKey,
-        request: &impl Encode,
-        version: i16,
-        answer: Option<oneshot::Sender<Bytes>>,
-    ) -> Result<(), Error> {
+        request: Result<Outgoing, Error>,
+        timeout: Duration,
+    ) -> CallFuture<'_, Bytes> {
+        Box::pin(async move {
+            let (answer, body) = oneshot::channel();
+            self.put(Outgoing { answer: Some(answer), ..request? }).await?;
+            match within(&self.env, timeout, body).await {
+                Some(Ok(body)) => Ok(body),
+                Some(Err(_)) => Err(self.closed()),
+                None => Err(Error::TimedOut {
+                    address: self.address.clone(),
+                    timeout_ms: timeout.as_millis() as u64,
+                }),
+            }
+        })
+    }
+
+    fn encode(&self, api: ApiKey, request: &impl Encode, version: i16) -> Result<Outgoing, Error> {
         let correlation_id = (self.env.random().u64() >> 33) as i32;
         let client_id = Some(self.client_id.clone());
         let frame = request_frame(api, version, correlation_id, client_id, request)?;
-        let outgoing = Outgoing { frame, correlation_id, answer };
-        self.requests.send(outgoing).await.map_err(|_| self.closed())
+        Ok(Outgoing { frame, correlation_id, answer: None })
+    }
+
+    async fn put(&self, request: Outgoing) -> Result<(), Error> {
+        self.requests.send(request).await.map_err(|_| self.closed())
     }
 
     fn closed(&self) -> Error {
@@ -472,7 +490,9 @@ async fn run(
             };
             let Some((expected, answer)) = lock(&waiting).pop_front() else { return };
             if frame.get(..4) != Some(&expected.to_be_bytes()) {
-                tracing::warn!("an answer does not belong to the request; closing the connection");
+                tracing::warn!(
+                    "a response has an unexpected correlation ID; closing the connection"
+                );
                 return;
             }
             // The caller may have stopped waiting.
@@ -510,7 +530,7 @@ async fn read_frame(reader: &mut SocketReader, buffer: &mut BytesMut) -> io::Res
         if let Some(prefix) = buffer.first_chunk::<4>() {
             let length = usize::try_from(i32::from_be_bytes(*prefix)).unwrap_or(usize::MAX);
             if length > RESPONSE_BYTES_MAX {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "not an answer"));
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "invalid response size"));
             }
             if buffer.len() >= 4 + length {
                 buffer.advance(4);

@@ -11,7 +11,7 @@ use crate::foreign::Speaks;
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     /// No bootstrap server answers. Each has its own error.
-    #[error("no bootstrap server answers: {}", joined(.0))]
+    #[error("no bootstrap server is reachable: {}", joined(.0))]
     NoBootstrapServer(Vec<Error>),
     /// The address of a server is invalid.
     #[error("invalid address '{0}': expected host:port")]
@@ -25,7 +25,7 @@ pub enum Error {
         source: Arc<io::Error>,
     },
     /// The server does not use Kafka's protocol.
-    #[error("connection to {address}: what listens there speaks {speaks}")]
+    #[error("connection to {address}: the server speaks {speaks}")]
     Foreign {
         address: String,
         /// The protocol that it uses.
@@ -39,10 +39,10 @@ pub enum Error {
     #[error("connection to {address}: {source}")]
     Connection { address: String, source: Arc<io::Error> },
     /// The server did not answer in time.
-    #[error("no answer from {address} within {timeout_ms} ms")]
+    #[error("no response from {address} within {timeout_ms} ms")]
     TimedOut { address: String, timeout_ms: u64 },
     /// Client and server have no common version of an API.
-    #[error("the server has no version of {0} that this client speaks")]
+    #[error("the server supports no version of {0} that this client supports")]
     Unsupported(ApiKey),
     /// The common version cannot express the request.
     #[error("request: {0}")]
@@ -72,7 +72,7 @@ pub enum Error {
         setting: &'static str,
     },
     /// The records that wait for their delivery use the whole buffer (`buffer.memory`).
-    #[error("no room for a record of {size} bytes within {timeout_ms} ms (buffer.memory)")]
+    #[error("failed to allocate {size} bytes for a record within {timeout_ms} ms (buffer.memory)")]
     NoRoom {
         /// The requested size in bytes.
         size: usize,
@@ -90,7 +90,7 @@ pub enum Error {
     #[error("topic {topic} has no partition {partition}")]
     NoSuchPartition { topic: String, partition: i32 },
     /// A batch was not delivered in time (`delivery.timeout.ms`).
-    #[error("not delivered within {timeout_ms} ms; the last try failed: {last}")]
+    #[error("not delivered within {timeout_ms} ms; the last attempt failed: {last}")]
     Expired {
         timeout_ms: u64,
         /// The error of the last attempt.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use env::Env;
 
+use crate::BoxFuture;
 use crate::connection::within;
 
 /// The protocol of a server that is not a broker.
@@ -24,7 +25,7 @@ impl fmt::Display for Speaks {
         f.write_str(match self {
             Self::Http => "HTTP",
             Self::Tls => "TLS",
-            Self::Other => "another protocol than Kafka's",
+            Self::Other => "a protocol other than Kafka's",
         })
     }
 }
@@ -42,7 +43,7 @@ impl Speaks {
 }
 
 /// The time limit for a response.
-const PATIENCE: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A request that every web server answers.
 const HTTP_REQUEST: &[u8] = b"HEAD / HTTP/1.0\r\n\r\n";
@@ -59,15 +60,17 @@ const CLIENT_HELLO: &[u8] = &[
 
 /// Tries other protocols on a server that does not answer to Kafka's. Returns `None` if it answers
 /// to none of them either.
-pub async fn probe(env: &Env, host: &str, port: u16) -> Option<Speaks> {
-    for question in [CLIENT_HELLO, HTTP_REQUEST] {
-        let answer = within(env, PATIENCE, ask(env, host, port, question)).await.flatten();
-        match answer.as_deref().map(Speaks::of) {
-            Some(known @ (Speaks::Http | Speaks::Tls)) => return Some(known),
-            Some(Speaks::Other) | None => {}
+pub fn probe<'a>(env: &'a Env, host: &'a str, port: u16) -> BoxFuture<'a, Option<Speaks>> {
+    Box::pin(async move {
+        for question in [CLIENT_HELLO, HTTP_REQUEST] {
+            let answer = within(env, PROBE_TIMEOUT, ask(env, host, port, question)).await.flatten();
+            match answer.as_deref().map(Speaks::of) {
+                Some(known @ (Speaks::Http | Speaks::Tls)) => return Some(known),
+                Some(Speaks::Other) | None => {}
+            }
         }
-    }
-    None
+        None
+    })
 }
 
 /// Returns the start of a response, if there is one.
@@ -112,8 +115,8 @@ mod tests {
                     let _ = writer.shutdown().await;
                 }
             });
-            let patience = Duration::from_secs(30);
-            let opened = Connection::open(&user, "server", 9092, &Str::from("c"), patience).await;
+            let timeout = Duration::from_secs(30);
+            let opened = Connection::open(&user, "server", 9092, &Str::from("c"), timeout).await;
             (opened.unwrap_err(), probe(&user, "server", 9092).await)
         })
     }

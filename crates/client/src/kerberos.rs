@@ -12,7 +12,7 @@ pub(crate) struct KerberosLogin {
 }
 
 /// What was said, and what follows.
-type Said = Result<(Initiator, Option<Vec<u8>>), KerberosError>;
+type Step = Result<(Initiator, Option<Vec<u8>>), KerberosError>;
 
 impl KerberosLogin {
     /// Reads the line of `Krb5LoginModule`; `service` is `sasl.kerberos.service.name`.
@@ -27,7 +27,7 @@ impl KerberosLogin {
     }
 
     /// Begins a login to a server at `host:port`; returns the first message as well.
-    pub(crate) async fn begin(&self, env: &Env, address: &str) -> Said {
+    pub(crate) async fn begin(&self, env: &Env, address: &str) -> Step {
         let (client, service) = (self.client.clone(), self.service.clone());
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_matches(['[', ']']).to_owned();
@@ -41,7 +41,7 @@ impl KerberosLogin {
     }
 
     /// Takes a message of the server.
-    pub(crate) async fn go_on(env: &Env, mut initiator: Initiator, message: Vec<u8>) -> Said {
+    pub(crate) async fn go_on(env: &Env, mut initiator: Initiator, message: Vec<u8>) -> Step {
         let answering = env.blocking(move || {
             let message = initiator.answer(&message)?;
             Ok((initiator, message))

@@ -10,6 +10,7 @@ mod kerberos;
 mod membership;
 mod producer;
 mod security;
+mod state_topic;
 mod tokens;
 mod users;
 
@@ -35,4 +36,12 @@ pub use producer::{
     Acks, Delivered, Delivery, Producer, ProducerConfig, ProducerRecord, ProducerStats,
 };
 pub use security::{Sasl, Security, SecurityError};
+pub use state_topic::{Follow, Follower, Offsets, Replay, StateTopic};
 pub use users::{LoginError, UserLogins, Users};
+
+/// The future of a call to the cluster. An `async fn` is compiled again in every crate that awaits
+/// it, with all that it calls; a boxed future is compiled once, here. Nothing is boxed per record.
+pub type BoxFuture<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// The [`BoxFuture`] of a call that can fail.
+pub type CallFuture<'a, T> = BoxFuture<'a, Result<T, Error>>;

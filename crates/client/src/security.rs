@@ -23,12 +23,12 @@ const NONCE_BYTES: usize = 18;
 #[derive(Clone, Debug, Default)]
 pub struct Security {
     tls: Option<Arc<Connector>>,
-    proof: Option<Arc<Proof>>,
+    proof: Option<Arc<SaslCredentials>>,
 }
 
 /// What a client proves its name with.
 #[derive(Debug)]
-enum Proof {
+enum SaslCredentials {
     Password(Arc<Login>),
     Tokens(Tokens),
     Kerberos(KerberosLogin),
@@ -50,13 +50,13 @@ pub struct Sasl<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SecurityError {
     /// The protocol does not exist.
-    #[error("there is no security.protocol={0}, only PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")]
+    #[error("invalid security.protocol={0}; expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")]
     Protocol(String),
     /// The mechanism is not built in.
     #[error("sasl.mechanism: {0}")]
     Mechanism(#[from] UnknownMechanism),
     /// Nothing says who the client is.
-    #[error("{0} is not set; it says with what name and password to log in")]
+    #[error("{0} is not set; SASL authentication needs the user name and password from it")]
     NoLogin(String),
     /// The line with the name and the password cannot be read.
     #[error("{setting}: {source}")]
@@ -65,10 +65,13 @@ pub enum SecurityError {
     #[error("{setting}: {why}")]
     Kerberos { setting: String, why: String },
     /// Tokens cannot come from there.
-    #[error("sasl.oauthbearer.token.endpoint.url={0} is no URL of http, https or file")]
+    #[error("sasl.oauthbearer.token.endpoint.url={0} is not a valid http, https or file URL")]
     TokenUrl(String),
     /// A class does what nothing here does.
-    #[error("{setting}={class}: Java classes are not loaded, and this one has no equal here")]
+    #[error(
+        "{setting}={class} is not supported: Java classes cannot be loaded, and this one has no \
+         built-in equivalent"
+    )]
     Class { setting: &'static str, class: String },
 }
 
@@ -123,7 +126,7 @@ impl Security {
         if !has_login {
             return Ok(Self { tls, proof: None });
         }
-        Ok(Self { tls, proof: Some(Arc::new(Proof::new(sasl)?)) })
+        Ok(Self { tls, proof: Some(Arc::new(SaslCredentials::new(sasl)?)) })
     }
 
     /// The same with what `get` knows of the properties of a client. Whether connections are
@@ -139,7 +142,7 @@ impl Security {
             Some(own) if line.is_some() || mechanism.is_some() => {
                 let mechanism = mechanism.unwrap_or_else(|| own.mechanism().name());
                 let sasl = Sasl { mechanism, setting: "sasl.jaas.config", line, get: &owned };
-                Some(Arc::new(Proof::new(&sasl)?))
+                Some(Arc::new(SaslCredentials::new(&sasl)?))
             }
             own => own.clone(),
         };
@@ -168,9 +171,11 @@ impl Security {
     ) -> Result<Option<Duration>, Error> {
         let login = match self.proof.as_deref() {
             None => return Ok(None),
-            Some(Proof::Kerberos(login)) => return by_kerberos(env, connection, login).await,
-            Some(Proof::Password(login)) => Arc::clone(login),
-            Some(Proof::Tokens(tokens)) => {
+            Some(SaslCredentials::Kerberos(login)) => {
+                return by_kerberos(env, connection, login).await;
+            }
+            Some(SaslCredentials::Password(login)) => Arc::clone(login),
+            Some(SaslCredentials::Tokens(tokens)) => {
                 tokens.login(env).await.map_err(|error| match error {
                     NoToken::Refused(why) => failed(why),
                     NoToken::Unreachable(why) => Error::Connection {
@@ -195,7 +200,7 @@ impl Security {
     }
 }
 
-impl Proof {
+impl SaslCredentials {
     fn new(sasl: &Sasl<'_>) -> Result<Self, SecurityError> {
         let Sasl { mechanism, setting, line, get } = sasl;
         let mechanism: Mechanism = mechanism.trim().parse()?;
@@ -203,22 +208,22 @@ impl Proof {
         let line = line.ok_or_else(|| SecurityError::NoLogin((*setting).to_owned()))?;
         let module = LoginModule::parse(line).map_err(jaas)?;
         Ok(match mechanism {
-            Mechanism::OAuthBearer => Proof::Tokens(Tokens::new(setting, &module, get)?),
+            Mechanism::OAuthBearer => SaslCredentials::Tokens(Tokens::new(setting, &module, get)?),
             Mechanism::Gssapi => {
                 let login = KerberosLogin::new(&module, get("sasl.kerberos.service.name"));
                 let of_setting =
                     |why| SecurityError::Kerberos { setting: (*setting).to_owned(), why };
-                Proof::Kerberos(login.map_err(of_setting)?)
+                SaslCredentials::Kerberos(login.map_err(of_setting)?)
             }
-            _ => Proof::Password(Arc::new(Login::new(mechanism, &module).map_err(jaas)?)),
+            _ => SaslCredentials::Password(Arc::new(Login::new(mechanism, &module).map_err(jaas)?)),
         })
     }
 
     fn mechanism(&self) -> Mechanism {
         match self {
-            Proof::Password(login) => login.mechanism(),
-            Proof::Tokens(_) => Mechanism::OAuthBearer,
-            Proof::Kerberos(_) => Mechanism::Gssapi,
+            SaslCredentials::Password(login) => login.mechanism(),
+            SaslCredentials::Tokens(_) => Mechanism::OAuthBearer,
+            SaslCredentials::Kerberos(_) => Mechanism::Gssapi,
         }
     }
 }

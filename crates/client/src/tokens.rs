@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::security::{JaasError, Login, LoginModule, UnsecuredLogin, token_expiry_ms};
-use env::Env;
+use env::{Backoff, Env};
 use tls::Connector;
 use tokio::sync::Mutex;
 use web::Credentials;
@@ -18,7 +18,7 @@ use crate::security::SecurityError;
 /// The part of a token's life in which it is used; then a new one takes its place.
 const USED: f64 = 0.8;
 /// How long an identity provider may take, unless the settings say so.
-const ANSWER_MAX: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const HANDLER: &str = "sasl.login.callback.handler.class";
@@ -133,7 +133,9 @@ impl Tokens {
             (Err(error), _) => return Err(error),
         };
         let expires_ms = token_expiry_ms(&text).ok_or_else(|| {
-            NoToken::Refused("the token of the identity provider is none with an expiry".to_owned())
+            NoToken::Refused(
+                "the identity provider's token is not a JWT with an expiry time".to_owned(),
+            )
         })?;
         let life = expires_ms.saturating_sub(now).max(0) as f64;
         let login = Arc::new(Login::bearer(text, self.extensions.clone()));
@@ -184,7 +186,7 @@ impl Provider {
                 property: ClientCredentials::PROPERTY.to_owned(),
             },
             tls: Connector::new(tls::Settings::new(of_tls)),
-            limit: if limit.is_zero() { ANSWER_MAX } else { limit },
+            limit: if limit.is_zero() { REQUEST_TIMEOUT } else { limit },
             backoff: millis("sasl.login.retry.backoff.ms").unwrap_or(Duration::from_millis(100)),
             backoff_max: millis("sasl.login.retry.backoff.max.ms")
                 .unwrap_or(Duration::from_secs(10)),
@@ -195,15 +197,15 @@ impl Provider {
     /// have not passed.
     async fn fetch(&self, env: &Env) -> Result<String, NoToken> {
         let end = env.now() + self.backoff_max;
-        let mut pause = self.backoff.max(Duration::from_millis(1));
+        let mut backoff = Backoff::new(self.backoff.max(Duration::from_millis(1)), Duration::MAX);
         let mut connection = self.credentials.connection(env, &self.tls, self.limit);
         loop {
+            let pause = backoff.next(env.random());
             match self.credentials.ask(&mut connection).await {
                 Err(NoToken::Unreachable(_)) if env.now() + pause < end => {}
                 other => return other,
             }
             env.sleep(pause).await;
-            pause *= 2;
         }
     }
 }

@@ -8,7 +8,8 @@ use wire::messages::delete_acls_request::DeleteAclsFilter;
 use wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 
 use super::Admin;
-use crate::error::{Error, check};
+use crate::CallFuture;
+use crate::error::check;
 
 /// In a filter, this stands for any type, operation or permission.
 const ANY: i8 = 1;
@@ -45,102 +46,108 @@ impl Admin {
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn describe_acls(
-        &self,
-        filter: Option<&ResourcePattern>,
-    ) -> Result<Vec<(ResourcePattern, AclRule)>, Error> {
-        let request = DescribeAclsRequest {
-            resource_type_filter: filter.map_or(ANY, |filter| filter.resource_type),
-            resource_name_filter: filter.map(|filter| filter.name.clone()),
-            pattern_type_filter: filter.map_or(ANY, |filter| filter.pattern_type),
-            principal_filter: None,
-            host_filter: None,
-            operation: ANY,
-            permission_type: ANY,
-            ..DescribeAclsRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, response.error_message.as_deref())?;
-        let mut rules = Vec::new();
-        for resource in response.resources {
-            let pattern = ResourcePattern {
-                resource_type: resource.resource_type,
-                name: resource.resource_name,
-                pattern_type: resource.pattern_type,
+    pub fn describe_acls<'a>(
+        &'a self,
+        filter: Option<&'a ResourcePattern>,
+    ) -> CallFuture<'a, Vec<(ResourcePattern, AclRule)>> {
+        Box::pin(async move {
+            let request = DescribeAclsRequest {
+                resource_type_filter: filter.map_or(ANY, |filter| filter.resource_type),
+                resource_name_filter: filter.map(|filter| filter.name.clone()),
+                pattern_type_filter: filter.map_or(ANY, |filter| filter.pattern_type),
+                principal_filter: None,
+                host_filter: None,
+                operation: ANY,
+                permission_type: ANY,
+                ..DescribeAclsRequest::default()
             };
-            rules.extend(resource.acls.into_iter().map(|rule| {
-                let rule = AclRule {
-                    principal: rule.principal,
-                    host: rule.host,
-                    operation: rule.operation,
-                    permission: rule.permission_type,
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, response.error_message.as_deref())?;
+            let mut rules = Vec::new();
+            for resource in response.resources {
+                let pattern = ResourcePattern {
+                    resource_type: resource.resource_type,
+                    name: resource.resource_name,
+                    pattern_type: resource.pattern_type,
                 };
-                (pattern.clone(), rule)
-            }));
-        }
-        Ok(rules)
+                rules.extend(resource.acls.into_iter().map(|rule| {
+                    let rule = AclRule {
+                        principal: rule.principal,
+                        host: rule.host,
+                        operation: rule.operation,
+                        permission: rule.permission_type,
+                    };
+                    (pattern.clone(), rule)
+                }));
+            }
+            Ok(rules)
+        })
     }
 
     /// Adds ACLs for resources.
     ///
     /// # Errors
     /// The server refuses the request or one of the ACLs.
-    pub async fn create_acls(
-        &self,
-        pattern: &ResourcePattern,
-        rules: &[AclRule],
-    ) -> Result<(), Error> {
-        let creation = |rule: &AclRule| AclCreation {
-            resource_type: pattern.resource_type,
-            resource_name: pattern.name.clone(),
-            resource_pattern_type: pattern.pattern_type,
-            principal: rule.principal.clone(),
-            host: rule.host.clone(),
-            operation: rule.operation,
-            permission_type: rule.permission,
-            ..AclCreation::default()
-        };
-        let request = CreateAclsRequest {
-            creations: rules.iter().map(creation).collect(),
-            ..CreateAclsRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        let mut results = response.results.iter();
-        results.try_for_each(|result| check(result.error_code, result.error_message.as_deref()))
+    pub fn create_acls<'a>(
+        &'a self,
+        pattern: &'a ResourcePattern,
+        rules: &'a [AclRule],
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let creation = |rule: &AclRule| AclCreation {
+                resource_type: pattern.resource_type,
+                resource_name: pattern.name.clone(),
+                resource_pattern_type: pattern.pattern_type,
+                principal: rule.principal.clone(),
+                host: rule.host.clone(),
+                operation: rule.operation,
+                permission_type: rule.permission,
+                ..AclCreation::default()
+            };
+            let request = CreateAclsRequest {
+                creations: rules.iter().map(creation).collect(),
+                ..CreateAclsRequest::default()
+            };
+            let response = self.cluster.call_control(&request).await?;
+            let mut results = response.results.iter();
+            results.try_for_each(|result| check(result.error_code, result.error_message.as_deref()))
+        })
     }
 
     /// Deletes these ACLs of the resources; all of them if `rules` is empty.
     ///
     /// # Errors
     /// The server refuses the request or a part of it.
-    pub async fn delete_acls(
-        &self,
-        filter: &ResourcePattern,
-        rules: &[AclRule],
-    ) -> Result<(), Error> {
-        let of = |rule: Option<&AclRule>| DeleteAclsFilter {
-            resource_type_filter: filter.resource_type,
-            resource_name_filter: Some(filter.name.clone()),
-            pattern_type_filter: filter.pattern_type,
-            principal_filter: rule.map(|rule| rule.principal.clone()),
-            host_filter: rule.map(|rule| rule.host.clone()),
-            operation: rule.map_or(ANY, |rule| rule.operation),
-            permission_type: rule.map_or(ANY, |rule| rule.permission),
-            ..DeleteAclsFilter::default()
-        };
-        let filters = if rules.is_empty() {
-            vec![of(None)]
-        } else {
-            rules.iter().map(|r| of(Some(r))).collect()
-        };
-        let request = DeleteAclsRequest { filters, ..DeleteAclsRequest::default() };
-        let response = self.cluster.call_control(&request).await?;
-        for result in &response.filter_results {
-            check(result.error_code, result.error_message.as_deref())?;
-            for rule in &result.matching_acls {
-                check(rule.error_code, rule.error_message.as_deref())?;
+    pub fn delete_acls<'a>(
+        &'a self,
+        filter: &'a ResourcePattern,
+        rules: &'a [AclRule],
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let of = |rule: Option<&AclRule>| DeleteAclsFilter {
+                resource_type_filter: filter.resource_type,
+                resource_name_filter: Some(filter.name.clone()),
+                pattern_type_filter: filter.pattern_type,
+                principal_filter: rule.map(|rule| rule.principal.clone()),
+                host_filter: rule.map(|rule| rule.host.clone()),
+                operation: rule.map_or(ANY, |rule| rule.operation),
+                permission_type: rule.map_or(ANY, |rule| rule.permission),
+                ..DeleteAclsFilter::default()
+            };
+            let filters = if rules.is_empty() {
+                vec![of(None)]
+            } else {
+                rules.iter().map(|r| of(Some(r))).collect()
+            };
+            let request = DeleteAclsRequest { filters, ..DeleteAclsRequest::default() };
+            let response = self.cluster.call_control(&request).await?;
+            for result in &response.filter_results {
+                check(result.error_code, result.error_message.as_deref())?;
+                for rule in &result.matching_acls {
+                    check(rule.error_code, rule.error_message.as_deref())?;
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }

@@ -9,6 +9,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str};
 
 use super::Admin;
+use crate::CallFuture;
 use crate::connection::Connection;
 use crate::error::{Error, check};
 
@@ -87,41 +88,47 @@ impl Admin {
     ///
     /// # Errors
     /// The whole request failed.
-    pub async fn describe_configs(
-        &self,
+    pub fn describe_configs<'a>(
+        &'a self,
         resource_type: i8,
-        names: &[Str],
-    ) -> Result<Vec<(Str, Result<Vec<ConfigEntry>, Error>)>, Error> {
-        let connection = self.cluster.control().await?;
-        ask(&connection, resource_type, names, false).await
+        names: &'a [Str],
+    ) -> CallFuture<'a, Vec<(Str, Result<Vec<ConfigEntry>, Error>)>> {
+        Box::pin(async move {
+            let connection = self.cluster.control().await?;
+            ask(&connection, resource_type, names, false).await
+        })
     }
 
     /// Returns the configurations of one resource with the sources of their values.
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn describe_config_synonyms(
-        &self,
+    pub fn describe_config_synonyms<'a>(
+        &'a self,
         kind: i8,
-        name: &Str,
-    ) -> Result<Vec<ConfigEntry>, Error> {
-        let connection = self.connection_for(kind, name).await?;
-        let found = ask(&connection, kind, std::slice::from_ref(name), true).await?;
-        found.into_iter().next().map_or(Ok(Vec::new()), |(_, entries)| entries)
+        name: &'a Str,
+    ) -> CallFuture<'a, Vec<ConfigEntry>> {
+        Box::pin(async move {
+            let connection = self.connection_for(kind, name).await?;
+            let found = ask(&connection, kind, std::slice::from_ref(name), true).await?;
+            found.into_iter().next().map_or(Ok(Vec::new()), |(_, entries)| entries)
+        })
     }
 
     /// Changes configurations of one resource and keeps its others.
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn alter_configs(
-        &self,
+    pub fn alter_configs<'a>(
+        &'a self,
         resource_type: i8,
-        name: &Str,
+        name: &'a Str,
         changes: Vec<(Str, ConfigChange)>,
-    ) -> Result<(), Error> {
-        let connection = self.connection_for(resource_type, name).await?;
-        alter(&connection, resource_type, name, changes).await
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let connection = self.connection_for(resource_type, name).await?;
+            alter(&connection, resource_type, name, changes).await
+        })
     }
 
     /// Changes configurations of a broker that is down and cannot do it itself, at the active
@@ -129,25 +136,29 @@ impl Admin {
     ///
     /// # Errors
     /// The controller cannot be reached, or refuses the request.
-    pub async fn alter_configs_of_absent_broker(
+    pub fn alter_configs_of_absent_broker(
         &self,
         broker: i32,
         changes: Vec<(Str, ConfigChange)>,
-    ) -> Result<(), Error> {
-        let quorum = self.describe_quorum().await?;
-        let leader = quorum.nodes.into_iter().find(|node| node.node_id == quorum.state.leader_id);
-        let mut result = Err(Error::refused(ErrorCode::LeaderNotAvailable.code(), None));
-        for listener in leader.into_iter().flat_map(|node| node.listeners) {
-            let altered = async {
-                let connection = self.cluster.to(&listener.host, listener.port).await?;
-                alter(&connection, BROKER, &Str::from(broker.to_string()), changes.clone()).await
-            };
-            result = altered.await;
-            if result.is_ok() {
-                break;
+    ) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let quorum = self.describe_quorum().await?;
+            let leader =
+                quorum.nodes.into_iter().find(|node| node.node_id == quorum.state.leader_id);
+            let mut result = Err(Error::refused(ErrorCode::LeaderNotAvailable.code(), None));
+            for listener in leader.into_iter().flat_map(|node| node.listeners) {
+                let altered = async {
+                    let connection = self.cluster.to(&listener.host, listener.port).await?;
+                    alter(&connection, BROKER, &Str::from(broker.to_string()), changes.clone())
+                        .await
+                };
+                result = altered.await;
+                if result.is_ok() {
+                    break;
+                }
             }
-        }
-        result
+            result
+        })
     }
 
     /// Returns the resources of these types that have their own configurations. An empty list means
@@ -155,18 +166,23 @@ impl Admin {
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn list_config_resources(&self, kinds: &[i8]) -> Result<Vec<ConfigResource>, Error> {
-        let request = ListConfigResourcesRequest {
-            resource_types: kinds.to_vec(),
-            ..ListConfigResourcesRequest::default()
-        };
-        let response = self.cluster.control().await?.call(&request).await?;
-        check(response.error_code, None)?;
-        let resources = response.config_resources.into_iter().map(|resource| ConfigResource {
-            kind: resource.resource_type,
-            name: resource.resource_name,
-        });
-        Ok(resources.collect())
+    pub fn list_config_resources<'a>(
+        &'a self,
+        kinds: &'a [i8],
+    ) -> CallFuture<'a, Vec<ConfigResource>> {
+        Box::pin(async move {
+            let request = ListConfigResourcesRequest {
+                resource_types: kinds.to_vec(),
+                ..ListConfigResourcesRequest::default()
+            };
+            let response = self.cluster.control().await?.call(&request).await?;
+            check(response.error_code, None)?;
+            let resources = response.config_resources.into_iter().map(|resource| ConfigResource {
+                kind: resource.resource_type,
+                name: resource.resource_name,
+            });
+            Ok(resources.collect())
+        })
     }
 }
 

@@ -10,7 +10,8 @@ use wire::messages::{
 };
 
 use super::Admin;
-use crate::error::{Error, check};
+use crate::CallFuture;
+use crate::error::check;
 
 /// The type and the name of a principal.
 pub type Principal = (Str, Str);
@@ -40,36 +41,41 @@ impl Admin {
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn create_delegation_token(
+    pub fn create_delegation_token(
         &self,
         owner: Option<Principal>,
         renewers: Vec<Principal>,
         lifetime_ms_max: i64,
-    ) -> Result<DelegationToken, Error> {
-        let (owner_principal_type, owner_principal_name) = owner.unzip();
-        let renewer = |(principal_type, principal_name): &Principal| CreatableRenewers {
-            principal_type: principal_type.clone(),
-            principal_name: principal_name.clone(),
-            ..CreatableRenewers::default()
-        };
-        let request = CreateDelegationTokenRequest {
-            owner_principal_type,
-            owner_principal_name,
-            renewers: renewers.iter().map(renewer).collect(),
-            max_lifetime_ms: lifetime_ms_max,
-            ..CreateDelegationTokenRequest::default()
-        };
-        let token = self.cluster.call_control(&request).await?;
-        check(token.error_code, None)?;
-        Ok(DelegationToken {
-            id: token.token_id,
-            hmac: token.hmac,
-            owner: (token.principal_type, token.principal_name),
-            requester: (token.token_requester_principal_type, token.token_requester_principal_name),
-            renewers,
-            issued_ms: token.issue_timestamp_ms,
-            expiry_ms: token.expiry_timestamp_ms,
-            max_ms: token.max_timestamp_ms,
+    ) -> CallFuture<'_, DelegationToken> {
+        Box::pin(async move {
+            let (owner_principal_type, owner_principal_name) = owner.unzip();
+            let renewer = |(principal_type, principal_name): &Principal| CreatableRenewers {
+                principal_type: principal_type.clone(),
+                principal_name: principal_name.clone(),
+                ..CreatableRenewers::default()
+            };
+            let request = CreateDelegationTokenRequest {
+                owner_principal_type,
+                owner_principal_name,
+                renewers: renewers.iter().map(renewer).collect(),
+                max_lifetime_ms: lifetime_ms_max,
+                ..CreateDelegationTokenRequest::default()
+            };
+            let token = self.cluster.call_control(&request).await?;
+            check(token.error_code, None)?;
+            Ok(DelegationToken {
+                id: token.token_id,
+                hmac: token.hmac,
+                owner: (token.principal_type, token.principal_name),
+                requester: (
+                    token.token_requester_principal_type,
+                    token.token_requester_principal_name,
+                ),
+                renewers,
+                issued_ms: token.issue_timestamp_ms,
+                expiry_ms: token.expiry_timestamp_ms,
+                max_ms: token.max_timestamp_ms,
+            })
         })
     }
 
@@ -77,65 +83,75 @@ impl Admin {
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn renew_delegation_token(&self, hmac: Bytes, period_ms: i64) -> Result<i64, Error> {
-        let request = RenewDelegationTokenRequest {
-            hmac,
-            renew_period_ms: period_ms,
-            ..RenewDelegationTokenRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, None)?;
-        Ok(response.expiry_timestamp_ms)
+    pub fn renew_delegation_token(&self, hmac: Bytes, period_ms: i64) -> CallFuture<'_, i64> {
+        Box::pin(async move {
+            let request = RenewDelegationTokenRequest {
+                hmac,
+                renew_period_ms: period_ms,
+                ..RenewDelegationTokenRequest::default()
+            };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, None)?;
+            Ok(response.expiry_timestamp_ms)
+        })
     }
 
     /// Sets when a token expires; at once if `period_ms` is negative.
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn expire_delegation_token(&self, hmac: Bytes, period_ms: i64) -> Result<i64, Error> {
-        let request = ExpireDelegationTokenRequest {
-            hmac,
-            expiry_time_period_ms: period_ms,
-            ..ExpireDelegationTokenRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, None)?;
-        Ok(response.expiry_timestamp_ms)
+    pub fn expire_delegation_token(&self, hmac: Bytes, period_ms: i64) -> CallFuture<'_, i64> {
+        Box::pin(async move {
+            let request = ExpireDelegationTokenRequest {
+                hmac,
+                expiry_time_period_ms: period_ms,
+                ..ExpireDelegationTokenRequest::default()
+            };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, None)?;
+            Ok(response.expiry_timestamp_ms)
+        })
     }
 
     /// Returns the tokens of some owners, or all that the caller may see.
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn describe_delegation_tokens(
-        &self,
-        owners: &[Principal],
-    ) -> Result<Vec<DelegationToken>, Error> {
-        let owner = |(principal_type, principal_name): &Principal| DescribeDelegationTokenOwner {
-            principal_type: principal_type.clone(),
-            principal_name: principal_name.clone(),
-            ..DescribeDelegationTokenOwner::default()
-        };
-        let request = DescribeDelegationTokenRequest {
-            owners: (!owners.is_empty()).then(|| owners.iter().map(owner).collect()),
-            ..DescribeDelegationTokenRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, None)?;
-        let tokens = response.tokens.into_iter().map(|token| DelegationToken {
-            id: token.token_id,
-            hmac: token.hmac,
-            owner: (token.principal_type, token.principal_name),
-            requester: (token.token_requester_principal_type, token.token_requester_principal_name),
-            renewers: token
-                .renewers
-                .into_iter()
-                .map(|renewer| (renewer.principal_type, renewer.principal_name))
-                .collect(),
-            issued_ms: token.issue_timestamp,
-            expiry_ms: token.expiry_timestamp,
-            max_ms: token.max_timestamp,
-        });
-        Ok(tokens.collect())
+    pub fn describe_delegation_tokens<'a>(
+        &'a self,
+        owners: &'a [Principal],
+    ) -> CallFuture<'a, Vec<DelegationToken>> {
+        Box::pin(async move {
+            let owner =
+                |(principal_type, principal_name): &Principal| DescribeDelegationTokenOwner {
+                    principal_type: principal_type.clone(),
+                    principal_name: principal_name.clone(),
+                    ..DescribeDelegationTokenOwner::default()
+                };
+            let request = DescribeDelegationTokenRequest {
+                owners: (!owners.is_empty()).then(|| owners.iter().map(owner).collect()),
+                ..DescribeDelegationTokenRequest::default()
+            };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, None)?;
+            let tokens = response.tokens.into_iter().map(|token| DelegationToken {
+                id: token.token_id,
+                hmac: token.hmac,
+                owner: (token.principal_type, token.principal_name),
+                requester: (
+                    token.token_requester_principal_type,
+                    token.token_requester_principal_name,
+                ),
+                renewers: token
+                    .renewers
+                    .into_iter()
+                    .map(|renewer| (renewer.principal_type, renewer.principal_name))
+                    .collect(),
+                issued_ms: token.issue_timestamp,
+                expiry_ms: token.expiry_timestamp,
+                max_ms: token.max_timestamp,
+            });
+            Ok(tokens.collect())
+        })
     }
 }

@@ -19,6 +19,7 @@ use wire::messages::{
 use wire::{ApiKey, ApiRequest, ErrorCode, Str};
 
 use super::{Admin, Partitions, by_topic};
+use crate::CallFuture;
 use crate::error::{Error, check};
 
 /// The last versions with topic names; later ones have only ids.
@@ -43,20 +44,22 @@ impl Admin {
     ///
     /// # Errors
     /// A broker refuses the request or cannot be reached.
-    pub async fn list_groups(
-        &self,
-        states: &[Str],
-        types: &[Str],
-    ) -> Result<Vec<ListedGroup>, Error> {
-        let brokers = self.cluster.metadata(Some(&[])).await?.brokers;
-        let mut groups = BTreeMap::new();
-        for broker in brokers {
-            let found = self.cluster.retrying(|| self.list_at(broker.node_id, states, types));
-            for group in found.await? {
-                groups.insert(group.group_id.clone(), group);
+    pub fn list_groups<'a>(
+        &'a self,
+        states: &'a [Str],
+        types: &'a [Str],
+    ) -> CallFuture<'a, Vec<ListedGroup>> {
+        Box::pin(async move {
+            let brokers = self.cluster.metadata(Some(&[])).await?.brokers;
+            let mut groups = BTreeMap::new();
+            for broker in brokers {
+                let found = self.cluster.retrying(|| self.list_at(broker.node_id, states, types));
+                for group in found.await? {
+                    groups.insert(group.group_id.clone(), group);
+                }
             }
-        }
-        Ok(groups.into_values().collect())
+            Ok(groups.into_values().collect())
+        })
     }
 
     async fn list_at(
@@ -99,180 +102,194 @@ impl Admin {
     ///
     /// # Errors
     /// The coordinator refuses the request.
-    pub async fn describe_classic_group(&self, group: &Str) -> Result<ClassicGroup, Error> {
-        let request = |_| DescribeGroupsRequest {
-            groups: vec![group.clone()],
-            ..DescribeGroupsRequest::default()
-        };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            let described = response.groups.into_iter().next().ok_or_else(nothing)?;
-            check(described.error_code, described.error_message.as_deref())?;
-            Ok(described)
+    pub fn describe_classic_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, ClassicGroup> {
+        Box::pin(async move {
+            let request = |_| DescribeGroupsRequest {
+                groups: vec![group.clone()],
+                ..DescribeGroupsRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                let described = response.groups.into_iter().next().ok_or_else(nothing)?;
+                check(described.error_code, described.error_message.as_deref())?;
+                Ok(described)
+            })
+            .await
         })
-        .await
     }
 
     /// Describes a group of the consumer protocol (KIP-848).
     ///
     /// # Errors
     /// The coordinator refuses the request.
-    pub async fn describe_consumer_group(&self, group: &Str) -> Result<ConsumerGroup, Error> {
-        let request = |_| ConsumerGroupDescribeRequest {
-            group_ids: vec![group.clone()],
-            ..ConsumerGroupDescribeRequest::default()
-        };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            let described = response.groups.into_iter().next().ok_or_else(nothing)?;
-            check(described.error_code, described.error_message.as_deref())?;
-            Ok(described)
+    pub fn describe_consumer_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, ConsumerGroup> {
+        Box::pin(async move {
+            let request = |_| ConsumerGroupDescribeRequest {
+                group_ids: vec![group.clone()],
+                ..ConsumerGroupDescribeRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                let described = response.groups.into_iter().next().ok_or_else(nothing)?;
+                check(described.error_code, described.error_message.as_deref())?;
+                Ok(described)
+            })
+            .await
         })
-        .await
     }
 
     /// Deletes a group.
     ///
     /// # Errors
     /// The coordinator refuses the request.
-    pub async fn delete_group(&self, group: &Str) -> Result<(), Error> {
-        let request = |_| DeleteGroupsRequest {
-            groups_names: vec![group.clone()],
-            ..DeleteGroupsRequest::default()
-        };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            let result = response.results.into_iter().next().ok_or_else(nothing)?;
-            check(result.error_code, None)
+    pub fn delete_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let request = |_| DeleteGroupsRequest {
+                groups_names: vec![group.clone()],
+                ..DeleteGroupsRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                let result = response.results.into_iter().next().ok_or_else(nothing)?;
+                check(result.error_code, None)
+            })
+            .await
         })
-        .await
     }
 
     /// Returns the committed offsets of a group for these partitions, or for all.
     ///
     /// # Errors
     /// The coordinator refuses the request.
-    pub async fn group_offsets(
-        &self,
-        group: &Str,
-        partitions: Option<&[(Str, i32)]>,
-    ) -> Result<Partitions<GroupOffset>, Error> {
-        let topics = partitions.map(|partitions| {
-            let topics = by_topic(partitions.iter().map(|key| (key.clone(), ())));
-            let topic = |(name, partitions): (Str, Vec<(i32, ())>)| OffsetFetchRequestTopics {
-                name,
-                partition_indexes: partitions
-                    .into_iter()
-                    .map(|(partition, ())| partition)
-                    .collect(),
-                ..OffsetFetchRequestTopics::default()
+    pub fn group_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        partitions: Option<&'a [(Str, i32)]>,
+    ) -> CallFuture<'a, Partitions<GroupOffset>> {
+        Box::pin(async move {
+            let topics = partitions.map(|partitions| {
+                let topics = by_topic(partitions.iter().map(|key| (key.clone(), ())));
+                let topic = |(name, partitions): (Str, Vec<(i32, ())>)| OffsetFetchRequestTopics {
+                    name,
+                    partition_indexes: partitions
+                        .into_iter()
+                        .map(|(partition, ())| partition)
+                        .collect(),
+                    ..OffsetFetchRequestTopics::default()
+                };
+                topics.into_iter().map(topic).collect::<Vec<_>>()
+            });
+            let request = |_| OffsetFetchRequest {
+                groups: vec![OffsetFetchRequestGroup {
+                    group_id: group.clone(),
+                    member_epoch: -1,
+                    topics: topics.clone(),
+                    ..OffsetFetchRequestGroup::default()
+                }],
+                ..OffsetFetchRequest::default()
             };
-            topics.into_iter().map(topic).collect::<Vec<_>>()
-        });
-        let request = |_| OffsetFetchRequest {
-            groups: vec![OffsetFetchRequestGroup {
-                group_id: group.clone(),
-                member_epoch: -1,
-                topics: topics.clone(),
-                ..OffsetFetchRequestGroup::default()
-            }],
-            ..OffsetFetchRequest::default()
-        };
-        let connection = self.cluster.coordinator(group).await?;
-        if connection.version(ApiKey::OffsetFetch, i16::MAX)? < OFFSET_FETCH_GROUPS {
-            return Err(Error::Unsupported(ApiKey::OffsetFetch));
-        }
-        self.call_coordinator(group, OFFSET_FETCH_BY_NAME, request, |response| {
-            let found = response.groups.into_iter().next().ok_or_else(nothing)?;
-            check(found.error_code, None)?;
-            let mut offsets = Partitions::new();
-            for topic in found.topics {
-                for partition in topic.partitions {
-                    check(partition.error_code, None)?;
-                    if partition.committed_offset < 0 {
-                        continue;
-                    }
-                    let offset = GroupOffset {
-                        offset: partition.committed_offset,
-                        leader_epoch: partition.committed_leader_epoch,
-                        metadata: partition.metadata.unwrap_or_default(),
-                    };
-                    offsets.insert((topic.name.clone(), partition.partition_index), offset);
-                }
+            let connection = self.cluster.coordinator(group).await?;
+            if connection.version(ApiKey::OffsetFetch, i16::MAX)? < OFFSET_FETCH_GROUPS {
+                return Err(Error::Unsupported(ApiKey::OffsetFetch));
             }
-            Ok(offsets)
+            self.call_coordinator(group, OFFSET_FETCH_BY_NAME, request, |response| {
+                let found = response.groups.into_iter().next().ok_or_else(nothing)?;
+                check(found.error_code, None)?;
+                let mut offsets = Partitions::new();
+                for topic in found.topics {
+                    for partition in topic.partitions {
+                        check(partition.error_code, None)?;
+                        if partition.committed_offset < 0 {
+                            continue;
+                        }
+                        let offset = GroupOffset {
+                            offset: partition.committed_offset,
+                            leader_epoch: partition.committed_leader_epoch,
+                            metadata: partition.metadata.unwrap_or_default(),
+                        };
+                        offsets.insert((topic.name.clone(), partition.partition_index), offset);
+                    }
+                }
+                Ok(offsets)
+            })
+            .await
         })
-        .await
     }
 
     /// Sets committed offsets of a group without members. Returns the result for each partition.
     ///
     /// # Errors
     /// The coordinator refuses the whole request.
-    pub async fn alter_group_offsets(
-        &self,
-        group: &Str,
-        offsets: &Partitions<GroupOffset>,
-    ) -> Result<(), Error> {
-        let partition =
-            |(partition_index, offset): (i32, GroupOffset)| OffsetCommitRequestPartition {
-                partition_index,
-                committed_offset: offset.offset,
-                committed_leader_epoch: offset.leader_epoch,
-                committed_metadata: Some(offset.metadata),
-                ..OffsetCommitRequestPartition::default()
+    pub fn alter_group_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        offsets: &'a Partitions<GroupOffset>,
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let partition =
+                |(partition_index, offset): (i32, GroupOffset)| OffsetCommitRequestPartition {
+                    partition_index,
+                    committed_offset: offset.offset,
+                    committed_leader_epoch: offset.leader_epoch,
+                    committed_metadata: Some(offset.metadata),
+                    ..OffsetCommitRequestPartition::default()
+                };
+            let topic =
+                |(name, partitions): (Str, Vec<(i32, GroupOffset)>)| OffsetCommitRequestTopic {
+                    name,
+                    partitions: partitions.into_iter().map(partition).collect(),
+                    ..OffsetCommitRequestTopic::default()
+                };
+            let topics: Vec<_> = by_topic(offsets.clone()).into_iter().map(topic).collect();
+            let request = |_| OffsetCommitRequest {
+                group_id: group.clone(),
+                generation_id_or_member_epoch: -1,
+                retention_time_ms: -1,
+                topics: topics.clone(),
+                ..OffsetCommitRequest::default()
             };
-        let topic = |(name, partitions): (Str, Vec<(i32, GroupOffset)>)| OffsetCommitRequestTopic {
-            name,
-            partitions: partitions.into_iter().map(partition).collect(),
-            ..OffsetCommitRequestTopic::default()
-        };
-        let topics: Vec<_> = by_topic(offsets.clone()).into_iter().map(topic).collect();
-        let request = |_| OffsetCommitRequest {
-            group_id: group.clone(),
-            generation_id_or_member_epoch: -1,
-            retention_time_ms: -1,
-            topics: topics.clone(),
-            ..OffsetCommitRequest::default()
-        };
-        self.call_coordinator(group, OFFSET_COMMIT_BY_NAME, request, |response| {
-            for topic in response.topics {
-                for partition in topic.partitions {
-                    check(partition.error_code, None)?;
+            self.call_coordinator(group, OFFSET_COMMIT_BY_NAME, request, |response| {
+                for topic in response.topics {
+                    for partition in topic.partitions {
+                        check(partition.error_code, None)?;
+                    }
                 }
-            }
-            Ok(())
+                Ok(())
+            })
+            .await
         })
-        .await
     }
 
     /// Deletes committed offsets of a group. Returns the result for each partition.
     ///
     /// # Errors
     /// The coordinator refuses the whole request.
-    pub async fn delete_group_offsets(
-        &self,
-        group: &Str,
-        partitions: &[(Str, i32)],
-    ) -> Result<Partitions<Result<(), Error>>, Error> {
-        let partition =
-            |(partition_index, ()): (i32, ())| OffsetDeleteRequestPartition { partition_index };
-        let topic = |(name, partitions): (Str, Vec<(i32, ())>)| OffsetDeleteRequestTopic {
-            name,
-            partitions: partitions.into_iter().map(partition).collect(),
-        };
-        let topics = by_topic(partitions.iter().map(|key| (key.clone(), ())));
-        let topics: Vec<_> = topics.into_iter().map(topic).collect();
-        let request = |_| OffsetDeleteRequest { group_id: group.clone(), topics: topics.clone() };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            check(response.error_code, None)?;
-            let mut results = Partitions::new();
-            for topic in response.topics {
-                for partition in topic.partitions {
-                    let result = check(partition.error_code, None);
-                    results.insert((topic.name.clone(), partition.partition_index), result);
+    pub fn delete_group_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        partitions: &'a [(Str, i32)],
+    ) -> CallFuture<'a, Partitions<Result<(), Error>>> {
+        Box::pin(async move {
+            let partition =
+                |(partition_index, ()): (i32, ())| OffsetDeleteRequestPartition { partition_index };
+            let topic = |(name, partitions): (Str, Vec<(i32, ())>)| OffsetDeleteRequestTopic {
+                name,
+                partitions: partitions.into_iter().map(partition).collect(),
+            };
+            let topics = by_topic(partitions.iter().map(|key| (key.clone(), ())));
+            let topics: Vec<_> = topics.into_iter().map(topic).collect();
+            let request =
+                |_| OffsetDeleteRequest { group_id: group.clone(), topics: topics.clone() };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                check(response.error_code, None)?;
+                let mut results = Partitions::new();
+                for topic in response.topics {
+                    for partition in topic.partitions {
+                        let result = check(partition.error_code, None);
+                        results.insert((topic.name.clone(), partition.partition_index), result);
+                    }
                 }
-            }
-            Ok(results)
+                Ok(results)
+            })
+            .await
         })
-        .await
     }
 }
 

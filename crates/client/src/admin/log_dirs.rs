@@ -9,6 +9,7 @@ use wire::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest};
 
 use super::{Admin, Partitions, by_topic};
+use crate::CallFuture;
 use crate::error::{Error, check};
 
 pub type LogDirs = Vec<DescribeLogDirsResult>;
@@ -19,64 +20,68 @@ impl Admin {
     ///
     /// # Errors
     /// The broker refuses the request or cannot be reached.
-    pub async fn describe_log_dirs(
+    pub fn describe_log_dirs(
         &self,
         broker: i32,
         partitions: Option<Vec<(Str, i32)>>,
-    ) -> Result<LogDirs, Error> {
-        let topic = |(topic, partitions): (Str, Vec<(i32, ())>)| DescribableLogDirTopic {
-            topic,
-            partitions: partitions.into_iter().map(|(partition, ())| partition).collect(),
-            ..DescribableLogDirTopic::default()
-        };
-        let topics = partitions.map(|all| {
-            let topics = by_topic(all.into_iter().map(|partition| (partition, ())));
-            topics.into_iter().map(topic).collect()
-        });
-        let request = DescribeLogDirsRequest { topics, ..DescribeLogDirsRequest::default() };
-        let response = self.cluster.broker(broker).await?.call(&request).await?;
-        check(response.error_code, None)?;
-        Ok(response.results)
+    ) -> CallFuture<'_, LogDirs> {
+        Box::pin(async move {
+            let topic = |(topic, partitions): (Str, Vec<(i32, ())>)| DescribableLogDirTopic {
+                topic,
+                partitions: partitions.into_iter().map(|(partition, ())| partition).collect(),
+                ..DescribableLogDirTopic::default()
+            };
+            let topics = partitions.map(|all| {
+                let topics = by_topic(all.into_iter().map(|partition| (partition, ())));
+                topics.into_iter().map(topic).collect()
+            });
+            let request = DescribeLogDirsRequest { topics, ..DescribeLogDirsRequest::default() };
+            let response = self.cluster.broker(broker).await?.call(&request).await?;
+            check(response.error_code, None)?;
+            Ok(response.results)
+        })
     }
 
     /// Asks a broker to move its replicas to other log directories.
     ///
     /// # Errors
     /// The broker cannot be reached. An error of a single replica is in its result.
-    pub async fn alter_replica_log_dirs(
+    pub fn alter_replica_log_dirs(
         &self,
         broker: i32,
         dirs: Partitions<Str>,
-    ) -> Result<Partitions<Result<(), Error>>, Error> {
-        let mut by_dir: BTreeMap<Str, Vec<(Str, i32)>> = BTreeMap::new();
-        for (key, dir) in dirs {
-            by_dir.entry(dir).or_default().push(key);
-        }
-        let topic = |(name, partitions): (Str, Vec<(i32, ())>)| AlterReplicaLogDirTopic {
-            name,
-            partitions: partitions.into_iter().map(|(partition, ())| partition).collect(),
-            ..AlterReplicaLogDirTopic::default()
-        };
-        let dir = |(path, partitions): (Str, Vec<(Str, i32)>)| {
-            let partitions = by_topic(partitions.into_iter().map(|partition| (partition, ())));
-            AlterReplicaLogDir {
-                path,
-                topics: partitions.into_iter().map(topic).collect(),
-                ..AlterReplicaLogDir::default()
+    ) -> CallFuture<'_, Partitions<Result<(), Error>>> {
+        Box::pin(async move {
+            let mut by_dir: BTreeMap<Str, Vec<(Str, i32)>> = BTreeMap::new();
+            for (key, dir) in dirs {
+                by_dir.entry(dir).or_default().push(key);
             }
-        };
-        let request = AlterReplicaLogDirsRequest {
-            dirs: by_dir.into_iter().map(dir).collect(),
-            ..AlterReplicaLogDirsRequest::default()
-        };
-        let response = self.cluster.broker(broker).await?.call(&request).await?;
-        let mut results = Partitions::new();
-        for topic in response.results {
-            for partition in topic.partitions {
-                let result = check(partition.error_code, None);
-                results.insert((topic.topic_name.clone(), partition.partition_index), result);
+            let topic = |(name, partitions): (Str, Vec<(i32, ())>)| AlterReplicaLogDirTopic {
+                name,
+                partitions: partitions.into_iter().map(|(partition, ())| partition).collect(),
+                ..AlterReplicaLogDirTopic::default()
+            };
+            let dir = |(path, partitions): (Str, Vec<(Str, i32)>)| {
+                let partitions = by_topic(partitions.into_iter().map(|partition| (partition, ())));
+                AlterReplicaLogDir {
+                    path,
+                    topics: partitions.into_iter().map(topic).collect(),
+                    ..AlterReplicaLogDir::default()
+                }
+            };
+            let request = AlterReplicaLogDirsRequest {
+                dirs: by_dir.into_iter().map(dir).collect(),
+                ..AlterReplicaLogDirsRequest::default()
+            };
+            let response = self.cluster.broker(broker).await?.call(&request).await?;
+            let mut results = Partitions::new();
+            for topic in response.results {
+                for partition in topic.partitions {
+                    let result = check(partition.error_code, None);
+                    results.insert((topic.topic_name.clone(), partition.partition_index), result);
+                }
             }
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 }

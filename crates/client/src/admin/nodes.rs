@@ -3,7 +3,8 @@
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest};
 
 use super::Admin;
-use crate::error::{Error, check};
+use crate::CallFuture;
+use crate::error::check;
 
 /// The endpoint types in DescribeCluster.
 const BROKERS: i8 = 1;
@@ -15,28 +16,33 @@ impl Admin {
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn describe_cluster(
+    pub fn describe_cluster(
         &self,
         include_fenced_brokers: bool,
-    ) -> Result<DescribeClusterResponse, Error> {
-        let controllers = self.cluster.config().controllers;
-        let request = DescribeClusterRequest {
-            endpoint_type: if controllers { CONTROLLERS } else { BROKERS },
-            include_fenced_brokers,
-            ..DescribeClusterRequest::default()
-        };
-        let response = self.cluster.call(&request).await?;
-        check(response.error_code, response.error_message.as_deref())?;
-        Ok(response)
+    ) -> CallFuture<'_, DescribeClusterResponse> {
+        Box::pin(async move {
+            let controllers = self.cluster.config().controllers;
+            let request = DescribeClusterRequest {
+                endpoint_type: if controllers { CONTROLLERS } else { BROKERS },
+                include_fenced_brokers,
+                ..DescribeClusterRequest::default()
+            };
+            let response = self.cluster.call(&request).await?;
+            check(response.error_code, response.error_message.as_deref())?;
+            Ok(response)
+        })
     }
 
     /// Removes the registration of a broker that will not return.
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn unregister_broker(&self, broker_id: i32) -> Result<(), Error> {
-        let request = UnregisterBrokerRequest { broker_id, ..UnregisterBrokerRequest::default() };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, response.error_message.as_deref())
+    pub fn unregister_broker(&self, broker_id: i32) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let request =
+                UnregisterBrokerRequest { broker_id, ..UnregisterBrokerRequest::default() };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, response.error_message.as_deref())
+        })
     }
 }

@@ -8,6 +8,7 @@ use wire::messages::{DeleteRecordsRequest, ListOffsetsRequest};
 use wire::{ErrorCode, Str};
 
 use super::{Admin, CHANGE_TIMEOUT_MS, Partitions, by_topic};
+use crate::CallFuture;
 use crate::error::{Error, check};
 
 /// The result of a look-up.
@@ -62,22 +63,26 @@ impl Admin {
     ///
     /// # Errors
     /// No broker can be reached. An error of a single partition is in its result.
-    pub async fn list_offsets(
+    pub fn list_offsets(
         &self,
         timestamps: Partitions<i64>,
         read_committed: bool,
-    ) -> Result<Partitions<Result<OffsetResult, Error>>, Error> {
-        let (led, without) = self.leaders(timestamps).await?;
-        let mut results: Partitions<Result<OffsetResult, Error>> =
-            without.into_iter().map(|(key, error)| (key, Err(error))).collect();
-        for (leader, asked) in led {
-            let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
-            match self.list_offsets_at(leader, asked, read_committed).await {
-                Ok(found) => results.extend(found),
-                Err(error) => results.extend(keys.into_iter().map(|key| (key, Err(error.clone())))),
+    ) -> CallFuture<'_, Partitions<Result<OffsetResult, Error>>> {
+        Box::pin(async move {
+            let (led, without) = self.leaders(timestamps).await?;
+            let mut results: Partitions<Result<OffsetResult, Error>> =
+                without.into_iter().map(|(key, error)| (key, Err(error))).collect();
+            for (leader, asked) in led {
+                let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
+                match self.list_offsets_at(leader, asked, read_committed).await {
+                    Ok(found) => results.extend(found),
+                    Err(error) => {
+                        results.extend(keys.into_iter().map(|key| (key, Err(error.clone()))))
+                    }
+                }
             }
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 
     async fn list_offsets_at(
@@ -124,21 +129,25 @@ impl Admin {
     ///
     /// # Errors
     /// No broker can be reached. An error of a single partition is in its result.
-    pub async fn delete_records(
+    pub fn delete_records(
         &self,
         before: Partitions<i64>,
-    ) -> Result<Partitions<Result<i64, Error>>, Error> {
-        let (led, without) = self.leaders(before).await?;
-        let mut results: Partitions<Result<i64, Error>> =
-            without.into_iter().map(|(key, error)| (key, Err(error))).collect();
-        for (leader, asked) in led {
-            let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
-            match self.delete_records_at(leader, asked).await {
-                Ok(found) => results.extend(found),
-                Err(error) => results.extend(keys.into_iter().map(|key| (key, Err(error.clone())))),
+    ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
+        Box::pin(async move {
+            let (led, without) = self.leaders(before).await?;
+            let mut results: Partitions<Result<i64, Error>> =
+                without.into_iter().map(|(key, error)| (key, Err(error))).collect();
+            for (leader, asked) in led {
+                let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
+                match self.delete_records_at(leader, asked).await {
+                    Ok(found) => results.extend(found),
+                    Err(error) => {
+                        results.extend(keys.into_iter().map(|key| (key, Err(error.clone()))))
+                    }
+                }
             }
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 
     async fn delete_records_at(

@@ -7,6 +7,7 @@ use wire::messages::{AddRaftVoterRequest, DescribeQuorumRequest, RemoveRaftVoter
 use wire::{ErrorCode, Str, Uuid};
 
 use super::{Admin, CHANGE_TIMEOUT_MS};
+use crate::CallFuture;
 use crate::error::{Error, check};
 
 /// The state of the quorum, from its leader.
@@ -23,66 +24,72 @@ impl Admin {
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn describe_quorum(&self) -> Result<Quorum, Error> {
-        let request = DescribeQuorumRequest {
-            topics: vec![TopicData {
-                topic_name: Str::from("__cluster_metadata"),
-                partitions: vec![Asked { partition_index: 0, ..Asked::default() }],
-                ..TopicData::default()
-            }],
-            ..DescribeQuorumRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, response.error_message.as_deref())?;
-        let state = response.topics.into_iter().next();
-        let state = state.and_then(|topic| topic.partitions.into_iter().next());
-        let state =
-            state.ok_or_else(|| Error::refused(ErrorCode::UnknownServerError.code(), None))?;
-        check(state.error_code, state.error_message.as_deref())?;
-        Ok(Quorum { state, nodes: response.nodes })
+    pub fn describe_quorum(&self) -> CallFuture<'_, Quorum> {
+        Box::pin(async move {
+            let request = DescribeQuorumRequest {
+                topics: vec![TopicData {
+                    topic_name: Str::from("__cluster_metadata"),
+                    partitions: vec![Asked { partition_index: 0, ..Asked::default() }],
+                    ..TopicData::default()
+                }],
+                ..DescribeQuorumRequest::default()
+            };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, response.error_message.as_deref())?;
+            let state = response.topics.into_iter().next();
+            let state = state.and_then(|topic| topic.partitions.into_iter().next());
+            let state =
+                state.ok_or_else(|| Error::refused(ErrorCode::UnknownServerError.code(), None))?;
+            check(state.error_code, state.error_message.as_deref())?;
+            Ok(Quorum { state, nodes: response.nodes })
+        })
     }
 
     /// Makes an observer a voter. `listeners` are name, host and port.
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn add_voter(
-        &self,
+    pub fn add_voter<'a>(
+        &'a self,
         voter_id: i32,
         voter_directory_id: Uuid,
-        listeners: &[(String, String, u16)],
-    ) -> Result<(), Error> {
-        let listener = |(name, host, port): &(String, String, u16)| Listener {
-            name: Str::copy_from(name),
-            host: Str::copy_from(host),
-            port: *port,
-            ..Listener::default()
-        };
-        let request = AddRaftVoterRequest {
-            // `None` matches any cluster; an empty id would be refused.
-            cluster_id: None,
-            timeout_ms: CHANGE_TIMEOUT_MS,
-            voter_id,
-            voter_directory_id,
-            listeners: listeners.iter().map(listener).collect(),
-            ..AddRaftVoterRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, response.error_message.as_deref())
+        listeners: &'a [(String, String, u16)],
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let listener = |(name, host, port): &(String, String, u16)| Listener {
+                name: Str::copy_from(name),
+                host: Str::copy_from(host),
+                port: *port,
+                ..Listener::default()
+            };
+            let request = AddRaftVoterRequest {
+                // `None` matches any cluster; an empty id would be refused.
+                cluster_id: None,
+                timeout_ms: CHANGE_TIMEOUT_MS,
+                voter_id,
+                voter_directory_id,
+                listeners: listeners.iter().map(listener).collect(),
+                ..AddRaftVoterRequest::default()
+            };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, response.error_message.as_deref())
+        })
     }
 
     /// Removes a controller from the voters.
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn remove_voter(&self, voter_id: i32, voter_directory_id: Uuid) -> Result<(), Error> {
-        let request = RemoveRaftVoterRequest {
-            cluster_id: None,
-            voter_id,
-            voter_directory_id,
-            ..RemoveRaftVoterRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, response.error_message.as_deref())
+    pub fn remove_voter(&self, voter_id: i32, voter_directory_id: Uuid) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let request = RemoveRaftVoterRequest {
+                cluster_id: None,
+                voter_id,
+                voter_directory_id,
+                ..RemoveRaftVoterRequest::default()
+            };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, response.error_message.as_deref())
+        })
     }
 }

@@ -9,7 +9,8 @@ use wire::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredenti
 use wire::{ErrorCode, Str};
 
 use super::Admin;
-use crate::error::{Error, check};
+use crate::CallFuture;
+use crate::error::check;
 
 /// A change of one credential. Mechanism 1 is SCRAM-SHA-256, and 2 is SCRAM-SHA-512.
 #[derive(Debug, Clone)]
@@ -34,60 +35,71 @@ impl Admin {
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn describe_scram(
-        &self,
-        users: Option<&[Str]>,
-    ) -> Result<Vec<(Str, Vec<(i8, i32)>)>, Error> {
-        let named = |name: &Str| UserName { name: name.clone(), ..UserName::default() };
-        let request = DescribeUserScramCredentialsRequest {
-            users: users.map(|users| users.iter().map(named).collect()),
-            ..DescribeUserScramCredentialsRequest::default()
-        };
-        let response = self.cluster.call_control(&request).await?;
-        check(response.error_code, response.error_message.as_deref())?;
-        let mut found = Vec::new();
-        for user in response.results {
-            if user.error_code == ErrorCode::ResourceNotFound.code() {
-                continue;
+    pub fn describe_scram<'a>(
+        &'a self,
+        users: Option<&'a [Str]>,
+    ) -> CallFuture<'a, Vec<(Str, Vec<(i8, i32)>)>> {
+        Box::pin(async move {
+            let named = |name: &Str| UserName { name: name.clone(), ..UserName::default() };
+            let request = DescribeUserScramCredentialsRequest {
+                users: users.map(|users| users.iter().map(named).collect()),
+                ..DescribeUserScramCredentialsRequest::default()
+            };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, response.error_message.as_deref())?;
+            let mut found = Vec::new();
+            for user in response.results {
+                if user.error_code == ErrorCode::ResourceNotFound.code() {
+                    continue;
+                }
+                check(user.error_code, user.error_message.as_deref())?;
+                let infos = user.credential_infos.iter();
+                found.push((
+                    user.user,
+                    infos.map(|info| (info.mechanism, info.iterations)).collect(),
+                ));
             }
-            check(user.error_code, user.error_message.as_deref())?;
-            let infos = user.credential_infos.iter();
-            found.push((user.user, infos.map(|info| (info.mechanism, info.iterations)).collect()));
-        }
-        Ok(found)
+            Ok(found)
+        })
     }
 
     /// Changes credentials of one user.
     ///
     /// # Errors
     /// The server refuses the request.
-    pub async fn alter_scram(&self, user: &Str, changes: Vec<ScramChange>) -> Result<(), Error> {
-        let mut request = AlterUserScramCredentialsRequest::default();
-        for change in changes {
-            match change {
-                ScramChange::Upsert { mechanism, iterations, salt, salted_password } => {
-                    request.upsertions.push(ScramCredentialUpsertion {
-                        name: user.clone(),
-                        mechanism,
-                        iterations,
-                        salt: Bytes::from(salt),
-                        salted_password: Bytes::from(salted_password),
-                        ..ScramCredentialUpsertion::default()
-                    });
-                }
-                ScramChange::Delete { mechanism } => {
-                    request.deletions.push(ScramCredentialDeletion {
-                        name: user.clone(),
-                        mechanism,
-                        ..ScramCredentialDeletion::default()
-                    });
+    pub fn alter_scram<'a>(
+        &'a self,
+        user: &'a Str,
+        changes: Vec<ScramChange>,
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let mut request = AlterUserScramCredentialsRequest::default();
+            for change in changes {
+                match change {
+                    ScramChange::Upsert { mechanism, iterations, salt, salted_password } => {
+                        request.upsertions.push(ScramCredentialUpsertion {
+                            name: user.clone(),
+                            mechanism,
+                            iterations,
+                            salt: Bytes::from(salt),
+                            salted_password: Bytes::from(salted_password),
+                            ..ScramCredentialUpsertion::default()
+                        });
+                    }
+                    ScramChange::Delete { mechanism } => {
+                        request.deletions.push(ScramCredentialDeletion {
+                            name: user.clone(),
+                            mechanism,
+                            ..ScramCredentialDeletion::default()
+                        });
+                    }
                 }
             }
-        }
-        let response = self.cluster.call_control(&request).await?;
-        for result in response.results {
-            check(result.error_code, result.error_message.as_deref())?;
-        }
-        Ok(())
+            let response = self.cluster.call_control(&request).await?;
+            for result in response.results {
+                check(result.error_code, result.error_message.as_deref())?;
+            }
+            Ok(())
+        })
     }
 }

@@ -16,6 +16,7 @@ use wire::messages::{
 
 use super::groups::nothing;
 use super::{Admin, Partitions, by_topic};
+use crate::CallFuture;
 use crate::error::{Error, check};
 
 /// The start offset of a share group in a partition.
@@ -35,17 +36,19 @@ impl Admin {
     ///
     /// # Errors
     /// The coordinator refuses the request.
-    pub async fn describe_share_group(&self, group: &Str) -> Result<DescribedGroup, Error> {
-        let request = |_| ShareGroupDescribeRequest {
-            group_ids: vec![group.clone()],
-            ..ShareGroupDescribeRequest::default()
-        };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            let described = response.groups.into_iter().next().ok_or_else(nothing)?;
-            check(described.error_code, described.error_message.as_deref())?;
-            Ok(described)
+    pub fn describe_share_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, DescribedGroup> {
+        Box::pin(async move {
+            let request = |_| ShareGroupDescribeRequest {
+                group_ids: vec![group.clone()],
+                ..ShareGroupDescribeRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                let described = response.groups.into_iter().next().ok_or_else(nothing)?;
+                check(described.error_code, described.error_message.as_deref())?;
+                Ok(described)
+            })
+            .await
         })
-        .await
     }
 
     /// Returns the start offset of a share group in each partition that it has ever subscribed to;
@@ -53,74 +56,81 @@ impl Admin {
     ///
     /// # Errors
     /// The coordinator refuses the request, or does not know the offset of a partition.
-    pub async fn share_group_offsets(
-        &self,
-        group: &Str,
-    ) -> Result<Partitions<Option<ShareOffset>>, Error> {
-        let request = |_| DescribeShareGroupOffsetsRequest {
-            groups: vec![DescribeShareGroupOffsetsRequestGroup {
-                group_id: group.clone(),
-                topics: None,
-                ..DescribeShareGroupOffsetsRequestGroup::default()
-            }],
-            ..DescribeShareGroupOffsetsRequest::default()
-        };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            let found = response.groups.into_iter().next().ok_or_else(nothing)?;
-            check(found.error_code, found.error_message.as_deref())?;
-            let mut offsets = Partitions::new();
-            for topic in found.topics {
-                for partition in topic.partitions {
-                    check(partition.error_code, partition.error_message.as_deref())?;
-                    let offset = ShareOffset {
-                        start_offset: partition.start_offset,
-                        leader_epoch: partition.leader_epoch,
-                        lag: (partition.lag >= 0).then_some(partition.lag),
-                    };
-                    let offset = (offset.start_offset >= 0).then_some(offset);
-                    offsets.insert((topic.topic_name.clone(), partition.partition_index), offset);
+    pub fn share_group_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+    ) -> CallFuture<'a, Partitions<Option<ShareOffset>>> {
+        Box::pin(async move {
+            let request = |_| DescribeShareGroupOffsetsRequest {
+                groups: vec![DescribeShareGroupOffsetsRequestGroup {
+                    group_id: group.clone(),
+                    topics: None,
+                    ..DescribeShareGroupOffsetsRequestGroup::default()
+                }],
+                ..DescribeShareGroupOffsetsRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                let found = response.groups.into_iter().next().ok_or_else(nothing)?;
+                check(found.error_code, found.error_message.as_deref())?;
+                let mut offsets = Partitions::new();
+                for topic in found.topics {
+                    for partition in topic.partitions {
+                        check(partition.error_code, partition.error_message.as_deref())?;
+                        let offset = ShareOffset {
+                            start_offset: partition.start_offset,
+                            leader_epoch: partition.leader_epoch,
+                            lag: (partition.lag >= 0).then_some(partition.lag),
+                        };
+                        let offset = (offset.start_offset >= 0).then_some(offset);
+                        offsets
+                            .insert((topic.topic_name.clone(), partition.partition_index), offset);
+                    }
                 }
-            }
-            Ok(offsets)
+                Ok(offsets)
+            })
+            .await
         })
-        .await
     }
 
     /// Sets the start offsets of a share group without members.
     ///
     /// # Errors
     /// The coordinator refuses the request or a partition.
-    pub async fn alter_share_group_offsets(
-        &self,
-        group: &Str,
-        offsets: &Partitions<i64>,
-    ) -> Result<(), Error> {
-        let partition =
-            |(partition_index, start_offset): (i32, i64)| AlterShareGroupOffsetsRequestPartition {
-                partition_index,
-                start_offset,
-                ..AlterShareGroupOffsetsRequestPartition::default()
+    pub fn alter_share_group_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        offsets: &'a Partitions<i64>,
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let partition = |(partition_index, start_offset): (i32, i64)| {
+                AlterShareGroupOffsetsRequestPartition {
+                    partition_index,
+                    start_offset,
+                    ..AlterShareGroupOffsetsRequestPartition::default()
+                }
             };
-        let topic =
-            |(topic_name, partitions): (Str, Vec<(i32, i64)>)| AlterShareGroupOffsetsRequestTopic {
-                topic_name,
-                partitions: partitions.into_iter().map(partition).collect(),
-                ..AlterShareGroupOffsetsRequestTopic::default()
+            let topic = |(topic_name, partitions): (Str, Vec<(i32, i64)>)| {
+                AlterShareGroupOffsetsRequestTopic {
+                    topic_name,
+                    partitions: partitions.into_iter().map(partition).collect(),
+                    ..AlterShareGroupOffsetsRequestTopic::default()
+                }
             };
-        let topics: Vec<_> = by_topic(offsets.clone()).into_iter().map(topic).collect();
-        let request = |_| AlterShareGroupOffsetsRequest {
-            group_id: group.clone(),
-            topics: topics.clone(),
-            ..AlterShareGroupOffsetsRequest::default()
-        };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            check(response.error_code, response.error_message.as_deref())?;
-            for partition in response.responses.iter().flat_map(|topic| &topic.partitions) {
-                check(partition.error_code, partition.error_message.as_deref())?;
-            }
-            Ok(())
+            let topics: Vec<_> = by_topic(offsets.clone()).into_iter().map(topic).collect();
+            let request = |_| AlterShareGroupOffsetsRequest {
+                group_id: group.clone(),
+                topics: topics.clone(),
+                ..AlterShareGroupOffsetsRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                check(response.error_code, response.error_message.as_deref())?;
+                for partition in response.responses.iter().flat_map(|topic| &topic.partitions) {
+                    check(partition.error_code, partition.error_message.as_deref())?;
+                }
+                Ok(())
+            })
+            .await
         })
-        .await
     }
 
     /// Deletes the state of topics in a share group without members. Returns the result for each
@@ -128,29 +138,31 @@ impl Admin {
     ///
     /// # Errors
     /// The coordinator refuses the whole request.
-    pub async fn delete_share_group_offsets(
-        &self,
-        group: &Str,
-        topics: &[Str],
-    ) -> Result<BTreeMap<Str, Result<(), Error>>, Error> {
-        let topic = |name: &Str| DeleteShareGroupOffsetsRequestTopic {
-            topic_name: name.clone(),
-            ..DeleteShareGroupOffsetsRequestTopic::default()
-        };
-        let request = |_| DeleteShareGroupOffsetsRequest {
-            group_id: group.clone(),
-            topics: topics.iter().map(topic).collect(),
-            ..DeleteShareGroupOffsetsRequest::default()
-        };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            check(response.error_code, response.error_message.as_deref())?;
-            let outcome = |error, message: Option<&str>| check(error, message);
-            let results = response.responses.into_iter().map(|topic| {
-                let result = outcome(topic.error_code, topic.error_message.as_deref());
-                (topic.topic_name, result)
-            });
-            Ok(results.collect())
+    pub fn delete_share_group_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        topics: &'a [Str],
+    ) -> CallFuture<'a, BTreeMap<Str, Result<(), Error>>> {
+        Box::pin(async move {
+            let topic = |name: &Str| DeleteShareGroupOffsetsRequestTopic {
+                topic_name: name.clone(),
+                ..DeleteShareGroupOffsetsRequestTopic::default()
+            };
+            let request = |_| DeleteShareGroupOffsetsRequest {
+                group_id: group.clone(),
+                topics: topics.iter().map(topic).collect(),
+                ..DeleteShareGroupOffsetsRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                check(response.error_code, response.error_message.as_deref())?;
+                let outcome = |error, message: Option<&str>| check(error, message);
+                let results = response.responses.into_iter().map(|topic| {
+                    let result = outcome(topic.error_code, topic.error_message.as_deref());
+                    (topic.topic_name, result)
+                });
+                Ok(results.collect())
+            })
+            .await
         })
-        .await
     }
 }

@@ -6,23 +6,26 @@ use wire::messages::streams_group_describe_response::DescribedGroup;
 
 use super::Admin;
 use super::groups::nothing;
-use crate::error::{Error, check};
+use crate::CallFuture;
+use crate::error::check;
 
 impl Admin {
     /// Describes a streams group: its topology, its members and their tasks.
     ///
     /// # Errors
     /// The coordinator refuses the request.
-    pub async fn describe_streams_group(&self, group: &Str) -> Result<DescribedGroup, Error> {
-        let request = |_| StreamsGroupDescribeRequest {
-            group_ids: vec![group.clone()],
-            ..StreamsGroupDescribeRequest::default()
-        };
-        self.call_coordinator(group, i16::MAX, request, |response| {
-            let described = response.groups.into_iter().next().ok_or_else(nothing)?;
-            check(described.error_code, described.error_message.as_deref())?;
-            Ok(described)
+    pub fn describe_streams_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, DescribedGroup> {
+        Box::pin(async move {
+            let request = |_| StreamsGroupDescribeRequest {
+                group_ids: vec![group.clone()],
+                ..StreamsGroupDescribeRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                let described = response.groups.into_iter().next().ok_or_else(nothing)?;
+                check(described.error_code, described.error_message.as_deref())?;
+                Ok(described)
+            })
+            .await
         })
-        .await
     }
 }

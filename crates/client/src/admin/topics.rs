@@ -20,6 +20,7 @@ use wire::messages::{
 use wire::{ApiKey, ErrorCode, Str, Uuid};
 
 use super::{Admin, CHANGE_TIMEOUT_MS};
+use crate::CallFuture;
 use crate::error::{Error, check};
 
 /// A topic to create.
@@ -55,91 +56,99 @@ impl Admin {
     ///
     /// # Errors
     /// The same as [`Connection::call`](crate::Connection::call).
-    pub async fn list_topics(&self) -> Result<Vec<MetadataResponseTopic>, Error> {
-        let mut topics = self.cluster.metadata(None).await?.topics;
-        topics.retain(|topic| topic.name.is_some());
-        topics.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(topics)
+    pub fn list_topics(&self) -> CallFuture<'_, Vec<MetadataResponseTopic>> {
+        Box::pin(async move {
+            let mut topics = self.cluster.metadata(None).await?.topics;
+            topics.retain(|topic| topic.name.is_some());
+            topics.sort_by(|a, b| a.name.cmp(&b.name));
+            Ok(topics)
+        })
     }
 
     /// Creates topics. Each has its own result.
     ///
     /// # Errors
     /// The whole request failed.
-    pub async fn create_topics(
+    pub fn create_topics(
         &self,
         topics: Vec<NewTopic>,
-    ) -> Result<Vec<(Str, Result<Uuid, Error>)>, Error> {
-        let request = CreateTopicsRequest {
-            topics: topics.into_iter().map(creatable).collect(),
-            timeout_ms: CHANGE_TIMEOUT_MS,
-            ..CreateTopicsRequest::default()
-        };
-        let response = self.cluster.call(&request).await?;
-        let results = response.topics.into_iter().map(|topic| {
-            let result = check(topic.error_code, topic.error_message.as_deref());
-            (topic.name, result.map(|()| topic.topic_id))
-        });
-        Ok(results.collect())
+    ) -> CallFuture<'_, Vec<(Str, Result<Uuid, Error>)>> {
+        Box::pin(async move {
+            let request = CreateTopicsRequest {
+                topics: topics.into_iter().map(creatable).collect(),
+                timeout_ms: CHANGE_TIMEOUT_MS,
+                ..CreateTopicsRequest::default()
+            };
+            let response = self.cluster.call(&request).await?;
+            let results = response.topics.into_iter().map(|topic| {
+                let result = check(topic.error_code, topic.error_message.as_deref());
+                (topic.name, result.map(|()| topic.topic_id))
+            });
+            Ok(results.collect())
+        })
     }
 
     /// Deletes topics. Each has its own result.
     ///
     /// # Errors
     /// The whole request failed.
-    pub async fn delete_topics(
-        &self,
-        names: &[Str],
-    ) -> Result<Vec<(Str, Result<(), Error>)>, Error> {
-        let connection = self.cluster.any().await?;
-        let by_name = connection.version(ApiKey::DeleteTopics, i16::MAX)? < 6;
-        let state = |name: &Str| DeleteTopicState {
-            name: Some(name.clone()),
-            ..DeleteTopicState::default()
-        };
-        let request = DeleteTopicsRequest {
-            topics: if by_name { Vec::new() } else { names.iter().map(state).collect() },
-            topic_names: if by_name { names.to_vec() } else { Vec::new() },
-            timeout_ms: CHANGE_TIMEOUT_MS,
-            ..DeleteTopicsRequest::default()
-        };
-        let response = connection.call(&request).await?;
-        let results = response.responses.into_iter().map(|topic| {
-            let result = check(topic.error_code, topic.error_message.as_deref());
-            (topic.name.unwrap_or_default(), result)
-        });
-        Ok(results.collect())
+    pub fn delete_topics<'a>(
+        &'a self,
+        names: &'a [Str],
+    ) -> CallFuture<'a, Vec<(Str, Result<(), Error>)>> {
+        Box::pin(async move {
+            let connection = self.cluster.any().await?;
+            let by_name = connection.version(ApiKey::DeleteTopics, i16::MAX)? < 6;
+            let state = |name: &Str| DeleteTopicState {
+                name: Some(name.clone()),
+                ..DeleteTopicState::default()
+            };
+            let request = DeleteTopicsRequest {
+                topics: if by_name { Vec::new() } else { names.iter().map(state).collect() },
+                topic_names: if by_name { names.to_vec() } else { Vec::new() },
+                timeout_ms: CHANGE_TIMEOUT_MS,
+                ..DeleteTopicsRequest::default()
+            };
+            let response = connection.call(&request).await?;
+            let results = response.responses.into_iter().map(|topic| {
+                let result = check(topic.error_code, topic.error_message.as_deref());
+                (topic.name.unwrap_or_default(), result)
+            });
+            Ok(results.collect())
+        })
     }
 
     /// Raises the number of partitions to `count`. `assignment` has the replicas of the new ones.
     ///
     /// # Errors
     /// The broker refuses the request.
-    pub async fn create_partitions(
-        &self,
-        topic: &Str,
+    pub fn create_partitions<'a>(
+        &'a self,
+        topic: &'a Str,
         count: i32,
         assignment: Option<Vec<Vec<i32>>>,
-    ) -> Result<(), Error> {
-        let place = |broker_ids| CreatePartitionsAssignment {
-            broker_ids,
-            ..CreatePartitionsAssignment::default()
-        };
-        let request = CreatePartitionsRequest {
-            topics: vec![CreatePartitionsTopic {
-                name: topic.clone(),
-                count,
-                assignments: assignment.map(|all| all.into_iter().map(place).collect()),
-                ..CreatePartitionsTopic::default()
-            }],
-            timeout_ms: CHANGE_TIMEOUT_MS,
-            ..CreatePartitionsRequest::default()
-        };
-        let response = self.cluster.call(&request).await?;
-        for result in response.results {
-            check(result.error_code, result.error_message.as_deref())?;
-        }
-        Ok(())
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let place = |broker_ids| CreatePartitionsAssignment {
+                broker_ids,
+                ..CreatePartitionsAssignment::default()
+            };
+            let request = CreatePartitionsRequest {
+                topics: vec![CreatePartitionsTopic {
+                    name: topic.clone(),
+                    count,
+                    assignments: assignment.map(|all| all.into_iter().map(place).collect()),
+                    ..CreatePartitionsTopic::default()
+                }],
+                timeout_ms: CHANGE_TIMEOUT_MS,
+                ..CreatePartitionsRequest::default()
+            };
+            let response = self.cluster.call(&request).await?;
+            for result in response.results {
+                check(result.error_code, result.error_message.as_deref())?;
+            }
+            Ok(())
+        })
     }
 
     /// Describes topics by name, with at most `limit` partitions per request. Leaves out topics
@@ -147,57 +156,59 @@ impl Admin {
     ///
     /// # Errors
     /// The broker refuses one of them.
-    pub async fn describe_topics(
-        &self,
-        names: &[Str],
+    pub fn describe_topics<'a>(
+        &'a self,
+        names: &'a [Str],
         limit: i32,
-    ) -> Result<Vec<TopicDescription>, Error> {
-        let connection = self.cluster.any().await?;
-        if names.is_empty() {
-            return Ok(Vec::new());
-        }
-        if connection.version(ApiKey::DescribeTopicPartitions, i16::MAX).is_err() {
-            return self.describe_by_metadata(names).await;
-        }
-        let mut found: BTreeMap<Str, TopicDescription> = BTreeMap::new();
-        let mut cursor: Option<Cursor> = None;
-        loop {
-            let begun = cursor.as_ref().map(|cursor| cursor.topic_name.clone());
-            let rest = names.iter().filter(|name| begun.as_ref().is_none_or(|at| *name >= at));
-            let asked =
-                rest.map(|name| TopicRequest { name: name.clone(), ..TopicRequest::default() });
-            let request = DescribeTopicPartitionsRequest {
-                topics: asked.collect(),
-                response_partition_limit: limit,
-                cursor: cursor.take(),
-                ..DescribeTopicPartitionsRequest::default()
-            };
-            let response = connection.call(&request).await?;
-            let came = response.topics.len();
-            for topic in response.topics {
-                if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
-                    continue;
-                }
-                check(topic.error_code, None)?;
-                let Some(name) = topic.name else { continue };
-                let description = found.entry(name.clone()).or_default();
-                description.name = name;
-                description.id = topic.topic_id;
-                description.is_internal = topic.is_internal;
-                description.partitions.extend(topic.partitions);
+    ) -> CallFuture<'a, Vec<TopicDescription>> {
+        Box::pin(async move {
+            let connection = self.cluster.any().await?;
+            if names.is_empty() {
+                return Ok(Vec::new());
             }
-            // If a server returned a cursor but no topic, this loop would never end.
-            match response.next_cursor {
-                Some(next) if came > 0 => {
-                    cursor = Some(Cursor {
-                        topic_name: next.topic_name,
-                        partition_index: next.partition_index,
-                        ..Cursor::default()
-                    });
-                }
-                _ => return Ok(found.into_values().collect()),
+            if connection.version(ApiKey::DescribeTopicPartitions, i16::MAX).is_err() {
+                return self.describe_by_metadata(names).await;
             }
-        }
+            let mut found: BTreeMap<Str, TopicDescription> = BTreeMap::new();
+            let mut cursor: Option<Cursor> = None;
+            loop {
+                let begun = cursor.as_ref().map(|cursor| cursor.topic_name.clone());
+                let rest = names.iter().filter(|name| begun.as_ref().is_none_or(|at| *name >= at));
+                let asked =
+                    rest.map(|name| TopicRequest { name: name.clone(), ..TopicRequest::default() });
+                let request = DescribeTopicPartitionsRequest {
+                    topics: asked.collect(),
+                    response_partition_limit: limit,
+                    cursor: cursor.take(),
+                    ..DescribeTopicPartitionsRequest::default()
+                };
+                let response = connection.call(&request).await?;
+                let came = response.topics.len();
+                for topic in response.topics {
+                    if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                        continue;
+                    }
+                    check(topic.error_code, None)?;
+                    let Some(name) = topic.name else { continue };
+                    let description = found.entry(name.clone()).or_default();
+                    description.name = name;
+                    description.id = topic.topic_id;
+                    description.is_internal = topic.is_internal;
+                    description.partitions.extend(topic.partitions);
+                }
+                // If a server returned a cursor but no topic, this loop would never end.
+                match response.next_cursor {
+                    Some(next) if came > 0 => {
+                        cursor = Some(Cursor {
+                            topic_name: next.topic_name,
+                            partition_index: next.partition_index,
+                            ..Cursor::default()
+                        });
+                    }
+                    _ => return Ok(found.into_values().collect()),
+                }
+            }
+        })
     }
 
     /// Describes topics like older brokers do, without eligible leader replicas.
@@ -237,20 +248,22 @@ impl Admin {
     ///
     /// # Errors
     /// The broker refuses the request.
-    pub async fn list_reassignments(&self) -> Result<Reassignments, Error> {
-        let request = ListPartitionReassignmentsRequest {
-            timeout_ms: CHANGE_TIMEOUT_MS,
-            topics: None,
-            ..ListPartitionReassignmentsRequest::default()
-        };
-        let response = self.cluster.call(&request).await?;
-        check(response.error_code, response.error_message.as_deref())?;
-        let all = response.topics.into_iter().flat_map(|topic| {
-            let name = topic.name;
-            let key = move |index| (name.clone(), index);
-            topic.partitions.into_iter().map(move |moved| (key(moved.partition_index), moved))
-        });
-        Ok(all.collect())
+    pub fn list_reassignments(&self) -> CallFuture<'_, Reassignments> {
+        Box::pin(async move {
+            let request = ListPartitionReassignmentsRequest {
+                timeout_ms: CHANGE_TIMEOUT_MS,
+                topics: None,
+                ..ListPartitionReassignmentsRequest::default()
+            };
+            let response = self.cluster.call(&request).await?;
+            check(response.error_code, response.error_message.as_deref())?;
+            let all = response.topics.into_iter().flat_map(|topic| {
+                let name = topic.name;
+                let key = move |index| (name.clone(), index);
+                topic.partitions.into_iter().map(move |moved| (key(moved.partition_index), moved))
+            });
+            Ok(all.collect())
+        })
     }
 }
 

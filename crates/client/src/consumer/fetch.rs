@@ -19,19 +19,19 @@ const BY_NAME: i16 = 12;
 
 /// The parameters of a fetch for one partition.
 #[derive(Debug, Clone)]
-pub(super) struct Wanted {
+pub(super) struct PartitionFetch {
     pub(super) topic_id: Uuid,
     pub(super) offset: i64,
     pub(super) leader_epoch: i32,
 }
 
 /// A fetch request to one leader.
-pub(super) type Question = BTreeMap<TopicPartition, Wanted>;
+pub(super) type LeaderFetch = BTreeMap<TopicPartition, PartitionFetch>;
 
 /// A response with its request.
 pub(super) struct Answer {
     pub(super) leader: i32,
-    pub(super) asked: Question,
+    pub(super) asked: LeaderFetch,
     pub(super) response: Result<FetchResponse, Error>,
 }
 
@@ -58,7 +58,7 @@ impl Fetches {
         &mut self,
         cluster: &Cluster,
         config: &ConsumerConfig,
-        (leader, asked): (i32, Question),
+        (leader, asked): (i32, LeaderFetch),
     ) {
         self.waiting.insert(leader);
         let (sender, cluster, config) = (self.sender.clone(), cluster.clone(), config.clone());
@@ -83,7 +83,7 @@ async fn fetch(
     cluster: &Cluster,
     config: &ConsumerConfig,
     leader: i32,
-    asked: &Question,
+    asked: &LeaderFetch,
 ) -> Result<FetchResponse, Error> {
     let connection = cluster.broker(leader).await?;
     let with_ids = asked.values().all(|wanted| !wanted.topic_id.is_zero());

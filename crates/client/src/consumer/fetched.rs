@@ -12,7 +12,7 @@ use super::record::ConsumedRecord;
 use crate::error::Error;
 
 /// The error message of the Java client.
-const NOTHING_WHOLE: &str = "Failed to make progress reading messages. Received a non-empty fetch \
+const NO_COMPLETE_RECORD: &str = "Failed to make progress reading messages. Received a non-empty fetch \
                              response from the server, but no complete records were found.";
 
 /// The fetched data of one partition. Only one batch at a time is decompressed.
@@ -71,7 +71,7 @@ impl Fetched {
                 if self.is_first && !bytes.is_empty() {
                     // Another request would return the same data, since a server always sends the
                     // first batch as a whole.
-                    return Err(corrupt(records::Error::Record(NOTHING_WHOLE)));
+                    return Err(corrupt(records::Error::Record(NO_COMPLETE_RECORD)));
                 }
                 self.bytes = Bytes::new();
                 return Ok((None, self.next_offset));

@@ -24,6 +24,7 @@ pub use offsets::TopicPartition;
 pub use record::ConsumedRecord;
 pub use share::{AcknowledgeType, Acknowledged, ShareConsumer};
 
+use crate::CallFuture;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use fetch::Fetches;
@@ -181,27 +182,29 @@ impl Consumer {
     ///
     /// # Errors
     /// The topic is unknown or cannot be described.
-    pub async fn partitions_of(&self, topic: &Str) -> Result<Vec<i32>, Error> {
-        let partitions = self.cluster.partitions(topic, self.config.may_create_topics).await?;
-        Ok(partitions.iter().map(|partition| partition.partition_index).collect())
+    pub fn partitions_of<'a>(&'a self, topic: &'a Str) -> CallFuture<'a, Vec<i32>> {
+        Box::pin(async move {
+            let partitions = self.cluster.partitions(topic, self.config.may_create_topics).await?;
+            Ok(partitions.iter().map(|partition| partition.partition_index).collect())
+        })
     }
 
-    /// Waits for records, for at most `patience`. Returns at most `max.poll.records` of them.
+    /// Waits for records, for at most `timeout`. Returns at most `max.poll.records` of them.
     ///
     /// # Errors
     /// Only permanent errors: invalid records, no start offset, or the group refuses the member.
     /// The consumer keeps its positions and can be polled again.
-    pub async fn poll(&mut self, patience: Duration) -> Result<Vec<ConsumedRecord>, Error> {
-        self.poll_until(patience, false).await
+    pub fn poll(&mut self, timeout: Duration) -> CallFuture<'_, Vec<ConsumedRecord>> {
+        Box::pin(async move { self.poll_until(timeout, false).await })
     }
 
     async fn poll_until(
         &mut self,
-        patience: Duration,
+        timeout: Duration,
         or_rebalance: bool,
     ) -> Result<Vec<ConsumedRecord>, Error> {
         let env = self.cluster.env().clone();
-        let deadline = env.now() + patience;
+        let deadline = env.now() + timeout;
         loop {
             Box::pin(self.topics.refresh(&self.cluster, &self.config, &self.subscription)).await?;
             Box::pin(self.keep_membership()).await?;
@@ -242,8 +245,8 @@ impl Consumer {
     ///
     /// # Errors
     /// The same as [`poll`](Self::poll).
-    pub async fn poll_once(&mut self, patience: Duration) -> Result<Vec<ConsumedRecord>, Error> {
-        self.poll_until(patience, true).await
+    pub fn poll_once(&mut self, timeout: Duration) -> CallFuture<'_, Vec<ConsumedRecord>> {
+        Box::pin(async move { self.poll_until(timeout, true).await })
     }
 
     /// Stops or continues reading. A paused member stays in its group as long as it is polled.
@@ -286,28 +289,32 @@ impl Consumer {
     /// # Errors
     /// The consumer has no group, or the coordinator refuses the request. A retriable error means
     /// that the group rebalances.
-    pub async fn commit(&mut self) -> Result<(), Error> {
-        let Some(group_id) = self.config.group_id.clone() else { return Err(Error::NoGroup) };
-        let positions = self
-            .assigned
-            .iter()
-            .filter_map(|(at, state)| state.position.map(|position| (at.clone(), position)));
-        let offsets: BTreeMap<TopicPartition, i64> = positions.collect();
-        let member = self.group_state.membership();
-        offsets::commit(&self.cluster, &group_id, member, &offsets).await
+    pub fn commit(&mut self) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let Some(group_id) = self.config.group_id.clone() else { return Err(Error::NoGroup) };
+            let positions = self
+                .assigned
+                .iter()
+                .filter_map(|(at, state)| state.position.map(|position| (at.clone(), position)));
+            let offsets: BTreeMap<TopicPartition, i64> = positions.collect();
+            let member = self.group_state.membership();
+            offsets::commit(&self.cluster, &group_id, member, &offsets).await
+        })
     }
 
     /// Commits these offsets.
     ///
     /// # Errors
     /// The same as [`commit`](Self::commit).
-    pub async fn commit_offsets(
-        &mut self,
-        offsets: &BTreeMap<TopicPartition, i64>,
-    ) -> Result<(), Error> {
-        let Some(group_id) = self.config.group_id.clone() else { return Err(Error::NoGroup) };
-        let member = self.group_state.membership();
-        offsets::commit(&self.cluster, &group_id, member, offsets).await
+    pub fn commit_offsets<'a>(
+        &'a mut self,
+        offsets: &'a BTreeMap<TopicPartition, i64>,
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(group_id) = self.config.group_id.clone() else { return Err(Error::NoGroup) };
+            let member = self.group_state.membership();
+            offsets::commit(&self.cluster, &group_id, member, offsets).await
+        })
     }
 
     async fn commit_if_due(&mut self) {
@@ -324,7 +331,7 @@ impl Consumer {
         if self.commit_due.is_some()
             && let Err(error) = Box::pin(self.commit()).await
         {
-            tracing::warn!("offsets are not committed: {error}");
+            tracing::warn!("offset commit failed: {error}");
         }
     }
 
@@ -332,13 +339,15 @@ impl Consumer {
     ///
     /// # Errors
     /// The coordinator cannot be reached.
-    pub async fn close(mut self) -> Result<(), Error> {
-        self.commit_or_warn().await;
-        match self.group_state.into_membership() {
-            Some(mut member) if member.instance_id().is_none() => {
-                member.leave("the consumer is being closed").await
+    pub fn close(mut self) -> CallFuture<'static, ()> {
+        Box::pin(async move {
+            self.commit_or_warn().await;
+            match self.group_state.into_membership() {
+                Some(mut member) if member.instance_id().is_none() => {
+                    member.leave("the consumer is being closed").await
+                }
+                _ => Ok(()),
             }
-            _ => Ok(()),
-        }
+        })
     }
 }

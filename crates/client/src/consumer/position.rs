@@ -8,7 +8,7 @@ use wire::{ErrorCode, Records};
 
 use super::Consumer;
 use super::config::OffsetReset;
-use super::fetch::{Answer, Question, Wanted};
+use super::fetch::{Answer, LeaderFetch, PartitionFetch};
 use super::fetched::Fetched;
 use super::offsets::{self, EARLIEST, LATEST, TopicPartition};
 use super::record::ConsumedRecord;
@@ -108,7 +108,7 @@ impl Consumer {
         match result {
             Ok(found) => Ok(Some(found)),
             Err(error) if error.may_pass() => {
-                tracing::debug!("asking again: {error}");
+                tracing::debug!("retrying: {error}");
                 self.later();
                 Ok(None)
             }
@@ -132,7 +132,7 @@ impl Consumer {
         if self.retry_at(self.cluster.env().now()).is_some() {
             return;
         }
-        let mut questions: BTreeMap<i32, Question> = BTreeMap::new();
+        let mut questions: BTreeMap<i32, LeaderFetch> = BTreeMap::new();
         for (at, state) in &self.assigned {
             let (None, Some(offset)) = (&state.fetched, state.position) else { continue };
             let (Some(topic), Some((leader, leader_epoch))) =
@@ -141,7 +141,7 @@ impl Consumer {
                 continue;
             };
             if !self.fetches.is_waiting(leader) {
-                let wanted = Wanted { topic_id: topic.id, offset, leader_epoch };
+                let wanted = PartitionFetch { topic_id: topic.id, offset, leader_epoch };
                 questions.entry(leader).or_default().insert(at.clone(), wanted);
             }
         }

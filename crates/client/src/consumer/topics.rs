@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use env::Instant;
+use env::{Backoff, Instant};
 use wire::{ErrorCode, Str, Uuid};
 
 use super::Subscription;
@@ -89,7 +89,7 @@ impl Topics {
                 Some(ErrorCode::None) => {}
                 Some(code) if code.is_retriable() => {
                     if self.missed == 0 {
-                        tracing::warn!("topic {name} is not there yet: {}", code.name());
+                        tracing::warn!("topic {name} is not available yet: {}", code.name());
                     }
                     incomplete = true;
                     continue;
@@ -103,10 +103,11 @@ impl Topics {
             let leaders = leaders.collect();
             known.insert(name.detach(), Topic { id: topic.topic_id, leaders });
         }
-        let longer = config.retry_backoff * 2u32.pow(self.missed.min(10));
-        let pause = match incomplete {
-            true => longer.min(PAUSE_MAX.max(config.retry_backoff)),
-            false => config.metadata_age_max,
+        let pause = if incomplete {
+            let max = PAUSE_MAX.max(config.retry_backoff);
+            Backoff::delay(config.retry_backoff, max, self.missed, cluster.env().random())
+        } else {
+            config.metadata_age_max
         };
         self.missed = if incomplete { self.missed + 1 } else { 0 };
         self.due = Some(now + pause);

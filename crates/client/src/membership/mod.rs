@@ -19,6 +19,7 @@ use wire::{ApiKey, Str};
 pub use heartbeats::GroupChange;
 use heartbeats::Heartbeats;
 
+use crate::CallFuture;
 use crate::cluster::Cluster;
 use crate::error::{Error, check};
 
@@ -158,13 +159,15 @@ impl Membership {
     ///
     /// # Errors
     /// The coordinator cannot be reached, or has removed the member before.
-    pub async fn leave(&mut self, reason: &str) -> Result<(), Error> {
-        self.heartbeats = None;
-        let member_id = std::mem::take(&mut self.member_id);
-        if member_id.is_empty() {
-            return Ok(());
-        }
-        remove_member(&self.cluster, &self.config.group_id, member_id, reason).await
+    pub fn leave<'a>(&'a mut self, reason: &'a str) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            self.heartbeats = None;
+            let member_id = std::mem::take(&mut self.member_id);
+            if member_id.is_empty() {
+                return Ok(());
+            }
+            remove_member(&self.cluster, &self.config.group_id, member_id, reason).await
+        })
     }
 
     /// Leaves the group while the caller goes on.
@@ -189,21 +192,24 @@ impl Membership {
 ///
 /// # Errors
 /// The coordinator cannot be reached, or does not know the member.
-pub async fn remove_member(
-    cluster: &Cluster,
-    group_id: &Str,
+pub fn remove_member<'a>(
+    cluster: &'a Cluster,
+    group_id: &'a Str,
     member_id: Str,
-    reason: &str,
-) -> Result<(), Error> {
-    let connection = cluster.coordinator(group_id).await?;
-    let mut request =
-        LeaveGroupRequest { group_id: group_id.clone(), ..LeaveGroupRequest::default() };
-    // Before version 3 a request has one member.
-    if connection.version(ApiKey::LeaveGroup, i16::MAX)? < 3 {
-        request.member_id = member_id;
-    } else {
-        let reason = Some(Str::copy_from(reason));
-        request.members = vec![MemberIdentity { member_id, reason, ..MemberIdentity::default() }];
-    }
-    check(connection.call(&request).await?.error_code, None)
+    reason: &'a str,
+) -> CallFuture<'a, ()> {
+    Box::pin(async move {
+        let connection = cluster.coordinator(group_id).await?;
+        let mut request =
+            LeaveGroupRequest { group_id: group_id.clone(), ..LeaveGroupRequest::default() };
+        // Before version 3 a request has one member.
+        if connection.version(ApiKey::LeaveGroup, i16::MAX)? < 3 {
+            request.member_id = member_id;
+        } else {
+            let reason = Some(Str::copy_from(reason));
+            request.members =
+                vec![MemberIdentity { member_id, reason, ..MemberIdentity::default() }];
+        }
+        check(connection.call(&request).await?.error_code, None)
+    })
 }

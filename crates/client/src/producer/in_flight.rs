@@ -183,7 +183,7 @@ impl InFlightBatch {
                 let timeout_ms = config.delivery_timeout.as_millis() as u64;
                 return Err(Error::Expired { timeout_ms, last: error.to_string() });
             } else {
-                tracing::debug!(topic = %queue.topic, partition = queue.partition, "trying again: {error}");
+                tracing::debug!(topic = %queue.topic, partition = queue.partition, "retrying: {error}");
                 tries += 1;
                 shared.stats.retried();
                 env.sleep(config.retry_backoff).await;

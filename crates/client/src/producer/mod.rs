@@ -26,6 +26,7 @@ pub use config::{Acks, ProducerConfig};
 pub use record::{Delivered, Delivery, ProducerRecord};
 pub use stats::ProducerStats;
 
+use crate::BoxFuture;
 use crate::cluster::Cluster;
 use crate::connection::within;
 use crate::error::Error;
@@ -135,9 +136,9 @@ impl Producer {
         Ok(queue.push(&self.shared, &record, (size, memory)))
     }
 
-    async fn room(&self, size: usize, patience: Duration) -> Result<OwnedSemaphorePermit, Error> {
+    async fn room(&self, size: usize, timeout: Duration) -> Result<OwnedSemaphorePermit, Error> {
         let asked = Arc::clone(&self.memory).acquire_many_owned(size as u32);
-        match within(self.shared.cluster.env(), patience, asked).await {
+        match within(self.shared.cluster.env(), timeout, asked).await {
             Some(Ok(permit)) => Ok(permit),
             Some(Err(_)) => Err(Error::Closed),
             None => Err(Error::NoRoom {
@@ -152,19 +153,19 @@ impl Producer {
         let env = cluster.env();
         let deadline = env.now() + config.block_max;
         loop {
-            let patience = deadline.saturating_duration_since(env.now());
+            let timeout = deadline.saturating_duration_since(env.now());
             let asked = topics.get(cluster, name, config.metadata_age_max);
             let missing = || Error::NotInMetadata {
                 topic: name.to_string(),
                 timeout_ms: config.block_max.as_millis() as u64,
             };
-            match within(env, patience, asked).await {
+            match within(env, timeout, asked).await {
                 None => return Err(missing()),
                 Some(Err(error)) if error.may_pass() => {
                     if env.now() + config.retry_backoff >= deadline {
                         return Err(missing());
                     }
-                    tracing::warn!("the metadata of topic {name} is not there yet: {error}");
+                    tracing::warn!("metadata of topic {name} is not available yet: {error}");
                     env.sleep(config.retry_backoff).await;
                 }
                 Some(result) => return result,
@@ -222,8 +223,10 @@ impl Producer {
     }
 
     /// Does the same as [`flush`](Self::flush), and then ends the producer.
-    pub async fn close(self) {
-        self.flush().await;
+    pub fn close(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            self.flush().await;
+        })
     }
 }
 

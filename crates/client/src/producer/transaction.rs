@@ -9,6 +9,7 @@ use wire::{ApiKey, Str};
 
 use super::identity::Identity;
 use super::{Producer, Shared};
+use crate::CallFuture;
 use crate::connection::Connection;
 use crate::error::{Error, check};
 
@@ -116,25 +117,27 @@ impl Producer {
     ///
     /// # Errors
     /// The producer has no transactional id, or the coordinator refuses the request.
-    pub async fn init_transactions(&self) -> Result<(), Error> {
-        let (transaction, shared) = (self.transaction()?, &self.shared);
-        let timeout = shared.config.transaction_timeout.as_millis();
-        let request = InitProducerIdRequest {
-            transactional_id: Some(transaction.id.clone()),
-            transaction_timeout_ms: i32::try_from(timeout).unwrap_or(i32::MAX),
-            producer_id: records::NO_PRODUCER_ID,
-            producer_epoch: records::NO_PRODUCER_EPOCH,
-            ..InitProducerIdRequest::default()
-        };
-        let ask = || async {
-            let coordinator = shared.cluster.transaction_coordinator(&transaction.id).await?;
-            let response = coordinator.call(&request).await?;
-            check(response.error_code, None)?;
-            Ok(Identity { id: response.producer_id, epoch: response.producer_epoch })
-        };
-        let identity = shared.cluster.retrying(ask).await?;
-        *transaction.state() = State { identity: Some(identity), ..State::default() };
-        Ok(())
+    pub fn init_transactions(&self) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let (transaction, shared) = (self.transaction()?, &self.shared);
+            let timeout = shared.config.transaction_timeout.as_millis();
+            let request = InitProducerIdRequest {
+                transactional_id: Some(transaction.id.clone()),
+                transaction_timeout_ms: i32::try_from(timeout).unwrap_or(i32::MAX),
+                producer_id: records::NO_PRODUCER_ID,
+                producer_epoch: records::NO_PRODUCER_EPOCH,
+                ..InitProducerIdRequest::default()
+            };
+            let ask = || async {
+                let coordinator = shared.cluster.transaction_coordinator(&transaction.id).await?;
+                let response = coordinator.call(&request).await?;
+                check(response.error_code, None)?;
+                Ok(Identity { id: response.producer_id, epoch: response.producer_epoch })
+            };
+            let identity = shared.cluster.retrying(ask).await?;
+            *transaction.state() = State { identity: Some(identity), ..State::default() };
+            Ok(())
+        })
     }
 
     /// Begins a transaction. It contains all records that are sent from now on.
@@ -144,8 +147,8 @@ impl Producer {
     pub fn begin_transaction(&self) -> Result<(), Error> {
         let mut state = self.transaction()?.state();
         let reason = match (state.identity, state.is_open) {
-            (None, _) => "init_transactions comes first",
-            (Some(_), true) => "a transaction is open already",
+            (None, _) => "init_transactions must be called first",
+            (Some(_), true) => "a transaction is already open",
             (Some(_), false) => {
                 state.is_open = true;
                 return Ok(());
@@ -158,23 +161,27 @@ impl Producer {
     ///
     /// # Errors
     /// A record was not delivered, or the coordinator refuses the commit.
-    pub async fn commit_transaction(&self) -> Result<(), Error> {
-        self.flush().await;
-        let transaction = self.transaction()?;
-        let failed = transaction.state().failed.clone();
-        match failed {
-            Some(reason) => Err(Error::Transaction(reason)),
-            None => self.end(transaction, true).await,
-        }
+    pub fn commit_transaction(&self) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            self.flush().await;
+            let transaction = self.transaction()?;
+            let failed = transaction.state().failed.clone();
+            match failed {
+                Some(reason) => Err(Error::Transaction(reason)),
+                None => self.end(transaction, true).await,
+            }
+        })
     }
 
     /// Aborts the transaction. Consumers with `read_committed` do not get its records.
     ///
     /// # Errors
     /// The coordinator refuses the request.
-    pub async fn abort_transaction(&self) -> Result<(), Error> {
-        self.flush().await;
-        self.end(self.transaction()?, false).await
+    pub fn abort_transaction(&self) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            self.flush().await;
+            self.end(self.transaction()?, false).await
+        })
     }
 
     async fn end(&self, transaction: &Transaction, committed: bool) -> Result<(), Error> {

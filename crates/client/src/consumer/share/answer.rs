@@ -16,7 +16,7 @@ use crate::consumer::offsets::TopicPartition;
 use crate::error::{Error, check};
 
 /// A request to a leader.
-pub(super) struct Question {
+pub(super) struct LeaderRequest {
     pub(super) leader: i32,
     /// The acknowledgements in the request.
     pub(super) sent: Waiting,
@@ -31,7 +31,7 @@ pub(super) struct Answer {
     response: Result<ShareFetchResponse, Error>,
 }
 
-impl Question {
+impl LeaderRequest {
     pub(super) async fn ask(self, connection: Connection, sender: mpsc::Sender<Answer>) {
         let Self { leader, sent, request, timeout } = self;
         let response = match connection.version(ApiKey::ShareFetch, i16::MAX) {
@@ -165,7 +165,7 @@ impl ShareConsumer {
         let response = match checked {
             Ok(response) => response,
             Err(error) => {
-                tracing::debug!("acknowledging to broker {leader}: {error}");
+                tracing::debug!("failed to acknowledge records on broker {leader}: {error}");
                 self.begin_anew(leader);
                 self.note_lost(sent);
                 return;

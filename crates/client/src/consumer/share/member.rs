@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use env::Backoff;
 use env::Task;
 use tokio::sync::watch;
 use wire::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
@@ -51,7 +52,7 @@ impl Member {
         let cluster = Cluster::new(cluster.env(), cluster.config().clone());
         let id = Str::copy_from(&Uuid(cluster.env().random().uuid()).to_string());
         let (sender, share) = watch::channel(Share::default());
-        let beat = Beat {
+        let beat = HeartbeatTask {
             cluster: cluster.clone(),
             group_id: group_id.clone(),
             member_id: id.clone(),
@@ -76,7 +77,7 @@ impl Member {
     }
 }
 
-struct Beat {
+struct HeartbeatTask {
     cluster: Cluster,
     group_id: Str,
     member_id: Str,
@@ -84,12 +85,14 @@ struct Beat {
     epoch: i32,
 }
 
-impl Beat {
+impl HeartbeatTask {
     async fn run(mut self, sender: watch::Sender<Share>) {
         let env = self.cluster.env().clone();
-        let mut pause = PAUSE_MIN;
+        // Heartbeats since the member joined. They are frequent until it has partitions.
+        let mut attempt = 0_u32;
         loop {
-            match self.beat().await {
+            attempt = attempt.saturating_add(1);
+            let pause = match self.beat().await {
                 Ok(beat) => {
                     let interval = u64::try_from(beat.heartbeat_interval_ms).unwrap_or_default();
                     let interval = Duration::from_millis(interval).max(PAUSE_MIN);
@@ -99,7 +102,12 @@ impl Beat {
                         sender.send_modify(|share| share.assigned = assigned.collect());
                     }
                     let is_idle = sender.borrow().assigned.is_empty();
-                    pause = if is_idle { (pause * 2).min(interval) } else { interval };
+                    if is_idle {
+                        Backoff::delay(PAUSE_MIN, interval, attempt, env.random())
+                    } else {
+                        attempt = u32::MAX;
+                        interval
+                    }
                 }
                 Err(Error::Refused {
                     code: ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch,
@@ -107,7 +115,8 @@ impl Beat {
                 }) => {
                     self.epoch = JOINING;
                     sender.send_modify(|share| share.assigned.clear());
-                    pause = PAUSE_MIN;
+                    attempt = 0;
+                    PAUSE_MIN
                 }
                 Err(Error::Refused { code, message }) if !code.is_retriable() => {
                     let refused = Some((code.code(), Some(Str::copy_from(&message))));
@@ -116,9 +125,9 @@ impl Beat {
                 }
                 Err(error) => {
                     tracing::debug!("heartbeat: {error}");
-                    pause = (pause * 2).min(Duration::from_secs(1));
+                    Backoff::delay(PAUSE_MIN, Duration::from_secs(1), attempt, env.random())
                 }
-            }
+            };
             env.sleep(pause).await;
         }
     }

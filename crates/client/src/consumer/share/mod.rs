@@ -19,12 +19,13 @@ use super::config::ConsumerConfig;
 use super::offsets::TopicPartition;
 use super::record::ConsumedRecord;
 use super::topics::Topics;
+use crate::CallFuture;
 use crate::cluster::Cluster;
 use crate::error::{Error, check};
 use acknowledgements::Waiting;
 use answer::Answer;
 use member::Member;
-use session::{Asker, Partitions, Session};
+use session::{Partitions, Session, SessionMember};
 
 /// The maximum number of results that are kept for the caller. Older ones are dropped.
 const RESULTS_MAX: usize = 10_000;
@@ -96,48 +97,50 @@ impl ShareConsumer {
         self.member = Some(Member::join(&self.cluster, &self.group_id, topics));
     }
 
-    /// Waits for records, for at most `patience`. Also returns when there are new results for
+    /// Waits for records, for at most `timeout`. Also returns when there are new results for
     /// [`take_acknowledged`](Self::take_acknowledged).
     ///
     /// # Errors
     /// Only permanent errors: the group refuses the member, or records are invalid.
-    pub async fn poll(&mut self, patience: Duration) -> Result<Vec<ConsumedRecord>, Error> {
-        self.accept_given();
-        let env = self.cluster.env().clone();
-        let deadline = env.now() + patience;
-        loop {
-            let wanted =
-                Box::pin(self.topics.refresh(&self.cluster, &self.config, &self.subscription));
-            wanted.await?;
-            if let Some(member) = &self.member
-                && let Some((code, message)) = &member.share.borrow().refused
-            {
-                check(*code, message.as_deref())?;
-            }
-            if !self.ready.is_empty() {
-                return Ok(self.give_out());
-            }
-            if !self.results.is_empty() || env.now() >= deadline {
-                return Ok(Vec::new());
-            }
-            Box::pin(self.ask_leaders()).await;
-            let wake = self.topics.due().map_or(deadline, |due| due.min(deadline));
-            let Some(member) = &mut self.member else {
-                env.sleep_until(wake).await;
-                continue;
-            };
-            tokio::select! {
-                biased;
-                answer = self.answers.1.recv() => {
-                    if let Some(answer) = answer {
-                        self.take_answer(answer)?;
-                    }
+    pub fn poll(&mut self, timeout: Duration) -> CallFuture<'_, Vec<ConsumedRecord>> {
+        Box::pin(async move {
+            self.accept_given();
+            let env = self.cluster.env().clone();
+            let deadline = env.now() + timeout;
+            loop {
+                let wanted =
+                    Box::pin(self.topics.refresh(&self.cluster, &self.config, &self.subscription));
+                wanted.await?;
+                if let Some(member) = &self.member
+                    && let Some((code, message)) = &member.share.borrow().refused
+                {
+                    check(*code, message.as_deref())?;
                 }
-                // If the heartbeats have ended, the check above returns the reason.
-                Ok(()) = member.share.changed() => {}
-                () = env.sleep_until(wake) => {}
+                if !self.ready.is_empty() {
+                    return Ok(self.give_out());
+                }
+                if !self.results.is_empty() || env.now() >= deadline {
+                    return Ok(Vec::new());
+                }
+                Box::pin(self.ask_leaders()).await;
+                let wake = self.topics.due().map_or(deadline, |due| due.min(deadline));
+                let Some(member) = &mut self.member else {
+                    env.sleep_until(wake).await;
+                    continue;
+                };
+                tokio::select! {
+                    biased;
+                    answer = self.answers.1.recv() => {
+                        if let Some(answer) = answer {
+                            self.take_answer(answer)?;
+                        }
+                    }
+                    // If the heartbeats have ended, the check above returns the reason.
+                    Ok(()) = member.share.changed() => {}
+                    () = env.sleep_until(wake) => {}
+                }
             }
-        }
+        })
     }
 
     fn give_out(&mut self) -> Vec<ConsumedRecord> {
@@ -179,21 +182,25 @@ impl ShareConsumer {
     ///
     /// # Errors
     /// Records that arrived in the meantime are invalid.
-    pub async fn commit(&mut self) -> Result<(), Error> {
-        self.accept_given();
-        Box::pin(self.settle(false)).await
+    pub fn commit(&mut self) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            self.accept_given();
+            Box::pin(self.settle(false)).await
+        })
     }
 
     /// Sends the acknowledgements, releases all other records, and leaves the group.
     ///
     /// # Errors
     /// The coordinator cannot be reached.
-    pub async fn close(&mut self) -> Result<(), Error> {
-        let settled = Box::pin(self.settle(true)).await;
-        if let Some(member) = self.member.take() {
-            member.leave().await?;
-        }
-        settled
+    pub fn close(&mut self) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let settled = Box::pin(self.settle(true)).await;
+            if let Some(member) = self.member.take() {
+                member.leave().await?;
+            }
+            settled
+        })
     }
 
     async fn settle(&mut self, is_last: bool) -> Result<(), Error> {
@@ -220,9 +227,9 @@ impl ShareConsumer {
         Ok(())
     }
 
-    fn asker(&self) -> Option<Asker> {
+    fn asker(&self) -> Option<SessionMember> {
         let member_id = self.member.as_ref()?.id.clone();
-        Some(Asker { group_id: self.group_id.clone(), member_id })
+        Some(SessionMember { group_id: self.group_id.clone(), member_id })
     }
 
     /// Returns the ids of topics by name.
@@ -296,7 +303,7 @@ impl ShareConsumer {
             let request = session.fetch(&asker, &self.config, &wanted, (&sent, &ids));
             session.is_waiting = true;
             let timeout = self.cluster.config().request_timeout + self.config.fetch_wait_max;
-            let question = answer::Question { leader, sent, request, timeout };
+            let question = answer::LeaderRequest { leader, sent, request, timeout };
             let (sender, connection) = (self.answers.0.clone(), session.connection.clone());
             let ask = question.ask(connection, sender);
             drop(self.cluster.env().spawn("share fetch", Box::pin(ask)));

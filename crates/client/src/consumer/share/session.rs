@@ -35,7 +35,7 @@ pub(super) struct Session {
 
 /// The group and the member of a request.
 #[derive(Debug, Clone)]
-pub(super) struct Asker {
+pub(super) struct SessionMember {
     pub(super) group_id: Str,
     pub(super) member_id: Str,
 }
@@ -58,7 +58,7 @@ impl Session {
     /// Returns a request that fetches `wanted` and contains acknowledgements.
     pub(super) fn fetch(
         &mut self,
-        asker: &Asker,
+        asker: &SessionMember,
         config: &ConsumerConfig,
         wanted: &Partitions,
         (acknowledged, ids): (&Waiting, &BTreeMap<Str, Uuid>),
@@ -118,7 +118,7 @@ impl Session {
     /// other members get the records that were not acknowledged.
     pub(super) fn acknowledge(
         &self,
-        asker: &Asker,
+        asker: &SessionMember,
         (acknowledged, ids): (&Waiting, &BTreeMap<Str, Uuid>),
         is_last: bool,
     ) -> ShareAcknowledgeRequest {
