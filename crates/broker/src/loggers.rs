@@ -76,6 +76,16 @@ pub trait LogOutput: Send + Sync + fmt::Debug {
     /// The names of all loggers except [`ROOT`].
     fn names(&self) -> BTreeSet<String>;
 
+    /// The loggers that a name stands for: it may be an old one, or cover several.
+    fn resolve(&self, name: &str) -> Vec<String> {
+        vec![name.to_owned()]
+    }
+
+    /// The name that a logger had before its module moved.
+    fn old_name(&self, _name: &str) -> Option<String> {
+        None
+    }
+
     /// Puts levels in force.
     fn set_levels(&self, levels: &LogLevels);
 }
@@ -120,13 +130,14 @@ impl Loggers {
     /// Sets the level of a logger and of all below it, as Kafka Connect does. Returns their names;
     /// none if there is no such logger.
     pub fn set_below(&self, name: &str, level: LogLevel) -> BTreeSet<String> {
+        let targets = self.output.resolve(name);
         let is_below = |other: &str| {
-            let below = other.strip_prefix(name);
-            name == ROOT || below.is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
+            let other = self.current_name(other);
+            let mut below = targets.iter().filter_map(|target| other.strip_prefix(target));
+            name == ROOT || below.any(|rest| rest.is_empty() || rest.starts_with("::"))
         };
         let mut levels = self.levels();
-        let mut names = self.output.names();
-        names.extend(levels.own.keys().cloned());
+        let mut names = self.names(&levels);
         names.insert(ROOT.to_owned());
         names.retain(|other| is_below(other));
         if names.is_empty() {
@@ -135,7 +146,7 @@ impl Loggers {
         levels.own.retain(|other, _| !is_below(other));
         match name {
             ROOT => levels.root = level,
-            _ => drop(levels.own.insert(name.to_owned(), level)),
+            _ => levels.own.extend(targets.into_iter().map(|target| (target, level))),
         }
         self.output.set_levels(&levels);
         drop(levels);
@@ -146,10 +157,10 @@ impl Loggers {
     /// All loggers and the levels that hold for them.
     pub fn describe(&self) -> BTreeMap<String, LogLevel> {
         let levels = self.levels();
-        let names = self.output.names().into_iter().chain(levels.own.keys().cloned());
+        let names = self.names(&levels).into_iter();
         let mut described: BTreeMap<String, LogLevel> = names
             .map(|name| {
-                let level = levels.of(&name);
+                let level = levels.of(&self.current_name(&name));
                 (name, level)
             })
             .collect();
@@ -163,10 +174,8 @@ impl Loggers {
         changes: &[LevelChange<'_>],
         validate_only: bool,
     ) -> Result<(), Refused> {
-        let mut names = self.output.names();
         let mut levels = self.levels();
-        names.extend(levels.own.keys().cloned());
-        let altered = levels.altered(&names, changes)?;
+        let altered = levels.altered(&*self.output, &self.names(&levels), changes)?;
         if !validate_only {
             self.output.set_levels(&altered);
             *levels = altered;
@@ -181,6 +190,16 @@ impl Loggers {
             }
         }
         Ok(())
+    }
+
+    /// All loggers except [`ROOT`], under their current and their old names.
+    fn names(&self, levels: &LogLevels) -> BTreeSet<String> {
+        let current = self.output.names().into_iter().chain(levels.own.keys().cloned());
+        current.flat_map(|name| self.output.old_name(&name).into_iter().chain([name])).collect()
+    }
+
+    fn current_name(&self, name: &str) -> String {
+        self.output.resolve(name).into_iter().next().unwrap_or_default()
     }
 
     fn levels(&self) -> MutexGuard<'_, LogLevels> {
@@ -206,6 +225,7 @@ impl LogLevels {
     /// The levels after changes to the loggers `names` and [`ROOT`].
     fn altered(
         &self,
+        output: &dyn LogOutput,
         names: &BTreeSet<String>,
         changes: &[LevelChange<'_>],
     ) -> Result<Self, Refused> {
@@ -222,7 +242,9 @@ impl LogLevels {
                         LogLevel::asked_for(value).ok_or_else(|| not_a_level(name, value))?;
                     match name {
                         ROOT => altered.root = level,
-                        _ => drop(altered.own.insert(name.to_owned(), level)),
+                        _ => altered
+                            .own
+                            .extend(output.resolve(name).into_iter().map(|it| (it, level))),
                     }
                 }
                 Some(Operation::Delete) => {
@@ -232,7 +254,8 @@ impl LogLevels {
                             "Removing the log level of the {ROOT} logger is not allowed"
                         )));
                     }
-                    altered.own.remove(name);
+                    let targets = output.resolve(name);
+                    altered.own.retain(|logger, _| !targets.contains(logger));
                 }
                 Some(Operation::Append) => return Err(not_allowed("APPEND operation")),
                 Some(Operation::Subtract) => return Err(not_allowed("SUBTRACT operation")),
@@ -355,6 +378,40 @@ mod tests {
         loggers.alter(&[set("net", "DEBUG")], true).unwrap();
         assert_eq!(shown(&loggers), "log=INFO log::roll=INFO net=INFO root=INFO");
         assert_eq!(*output.0.lock().unwrap(), None);
+    }
+
+    /// `old` was renamed to `new`, and `part` was split from it.
+    #[derive(Debug)]
+    struct Renamed;
+
+    impl LogOutput for Renamed {
+        fn names(&self) -> BTreeSet<String> {
+            ["new", "part"].map(str::to_owned).into()
+        }
+
+        fn resolve(&self, name: &str) -> Vec<String> {
+            if name == "old" { vec!["new".into(), "part".into()] } else { vec![name.into()] }
+        }
+
+        fn old_name(&self, name: &str) -> Option<String> {
+            (name == "new").then(|| "old".into())
+        }
+
+        fn set_levels(&self, _: &LogLevels) {}
+    }
+
+    #[test]
+    fn an_old_name_reads_and_sets_the_current_loggers() {
+        let levels = LogLevels { root: LogLevel::Info, own: BTreeMap::new() };
+        let loggers = Loggers::new(Arc::new(Renamed), levels);
+        loggers.alter(&[set("old", "DEBUG")], false).unwrap();
+        assert_eq!(shown(&loggers), "new=DEBUG old=DEBUG part=DEBUG root=INFO");
+        loggers.alter(&[set("new", "WARN")], false).unwrap();
+        assert_eq!(shown(&loggers), "new=WARN old=WARN part=DEBUG root=INFO");
+        loggers.alter(&[("old", Some(Operation::Delete), "")], false).unwrap();
+        assert_eq!(shown(&loggers), "new=INFO old=INFO part=INFO root=INFO");
+        assert_eq!(loggers.set_below("old", LogLevel::Trace).len(), 3);
+        assert_eq!(shown(&loggers), "new=TRACE old=TRACE part=TRACE root=INFO");
     }
 
     #[test]

@@ -1,10 +1,13 @@
 //! Log lines go to stderr, through a filter that may be changed while the node runs.
 
+pub(crate) mod names;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use broker::{LogLevel, LogLevels, LogOutput, Loggers};
+use names::CRATES;
 use node::StartError;
 use tracing::subscriber::Interest;
 use tracing::{Metadata, Subscriber};
@@ -13,45 +16,6 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
 use crate::launch::start::LogFormat;
-
-/// The crates of this program that write log lines. Their modules become known as they do.
-const CRATES: &[&str] = &[
-    "broker",
-    "cdc",
-    "cli",
-    "client",
-    "connect",
-    "console",
-    "controller",
-    "coordination",
-    "env",
-    "folders",
-    "jdbc",
-    "kerberos",
-    "log",
-    "mongodb",
-    "moves",
-    "net",
-    "ottla",
-    "peers",
-    "programs",
-    "quorum_node",
-    "rabbitmq",
-    "registry",
-    "remote",
-    "replication",
-    "requests",
-    "rest",
-    "sink_cassandra",
-    "sink_clickhouse",
-    "sink_http",
-    "sink_redis",
-    "sink_s3",
-    "sinks",
-    "syslog",
-    "tls",
-    "web",
-];
 
 /// What is logged when nothing is said.
 const DEFAULT_FILTER: &str = "info";
@@ -123,27 +87,59 @@ impl Filter {
             others: Vec::new(),
         };
         for directive in text.split(',').map(str::trim).filter(|directive| !directive.is_empty()) {
-            match directive.split_once('=') {
-                None if level(directive).is_some() => {
-                    filter.levels.root = level(directive).unwrap_or(LogLevel::Error);
-                }
-                Some((name, text)) if is_name(name) && level(text).is_some() => {
-                    let level = level(text).unwrap_or(LogLevel::Error);
-                    filter.levels.own.insert(name.to_owned(), level);
-                }
-                _ => filter.others.push(directive.to_owned()),
+            if let Some(level) = level(directive) {
+                filter.levels.root = level;
+                continue;
+            }
+            let (target, rest) =
+                directive.split_at(directive.find(['=', '[']).unwrap_or(directive.len()));
+            let loggers = names::resolve_prefix(target);
+            // In RUST_LOG, a target without a level enables all levels.
+            let text = if rest.is_empty() { Some("trace") } else { rest.strip_prefix('=') };
+            match text.and_then(level).filter(|_| is_name(target)) {
+                Some(level) => filter.set(loggers, level),
+                None => filter.others.extend(loggers.iter().map(|name| format!("{name}{rest}"))),
             }
         }
         filter
     }
 
+    /// Sets the level of the loggers that one name stands for. A logger that is only covered by it
+    /// keeps a level of its own, so `node=warn,ottla=debug` means the same in either order.
+    fn set(&mut self, loggers: Vec<String>, level: LogLevel) {
+        let mut loggers = loggers.into_iter();
+        self.levels.own.extend(loggers.next().map(|named| (named, level)));
+        for covered in loggers {
+            self.levels.own.entry(covered).or_insert(level);
+        }
+    }
+
     /// The filter with other levels.
     fn env_filter(&self, levels: &LogLevels) -> EnvFilter {
         let root = [directive(levels.root).to_owned()].into_iter();
-        let own = levels.own.iter().map(|(name, level)| format!("{name}={}", directive(*level)));
+        let own = with_crate_boundaries(levels);
+        let own = own.iter().map(|(name, level)| format!("{name}={}", directive(*level)));
         let all: Vec<String> = root.chain(own).chain(self.others.iter().cloned()).collect();
         EnvFilter::new(all.join(","))
     }
+}
+
+/// [`EnvFilter`] matches targets by string prefix, so `connect=debug` would also select
+/// `connector_cdc`. This gives such crates the level that they have without that directive.
+fn with_crate_boundaries(levels: &LogLevels) -> BTreeMap<&str, LogLevel> {
+    let mut own: BTreeMap<&str, LogLevel> =
+        levels.own.iter().map(|(name, level)| (name.as_str(), *level)).collect();
+    for name in CRATES {
+        // From the longest to the shortest.
+        let prefixes = levels.own.iter().rev().filter(|(prefix, _)| name.starts_with(*prefix));
+        let (crates, partial): (Vec<_>, Vec<_>) =
+            prefixes.partition(|(prefix, _)| CRATES.contains(&prefix.as_str()));
+        if !crates.is_empty() {
+            let level = partial.first().map_or(levels.root, |(_, level)| **level);
+            own.entry(name).or_insert(level);
+        }
+    }
+    own
 }
 
 fn is_name(text: &str) -> bool {
@@ -187,9 +183,17 @@ impl LogOutput for Output {
         crates.chain(self.seen.lock().iter().map(|name| (*name).to_owned())).collect()
     }
 
+    fn resolve(&self, name: &str) -> Vec<String> {
+        names::resolve(name)
+    }
+
+    fn old_name(&self, name: &str) -> Option<String> {
+        names::old_name(name)
+    }
+
     fn set_levels(&self, levels: &LogLevels) {
         if let Err(error) = self.handle.reload(self.filter.env_filter(levels)) {
-            tracing::error!("log levels cannot be changed: {error}");
+            tracing::error!("failed to change log levels: {error}");
         }
     }
 }
@@ -258,15 +262,44 @@ mod tests {
         assert_eq!(Filter::parse("INFO").levels.root, LogLevel::Info);
     }
 
-    #[test]
-    fn every_crate_above_the_machines_is_known_by_its_name() {
-        let layers = include_str!("../../../../layers.txt");
-        let from_engines = layers.split("layer engines").nth(1).unwrap();
-        // What stands beside the program is not part of it.
-        let program = from_engines.split("layer development").next().unwrap();
-        let crates = program.lines().skip(1).filter(|line| line.starts_with("    "));
-        for name in crates.map(|line| line.split_whitespace().next().unwrap().replace('-', "_")) {
-            assert!(CRATES.contains(&name.as_str()), "{name} is not among the loggers");
+    /// The targets whose debug events pass a filter.
+    fn at_debug(text: &str) -> String {
+        let filter = Filter::parse(text);
+        let subscriber = tracing_subscriber::registry().with(filter.env_filter(&filter.levels));
+        macro_rules! enabled {
+            ($($target:literal),*) => {
+                [$(tracing::enabled!(target: $target, tracing::Level::DEBUG).then_some($target)),*]
+            };
         }
+        let enabled = tracing::subscriber::with_default(subscriber, || {
+            enabled!(
+                "ottla::launch::start",
+                "node::metadata_listener",
+                "connect::task",
+                "connector_cdc::postgres",
+                "connector_http::task"
+            )
+        });
+        enabled.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn filters_take_old_names_and_respect_crate_boundaries() {
+        for (filter, expected) in [
+            ("info", ""),
+            ("ottla=debug", "ottla::launch::start node::metadata_listener"),
+            ("ottla=debug,ottla::follower=warn", "ottla::launch::start"),
+            ("node=warn,ottla=debug", "ottla::launch::start"),
+            ("ottla=debug,node=warn", "ottla::launch::start"),
+            ("ottla::start=debug", "ottla::launch::start"),
+            ("cdc", "connector_cdc::postgres"),
+            ("sink_http=debug", "connector_http::task"),
+            ("sink=debug", "connector_http::task"),
+            ("info,connect=debug", "connect::task"),
+            ("connect=off,connector=debug", "connector_cdc::postgres connector_http::task"),
+        ] {
+            assert_eq!(at_debug(filter), expected, "{filter}");
+        }
+        assert_eq!(Filter::parse("cdc[table]=trace").others, ["connector_cdc[table]=trace"]);
     }
 }

@@ -5,20 +5,22 @@ use std::sync::Arc;
 
 use broker::{LogLevel, Loggers};
 
+use crate::launch::logging::names::old_name;
+
 /// Names of Java's packages that people use with Kafka Connect, and what does their work here. Longer
 /// names come first.
 const PACKAGES: [(&str, &str); 14] = [
-    ("com.clickhouse.kafka.connect", "sink_clickhouse"),
-    ("com.datastax.oss.kafka.sink", "sink_cassandra"),
-    ("com.mongodb.kafka.connect", "mongodb"),
-    ("io.aiven.connect.jdbc", "jdbc"),
-    ("io.aiven.kafka.connect.s3", "sink_s3"),
-    ("io.confluent.connect.jdbc", "jdbc"),
-    ("io.confluent.connect.rabbitmq", "rabbitmq"),
-    ("io.confluent.connect.s3", "sink_s3"),
-    ("io.confluent.connect.syslog", "syslog"),
-    ("io.debezium.connector.jdbc", "jdbc"),
-    ("io.debezium", "cdc"),
+    ("com.clickhouse.kafka.connect", "connector_clickhouse"),
+    ("com.datastax.oss.kafka.sink", "connector_cassandra"),
+    ("com.mongodb.kafka.connect", "connector_mongodb"),
+    ("io.aiven.connect.jdbc", "connector_jdbc"),
+    ("io.aiven.kafka.connect.s3", "connector_s3"),
+    ("io.confluent.connect.jdbc", "connector_jdbc"),
+    ("io.confluent.connect.rabbitmq", "connector_rabbitmq"),
+    ("io.confluent.connect.s3", "connector_s3"),
+    ("io.confluent.connect.syslog", "connector_syslog"),
+    ("io.debezium.connector.jdbc", "connector_jdbc"),
+    ("io.debezium", "connector_cdc"),
     ("org.apache.kafka.clients", "client"),
     ("org.apache.kafka.connect", "connect"),
     ("org.apache.kafka", "client"),
@@ -51,7 +53,10 @@ impl connect::Loggers for ConnectLoggers {
     fn levels(&self) -> BTreeMap<String, String> {
         let levels = self.0.in_force();
         let root = (broker::ROOT_LOGGER.to_owned(), levels.root);
-        let all = levels.own.into_iter().chain([root]);
+        let own = levels.own.into_iter().flat_map(|(name, level)| {
+            old_name(&name).into_iter().chain([name]).map(move |name| (name, level))
+        });
+        let all = own.chain([root]);
         all.map(|(name, level)| (name, level.name().to_owned())).collect()
     }
 
@@ -67,8 +72,8 @@ mod tests {
     #[test]
     fn packages_of_java_mean_what_does_their_work() {
         for (name, logger) in [
-            ("io.debezium.connector.postgresql", "cdc"),
-            ("io.debezium.connector.jdbc.JdbcSinkTask", "jdbc"),
+            ("io.debezium.connector.postgresql", "connector_cdc"),
+            ("io.debezium.connector.jdbc.JdbcSinkTask", "connector_jdbc"),
             ("org.apache.kafka.connect.runtime.WorkerSinkTask", "connect"),
             ("org.apache.kafka.connectors", "client"),
             ("cdc::postgres", "cdc::postgres"),
