@@ -25,10 +25,10 @@ async def use(server, mode, may_change):
         groups = await ask("list_groups", search="statistics")
         assert [group["id"] for group in groups["groups"]] == ["statistics"], groups
         why = (await ask("explain_lag", group="statistics"))["reason"]["text"]
-        assert "Nobody reads: the group has no members" in why, why
+        assert "The group has no active members" in why, why
         found = await ask("read_records", topic="orders", search="9007199254741000", limit=1)
         assert "9007199254741000" in found["records"][0]["value"]["text"], found
-        assert "no group nobody" in await ask("explain_lag", group="nobody")
+        assert "Group nobody does not exist" in await ask("explain_lag", group="nobody")
         if may_change:
             await ask("create_topic", name=f"made-{mode}")
             assert (await ask("describe_topic", topic=f"made-{mode}"))["topic"]["partitions"] > 0

@@ -17,7 +17,7 @@ const seen = (page, text) => page.getByText(text).filter({ visible: true }).firs
 const tasks = {
   "why is a group late": async (page, hand) => {
     await hand.click("link", /group statistics/);
-    await seen(page, /records behind in .* Nobody reads: the group has no members/);
+    await seen(page, /records behind in .* The group has no active members/);
     await look(page, "group");
   },
   "read one record of yesterday 14:00": async (page, hand) => {
@@ -185,7 +185,7 @@ const tasks = {
 };
 
 const screens = {
-  overview: ["/", /need you|deserve|All is well/],
+  overview: ["/", /needs? attention|is available, with|All is well/],
   flow: ["/flow", isOttla ? "shop" : "unknown"],
   topics: ["/topics", "orders"],
   "topics-internal": ["/topics?internal=1&q=__consumer", "__consumer_offsets"],
@@ -204,7 +204,7 @@ const screens = {
   alerts: ["/alerts", /1 receiver will hear/],
   assistants: ["/access/assistants", "They may change"],
   nothing: ["/no/such/page", "does not exist"],
-  unknown: ["/topics/no-such-topic", "There is no topic no-such-topic"],
+  unknown: ["/topics/no-such-topic", "Topic no-such-topic does not exist"],
 };
 
 let failed = 0;

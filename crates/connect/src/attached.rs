@@ -9,13 +9,13 @@ use web::url::{Query, encode, segments};
 use web::{Answering, Body, Handler, HeaderMap, Method, Request, Response};
 
 use crate::api::JSON;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::rest_address::RestAddress;
 
 /// How long an attached cluster may take to say what it has. Until then nobody sees the own list.
 const LIST_MAX: Duration = Duration::from_secs(5);
 /// How long it may take to answer anything else.
-const ANSWER_MAX: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// A longer request is refused.
 const BODY_BYTES_MAX: usize = 4 << 20;
 
@@ -38,7 +38,7 @@ impl Attached {
         Arc::new(Self { env: env.clone(), own, others: others.into() })
     }
 
-    async fn serve(&self, request: Request) -> Result<Response, Refusal> {
+    async fn serve(&self, request: Request) -> Result<Response, ApiError> {
         let query = Query::read(&request.query).unwrap_or_default();
         if query.get("attached") == Some("false") {
             return Ok(self.own.answer(request).await);
@@ -85,7 +85,7 @@ impl Attached {
                     Ok(reply) if reply.status == 200 => serde_json::from_slice(&reply.body).ok(),
                     Ok(_) => None,
                     Err(error) => {
-                        tracing::warn!("an attached Kafka Connect does not answer: {error}");
+                        tracing::warn!("an attached Kafka Connect cluster is unavailable: {error}");
                         None
                     }
                 }
@@ -99,11 +99,11 @@ impl Attached {
         answers
     }
 
-    async fn list(&self, request: Request) -> Result<Response, Refusal> {
+    async fn list(&self, request: Request) -> Result<Response, ApiError> {
         let mark = if request.query.is_empty() { "" } else { "?" };
         let target = format!("/connectors{mark}{}", request.query);
         let own = self.own.answer(request).await;
-        let Body::Whole(text) = &own.body else { return Ok(own) };
+        let Body::Full(text) = &own.body else { return Ok(own) };
         let Ok(mut all) = serde_json::from_slice::<Value>(text) else { return Ok(own) };
         for (_, answer) in self.ask_all(&target).await {
             match (&mut all, answer) {
@@ -124,7 +124,7 @@ impl Attached {
     }
 
     /// Creates a connector here, unless an attached cluster has one of this name.
-    async fn create(&self, request: Request) -> Result<Response, Refusal> {
+    async fn create(&self, request: Request) -> Result<Response, ApiError> {
         let Request { method, path, query, headers, body } = request;
         let body = read(body).await?;
         let value = serde_json::from_slice::<Value>(&body).unwrap_or_default();
@@ -133,28 +133,28 @@ impl Attached {
             && let Some(other) = self.home(name).await
         {
             let text = format!("Connector {name} already exists, in {}", other.url());
-            return Err(Refusal::new(409, text));
+            return Err(ApiError::new(409, text));
         }
         Ok(self.own.answer(Request { method, path, query, headers, body: body.into() }).await)
     }
 
-    async fn pass_on(&self, other: &RestAddress, request: Request) -> Result<Response, Refusal> {
+    async fn pass_on(&self, other: &RestAddress, request: Request) -> Result<Response, ApiError> {
         let mark = if request.query.is_empty() { "" } else { "?" };
         let target = format!("{}{mark}{}", request.path, request.query);
         let body = read(request.body).await?;
-        let reply = other.ask(&self.env, (request.method, target), body, ANSWER_MAX).await;
-        let reply = reply.map_err(|error| Refusal::new(502, error))?;
+        let reply = other.ask(&self.env, (request.method, target), body, REQUEST_TIMEOUT).await;
+        let reply = reply.map_err(|error| ApiError::new(502, error))?;
         let mut response = Response::new(reply.status, JSON, reply.body);
-        if matches!(&response.body, Body::Whole(bytes) if bytes.is_empty()) {
+        if matches!(&response.body, Body::Full(bytes) if bytes.is_empty()) {
             response.headers.remove(web::header::CONTENT_TYPE);
         }
         Ok(response)
     }
 }
 
-async fn read(body: web::RequestBody) -> Result<bytes::Bytes, Refusal> {
+async fn read(body: web::RequestBody) -> Result<bytes::Bytes, ApiError> {
     let read = body.read(BODY_BYTES_MAX).await;
-    read.map_err(|error| Refusal::new(error.status(), error.to_string()))
+    read.map_err(|error| ApiError::new(error.status(), error.to_string()))
 }
 
 impl Handler for Attached {

@@ -71,10 +71,7 @@ impl<'a> ClientSettings<'a> {
         let found = words.iter().find(|(word, _)| word.eq_ignore_ascii_case(text));
         found.map(|(_, value)| *value).ok_or_else(|| {
             let words: Vec<&str> = words.iter().map(|(word, _)| *word).collect();
-            SettingError::new(
-                name,
-                format!("is {text:?}; it has to be one of {}", words.join(", ")),
-            )
+            SettingError::new(name, format!("is {text:?}; expected one of {}", words.join(", ")))
         })
     }
 

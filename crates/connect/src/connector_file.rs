@@ -37,7 +37,10 @@ impl ConnectorFile {
         }
         let settings: Properties = if is_json {
             serde_json::from_slice(content).map_err(|error| {
-                format!("this is neither {{\"name\": …, \"config\": {{…}}}} nor an object of texts: {error}")
+                format!(
+                    "expected {{\"name\": …, \"config\": {{…}}}} or a JSON object of strings: \
+                     {error}"
+                )
             })?
         } else {
             let properties =

@@ -18,61 +18,59 @@ pub(crate) const NAME: Setting =
         .display_name("Connector name");
 pub(crate) const CLASS: Setting = Setting::string(
     "connector.class",
-    "The class of the connector, or its simple name, with or without \"Connector\" at its end.",
+    "The connector class, or its simple name with or without the \"Connector\" suffix.",
 )
 .importance(Importance::High)
 .group(COMMON)
 .width(Width::Long)
 .display_name("Connector class");
 pub(crate) const TASKS_MAX: Setting =
-    Setting::int("tasks.max", "The most tasks among which the connector shares its work.")
+    Setting::int("tasks.max", "Maximum number of tasks for this connector.")
         .default("1")
         .between(1, 10_000)
         .importance(Importance::High)
         .group(COMMON)
         .width(Width::Short)
         .display_name("Tasks max");
-const TASKS_MAX_ENFORCE: Setting =
-    Setting::boolean("tasks.max.enforce", "Connectors never have more tasks than tasks.max here.")
-        .default("true")
+const TASKS_MAX_ENFORCE: Setting = Setting::boolean(
+    "tasks.max.enforce",
+    "Accepted for compatibility: tasks.max is always enforced.",
+)
+.default("true")
+.importance(Importance::Low)
+.group(COMMON)
+.width(Width::Short)
+.display_name("Enforce tasks max");
+pub(crate) const KEY_CONVERTER: Setting =
+    Setting::class("key.converter", "Converter for record keys. Defaults to the worker's.")
+        .or_nothing()
         .importance(Importance::Low)
         .group(COMMON)
         .width(Width::Short)
-        .display_name("Enforce tasks max");
-pub(crate) const KEY_CONVERTER: Setting = Setting::class(
-    "key.converter",
-    "How keys become bytes; the worker's setting if it is missing.",
-)
-.or_nothing()
-.importance(Importance::Low)
-.group(COMMON)
-.width(Width::Short)
-.display_name("Key converter class");
-pub(crate) const VALUE_CONVERTER: Setting = Setting::class(
-    "value.converter",
-    "How values become bytes; the worker's setting if it is missing.",
-)
-.or_nothing()
-.importance(Importance::Low)
-.group(COMMON)
-.width(Width::Short)
-.display_name("Value converter class");
-pub(crate) const HEADER_CONVERTER: Setting = Setting::class(
-    "header.converter",
-    "How headers become bytes; the worker's setting if it is missing.",
-)
-.or_nothing()
-.importance(Importance::Low)
-.group(COMMON)
-.width(Width::Short)
-.display_name("Header converter class");
-pub(crate) const TRANSFORMS: Setting =
-    Setting::list("transforms", "Aliases of the transforms, in the order in which they apply.")
-        .default("")
+        .display_name("Key converter class");
+pub(crate) const VALUE_CONVERTER: Setting =
+    Setting::class("value.converter", "Converter for record values. Defaults to the worker's.")
+        .or_nothing()
         .importance(Importance::Low)
-        .group(TRANSFORMS_GROUP)
-        .width(Width::Long)
-        .display_name("Transforms");
+        .group(COMMON)
+        .width(Width::Short)
+        .display_name("Value converter class");
+pub(crate) const HEADER_CONVERTER: Setting =
+    Setting::class("header.converter", "Converter for record headers. Defaults to the worker's.")
+        .or_nothing()
+        .importance(Importance::Low)
+        .group(COMMON)
+        .width(Width::Short)
+        .display_name("Header converter class");
+pub(crate) const TRANSFORMS: Setting = Setting::list(
+    "transforms",
+    "Aliases of the transforms (SMTs), in the order in which they are applied.",
+)
+.default("")
+.importance(Importance::Low)
+.group(TRANSFORMS_GROUP)
+.width(Width::Long)
+.display_name("Transforms");
 pub(crate) const PREDICATES: Setting =
     Setting::list("predicates", "Aliases of the predicates that transforms use.")
         .default("")
@@ -82,7 +80,8 @@ pub(crate) const PREDICATES: Setting =
         .display_name("Predicates");
 const RELOAD: Setting = Setting::string(
     "config.action.reload",
-    "Secrets from files are read when a task starts; restart the connector after a change.",
+    "Secrets from config providers are read when a task starts; restart the connector after \
+     changing one.",
 )
 .default("restart")
 .one_of(&["none", "restart"])
@@ -91,19 +90,20 @@ const RELOAD: Setting = Setting::string(
 .display_name("Reload Action");
 pub(crate) const RETRY_TIMEOUT: Setting = Setting::long(
     "errors.retry.timeout",
-    "How long a failed operation is tried again, in milliseconds; -1 for ever.",
+    "How long a failed operation is retried, in milliseconds; -1 retries forever.",
 )
 .default("0")
 .group(ERRORS)
 .display_name("Retry Timeout for Errors");
 pub(crate) const RETRY_DELAY_MAX: Setting =
-    Setting::long("errors.retry.delay.max.ms", "The longest pause between two tries.")
+    Setting::long("errors.retry.delay.max.ms", "Maximum delay between retries, in milliseconds.")
         .default("60000")
         .group(ERRORS)
         .display_name("Maximum Delay Between Retries for Errors");
 pub(crate) const TOLERANCE: Setting = Setting::string(
     "errors.tolerance",
-    "What a record that cannot be converted does: none fails the task, all leaves it out.",
+    "What happens when a record cannot be converted or transformed: none fails the task, all \
+     skips the record.",
 )
 .default("none")
 .one_of(&["none", "all"])
@@ -111,14 +111,14 @@ pub(crate) const TOLERANCE: Setting = Setting::string(
 .width(Width::Short)
 .display_name("Error Tolerance");
 pub(crate) const LOG_ERRORS: Setting =
-    Setting::boolean("errors.log.enable", "Errors that are tolerated are logged, too.")
+    Setting::boolean("errors.log.enable", "Whether tolerated errors are logged.")
         .default("false")
         .group(ERRORS)
         .width(Width::Short)
         .display_name("Log Errors");
 pub(crate) const LOG_MESSAGES: Setting = Setting::boolean(
     "errors.log.include.messages",
-    "Logged errors say which record it was: topic, partition, offset and time.",
+    "Whether logged errors include the record's topic, partition, offset and timestamp.",
 )
 .default("false")
 .group(ERRORS)
@@ -126,7 +126,7 @@ pub(crate) const LOG_MESSAGES: Setting = Setting::boolean(
 .display_name("Log Error Details");
 
 pub(crate) const TOPICS: Setting =
-    Setting::list("topics", "The topics that are read; this or topics.regex.")
+    Setting::list("topics", "The topics to consume. Set this or topics.regex.")
         .default("")
         .importance(Importance::High)
         .group(COMMON)
@@ -134,7 +134,7 @@ pub(crate) const TOPICS: Setting =
         .display_name("Topics");
 pub(crate) const TOPICS_REGEX: Setting = Setting::string(
     "topics.regex",
-    "An expression that the names of topics have to match; this or topics.",
+    "A regular expression for the topics to consume. Set this or topics.",
 )
 .default("")
 .importance(Importance::High)
@@ -143,21 +143,21 @@ pub(crate) const TOPICS_REGEX: Setting = Setting::string(
 .display_name("Topics regex");
 pub(crate) const DEAD_LETTERS: Setting = Setting::string(
     "errors.deadletterqueue.topic.name",
-    "The topic for records that could not be written; none if it is empty.",
+    "The dead letter queue (DLQ) topic for failed records. Empty disables it.",
 )
 .default("")
 .group(ERRORS)
 .display_name("Dead Letter Queue Topic Name");
 pub(crate) const DEAD_LETTERS_FACTOR: Setting = Setting::short(
     "errors.deadletterqueue.topic.replication.factor",
-    "Replicas of that topic when it is created.",
+    "Replication factor of the dead letter queue topic, if it has to be created.",
 )
 .default("3")
 .group(ERRORS)
 .display_name("Dead Letter Queue Topic Replication Factor");
 pub(crate) const DEAD_LETTERS_HEADERS: Setting = Setting::boolean(
     "errors.deadletterqueue.context.headers.enable",
-    "Such records say in headers named __connect.errors. what was wrong.",
+    "Whether dead letter queue records get __connect.errors.* headers that describe the error.",
 )
 .default("false")
 .group(ERRORS)
@@ -165,7 +165,7 @@ pub(crate) const DEAD_LETTERS_HEADERS: Setting = Setting::boolean(
 
 pub(crate) const CREATION_GROUPS: Setting = Setting::list(
     "topic.creation.groups",
-    "Groups of topics with settings of their own, besides the default group.",
+    "Topic creation groups with their own topic configs, besides the default group.",
 )
 .default("")
 .importance(Importance::Low)
@@ -174,7 +174,7 @@ pub(crate) const CREATION_GROUPS: Setting = Setting::list(
 .display_name("Topic Creation Groups");
 pub(crate) const EXACTLY_ONCE_SUPPORT: Setting = Setting::string(
     "exactly.once.support",
-    "Whether the connector fails where it cannot write each record exactly once.",
+    "Whether the connector fails if it cannot provide exactly-once delivery.",
 )
 .default("requested")
 .one_of(&["requested", "required"])
@@ -183,7 +183,8 @@ pub(crate) const EXACTLY_ONCE_SUPPORT: Setting = Setting::string(
 .display_name("Exactly once support");
 pub(crate) const BOUNDARY: Setting = Setting::string(
     "transaction.boundary",
-    "When a transaction ends: with each poll, after an interval, or when the connector says so.",
+    "When a transaction is committed: after each poll, at an interval, or as the connector \
+     defines.",
 )
 .default("poll")
 .one_of(&["poll", "interval", "connector"])
@@ -192,7 +193,7 @@ pub(crate) const BOUNDARY: Setting = Setting::string(
 .display_name("Transaction Boundary");
 pub(crate) const BOUNDARY_INTERVAL: Setting = Setting::long(
     "transaction.boundary.interval.ms",
-    "The interval; the worker's offset.flush.interval.ms if it is missing.",
+    "The transaction commit interval. Defaults to the worker's offset.flush.interval.ms.",
 )
 .or_nothing()
 .between(0, i64::MAX)
@@ -202,7 +203,7 @@ pub(crate) const BOUNDARY_INTERVAL: Setting = Setting::long(
 .display_name("Transaction boundary interval");
 pub(crate) const OFFSETS_TOPIC: Setting = Setting::string(
     "offsets.storage.topic",
-    "A topic for this connector's offsets; that of the worker if it is missing.",
+    "A separate topic for this connector's offsets. Defaults to the worker's.",
 )
 .or_nothing()
 .importance(Importance::Low)

@@ -3,15 +3,15 @@
 /// An answer of the REST interface that is an error.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
-pub struct Refusal {
+pub struct ApiError {
     /// The HTTP status.
     pub status: u16,
     pub message: String,
 }
 
-impl Refusal {
+impl ApiError {
     pub(crate) fn new(status: u16, message: impl Into<String>) -> Self {
-        Refusal { status, message: message.into() }
+        ApiError { status, message: message.into() }
     }
 
     pub(crate) fn bad(message: impl Into<String>) -> Self {
@@ -27,8 +27,8 @@ impl Refusal {
     }
 }
 
-impl From<client::Error> for Refusal {
+impl From<client::Error> for ApiError {
     fn from(error: client::Error) -> Self {
-        Self::internal(format!("the cluster: {error}"))
+        Self::internal(format!("Kafka request failed: {error}"))
     }
 }

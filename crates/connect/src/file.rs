@@ -24,11 +24,11 @@ const FILE: Setting = Setting::string("file", "The path of the file.")
     .not_empty()
     .importance(Importance::High)
     .display_name("File");
-const TOPIC: Setting = Setting::string("topic", "The topic that gets the lines.")
+const TOPIC: Setting = Setting::string("topic", "The topic to write the lines to.")
     .not_empty()
     .importance(Importance::High)
     .display_name("Topic");
-const BATCH_SIZE: Setting = Setting::int("batch.size", "The most lines that are read at once.")
+const BATCH_SIZE: Setting = Setting::int("batch.size", "Maximum number of lines per poll.")
     .default("2000")
     .between(1, 1_000_000)
     .importance(Importance::Low)
@@ -90,7 +90,7 @@ impl Connector for FileSource {
             }
             Err(error) => {
                 let outcome = Outcome::Warning;
-                let detail = format!("{path}: {error}; the task waits until the file is there");
+                let detail = format!("{path}: {error}; waiting for the file to be created");
                 report.steps.push(Step { name: "file", outcome, detail });
             }
         }
@@ -200,7 +200,7 @@ impl FileSourceTask {
             if self.rest.len() > LINE_BYTES_MAX {
                 let (path, position) = (&self.path, self.position);
                 return Err(Error::Failed(format!(
-                    "{path}: the line at byte {position} has more than {LINE_BYTES_MAX} bytes"
+                    "{path}: the line at byte {position} is longer than {LINE_BYTES_MAX} bytes"
                 )));
             }
             let at = self.position + self.rest.len() as u64;
@@ -283,8 +283,8 @@ impl Connector for FileSink {
                 std::path::Path::new(path).parent().filter(|path| !path.as_os_str().is_empty());
             let folder = folder.unwrap_or_else(|| std::path::Path::new("."));
             match self.env.files().exists(folder) {
-                Ok(true) => Ok(format!("{} is there", folder.display())),
-                Ok(false) => Err(format!("there is no folder {}", folder.display())),
+                Ok(true) => Ok(format!("{} exists", folder.display())),
+                Ok(false) => Err(format!("directory {} does not exist", folder.display())),
                 Err(error) => Err(format!("{}: {error}", folder.display())),
             }
         });

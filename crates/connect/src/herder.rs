@@ -18,7 +18,7 @@ pub(crate) use views::{ConnectorInfo, ConnectorStatus, kind_of};
 
 use crate::Properties;
 use crate::connector_file::ConnectorFile;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::group::Group;
 use crate::loggers::Changed;
 use crate::settings::Mode;
@@ -52,7 +52,7 @@ impl Herder {
     ///
     /// # Errors
     /// A setting of the group is wrong.
-    pub async fn start(worker: &Worker) -> Result<Self, Refusal> {
+    pub async fn start(worker: &Worker) -> Result<Self, ApiError> {
         let group = match &worker.settings().mode {
             Mode::Standalone { .. } => None,
             Mode::Distributed(_) => Some(Group::new()),
@@ -76,7 +76,7 @@ impl Herder {
     ///
     /// # Errors
     /// A setting is wrong.
-    pub async fn put_file(&self, file: ConnectorFile) -> Result<(), Refusal> {
+    pub async fn put_file(&self, file: ConnectorFile) -> Result<(), ApiError> {
         let target = target_of(file.initial_state.as_deref())?;
         self.put(&file.name, file.settings, (target, true)).await.map(drop)
     }
@@ -91,11 +91,11 @@ impl Herder {
         name: &str,
         mut settings: Properties,
         (target, may_replace): (Option<Target>, bool),
-    ) -> Result<(bool, ConnectorInfo), Refusal> {
+    ) -> Result<(bool, ConnectorInfo), ApiError> {
         check_name(name)?;
         match settings.get("name") {
             Some(other) if other != name => {
-                return Err(Refusal::bad(format!(
+                return Err(ApiError::bad(format!(
                     "Connector name configuration ({other}) doesn't match connector name in the \
                      URL ({name})"
                 )));
@@ -105,7 +105,7 @@ impl Herder {
         }
         let known = self.worker().configs().state().connector(name).is_some();
         if known && !may_replace {
-            return Err(Refusal::new(409, format!("Connector {name} already exists")));
+            return Err(ApiError::new(409, format!("Connector {name} already exists")));
         }
         self.validation(&settings).await?.into_result()?;
         self.worker().configs().put_connector(name, settings, target).await?;
@@ -119,7 +119,7 @@ impl Herder {
     ///
     /// # Errors
     /// The class of the connector is missing or not known.
-    pub(crate) async fn validation(&self, settings: &Properties) -> Result<Validation, Refusal> {
+    pub(crate) async fn validation(&self, settings: &Properties) -> Result<Validation, ApiError> {
         validate(self.worker(), settings).await
     }
 
@@ -127,34 +127,32 @@ impl Herder {
     ///
     /// # Errors
     /// The class is missing or not known, or a value cannot be read.
-    pub async fn test(&self, settings: &Properties) -> Result<Report, Refusal> {
+    pub async fn test(&self, settings: &Properties) -> Result<Report, ApiError> {
         let class = settings.get("connector.class").map(String::as_str).unwrap_or_default();
         let plugin = self.plugin(settings);
-        let plugin = plugin.ok_or_else(|| Refusal::bad(format!("{class:?} is not known here")))?;
+        let plugin =
+            plugin.ok_or_else(|| ApiError::bad(format!("unknown connector class {class:?}")))?;
         let resolved = self.worker().providers().resolve(settings, Some(plugin));
-        let resolved = resolved.map_err(|error| Refusal::bad(error.to_string()))?;
+        let resolved = resolved.map_err(|error| ApiError::bad(error.to_string()))?;
         let test = plugin.connector().test(&resolved);
         match tokio::time::timeout(TEST_TIME_MAX, test).await {
             Ok(report) => Ok(report),
             Err(_) => {
                 let mut report = Report::default();
-                report.bad(
-                    "time",
-                    format!("there was no result within {} s", TEST_TIME_MAX.as_secs()),
-                );
+                report.bad("time", format!("timed out after {} s", TEST_TIME_MAX.as_secs()));
                 Ok(report)
             }
         }
     }
 
-    pub(crate) async fn delete(&self, name: &str) -> Result<(), Refusal> {
+    pub(crate) async fn delete(&self, name: &str) -> Result<(), ApiError> {
         self.existing(name)?;
         self.worker().configs().remove(name).await?;
         self.reconcile().await;
         Ok(())
     }
 
-    pub(crate) async fn set_target(&self, name: &str, target: Target) -> Result<(), Refusal> {
+    pub(crate) async fn set_target(&self, name: &str, target: Target) -> Result<(), ApiError> {
         self.existing(name)?;
         if target == Target::Stopped {
             self.put_tasks(name, Vec::new()).await?;
@@ -164,7 +162,7 @@ impl Herder {
         Ok(())
     }
 
-    pub(crate) async fn restart(&self, name: &str, restart: Restart) -> Result<(), Refusal> {
+    pub(crate) async fn restart(&self, name: &str, restart: Restart) -> Result<(), ApiError> {
         self.existing(name)?;
         // All workers of a group read it, and restart what they run.
         self.worker().configs().put_restart(name, restart).await?;
@@ -188,12 +186,12 @@ impl Herder {
         self.stop_for_restart(connector.then_some(name), &tasks).await;
     }
 
-    pub(crate) async fn restart_task(&self, id: &TaskId) -> Result<(), Refusal> {
+    pub(crate) async fn restart_task(&self, id: &TaskId) -> Result<(), ApiError> {
         let state = self.worker().configs().state();
         let (_, connector) =
-            state.connector(&id.connector).ok_or_else(|| Refusal::no_connector(&id.connector))?;
+            state.connector(&id.connector).ok_or_else(|| ApiError::no_connector(&id.connector))?;
         if id.task as usize >= connector.tasks.len() {
-            return Err(Refusal::new(404, format!("Unknown task: {id}")));
+            return Err(ApiError::new(404, format!("Unknown task: {id}")));
         }
         self.stop_for_restart(None, std::slice::from_ref(id)).await;
         self.reconcile().await;
@@ -201,10 +199,10 @@ impl Herder {
     }
 
     /// The settings of a connector that exists.
-    pub(crate) fn existing(&self, name: &str) -> Result<Arc<Properties>, Refusal> {
+    pub(crate) fn existing(&self, name: &str) -> Result<Arc<Properties>, ApiError> {
         let state = self.worker().configs().state();
         let found = state.connector(name).map(|(settings, _)| Arc::clone(settings));
-        found.ok_or_else(|| Refusal::no_connector(name))
+        found.ok_or_else(|| ApiError::no_connector(name))
     }
 
     /// The plugin of a connector's class.
@@ -228,25 +226,27 @@ impl Herder {
 }
 
 /// The target that `initial_state` of a request means.
-pub(crate) fn target_of(initial_state: Option<&str>) -> Result<Option<Target>, Refusal> {
+pub(crate) fn target_of(initial_state: Option<&str>) -> Result<Option<Target>, ApiError> {
     match initial_state.map(str::to_ascii_uppercase).as_deref() {
         None => Ok(None),
         Some("RUNNING") => Ok(Some(Target::Started)),
         Some("PAUSED") => Ok(Some(Target::Paused)),
         Some("STOPPED") => Ok(Some(Target::Stopped)),
         Some(other) => {
-            let text = format!("initial_state is {other}, not RUNNING, PAUSED or STOPPED");
-            Err(Refusal::bad(text))
+            let text =
+                format!("invalid initial_state {other}; expected RUNNING, PAUSED or STOPPED");
+            Err(ApiError::bad(text))
         }
     }
 }
 
 /// The rules of Kafka Connect for names.
-fn check_name(name: &str) -> Result<(), Refusal> {
+fn check_name(name: &str) -> Result<(), ApiError> {
     let has_control = name.chars().any(char::is_control);
     if name.trim().is_empty() || name != name.trim() || has_control {
-        let text = "a connector needs a name without blanks at its ends and control characters";
-        return Err(Refusal::bad(text));
+        let text = "a connector name must not be empty, have leading or trailing whitespace, or contain \
+             control characters";
+        return Err(ApiError::bad(text));
     }
     Ok(())
 }

@@ -31,12 +31,12 @@ pub use api::Api;
 pub use attached::Attached;
 pub use catalogue::Catalogue;
 pub use connector_file::ConnectorFile;
-pub use error::Refusal;
+pub use error::ApiError;
 pub use file::file_connectors;
 pub use herder::Herder;
 pub use loggers::Loggers;
 pub use rest_address::RestAddress;
-pub use settings::{Mode, SchemaRegistry, WorkerSettings};
+pub use settings::{Mode, WorkerSettings};
 pub use worker::Worker;
 
 /// Settings of a connector as people wrote them, in their order.

@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::herder::Herder;
 
 /// What people may ask for, in Log4j's words.
@@ -53,7 +53,7 @@ impl Herder {
         shown.collect()
     }
 
-    pub(crate) fn level(&self, name: &str) -> Result<ShownLevel, Refusal> {
+    pub(crate) fn level(&self, name: &str) -> Result<ShownLevel, ApiError> {
         let level = self.worker().loggers().and_then(|loggers| loggers.level(name));
         let level = level.ok_or_else(|| no_logger(name))?;
         let last_modified = self.changed_levels().lock().get(name).copied();
@@ -61,7 +61,7 @@ impl Herder {
     }
 
     /// Changes the level of a logger and of those below it on this worker. Returns their names.
-    pub(crate) fn set_level(&self, name: &str, level: &str) -> Result<Vec<String>, Refusal> {
+    pub(crate) fn set_level(&self, name: &str, level: &str) -> Result<Vec<String>, ApiError> {
         let level = checked(level)?;
         let loggers = self.worker().loggers().ok_or_else(|| no_logger(name))?;
         let names = loggers.set_level(name, &level);
@@ -78,7 +78,7 @@ impl Herder {
         &self,
         name: &str,
         level: &str,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         self.worker().configs().put_level(name, &checked(level)?).await?;
         self.apply_levels();
         Ok(())
@@ -88,18 +88,18 @@ impl Herder {
     pub(crate) fn apply_levels(&self) {
         for (name, level) in self.worker().configs().take_levels() {
             if let Err(error) = self.set_level(&name, &level) {
-                tracing::warn!("the level of a logger is not changed: {error}");
+                tracing::warn!("cannot change a logger's level: {error}");
             }
         }
     }
 }
 
-fn no_logger(name: &str) -> Refusal {
-    Refusal::new(404, format!("Logger {name} not found."))
+fn no_logger(name: &str) -> ApiError {
+    ApiError::new(404, format!("Logger {name} not found."))
 }
 
-fn checked(level: &str) -> Result<String, Refusal> {
+fn checked(level: &str) -> Result<String, ApiError> {
     let known = level.to_ascii_uppercase();
-    let unknown = || Refusal::new(404, format!("invalid log level '{level}'."));
+    let unknown = || ApiError::new(404, format!("invalid log level '{level}'."));
     if LEVELS.contains(&known.as_str()) { Ok(known) } else { Err(unknown()) }
 }

@@ -68,7 +68,8 @@ impl Providers {
                 Provider::Variable { allowed: Box::new(allowed) }
             } else {
                 let reason = format!(
-                    "is {class:?}; known are FileConfigProvider, DirectoryConfigProvider and EnvVarConfigProvider"
+                    "is {class:?}; expected FileConfigProvider, DirectoryConfigProvider or \
+                     EnvVarConfigProvider"
                 );
                 return Err(SettingError::new(setting, reason));
             };
@@ -135,24 +136,26 @@ impl Providers {
             Provider::Service => self.services.detail(path, key),
             Provider::Variable { allowed } => {
                 if !allowed.clone().matches(key) {
-                    return Err(format!("the variable {key} may not be read (allowlist.pattern)"));
+                    return Err(format!(
+                        "environment variable {key} is not allowed by allowlist.pattern"
+                    ));
                 }
                 let value = std::env::var(key);
-                value.map_err(|_| format!("the environment has no variable {key}"))
+                value.map_err(|_| format!("environment variable {key} is not set"))
             }
             Provider::File { allowed } => {
                 let content = self.file(allowed, Path::new(path))?;
                 let properties = config::properties::parse(&content);
                 let properties = properties.map_err(|error| format!("{path}: {error}"))?;
                 let found = properties.into_iter().rev().find(|property| property.name == key);
-                found.map(|found| found.value).ok_or_else(|| format!("{path} has no {key}"))
+                found.map(|found| found.value).ok_or_else(|| format!("{path} has no key {key}"))
             }
             Provider::Directory { allowed } => {
                 if Path::new(key).components().count() != 1 {
-                    return Err(format!("{key} is no name of a file"));
+                    return Err(format!("{key} is not a valid file name"));
                 }
                 let content = self.file(allowed, &Path::new(path).join(key))?;
-                String::from_utf8(content).map_err(|_| format!("{path}/{key} is no text in UTF-8"))
+                String::from_utf8(content).map_err(|_| format!("{path}/{key} is not valid UTF-8"))
             }
         }
     }
@@ -161,12 +164,12 @@ impl Providers {
         let goes_up = path.components().any(|part| part == Component::ParentDir);
         let is_allowed = allowed.is_empty() || allowed.iter().any(|root| path.starts_with(root));
         if goes_up || !is_allowed {
-            return Err(format!("{} may not be read (allowed.paths)", path.display()));
+            return Err(format!("{} is not in allowed.paths", path.display()));
         }
         let content = self.env.files().read(path);
         let content = content.map_err(|error| format!("{}: {error}", path.display()))?;
         if content.len() > FILE_BYTES_MAX {
-            return Err(format!("{} has more than {FILE_BYTES_MAX} bytes", path.display()));
+            return Err(format!("{} is larger than {FILE_BYTES_MAX} bytes", path.display()));
         }
         Ok(content)
     }

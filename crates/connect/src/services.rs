@@ -76,12 +76,16 @@ impl Services {
                 (None, Some("AWS")) => of_aws(variable),
                 (None, Some(source)) => {
                     let url = variable(source.trim());
-                    let missing =
-                        || SettingError::new(&from, format!("the environment has no {source}"));
+                    let missing = || {
+                        SettingError::new(
+                            &from,
+                            format!("environment variable {source} is not set"),
+                        )
+                    };
                     of_url(url.ok_or_else(missing)?.trim())
                 }
                 (None, None) => {
-                    let reason = format!("is missing, and services.{name}.url, too");
+                    let reason = format!("is missing, and so is services.{name}.url");
                     return Err(SettingError::new(from, reason));
                 }
             };
@@ -94,7 +98,7 @@ impl Services {
     pub(crate) fn detail(&self, name: &str, detail: &str) -> Result<String, String> {
         let service = self.0.get(name).ok_or_else(|| {
             let known: Vec<&str> = self.0.keys().map(String::as_str).collect();
-            format!("there is no service {name}; declared are: {}", known.join(", "))
+            format!("unknown service {name}; declared services: {}", known.join(", "))
         })?;
         let found = service.get(detail).cloned();
         found.ok_or_else(|| format!("the service {name} has no {detail}"))
@@ -215,7 +219,7 @@ mod tests {
     #[test]
     fn a_missing_variable_is_named() {
         let error = services(&[("services", "x"), ("services.x.from", "MISSING")]).err();
-        let text = "services.x.from: the environment has no MISSING";
+        let text = "services.x.from: environment variable MISSING is not set";
         assert_eq!(error.expect("it is missing").to_string(), text);
         assert!(services(&[("services", "x")]).is_err());
     }

@@ -1,84 +1,91 @@
 //! The settings of a worker, in the words of Kafka Connect's worker files.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use client::ClientConfig;
 use connector::{Importance, Setting, SettingError, Settings};
-use web::Credentials;
+use schema_client::SchemaRegistry;
 
 use crate::rest_address::RestAddress;
 
 pub(crate) const BOOTSTRAP: Setting =
-    Setting::list("bootstrap.servers", "Brokers of the cluster, as host:port,...")
+    Setting::list("bootstrap.servers", "Bootstrap servers of the Kafka cluster, as host:port,...")
         .default("localhost:9092")
         .importance(Importance::High);
 pub(crate) const KEY_CONVERTER: Setting =
-    Setting::class("key.converter", "How keys become bytes, unless a connector says otherwise.")
+    Setting::class("key.converter", "Default converter for record keys.")
         .default("org.apache.kafka.connect.json.JsonConverter")
         .importance(Importance::High);
-pub(crate) const VALUE_CONVERTER: Setting = Setting::class(
-    "value.converter",
-    "How values become bytes, unless a connector says otherwise.",
-)
-.default("org.apache.kafka.connect.json.JsonConverter")
-.importance(Importance::High);
-pub(crate) const HEADER_CONVERTER: Setting = Setting::class(
-    "header.converter",
-    "How headers become bytes, unless a connector says otherwise.",
-)
-.default("org.apache.kafka.connect.storage.SimpleHeaderConverter");
+pub(crate) const VALUE_CONVERTER: Setting =
+    Setting::class("value.converter", "Default converter for record values.")
+        .default("org.apache.kafka.connect.json.JsonConverter")
+        .importance(Importance::High);
+pub(crate) const HEADER_CONVERTER: Setting =
+    Setting::class("header.converter", "Default converter for record headers.")
+        .default("org.apache.kafka.connect.storage.SimpleHeaderConverter");
 const OFFSETS_FILE: Setting = Setting::string(
     "offset.storage.file.filename",
-    "The file with the offsets of sources, for a worker by itself.",
+    "The file that stores source offsets in standalone mode.",
 )
 .or_nothing();
 const GROUP: Setting =
-    Setting::string("group.id", "The name that all workers of a group share.").or_nothing();
+    Setting::string("group.id", "The ID of the worker group in distributed mode.").or_nothing();
 const CONFIG_TOPIC: Setting =
-    Setting::string("config.storage.topic", "The topic with the settings of connectors.")
+    Setting::string("config.storage.topic", "The topic that stores connector configs.")
         .default("connect-configs");
 const OFFSET_TOPIC: Setting =
-    Setting::string("offset.storage.topic", "The topic with the offsets of sources.")
+    Setting::string("offset.storage.topic", "The topic that stores source offsets.")
         .default("connect-offsets");
 const STATUS_TOPIC: Setting =
-    Setting::string("status.storage.topic", "The topic with the states of connectors and tasks.")
+    Setting::string("status.storage.topic", "The topic that stores connector and task status.")
         .default("connect-status");
 const OFFSET_PARTITIONS: Setting =
-    Setting::int("offset.storage.partitions", "Partitions of the topic of offsets.").default("25");
+    Setting::int("offset.storage.partitions", "Number of partitions of the offsets topic.")
+        .default("25");
 const STATUS_PARTITIONS: Setting =
-    Setting::int("status.storage.partitions", "Partitions of the topic of states.").default("5");
-const CONFIG_FACTOR: Setting =
-    Setting::short("config.storage.replication.factor", "Replicas; -1 is the broker's default.")
-        .default("3");
-const OFFSET_FACTOR: Setting =
-    Setting::short("offset.storage.replication.factor", "Replicas; -1 is the broker's default.")
-        .default("3");
-const STATUS_FACTOR: Setting =
-    Setting::short("status.storage.replication.factor", "Replicas; -1 is the broker's default.")
-        .default("3");
+    Setting::int("status.storage.partitions", "Number of partitions of the status topic.")
+        .default("5");
+const CONFIG_FACTOR: Setting = Setting::short(
+    "config.storage.replication.factor",
+    "Replication factor; -1 uses the broker's default.",
+)
+.default("3");
+const OFFSET_FACTOR: Setting = Setting::short(
+    "offset.storage.replication.factor",
+    "Replication factor; -1 uses the broker's default.",
+)
+.default("3");
+const STATUS_FACTOR: Setting = Setting::short(
+    "status.storage.replication.factor",
+    "Replication factor; -1 uses the broker's default.",
+)
+.default("3");
 const FLUSH_INTERVAL: Setting =
-    Setting::long("offset.flush.interval.ms", "How often offsets are stored.")
+    Setting::long("offset.flush.interval.ms", "How often offsets are committed.")
         .default("60000")
         .between(1, i64::MAX);
 const FLUSH_TIMEOUT: Setting =
-    Setting::long("offset.flush.timeout.ms", "How long storing offsets may take.")
+    Setting::long("offset.flush.timeout.ms", "The timeout for committing offsets.")
         .default("5000")
         .between(1, i64::MAX);
 const SHUTDOWN_TIMEOUT: Setting =
     Setting::long("task.shutdown.graceful.timeout.ms", "How long a task may take to stop.")
         .default("5000")
         .between(0, i64::MAX);
-const TOPIC_CREATION: Setting =
-    Setting::boolean("topic.creation.enable", "Connectors may say how their topics are created.")
-        .default("true");
-const TOPIC_TRACKING: Setting =
-    Setting::boolean("topic.tracking.enable", "Notes which topics a connector uses.")
-        .default("true");
+const TOPIC_CREATION: Setting = Setting::boolean(
+    "topic.creation.enable",
+    "Whether source connectors may configure how their topics are created.",
+)
+.default("true");
+const TOPIC_TRACKING: Setting = Setting::boolean(
+    "topic.tracking.enable",
+    "Whether the active topics of each connector are tracked.",
+)
+.default("true");
 const TRACKING_RESET: Setting = Setting::boolean(
     "topic.tracking.allow.reset",
-    "The notes on a connector's topics may be deleted.",
+    "Whether a connector's active topics may be reset.",
 )
 .default("true");
 const EXACTLY_ONCE: Setting = Setting::string(
@@ -89,25 +96,16 @@ const EXACTLY_ONCE: Setting = Setting::string(
 .one_of(&["disabled", "preparing", "enabled"]);
 pub(crate) const SCHEMA_REGISTRY: Setting = Setting::string(
     "schema.registry.url",
-    "The registry for converters that name none, as http://host:port or https://host:port.",
+    "Default Schema Registry of converters, as http://host:port or https://host:port.",
 )
 .default("http://localhost:8081");
 
 const ATTACHED: Setting = Setting::list(
     "attached.workers",
-    "Other clusters of Kafka Connect, as http://host:port,..., whose connectors are listed and \
-     steered here, too.",
+    "Other Kafka Connect clusters, as http://host:port,..., whose connectors are also listed and \
+     managed here.",
 )
 .or_nothing();
-
-/// A registry of schemas, and how it lets somebody in.
-#[derive(Clone, Debug)]
-pub struct SchemaRegistry {
-    pub host: String,
-    pub port: u16,
-    pub tls: Option<Arc<tls::Connector>>,
-    pub credentials: Option<Credentials>,
-}
 
 /// Where a worker keeps what it knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -197,7 +195,8 @@ impl WorkerSettings {
         let address = |url: &&str| {
             let wrong = || {
                 // It may have a password.
-                let reason = "one is not http://host:port or http://name:password@host:port";
+                let reason = "has an invalid URL; expected http://host:port or \
+                     http://user:password@host:port";
                 SettingError::new(ATTACHED.name, reason)
             };
             RestAddress::parse(url).ok_or_else(wrong)

@@ -11,7 +11,7 @@ use crate::connector_settings::{
     CLASS, EXACTLY_ONCE_SUPPORT, OF_ALL, OF_SINKS, OF_SOURCES, OFFSETS_TOPIC, PREDICATES, TOPICS,
     TOPICS_REGEX, TRANSFORMS,
 };
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::task::{NewTopics, Pipeline, Transactions, below};
 use crate::worker::Worker;
 
@@ -60,13 +60,13 @@ pub(crate) struct CheckedValue {
 
 impl Validation {
     /// Turns errors into a refusal.
-    pub(crate) fn into_result(self) -> Result<(), Refusal> {
+    pub(crate) fn into_result(self) -> Result<(), ApiError> {
         if self.error_count == 0 {
             return Ok(());
         }
         let errors = self.configs.iter().flat_map(|checked| &checked.value.errors);
         let errors: Vec<String> = errors.map(|error| format!("\n{error}")).collect();
-        Err(Refusal::bad(format!(
+        Err(ApiError::bad(format!(
             "Connector configuration is invalid and contains the following {} error(s):{}\nYou can \
              also find the above list of errors at the endpoint \
              `/connector-plugins/{{connectorType}}/config/validate`",
@@ -80,20 +80,20 @@ impl Validation {
 ///
 /// # Errors
 /// The class is missing or not known.
-pub(crate) async fn validate(worker: &Worker, given: &Properties) -> Result<Validation, Refusal> {
+pub(crate) async fn validate(worker: &Worker, given: &Properties) -> Result<Validation, ApiError> {
     let class = given.get(CLASS.name).map(|class| class.trim()).unwrap_or_default();
     if class.is_empty() {
         let text = format!(
             "Connector config {{{}}} contains no connector type",
             given.keys().map(String::as_str).collect::<Vec<_>>().join(", ")
         );
-        return Err(Refusal::bad(text));
+        return Err(ApiError::bad(text));
     }
     let plugin =
         worker.catalogue().connector(class).ok_or_else(|| unknown(worker.catalogue(), class))?;
     let resolved = match worker.providers().resolve(given, Some(plugin)) {
         Ok(resolved) => resolved,
-        Err(error) => return Err(Refusal::bad(error.to_string())),
+        Err(error) => return Err(ApiError::bad(error.to_string())),
     };
     let mut errors = problems(worker, plugin, &resolved);
     let mut configs = Vec::new();
@@ -157,10 +157,10 @@ fn converter_of_worker(worker: &Worker, name: &str) -> Option<String> {
     }
 }
 
-fn unknown(catalogue: &Catalogue, class: &str) -> Refusal {
+fn unknown(catalogue: &Catalogue, class: &str) -> ApiError {
     let known = catalogue.connectors().iter().map(|plugin| plugin.connector().description().class);
     let known: Vec<&str> = known.collect();
-    Refusal::bad(format!(
+    ApiError::bad(format!(
         "Failed to find any class that implements Connector and which name matches {class}, \
          available connectors are: {}",
         known.join(", ")
@@ -183,7 +183,8 @@ fn problems(worker: &Worker, plugin: &Plugin, settings: &Settings) -> Vec<Settin
                 errors.push(SettingError::new(EXACTLY_ONCE_SUPPORT.name, reason));
             }
             if settings.text(&OFFSETS_TOPIC).ok().flatten().is_some() {
-                let reason = "Offsets of all connectors are in the worker's topic; leave this out.";
+                let reason =
+                    "Per-connector offsets topics are not supported here; remove this setting.";
                 errors.push(SettingError::new(OFFSETS_TOPIC.name, reason));
             }
         }
@@ -230,10 +231,10 @@ pub(crate) fn sections(
         let class = settings.given(&format!("{prefix}type")).unwrap_or_default();
         let mut own = vec![
             kind("type", "The class of the transform."),
-            Setting::string("predicate", "The predicate that says where it applies.")
+            Setting::string("predicate", "The predicate that selects the records to transform.")
                 .or_nothing()
                 .width(Width::None),
-            Setting::boolean("negate", "It applies where the predicate does not.")
+            Setting::boolean("negate", "Whether the predicate is negated.")
                 .default("false")
                 .width(Width::None),
         ];

@@ -10,7 +10,7 @@ use wire::Str;
 
 use crate::catalogue::Catalogue;
 use crate::client_settings::{ClientSettings, Purpose};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::loggers::Loggers;
 use crate::providers::Providers;
 use crate::settings::{Mode, WorkerSettings};
@@ -46,8 +46,8 @@ impl Worker {
         id: String,
         settings: WorkerSettings,
         catalogue: Catalogue,
-    ) -> Result<Self, Refusal> {
-        let wrong = |error: connector::SettingError| Refusal::bad(error.to_string());
+    ) -> Result<Self, ApiError> {
+        let wrong = |error: connector::SettingError| ApiError::bad(error.to_string());
         let providers = Providers::new(env, &settings.all).map_err(wrong)?;
         let memory = |apply| ready(Ok(Log::in_memory(apply)));
         let (configs, statuses, offsets) = match &settings.mode {

@@ -14,7 +14,7 @@ use web::{Answering, Credentials, Handler, Request, Response};
 
 use crate::alerts::Shared;
 use crate::api::other;
-use crate::call::{Call, JSON};
+use crate::call::{Call, Context, JSON};
 use crate::error::Error;
 use crate::keeper::Keeper;
 use crate::routes::{ROUTES, schemas};
@@ -60,7 +60,7 @@ struct Inner {
 
 const CLIENT_ID: &str = "console";
 /// How long one answer of a broker may take, and a call with its retries.
-const ANSWER_MAX: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CALL_MAX: Duration = Duration::from_secs(15);
 /// The largest record that can be sent.
 const RECORD_BYTES_MAX: usize = 16 << 20;
@@ -75,7 +75,7 @@ fn cluster(env: &Env, settings: &Settings) -> Cluster {
     let config = ClientConfig {
         bootstrap_servers: settings.bootstrap_servers.clone(),
         client_id: CLIENT_ID.to_owned(),
-        request_timeout: ANSWER_MAX,
+        request_timeout: REQUEST_TIMEOUT,
         api_timeout: CALL_MAX,
         controllers: false,
         security: settings.security.clone(),
@@ -116,7 +116,7 @@ impl Console {
     fn with_keeper(cluster: Cluster, settings: Settings, keeper: Arc<Keeper>) -> Self {
         let producing = ProducerConfig {
             linger: Duration::ZERO,
-            block_max: ANSWER_MAX,
+            block_max: REQUEST_TIMEOUT,
             delivery_timeout: CALL_MAX,
             request_size_max: RECORD_BYTES_MAX,
             ..ProducerConfig::default()
@@ -161,7 +161,7 @@ impl Console {
     }
 
     async fn serve(self, request: Request) -> Result<Response, Error> {
-        let cannot_decode = || Error::bad_request("the address has signs that are no UTF-8");
+        let cannot_decode = || Error::bad_request("the URL is not valid UTF-8");
         let path = url::segments(&request.path).ok_or_else(cannot_decode)?;
         if path == ["mcp"] {
             return Ok(mcp::over_http(&self, request).await);
@@ -180,13 +180,14 @@ impl Console {
         let query = Query::read(&request.query).ok_or_else(cannot_decode)?;
         match find(ROUTES, &request.method, &path) {
             Found::Route(route, arguments) => {
-                let action = route.action;
-                action(Call { console: self, arguments, query, body: request.body }).await
+                let (action, context) = (route.action, Context { console: self });
+                action(Call { context, arguments, query, body: request.body }).await
             }
-            Found::OtherMethods(others) => {
-                Err(Error::new(405, format!("this address knows only {}", others.join(", "))))
-            }
-            Found::Nothing => Err(Error::not_found("the API has no such address")),
+            Found::OtherMethods(others) => Err(Error::new(
+                405,
+                format!("method not allowed; this path supports {}", others.join(", ")),
+            )),
+            Found::Nothing => Err(Error::not_found("no such API path")),
         }
     }
 }

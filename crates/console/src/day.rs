@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 use serde::{Deserialize, Serialize};
 use wire::Str;
 
-use crate::survey::Picture;
+use crate::survey::ClusterSnapshot;
 
 /// The length of a step.
 pub(crate) const STEP_MS: i64 = 120_000;
@@ -57,7 +57,7 @@ impl Day {
     }
 
     /// Adds a step unless its time has not come.
-    pub(crate) fn add(&mut self, picture: &Picture) -> bool {
+    pub(crate) fn add(&mut self, picture: &ClusterSnapshot) -> bool {
         let (now, step) = (picture.time_ms, picture.time_ms / STEP_MS);
         if step <= self.last && !self.written.is_empty() {
             // A clock that was set back for long begins a new day.
@@ -181,9 +181,9 @@ mod tests {
     use crate::survey::Topic;
 
     /// A cluster with topics that have these numbers of records.
-    fn picture(step: i64, ends: &[(String, i64)]) -> Picture {
+    fn picture(step: i64, ends: &[(String, i64)]) -> ClusterSnapshot {
         let topics = ends.iter().map(|(name, end)| Topic::with_records(name, *end)).collect();
-        Picture::of_topics(step * STEP_MS, topics)
+        ClusterSnapshot::of_topics(step * STEP_MS, topics)
     }
 
     #[test]

@@ -15,7 +15,7 @@ use crate::alerts::{Alerts, Part, Shared};
 use crate::console::Console;
 use crate::day::Day;
 use crate::error::Error;
-use crate::survey::Picture;
+use crate::survey::ClusterSnapshot;
 
 /// The pause between two looks is this many times what the last one took, within these bounds, so
 /// that they cost a large cluster next to nothing.
@@ -81,7 +81,7 @@ impl Keeper {
             Ok(bytes) => Some(bytes),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => {
-                tracing::warn!("{name} cannot be read: {error}");
+                tracing::warn!("cannot read {name}: {error}");
                 None
             }
         }
@@ -104,7 +104,7 @@ impl Keeper {
                 };
                 saved.unwrap_or_else(|error| tracing::warn!("{error}"));
             }
-            Err(error) => tracing::warn!("alerts of other nodes cannot be read: {error}"),
+            Err(error) => tracing::warn!("cannot read the alerts of other nodes: {error}"),
         }
         alerts
     }
@@ -135,7 +135,9 @@ impl Keeper {
                 _ => Ok(()),
             },
         });
-        saved.await.map_err(|error| format!("this holds only until the program ends: {error}"))
+        saved.await.map_err(|error| {
+            format!("cannot store this setting, so it lasts only until a restart: {error}")
+        })
     }
 
     /// Looks again and again.
@@ -158,7 +160,7 @@ impl Keeper {
     }
 
     /// Tells people what has changed, unless another node does.
-    async fn tell(&self, console: &Console, looked: Result<Arc<Picture>, Error>) {
+    async fn tell(&self, console: &Console, looked: Result<Arc<ClusterSnapshot>, Error>) {
         if self.is_told_alone.load(Ordering::Relaxed) {
             self.save_told().await;
         }
@@ -167,7 +169,7 @@ impl Keeper {
             return;
         }
         if let (Some(shared), Some(picture)) = (&self.shared, console.survey().known())
-            && !shared.is_teller(&picture).await
+            && !shared.is_notifier(&picture).await
         {
             return;
         }
@@ -182,7 +184,7 @@ impl Keeper {
         saved.unwrap_or_else(|error| tracing::warn!("{error}"));
     }
 
-    async fn add_to_day(&self, picture: &Picture) {
+    async fn add_to_day(&self, picture: &ClusterSnapshot) {
         let add = |day: &mut Day| {
             let written = day.add(picture).then(|| day.write())?;
             let is_due = written.len() <= OFTEN_BYTES_MAX || day.last() % SELDOM == 0;
@@ -194,7 +196,8 @@ impl Keeper {
         let (path, files) = (folder.join(DAY_FILE), self.env.files().clone());
         let saved = self.env.blocking(move || files.write_atomically(path, &written)).await;
         // The next step writes it again.
-        saved.unwrap_or_else(|error| tracing::warn!("metrics of the last day are lost: {error}"));
+        saved
+            .unwrap_or_else(|error| tracing::warn!("cannot store the last day's metrics: {error}"));
     }
 
     /// Stores a part of the alerts, here and for the other nodes.
@@ -206,7 +209,7 @@ impl Keeper {
         self.write_alerts(alerts).await?;
         let Some(shared) = &self.shared else { return Ok(()) };
         let written = shared.write(part, alerts.part(part)).await;
-        written.map_err(|error| format!("other nodes do not know of the alerts: {error}"))
+        written.map_err(|error| format!("cannot share the alerts with other nodes: {error}"))
     }
 
     async fn write_alerts(&self, alerts: &Alerts) -> Result<(), String> {
@@ -214,6 +217,8 @@ impl Keeper {
         let written = alerts.write();
         let (path, files) = (folder.join(ALERTS_FILE), self.env.files().clone());
         let saved = self.env.blocking(move || files.write_secret(path, &written)).await;
-        saved.map_err(|error| format!("alerts are lost when the program ends: {error}"))
+        saved.map_err(|error| {
+            format!("cannot store the alerts, so they last only until a restart: {error}")
+        })
     }
 }

@@ -47,7 +47,7 @@ const PROTECTION: [(HeaderName, &str); 5] = [
 /// itself.
 pub(crate) fn file(path: &[String], request: &Request) -> Result<Response, Error> {
     if !matches!(request.method.as_str(), "GET" | "HEAD") {
-        return Err(Error::new(405, "this address knows only GET"));
+        return Err(Error::new(405, "method not allowed; this path supports GET"));
     }
     let named = path.first().filter(|_| path.len() == 1);
     let file = named.and_then(|name| FILES.iter().find(|file| file.path == name));

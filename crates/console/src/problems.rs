@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::survey::{Group, Picture, Topic};
+use crate::survey::{ClusterSnapshot, Group, Topic};
 use crate::words::{count, duration, grouped};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -44,7 +44,7 @@ pub(crate) struct Problem {
 }
 
 /// A disk with less room than this share is reported.
-const ROOM_MIN: f64 = 0.1;
+const FREE_RATIO_MIN: f64 = 0.1;
 /// Groups that read more slowly than others write are reported when they are this many records
 /// behind.
 const LAG_MIN: i64 = 1_000;
@@ -94,16 +94,18 @@ impl Problem {
     /// A group has not read what was written longer ago than it may.
     pub(crate) fn late(group: &str, lag: i64, limit_seconds: u64) -> Self {
         let time = duration(limit_seconds.saturating_mul(1_000));
-        let title = format!("Group {group} is more than {time} late");
-        let advice =
-            format!("{} wait. The page of the group says why.", count(lag, "record", "records"));
+        let title = format!("Consumer group {group} is more than {time} behind");
+        let advice = format!(
+            "Lag is {}. The group's page shows the cause.",
+            count(lag, "record", "records")
+        );
         let link = format!("/groups/{}", web::url::encode(group));
         Self::new((Kind::Lag, group), Level::Warning, title, advice, &link)
     }
 
     pub(crate) fn more_late(count_of_groups: usize) -> Self {
         let title =
-            format!("{} late, too", count(count_of_groups, "more group is", "more groups are"));
+            format!("{} lagging", count(count_of_groups, "more group is", "more groups are"));
         let link = "/groups?sort=lag&down=1";
         Self::new((Kind::Lag, "others"), Level::Warning, title, "See the list of groups.", link)
     }
@@ -111,15 +113,15 @@ impl Problem {
     /// What a receiver of alerts gets to see whether it is reached.
     pub(crate) fn test() -> Self {
         let title = "This is a test".to_owned();
-        let advice = "Somebody has pressed a button in the console. Nothing is wrong.";
+        let advice = "A test alert was sent from the console. No action is needed.";
         Self::new((Kind::Broker, "test"), Level::Warning, title, advice, "/alerts")
     }
 
     pub(crate) fn unreachable(failure: &str) -> Self {
-        let title = "The cluster does not answer".to_owned();
+        let title = "The cluster is unreachable".to_owned();
         let advice = format!(
-            "What you see is what was known last. Check that the brokers run and that this machine \
-             reaches them. The reason: {failure}"
+            "This is the last known state. Check that the brokers are running and reachable from \
+             this host. Cause: {failure}"
         );
         Self::new((Kind::Broker, "cluster"), Level::Error, title, advice, "/brokers")
     }
@@ -127,7 +129,7 @@ impl Problem {
     pub(crate) fn failed_tasks((connector, count_of_tasks): (String, usize)) -> Self {
         let title = format!("Connector {connector} has failed");
         let advice = format!(
-            "{} stopped. Open it to read why, correct its settings, then restart it.",
+            "{} failed. Open the connector to see the error, fix its config, then restart it.",
             count(count_of_tasks, "task", "tasks")
         );
         let link = format!("/connectors/{}", web::url::encode(&connector));
@@ -136,15 +138,15 @@ impl Problem {
 }
 
 /// The problems of a cluster.
-pub(crate) fn find(picture: &Picture) -> Vec<Problem> {
+pub(crate) fn find(picture: &ClusterSnapshot) -> Vec<Problem> {
     let mut problems = Vec::new();
     replicas(picture, &mut problems);
-    disks(picture, ROOM_MIN, &mut problems);
+    disks(picture, FREE_RATIO_MIN, &mut problems);
     lags(picture, &mut problems);
     problems
 }
 
-pub(crate) fn replicas(picture: &Picture, problems: &mut Vec<Problem>) {
+pub(crate) fn replicas(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
     let present: BTreeSet<i32> = picture.brokers.iter().map(|broker| broker.id).collect();
     let partitions = || picture.topics.iter().flat_map(|topic| &topic.partitions);
     let absent: BTreeSet<i32> = partitions()
@@ -152,14 +154,14 @@ pub(crate) fn replicas(picture: &Picture, problems: &mut Vec<Problem>) {
         .filter(|id| !present.contains(id))
         .collect();
     for id in absent.iter().take(EACH_MAX) {
-        let advice = "It holds replicas, but is not in the cluster. Start it again; if it is gone \
-                      for good, move its replicas to another broker.";
+        let advice = "It hosts replicas but is not in the cluster. Restart it; if it is permanently lost, \
+             reassign its replicas to other brokers.";
         let (subject, title) = ((Kind::Broker, id), format!("Broker {id} is down"));
         problems.push(Problem::new(subject, Level::Error, title, advice, "/brokers"));
     }
     if absent.len() > EACH_MAX {
         let more = absent.len() - EACH_MAX;
-        let title = format!("{} down, too", count(more, "more broker is", "more brokers are"));
+        let title = format!("{} down", count(more, "more broker is", "more brokers are"));
         let (subject, advice) = ((Kind::Broker, "others"), "See the list of brokers.");
         problems.push(Problem::new(subject, Level::Error, title, advice, "/brokers"));
     }
@@ -171,25 +173,23 @@ pub(crate) fn replicas(picture: &Picture, problems: &mut Vec<Problem>) {
     };
     if let Some((topics, partitions)) = with(Topic::without_leader) {
         let title = format!(
-            "{} without a leader: nobody can write or read",
-            count(partitions, "partition", "partitions")
+            "{} offline (no leader): producing and consuming fail",
+            count(partitions, "partition is", "partitions are")
         );
         let advice = format!(
-            "In {}. A leader returns with a broker that has an in-sync replica; start those that \
-             are down.",
+            "In {}. A leader is elected when a broker with an in-sync replica returns; start the \
+             brokers that are down.",
             names(&topics)
         );
         let subject = (Kind::Leader, "partitions");
         problems.push(Problem::new(subject, Level::Error, title, advice, "/topics?state=bad"));
     }
     if let Some((topics, partitions)) = with(Topic::under_replicated) {
-        let title = format!(
-            "{} with fewer copies than wanted",
-            count(partitions, "partition", "partitions")
-        );
+        let title =
+            format!("{} under-replicated", count(partitions, "partition is", "partitions are"));
         let advice = format!(
-            "In {}. This passes by itself after a restart. If it stays, a broker is down or too \
-             slow.",
+            "In {}. This is expected briefly after a restart. If it persists, a broker is down or \
+             too slow.",
             names(&topics)
         );
         let subject = (Kind::Replica, "partitions");
@@ -198,14 +198,15 @@ pub(crate) fn replicas(picture: &Picture, problems: &mut Vec<Problem>) {
 }
 
 /// Disks that were lost or have less than this share of their room.
-pub(crate) fn disks(picture: &Picture, room_min: f64, problems: &mut Vec<Problem>) {
+pub(crate) fn disks(picture: &ClusterSnapshot, room_min: f64, problems: &mut Vec<Problem>) {
     for broker in &picture.brokers {
         for dir in &broker.dirs {
             let id = broker.id;
             let subject = (Kind::Disk, format!("{id}:{}", dir.path));
             if dir.is_offline {
-                let title = format!("Broker {id} has lost the directory {}", dir.path);
-                let advice = "Its disk reported an error. See the broker's log, then restart it.";
+                let title = format!("Broker {id} has an offline log directory: {}", dir.path);
+                let advice = "Its disk reported an I/O error. Check the broker's log, then restart the \
+                     broker.";
                 problems.push(Problem::new(subject, Level::Error, title, advice, "/brokers"));
             } else if dir.total_bytes > 0
                 && (dir.usable_bytes as f64) < dir.total_bytes as f64 * room_min
@@ -223,7 +224,7 @@ pub(crate) fn disks(picture: &Picture, room_min: f64, problems: &mut Vec<Problem
     }
 }
 
-fn lags(picture: &Picture, problems: &mut Vec<Problem>) {
+fn lags(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
     let late = |group: &&Group| {
         group.lag() >= LAG_MIN
             && (!group.has_members() || group.growth.is_some_and(|growth| growth > 0.0))
@@ -234,13 +235,13 @@ fn lags(picture: &Picture, problems: &mut Vec<Problem>) {
         let (id, lag) = (&group.id, grouped(group.lag()));
         let link = format!("/groups/{}", web::url::encode(id));
         let (title, advice) = if group.has_members() {
-            let advice = "Records are written faster than it reads. Add members, up to one for \
-                          each partition, or make it do less for each record.";
-            (format!("Group {id} falls behind: {lag} records"), advice)
+            let advice = "Records are produced faster than the group consumes them. Add members, up to one \
+                 per partition, or speed up processing.";
+            (format!("Consumer group {id} is falling behind (lag {lag})"), advice)
         } else {
-            let advice = "It has no members. Start the application that uses it; if nobody needs \
-                          the group any more, delete it.";
-            (format!("Nobody reads for group {id}: {lag} records wait"), advice)
+            let advice = "Start the application that uses the group, or delete the group if it is no \
+                 longer needed.";
+            (format!("Consumer group {id} has no active members (lag {lag})"), advice)
         };
         let subject = (Kind::Lag, id);
         problems.push(Problem::new(subject, Level::Warning, title, advice, &link));

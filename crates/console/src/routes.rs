@@ -21,7 +21,7 @@ const fn asking(
     summary: &'static str,
     query: &'static [Parameter],
 ) -> Route<Action> {
-    let about = About { summary, query, takes: None, gives: "Answer", fails: FAILS };
+    let about = About { summary, query, takes: None, gives: "Response", fails: FAILS };
     Route { method: "GET", path, action, about }
 }
 
@@ -46,10 +46,10 @@ const fn number(name: &'static str, about: &'static str) -> Parameter {
 
 const SCAN: &[Parameter] = &[
     text("from", "earliest, latest (newest first, the default), live, offset or time"),
-    number("at", "the offset, or the time in ms since 1970"),
-    number("partition", "only this one"),
-    number("limit", "end after so many records were found"),
-    text("search", "only records whose key, value or headers hold this text, in any case"),
+    number("at", "the offset, or the timestamp in epoch milliseconds"),
+    number("partition", "only this partition"),
+    number("limit", "stop after this many matching records"),
+    text("search", "only records whose key, value or headers contain this text (case-insensitive)"),
 ];
 
 const TOPIC: &str = "/api/topics/{topic}";
@@ -61,200 +61,212 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
     get(
         "/api/overview",
         |call| Box::pin(overview::show(call)),
-        "How the cluster is, and what to do",
+        "Get cluster health and suggested fixes",
     ),
-    get("/api/topics", |call| Box::pin(topics::list(call)), "All topics, with groups and lag"),
+    get(
+        "/api/topics",
+        |call| Box::pin(topics::list(call)),
+        "List topics with their consumer groups and lag",
+    ),
     change(
         ("POST", "/api/topics"),
         |call| Box::pin(topics::create(call)),
-        "Creates a topic",
+        "Create a topic",
         Some("NewTopic"),
-        "Answer",
+        "Response",
     ),
-    get(TOPIC, |call| Box::pin(topics::show(call)), "A topic with its partitions and groups"),
+    get(
+        TOPIC,
+        |call| Box::pin(topics::show(call)),
+        "Get a topic with its partitions and consumer groups",
+    ),
     change(
         ("DELETE", TOPIC),
         |call| Box::pin(topics::delete(call)),
-        "Deletes a topic with its records",
+        "Delete a topic and its records",
         None,
         "",
     ),
     change(
         ("PUT", "/api/topics/{topic}/partitions"),
         |call| Box::pin(topics::add_partitions(call)),
-        "Raises the number of partitions",
-        Some("Count"),
+        "Increase the partition count",
+        Some("PartitionCount"),
         "",
     ),
     get(
         "/api/topics/{topic}/settings",
         |call| Box::pin(settings::of_topic(call)),
-        "Settings of a topic, and where their values come from",
+        "Get a topic's configs and their sources",
     ),
     change(
         ("PATCH", "/api/topics/{topic}/settings"),
         |call| Box::pin(settings::change_topic(call)),
-        "Changes settings of a topic; null takes one back",
-        Some("Settings"),
+        "Alter a topic's configs; null resets one",
+        Some("ConfigChanges"),
         "",
     ),
     asking(
         RECORDS,
         |call| Box::pin(records::stream(call)),
-        "Reads and searches records; lines of JSON that come while it reads",
+        "Consume and search records, streamed as JSON lines",
         SCAN,
     ),
     change(
         ("POST", RECORDS),
         |call| Box::pin(produce::send(call)),
-        "Writes a record",
+        "Produce a record",
         Some("NewRecord"),
-        "Answer",
+        "Response",
     ),
     change(
         ("DELETE", RECORDS),
         |call| Box::pin(topics::empty(call)),
-        "Deletes all records of a topic",
+        "Delete all records of a topic",
         None,
         "",
     ),
-    get(RECORD, |call| Box::pin(records::show(call)), "One record, whole up to 1 MiB"),
+    get(RECORD, |call| Box::pin(records::show(call)), "Get one record, up to 1 MiB"),
     change(
         ("POST", "/api/topics/{topic}/partitions/{partition}/records/{offset}/copies"),
         |call| Box::pin(records::copy(call)),
-        "Sends a record again, to its topic or another",
-        Some("Copy"),
-        "Answer",
+        "Produce a record again, to the same or another topic",
+        Some("ResendRequest"),
+        "Response",
     ),
     get(
         "/api/topics/{topic}/partitions/{partition}/records/{offset}/{part}",
         |call| Box::pin(records::download(call)),
-        "The bytes of a record's key or value",
+        "Download a record's key or value",
     ),
-    get("/api/groups", |call| Box::pin(groups::list(call)), "All groups with their lag"),
+    get("/api/groups", |call| Box::pin(groups::list(call)), "List groups with their lag"),
     get(
         "/api/groups/{group}",
         |call| Box::pin(groups::show(call)),
-        "A group: members, offsets, and lag in records and time",
+        "Get a group: members, offsets, and lag in records and time",
     ),
     change(
         ("DELETE", "/api/groups/{group}"),
         |call| Box::pin(groups::delete(call)),
-        "Deletes a group without members",
+        "Delete a group that has no active members",
         None,
         "",
     ),
     change(
         ("POST", "/api/groups/{group}/offsets"),
         |call| Box::pin(reset::reset(call)),
-        "Moves a group to other offsets, or shows what that would do",
-        Some("Reset"),
-        "Answer",
+        "Reset a group's offsets, or preview the reset",
+        Some("OffsetReset"),
+        "Response",
     ),
     asking(
         "/api/flow",
         |call| Box::pin(flow::show(call)),
-        "What flows into which topic, and who reads it; small ones are folded together",
-        &[text("search", "only what is connected with names that hold this text")],
+        "Get the data flow between producers, topics and consumers; small nodes are collapsed",
+        &[text("search", "only what is connected to names that contain this text")],
     ),
-    get("/api/brokers", |call| Box::pin(brokers::list(call)), "Brokers, disks and the quorum"),
+    get(
+        "/api/brokers",
+        |call| Box::pin(brokers::list(call)),
+        "List brokers, log directories and the controller quorum",
+    ),
     get(
         "/api/brokers/{broker}/settings",
         |call| Box::pin(settings::of_broker(call)),
-        "Settings of a broker, and where their values come from",
+        "Get a broker's configs and their sources",
     ),
     change(
         ("PATCH", "/api/brokers/{broker}/settings"),
         |call| Box::pin(settings::change_broker(call)),
-        "Changes settings of a running broker; null takes one back",
-        Some("Settings"),
+        "Alter a broker's dynamic configs; null resets one",
+        Some("ConfigChanges"),
         "",
     ),
     get(
         "/api/moves",
         |call| Box::pin(moves::list(call)),
-        "Replicas that move, and how far they are",
+        "List partition reassignments and their progress",
     ),
     change(
         ("POST", "/api/moves"),
         |call| Box::pin(moves::start(call)),
-        "Moves replicas to other brokers, or shows what would move",
-        Some("Move"),
-        "Answer",
+        "Reassign partitions, or preview the reassignment",
+        Some("Reassignment"),
+        "Response",
     ),
     change(
         ("DELETE", "/api/moves"),
         |call| Box::pin(moves::cancel(call)),
-        "Cancels all moves; replicas stay where they were",
+        "Cancel all reassignments",
         None,
         "",
     ),
     asking(
         "/api/history",
         |call| Box::pin(history::show(call)),
-        "What was written in the last day, in steps of two minutes; or how late a group was",
-        &[text("topic", "only this topic"), text("group", "the lag of this group")],
+        "Get the last day's throughput or a group's lag, in two-minute steps",
+        &[text("topic", "only this topic"), text("group", "the lag of this consumer group")],
     ),
-    get("/api/alerts", |call| Box::pin(alerts::show(call)), "What people are told, and who is"),
+    get("/api/alerts", |call| Box::pin(alerts::show(call)), "Get alert rules and receivers"),
     change(
         ("PUT", "/api/alerts"),
         |call| Box::pin(alerts::change(call)),
-        "Changes alerts; addresses and keys that are left out stay",
+        "Update alerts; omitted URLs and keys are kept",
         Some("Alerts"),
         "",
     ),
     change(
         ("POST", "/api/alerts/test"),
         |call| Box::pin(alerts::test(call)),
-        "Sends a test to a receiver of alerts",
+        "Send a test alert to a receiver",
         Some("Receiver"),
         "",
     ),
-    get("/api/assistants", |call| Box::pin(assistants::show(call)), "What assistants may do"),
+    get(
+        "/api/assistants",
+        |call| Box::pin(assistants::show(call)),
+        "Get the permissions of AI agents (MCP)",
+    ),
     change(
         ("PUT", "/api/assistants"),
         |call| Box::pin(assistants::decide(call)),
-        "Lets assistants change what their users may change, or not",
-        Some("Assistants"),
+        "Allow or forbid AI agents (MCP) to make changes with their user's permissions",
+        Some("AgentPermissions"),
         "",
     ),
-    get(
-        "/api/access",
-        |call| Box::pin(access::show(call)),
-        "Access rules, users with passwords, and quotas",
-    ),
+    get("/api/access", |call| Box::pin(access::show(call)), "List ACLs, SCRAM users and quotas"),
     change(
         ("POST", "/api/access/rules"),
         |call| Box::pin(access::allow(call)),
-        "Adds an access rule",
-        Some("Rule"),
+        "Create an ACL",
+        Some("Acl"),
         "",
     ),
     change(
         ("DELETE", "/api/access/rules"),
         |call| Box::pin(access::take_back(call)),
-        "Deletes an access rule",
-        Some("Rule"),
+        "Delete an ACL",
+        Some("Acl"),
         "",
     ),
     change(
         ("PUT", "/api/access/users/{user}"),
         |call| Box::pin(access::set_user(call)),
-        "Creates a user with a password, or changes the password",
+        "Create a SCRAM user, or change its password",
         Some("Password"),
         "",
     ),
     change(
         ("DELETE", "/api/access/users/{user}"),
         |call| Box::pin(access::delete_user(call)),
-        "Deletes the passwords of a user",
+        "Delete a user's SCRAM credentials",
         None,
         "",
     ),
     change(
         ("PUT", "/api/access/quotas"),
         |call| Box::pin(access::set_quotas(call)),
-        "Changes limits of a user, client or address",
+        "Alter the quotas of a user, client ID or IP address",
         Some("Quotas"),
         "",
     ),
@@ -280,7 +292,7 @@ pub(crate) fn schemas() -> Value {
     let text = json!({"type": "string"});
     let integer = json!({"type": "integer"});
     let data = json!({
-        "description": "one of these; null or nothing is no value",
+        "description": "one of these; null or omitted means no value",
         "type": ["object", "null"],
         "properties": {
             "text": text,
@@ -296,18 +308,18 @@ pub(crate) fn schemas() -> Value {
     });
     json!({
         "Error": object(&["error_code", "message"], json!({"error_code": integer, "message": text})),
-        "Answer": {"type": "object"},
+        "Response": {"type": "object"},
         "NewTopic": object(&["name"], json!({
             "name": text, "partitions": integer, "replicas": integer,
             "settings": {"type": "object", "additionalProperties": text},
         })),
-        "Count": object(&["count"], json!({"count": integer})),
-        "Settings": {"type": "object", "additionalProperties": {"type": ["string", "null"]}},
+        "PartitionCount": object(&["count"], json!({"count": integer})),
+        "ConfigChanges": {"type": "object", "additionalProperties": {"type": ["string", "null"]}},
         "NewRecord": object(&[], json!({
             "partition": integer, "key": data, "value": data, "time_ms": integer,
             "headers": {"type": "array", "items": {"type": "array", "items": text}},
         })),
-        "Rule": object(
+        "Acl": object(
             &["principal", "permission", "operation", "resource", "name", "pattern", "host"],
             json!({"principal": text, "permission": text, "operation": text, "resource": text,
                    "name": text, "pattern": text, "host": text}),
@@ -316,7 +328,7 @@ pub(crate) fn schemas() -> Value {
         "Quotas": object(&["entity", "values"], json!({
             "entity": {"type": "object"}, "values": {"type": "object"},
         })),
-        "Move": object(&["aim"], json!({
+        "Reassignment": object(&["aim"], json!({
             "aim": {
                 "description": "one of these",
                 "anyOf": [{"const": "spread"}, {"type": "object", "properties": {
@@ -327,7 +339,7 @@ pub(crate) fn schemas() -> Value {
             "rate": integer, "preview": {"type": "boolean"},
         })),
         "Receiver": receiver(),
-        "Assistants": object(&["may_change"], json!({"may_change": {"type": "boolean"}})),
+        "AgentPermissions": object(&["may_change"], json!({"may_change": {"type": "boolean"}})),
         "Alerts": object(&[], json!({
             "lag_seconds": integer, "except_groups": {"type": "array", "items": text},
             "disk_percent": integer, "connectors": {"type": "boolean"},
@@ -335,8 +347,8 @@ pub(crate) fn schemas() -> Value {
             "quiet": object(&["from", "to", "zone"], json!({"from": text, "to": text, "zone": text})),
             "receivers": {"type": "array", "items": receiver()},
         })),
-        "Copy": object(&[], json!({"topic": text})),
-        "Reset": object(&["to"], json!({
+        "ResendRequest": object(&[], json!({"topic": text})),
+        "OffsetReset": object(&["to"], json!({
             "to": one_of, "topic": text, "partition": integer, "preview": {"type": "boolean"},
         })),
     })

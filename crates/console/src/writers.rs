@@ -32,7 +32,7 @@ pub(crate) struct Writer {
 
 /// What brokers tell about writers.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Told {
+pub(crate) enum ProducerReport {
     Nothing,
     /// They have begun to count.
     Soon,
@@ -44,7 +44,7 @@ pub(crate) struct Writers(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    asked: Option<(Instant, Told)>,
+    asked: Option<(Instant, ProducerReport)>,
     /// By broker.
     samples: BTreeMap<i32, Sample>,
 }
@@ -58,11 +58,11 @@ struct Sample {
 
 impl Writers {
     /// Who writes at present, over all brokers.
-    pub(crate) async fn latest(&self, cluster: &Cluster, brokers: &[i32]) -> Told {
+    pub(crate) async fn latest(&self, cluster: &Cluster, brokers: &[i32]) -> ProducerReport {
         let now = cluster.env().now();
         let mut state = self.0.lock().await;
         if let Some((when, told)) = &state.asked {
-            let age_max = if *told == Told::Nothing { SILENT_AGE_MAX } else { AGE_MAX };
+            let age_max = if *told == ProducerReport::Nothing { SILENT_AGE_MAX } else { AGE_MAX };
             if now.saturating_duration_since(*when) < age_max {
                 return told.clone();
             }
@@ -87,9 +87,9 @@ impl Writers {
             .map(|((client, topic), rate)| Writer { client, topic, rate })
             .collect();
         let told = match (does_any_tell, is_any_ready) {
-            (false, _) => Told::Nothing,
-            (true, false) => Told::Soon,
-            (true, true) => Told::Writers(Arc::new(writers)),
+            (false, _) => ProducerReport::Nothing,
+            (true, false) => ProducerReport::Soon,
+            (true, true) => ProducerReport::Writers(Arc::new(writers)),
         };
         state.asked = Some((now, told.clone()));
         told

@@ -27,6 +27,7 @@ use crate::settings::Settings;
 use crate::state::State;
 use crate::stored::{Record, to_string};
 pub(crate) use call::Call;
+use call::{Context, follow_alias};
 use routes::ROUTES;
 
 /// What answers are; requests may also say `application/json`.
@@ -85,7 +86,7 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
         }
         _ => bytes::Bytes::new(),
     };
-    let mut call = Call { arguments, query, tells_all, body, visible: None };
+    let mut call = Call { context: Context { tells_all, visible: None }, arguments, query, body };
     if let Action::Say(say) = action {
         return Ok(say());
     }
@@ -94,7 +95,7 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
     }
     let settings = Arc::clone(registry.settings());
     let store = registry.store().await?;
-    call.follow_alias(&store.state(), &path);
+    follow_alias(&mut call, &store.state(), &path);
     if let Some(rights) = registry.rights() {
         access::check(rights, store, &method, &path, &mut call).await?;
     }

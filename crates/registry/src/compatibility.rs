@@ -11,7 +11,7 @@ use crate::state::{State, Version};
 use crate::stored::{Config, Level, Metadata};
 
 /// A longer schema is cut off in the reasons.
-const TOLD_SCHEMA_MAX: usize = 10 * 1024;
+const SHOWN_SCHEMA_MAX: usize = 10 * 1024;
 
 /// Every reason why a schema must not follow `versions`, which are in order.
 ///
@@ -80,9 +80,9 @@ fn between(
 }
 
 fn told(schema: &str) -> String {
-    if schema.len() <= TOLD_SCHEMA_MAX {
+    if schema.len() <= SHOWN_SCHEMA_MAX {
         return format!("{{oldSchema: '{schema}'}}");
     }
-    let end = (0..=TOLD_SCHEMA_MAX).rev().find(|end| schema.is_char_boundary(*end));
+    let end = (0..=SHOWN_SCHEMA_MAX).rev().find(|end| schema.is_char_boundary(*end));
     format!("{{oldSchema: <truncated> '{}...'}}", &schema[..end.unwrap_or_default()])
 }

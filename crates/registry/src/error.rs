@@ -81,7 +81,7 @@ pub(crate) enum Error {
     Forwarding(String),
     #[error("Leader not known.")]
     UnknownLeader,
-    #[error("another registry has written at the same time; try again")]
+    #[error("another Schema Registry instance wrote concurrently; retry the request")]
     Overtaken,
     /// The user lacks a right.
     #[error("User is denied operation {right:?} on {what}")]

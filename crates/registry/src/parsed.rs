@@ -70,7 +70,7 @@ impl Referenced {
         }
         if open.len() >= schema::limits::MAX_NESTING {
             let most = schema::limits::MAX_NESTING;
-            let what = format!("schemas refer to each other over more than {most} steps");
+            let what = format!("schema references are nested more than {most} levels deep");
             return Err(Error::InvalidSchema(what));
         }
         open.push(name.clone());
@@ -81,7 +81,9 @@ impl Referenced {
         self.schemas.push((name.clone(), found.schema.clone()));
         if self.schemas.len() > schema::limits::MAX_REFERENCES {
             let most = schema::limits::MAX_REFERENCES;
-            return Err(Error::InvalidSchema(format!("more than {most} schemas are referred to")));
+            return Err(Error::InvalidSchema(format!(
+                "the schema has more than {most} references"
+            )));
         }
         Ok(found.version)
     }
@@ -110,7 +112,7 @@ impl Parsed {
                 Self::Protobuf(Box::new(protobuf::Schema::parse(text, &references, checks)?))
             }
             Kind::Other => {
-                let what = "Invalid schema type: it may be AVRO, JSON or PROTOBUF";
+                let what = "Invalid schema type: expected AVRO, JSON or PROTOBUF";
                 return Err(Error::InvalidSchema(what.to_owned()));
             }
         })

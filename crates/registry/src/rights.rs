@@ -19,7 +19,7 @@ const AGE_MAX: Duration = Duration::from_secs(10);
 /// Topics in one question to the brokers.
 const TOPICS_MAX: usize = 1_000;
 /// Answers that are kept; beyond that, all are forgotten.
-const KEPT_MAX: usize = 10_000;
+const CACHE_ENTRIES_MAX: usize = 10_000;
 
 /// What somebody wants to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,10 +124,10 @@ impl Rights {
         let told: Vec<(String, i32)> = told.collect();
         let now = self.cluster.env().now();
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() + told.len() > KEPT_MAX {
+        if known.len() + told.len() > CACHE_ENTRIES_MAX {
             known.clear();
         }
-        if told.len() <= KEPT_MAX {
+        if told.len() <= CACHE_ENTRIES_MAX {
             known.extend(told.iter().map(|(topic, bits)| (topic.clone(), (*bits, now))));
         }
         Ok(told)
@@ -135,7 +135,10 @@ impl Rights {
 }
 
 fn unanswered(source: client::Error) -> Error {
-    Error::Store { what: "the brokers do not say what is allowed", source: Arc::new(source) }
+    Error::Store {
+        what: "cannot get the user's permissions from the brokers",
+        source: Arc::new(source),
+    }
 }
 
 /// The topic whose ACLs count for a subject. A subject that is not made of a topic's name stands for

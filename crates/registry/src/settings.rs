@@ -39,8 +39,9 @@ impl Settings {
     pub fn new(config: &RegistryConfig) -> Result<Self, String> {
         let ms = |ms: i32| Duration::from_millis(u64::try_from(ms).unwrap_or_default());
         let level = &config.compatibility_level;
-        let default_level = Level::named(level)
-            .ok_or_else(|| format!("schema.compatibility.level: there is no level '{level}'"))?;
+        let default_level = Level::named(level).ok_or_else(|| {
+            format!("schema.compatibility.level: '{level}' is not a valid compatibility level")
+        })?;
         Ok(Self {
             topic: config.topic.clone(),
             replication_factor: i16::try_from(config.replication_factor).unwrap_or(i16::MAX),

@@ -8,11 +8,11 @@ mod version;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use context::Context;
 use schema::Identity;
 
 use crate::stored::{Config, Key, Mode, SchemaValue, Value};
 use crate::subject::{ALL_CONTEXTS, DEFAULT_CONTEXT, EVERYTHING, Subject};
-use context::Context;
 pub(crate) use context::ContextId;
 pub(crate) use version::Version;
 
@@ -108,7 +108,7 @@ impl State {
             tracing::error!(
                 subject = value.subject,
                 version = value.version,
-                "another schema has the id {}; this version is left out",
+                "another schema already has ID {}; ignoring this version",
                 value.id
             );
             return;

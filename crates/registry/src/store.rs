@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::{
-    Cluster, ConsumedRecord, Consumer, ConsumerConfig, OffsetReset, Producer, ProducerConfig,
-    ProducerRecord,
+    Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
+    ProducerRecord, StateTopic,
 };
-use env::{Env, Task};
+use env::Env;
 use tokio::sync::{Mutex, watch};
 use wire::Str;
 
@@ -32,7 +32,7 @@ pub(crate) struct Store {
     applied: watch::Receiver<i64>,
     /// Held while something is decided and written.
     writer: Mutex<Writer>,
-    reading: Task<()>,
+    follower: Follower,
 }
 
 #[derive(Default)]
@@ -70,9 +70,10 @@ impl Store {
     pub(crate) async fn open(cluster: &Cluster, settings: &Settings) -> Result<Self, Error> {
         let env = cluster.env().clone();
         let topic = Str::copy_from(&settings.topic);
-        let prepared = prepare(cluster, &topic, settings.replication_factor).await;
+        let stored = StateTopic::new(cluster, topic.clone());
+        let prepared = prepare(&stored, settings.replication_factor).await;
         prepared.map_err(|source| Error::Store {
-            what: "the topic of the schemas cannot be prepared",
+            what: "cannot create or validate the schemas topic",
             source: Arc::new(source),
         })?;
         let producer = Producer::new(
@@ -88,17 +89,11 @@ impl Store {
         let (sender, applied) = watch::channel(0);
         let state =
             Arc::new(Shared { state: RwLock::default(), has_null_keys: Default::default() });
-        let reader = Reader {
-            // Answers come in order, so a fetch that waits needs a connection of its own.
-            cluster: Cluster::new(&env, cluster.config().clone()),
-            topic: topic.clone(),
-            state: Arc::clone(&state),
-            applied: sender,
-        };
-        let reading = env.spawn("read schemas", reader.run());
+        let reader = Reader { topic: topic.clone(), state: Arc::clone(&state), applied: sender };
+        let follower = reader.follow(&stored);
         let timeout = settings.write_timeout;
         let writer = Mutex::default();
-        let store = Self { env, topic, timeout, producer, state, applied, writer, reading };
+        let store = Self { env, topic, timeout, producer, state, applied, writer, follower };
         let mut writer = store.writer.lock().await;
         store.catch_up(&mut writer.last, FIRST_READING_MAX).await?;
         drop(writer);
@@ -217,16 +212,14 @@ impl Store {
     }
 
     async fn reach(&self, offset: i64, limit: Duration) -> Result<(), Error> {
-        let mut applied = self.applied.clone();
-        let reached = async { applied.wait_for(|applied| *applied > offset).await.map(|_| ()) };
-        match tokio::time::timeout(limit, reached).await {
-            Ok(Ok(())) => Ok(()),
-            _ => Err(Error::TimedOut(format!(
-                "the topic {} is not read up to offset {offset} within {} ms",
-                self.topic,
-                limit.as_millis()
-            ))),
+        if self.follower.reach(&Offsets::from([(0, offset + 1)]), limit).await {
+            return Ok(());
         }
+        Err(Error::TimedOut(format!(
+            "topic {} was not read up to offset {offset} within {} ms",
+            self.topic,
+            limit.as_millis()
+        )))
     }
 }
 
@@ -237,41 +230,31 @@ fn too_large(source: &client::Error) -> Error {
     Error::TooLarge(format!("Register operation failed because schema is too large: {source}"))
 }
 
-impl Drop for Store {
-    fn drop(&mut self) {
-        self.reading.abort();
-    }
-}
-
 struct Reader {
-    cluster: Cluster,
     topic: Str,
     state: Arc<Shared>,
     applied: watch::Sender<i64>,
 }
 
 impl Reader {
-    async fn run(self) {
-        let config = ConsumerConfig {
-            offset_reset: OffsetReset::Earliest,
-            poll_records_max: usize::MAX,
-            fetch_wait_max: FETCH_WAIT,
-            partition_bytes_max: FETCH_BYTES,
-            may_create_topics: false,
-            ..ConsumerConfig::default()
+    fn follow(self, topic: &StateTopic) -> Follower {
+        let follow = Follow {
+            task: "read schemas",
+            partitions: vec![0],
+            consumer: ConsumerConfig {
+                poll_records_max: usize::MAX,
+                fetch_wait_max: FETCH_WAIT,
+                partition_bytes_max: FETCH_BYTES,
+                ..ConsumerConfig::default()
+            },
+            poll_timeout: FETCH_WAIT,
+            retry_delay: PAUSE,
         };
-        let mut consumer = Consumer::new(&self.cluster, config);
-        consumer.assign(&[(self.topic.clone(), 0)]);
-        loop {
-            match consumer.poll(FETCH_WAIT).await {
-                Ok(records) if records.is_empty() => {}
-                Ok(records) => self.apply(records),
-                Err(error) => {
-                    tracing::error!("the schemas cannot be read: {error}");
-                    self.cluster.env().sleep(PAUSE).await;
-                }
-            }
-        }
+        let on_poll = move |polled| match polled {
+            Ok(records) => self.apply(records),
+            Err(error) => tracing::error!("cannot read topic {}: {error}", self.topic),
+        };
+        Follower::start(topic, follow, Box::new(on_poll))
     }
 
     fn apply(&self, records: Vec<ConsumedRecord>) {
@@ -279,7 +262,7 @@ impl Reader {
         let mut next = *self.applied.borrow();
         for record in records {
             if record.offset < next {
-                tracing::warn!("the topic {} was made anew; it is read from its start", self.topic);
+                tracing::warn!("topic {} was recreated; reading it from the beginning", self.topic);
                 *state = State::default();
             }
             next = record.offset + 1;
@@ -295,7 +278,7 @@ impl Reader {
     /// Reads a record. One that nobody can read is left out, as other registries do.
     fn read(&self, key: &[u8], value: Option<&[u8]>, offset: i64) -> Option<(Key, Option<Value>)> {
         let unreadable = |error: serde_json::Error| {
-            tracing::error!(offset, "a record of {} cannot be read: {error}", self.topic);
+            tracing::error!(offset, "cannot parse a record of {}: {error}", self.topic);
         };
         let read = Key::read(key).map_err(unreadable).ok()??;
         if matches!(read, Key::Config(None) | Key::Mode(None)) && contains(key, b"null") {

@@ -1,68 +1,42 @@
-//! A request that has found its route.
+//! What the handlers of the proxy receive.
 
-use std::pin::Pin;
-
-use serde::de::DeserializeOwned;
-use web::url::Query;
-use web::{RequestBody, Response};
-use wire::Str;
+use web::api::CallError;
 
 use crate::error::Error;
 use crate::proxy::Proxy;
 
-/// What is done for a request.
-pub(crate) type Action = fn(Call) -> Pin<Box<dyn Future<Output = Result<Response, Error>> + Send>>;
+pub(crate) type Call = web::api::Call<Context>;
+pub(crate) type Action = web::api::Action<Context>;
 
-pub(crate) struct Call {
+pub(crate) struct Context {
     pub(crate) proxy: Proxy,
-    /// The address by which the client reached the proxy, without a slash at the end.
+    /// The URL by which the client reached the proxy, without a trailing slash.
     pub(crate) base: String,
-    /// What stands in place of the names in the route's path.
-    pub(crate) arguments: Vec<String>,
-    pub(crate) query: Query,
     pub(crate) content_type: String,
     pub(crate) accept: String,
-    /// Whether the body may go on for ever.
+    /// Whether the body is a stream of records, which has no size limit.
     pub(crate) is_stream: bool,
-    pub(crate) body: RequestBody,
 }
 
-/// A longer body is refused, unless it is a stream of records.
-const BODY_BYTES_MAX: usize = 64 << 20;
+impl web::api::Context for Context {
+    type Error = Error;
+    const BODY_BYTES_MAX: usize = 64 << 20;
+}
 
-impl Call {
-    pub(crate) fn argument(&self, at: usize) -> &str {
-        self.arguments.get(at).map_or("", String::as_str)
-    }
-
-    pub(crate) fn str(&self, at: usize) -> Str {
-        Str::copy_from(self.argument(at))
-    }
-
-    /// Adds arguments that stand for all there are.
-    pub(crate) fn with_all(mut self, count: usize) -> Self {
-        self.arguments.extend(std::iter::repeat_n("-".to_owned(), count));
-        self
-    }
-
-    /// An argument that is a number.
-    pub(crate) fn number(&self, at: usize) -> Result<i32, Error> {
-        self.argument(at).parse().map_err(|_| Error::no_path())
-    }
-
-    /// The whole body, which is empty if there is none.
-    pub(crate) async fn bytes(&mut self) -> Result<bytes::Bytes, Error> {
-        let body = std::mem::replace(&mut self.body, bytes::Bytes::new().into());
-        let read = body.read(BODY_BYTES_MAX).await;
-        read.map_err(|error| Error::new(u32::from(error.status()), error.to_string()))
-    }
-
-    /// The body as JSON.
-    pub(crate) async fn json<T: DeserializeOwned>(&mut self) -> Result<T, Error> {
-        let bytes = self.bytes().await?;
-        if bytes.is_empty() {
-            return Err(Error::no_body());
+/// The responses of Confluent's REST Proxy.
+impl From<CallError> for Error {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Argument(_) => Self::no_path(),
+            CallError::NoBody => Self::no_body(),
+            CallError::Json(error) => Self::bad_request(error.to_string()),
+            error => Self::new(error.status().into(), error.to_string()),
         }
-        serde_json::from_slice(&bytes).map_err(|error| Error::bad_request(error.to_string()))
     }
+}
+
+/// Appends `count` path parameters that are the wildcard `-`.
+pub(crate) fn with_wildcards(mut call: Call, count: usize) -> Call {
+    call.arguments.extend(std::iter::repeat_n("-".to_owned(), count));
+    call
 }

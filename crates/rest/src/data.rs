@@ -19,12 +19,12 @@ pub(crate) fn plain(format: Format, data: &RawValue) -> Result<Option<Bytes>, Er
     }
     let text = || {
         serde_json::from_str::<String>(json)
-            .map_err(|_| Error::payload(format!("{} data is a string", format.name())))
+            .map_err(|_| Error::payload(format!("{} data must be a string", format.name())))
     };
     Ok(Some(match format {
         Format::Binary => STANDARD
             .decode(text()?)
-            .map_err(|error| Error::payload(format!("data is not base64: {error}")))?
+            .map_err(|error| Error::payload(format!("data is not valid base64: {error}")))?
             .into(),
         Format::Text => text()?.into(),
         _ => compact(json).into(),
@@ -39,7 +39,7 @@ pub(crate) fn base64(bytes: &[u8]) -> String {
 /// Bytes of text, as headers have them.
 pub(crate) fn from_base64(text: &str) -> Result<Bytes, Error> {
     let decoded = STANDARD.decode(text);
-    decoded.map(Bytes::from).map_err(|error| Error::payload(format!("a header: {error}")))
+    decoded.map(Bytes::from).map_err(|error| Error::payload(format!("invalid header: {error}")))
 }
 
 /// Turns what a record holds into JSON.
@@ -58,7 +58,7 @@ pub(crate) async fn shown(
             Format::Json => String::from_utf8_lossy(bytes).into_owned(),
             _ => {
                 let [0, a, b, c, d, payload @ ..] = &bytes[..] else {
-                    let what = "a record does not begin with the id of a schema";
+                    let what = "a record does not start with a schema ID";
                     return Err(Error::new(42203, what));
                 };
                 let known = registry.by_id(i32::from_be_bytes([*a, *b, *c, *d])).await?;
@@ -67,5 +67,5 @@ pub(crate) async fn shown(
         },
     };
     RawValue::from_string(text)
-        .map_err(|error| Error::new(42203, format!("a record is not JSON: {error}")))
+        .map_err(|error| Error::new(42203, format!("a record is not valid JSON: {error}")))
 }

@@ -11,7 +11,7 @@ use web::url::{self, Query};
 use web::{Answering, Handler, Request, Response};
 
 use crate::answer::JSON;
-use crate::call::{Action, Call};
+use crate::call::{Action, Call, Context};
 use crate::error::Error;
 use crate::v2::{self, Consumers};
 use crate::v3;
@@ -84,7 +84,7 @@ impl Proxy {
     }
 
     async fn serve(self, request: Request) -> Result<Response, Error> {
-        let cannot_decode = || Error::bad_request("the address has signs that are no UTF-8");
+        let cannot_decode = || Error::bad_request("the URL is not valid UTF-8");
         let mut path = url::segments(&request.path).ok_or_else(cannot_decode)?;
         let query = Query::read(&request.query).ok_or_else(cannot_decode)?;
         // Confluent's server has the proxy below /kafka.
@@ -112,17 +112,14 @@ impl Proxy {
             "https" => "https",
             _ => "http",
         };
-        let call = Call {
+        let context = Context {
             proxy: self,
             base: format!("{scheme}://{}", header("host")),
-            arguments,
-            query,
             content_type: header("content-type"),
             accept: header("accept"),
             is_stream: request.header("transfer-encoding").is_some(),
-            body: request.body,
         };
-        action(call).await
+        action(Call { context, arguments, query, body: request.body }).await
     }
 }
 
@@ -132,7 +129,7 @@ impl Handler for Proxy {
         Box::pin(async move {
             proxy.serve(request).await.unwrap_or_else(|error| {
                 if error.code >= 50000 {
-                    tracing::warn!("a request failed: {error}");
+                    tracing::warn!("request failed: {error}");
                 }
                 Response::error(error.code, &error.message)
             })

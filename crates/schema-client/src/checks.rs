@@ -8,7 +8,7 @@ use env::{Env, Instant};
 
 use crate::error::Error;
 use crate::server::SchemaRegistry;
-use crate::{Known, Registry};
+use crate::{ParsedSchema, Registry};
 
 /// Under which subject the registry must have a schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -50,16 +50,16 @@ struct Inner {
 }
 
 /// Answers that are kept; beyond that, all are forgotten.
-const KEPT_MAX: usize = 10_000;
+const CACHE_ENTRIES_MAX: usize = 10_000;
 /// How long an answer counts that lets a record in. Schemas are seldom deleted.
-const LETS_IN: Duration = Duration::from_mins(5);
+const POSITIVE_TTL: Duration = Duration::from_mins(5);
 /// How long an answer counts that keeps a record out. Its schema may just be registered.
-const KEEPS_OUT: Duration = Duration::from_secs(1);
+const NEGATIVE_TTL: Duration = Duration::from_secs(1);
 
 /// Why a record cannot be checked: the registry does not answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Unanswered(String);
+pub struct RegistryUnavailable(String);
 
 /// The name of a schema before a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,13 +95,13 @@ impl RecordChecks {
     /// record's header `__key_schema_id` or `__value_schema_id`, if it has one.
     ///
     /// # Errors
-    /// [`Unanswered`].
+    /// [`RegistryUnavailable`].
     pub async fn fault(
         &self,
         expected: Expected<'_>,
         bytes: Option<&[u8]>,
         header: Option<&[u8]>,
-    ) -> Result<Option<String>, Unanswered> {
+    ) -> Result<Option<String>, RegistryUnavailable> {
         // A record without a value deletes its key.
         let Some(bytes) = bytes else { return Ok(None) };
         let named = match header {
@@ -109,18 +109,18 @@ impl RecordChecks {
             None => SchemaName::read(bytes),
         };
         let Some((name, payload)) = named else {
-            return Ok(Some(format!("the {} has no id of a schema before it", expected.part)));
+            return Ok(Some(format!("the {} does not start with a schema ID", expected.part)));
         };
         let id = match name {
             SchemaName::Id(id) => Some(id),
             SchemaName::Guid(guid) => self.id_of(guid).await?,
         };
         let unknown =
-            || Ok(Some(format!("the registry has no such schema for the {}", expected.part)));
+            || Ok(Some(format!("the schema of the {} is not in Schema Registry", expected.part)));
         let Some(id) = id else { return unknown() };
         let subjects = self.subjects_of(id, |_| true).await?;
         if subjects.is_empty() {
-            return Ok(Some(format!("the registry has no schema {id}")));
+            return Ok(Some(format!("schema {id} is not in Schema Registry")));
         }
         let needs_schema = expected.is_strict || expected.names != SubjectNames::OfTopic;
         let known = match needs_schema {
@@ -134,11 +134,11 @@ impl RecordChecks {
                 .await?
                 .contains(&subject)
         {
-            return Ok(Some(format!("schema {id} is not one of subject '{subject}'")));
+            return Ok(Some(format!("schema {id} is not registered under subject '{subject}'")));
         }
         let known = known.filter(|_| expected.is_strict);
         let fault = known.and_then(|known| known.check(payload).err());
-        Ok(fault.map(|fault| format!("the {} does not fit schema {id}: {fault}", expected.part)))
+        Ok(fault.map(|fault| format!("the {} does not match schema {id}: {fault}", expected.part)))
     }
 
     /// The subjects of a schema; asks again if `suffices` is false for an answer that is not new.
@@ -146,12 +146,12 @@ impl RecordChecks {
         &self,
         id: i32,
         suffices: impl Fn(&HashSet<String>) -> bool,
-    ) -> Result<Arc<HashSet<String>>, Unanswered> {
+    ) -> Result<Arc<HashSet<String>>, RegistryUnavailable> {
         let now = self.0.env.now();
         let known = lock(&self.0.subjects).get(&id).cloned();
         if let Some((subjects, when)) = known {
             let lets_in = !subjects.is_empty() && suffices(&subjects);
-            let age_max = if lets_in { LETS_IN } else { KEEPS_OUT };
+            let age_max = if lets_in { POSITIVE_TTL } else { NEGATIVE_TTL };
             if now.saturating_duration_since(when) < age_max {
                 return Ok(subjects);
             }
@@ -162,11 +162,11 @@ impl RecordChecks {
         Ok(subjects)
     }
 
-    async fn id_of(&self, guid: u128) -> Result<Option<i32>, Unanswered> {
+    async fn id_of(&self, guid: u128) -> Result<Option<i32>, RegistryUnavailable> {
         let now = self.0.env.now();
         let known = lock(&self.0.guids).get(&guid).copied();
         if let Some((id, when)) = known {
-            let age_max = if id.is_some() { LETS_IN } else { KEEPS_OUT };
+            let age_max = if id.is_some() { POSITIVE_TTL } else { NEGATIVE_TTL };
             if now.saturating_duration_since(when) < age_max {
                 return Ok(id);
             }
@@ -185,8 +185,8 @@ impl std::fmt::Debug for RecordChecks {
 }
 
 impl Expected<'_> {
-    fn subject(&self, known: Option<&Known>) -> String {
-        let record = || known.and_then(Known::record_name).unwrap_or_default();
+    fn subject(&self, known: Option<&ParsedSchema>) -> String {
+        let record = || known.and_then(ParsedSchema::record_name).unwrap_or_default();
         match self.names {
             SubjectNames::OfTopic => format!("{}-{}", self.topic, self.part),
             SubjectNames::OfRecord => record(),
@@ -196,7 +196,7 @@ impl Expected<'_> {
 }
 
 impl Inner {
-    async fn schema(self: &Arc<Self>, id: i32) -> Result<Arc<Known>, Unanswered> {
+    async fn schema(self: &Arc<Self>, id: i32) -> Result<Arc<ParsedSchema>, RegistryUnavailable> {
         match self.registry.known(id) {
             Some(known) => Ok(known),
             None => self.ask(move |inner| async move { inner.registry.by_id(id).await }).await,
@@ -207,14 +207,14 @@ impl Inner {
     async fn ask<T: Send + 'static, F>(
         self: &Arc<Self>,
         question: impl FnOnce(Arc<Self>) -> F,
-    ) -> Result<T, Unanswered>
+    ) -> Result<T, RegistryUnavailable>
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
         let asked = self.env.spawn("ask the registry", question(Arc::clone(self))).await;
         match asked {
-            Ok(answer) => answer.map_err(|error| Unanswered(error.message)),
-            Err(error) => Err(Unanswered(error.to_string())),
+            Ok(answer) => answer.map_err(|error| RegistryUnavailable(error.message)),
+            Err(error) => Err(RegistryUnavailable(error.to_string())),
         }
     }
 }
@@ -225,7 +225,7 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 
 fn remember<K: Eq + std::hash::Hash, V>(kept: &Mutex<HashMap<K, V>>, key: K, value: V) {
     let mut kept = lock(kept);
-    if kept.len() >= KEPT_MAX {
+    if kept.len() >= CACHE_ENTRIES_MAX {
         kept.clear();
     }
     kept.insert(key, value);

@@ -1,5 +1,7 @@
 //! Why a schema cannot be found or applied.
 
+use crate::client::RequestError;
+
 /// An error with a code of Confluent's REST Proxy. Its first three digits are the HTTP status.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
@@ -20,5 +22,17 @@ impl Error {
     /// The data does not match the schema.
     pub(crate) fn payload(message: impl Into<String>) -> Self {
         Self::new(422, message)
+    }
+}
+
+impl From<RequestError> for Error {
+    fn from(error: RequestError) -> Self {
+        let code = match error {
+            RequestError::Status { status: 401, .. } => 40101,
+            RequestError::Status { status: 403, .. } => 40301,
+            RequestError::Status { status: ..500, .. } | RequestError::TooManyReferences => 42205,
+            _ => 50002,
+        };
+        Self::new(code, format!("Schema Registry: {error}"))
     }
 }

@@ -11,7 +11,7 @@ use crate::{Format, compact};
 
 /// Which schema a request means.
 #[derive(Clone, Debug, Default, Deserialize)]
-pub struct Wanted {
+pub struct SchemaSelector {
     #[serde(default)]
     pub subject: Option<String>,
     #[serde(default)]
@@ -34,12 +34,12 @@ enum Language {
 
 /// A schema that is known by its id.
 #[derive(Debug)]
-pub struct Known {
+pub struct ParsedSchema {
     pub id: i32,
     language: Language,
 }
 
-impl Known {
+impl ParsedSchema {
     /// Reads a schema; `references` come in an order in which each needs only earlier ones.
     pub(crate) fn read(
         id: i32,
@@ -141,12 +141,13 @@ impl Known {
     /// # Errors
     /// The bytes do not fit the schema.
     pub fn show(&self, payload: &[u8]) -> Result<String, Error> {
-        let unfit = |error: schema::Error| Error::new(42203, format!("a record: {error}"));
+        let unfit = |error: schema::Error| Error::new(42203, format!("invalid record: {error}"));
         match &self.language {
             Language::Avro(schema) => schema.record_to_json(payload).map_err(unfit),
             Language::Json(_) => Ok(String::from_utf8_lossy(payload).into_owned()),
             Language::Protobuf(schema) => {
-                let cut_off = || Error::new(42203, "a record has no path to its message");
+                let cut_off =
+                    || Error::new(42203, "the record has no valid Protobuf message indexes");
                 let mut message = payload;
                 let path = message_path(&mut message).ok_or_else(cut_off)?;
                 let name = schema.message_name(&path).ok_or_else(cut_off)?;
@@ -169,13 +170,13 @@ mod tests {
         let message = "syntax = \"proto3\"; message A { string a = 1; }";
         let record = r#"{"type":"record","name":"A","fields":[{"name":"a","type":"string"}]}"#;
         for (kind, schema) in [("AVRO", record), ("PROTOBUF", message), ("JSON", "{}")] {
-            let known = Known::read(7, kind, schema, &[]).unwrap();
+            let known = ParsedSchema::read(7, kind, schema, &[]).unwrap();
             let bytes = known.write(&raw(r#"{ "a": "b" }"#)).unwrap().unwrap();
             assert_eq!(bytes[..5], [0, 0, 0, 0, 7], "{kind}");
             assert_eq!(known.show(&bytes[5..]).unwrap(), r#"{"a":"b"}"#, "{kind}");
             assert_eq!(known.write(&raw("null")).unwrap(), None);
         }
-        let known = Known::read(7, "AVRO", record, &[]).unwrap();
+        let known = ParsedSchema::read(7, "AVRO", record, &[]).unwrap();
         assert_eq!(known.write(&raw(r#"{"b":1}"#)).unwrap_err().code, 422);
     }
 }

@@ -1,9 +1,11 @@
 //! A table of routes: requests find their row in it, and its OpenAPI description is made of it.
 
+mod call;
 mod description;
 
 use hyper::Method;
 
+pub use call::{Action, Call, CallError, Context};
 pub use description::{About, describe};
 
 /// One operation.

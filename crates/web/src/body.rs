@@ -13,37 +13,37 @@ use tokio::sync::mpsc;
 #[derive(Debug)]
 pub enum Body {
     /// It is there.
-    Whole(Bytes),
+    Full(Bytes),
     /// It is made while it is sent.
-    Pieces(Pieces),
+    Stream(BodyStream),
 }
 
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Self {
-        Self::Whole(bytes)
+        Self::Full(bytes)
     }
 }
 
 impl From<String> for Body {
     fn from(text: String) -> Self {
-        Self::Whole(text.into())
+        Self::Full(text.into())
     }
 }
 
-impl From<Pieces> for Body {
-    fn from(pieces: Pieces) -> Self {
-        Self::Pieces(pieces)
+impl From<BodyStream> for Body {
+    fn from(pieces: BodyStream) -> Self {
+        Self::Stream(pieces)
     }
 }
 
 /// A body in pieces: made by a future on the connection's own task, so that it is dropped with the
 /// connection and waits when the socket takes no more.
-pub struct Pieces {
+pub struct BodyStream {
     making: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
     pieces: mpsc::Receiver<Bytes>,
 }
 
-impl Pieces {
+impl BodyStream {
     /// A body that `make` sends in pieces.
     pub fn made_by<F>(make: impl FnOnce(mpsc::Sender<Bytes>) -> F) -> Self
     where
@@ -75,9 +75,9 @@ impl Pieces {
     }
 }
 
-impl fmt::Debug for Pieces {
+impl fmt::Debug for BodyStream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pieces").finish_non_exhaustive()
+        f.debug_struct("BodyStream").finish_non_exhaustive()
     }
 }
 
@@ -90,21 +90,21 @@ impl hyper::body::Body for Body {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         let next = match &mut *self {
-            Self::Whole(bytes) if bytes.is_empty() => Poll::Ready(None),
-            Self::Whole(bytes) => Poll::Ready(Some(std::mem::take(bytes))),
-            Self::Pieces(pieces) => pieces.poll_next(cx),
+            Self::Full(bytes) if bytes.is_empty() => Poll::Ready(None),
+            Self::Full(bytes) => Poll::Ready(Some(std::mem::take(bytes))),
+            Self::Stream(pieces) => pieces.poll_next(cx),
         };
         next.map(|piece| piece.map(|piece| Ok(Frame::data(piece))))
     }
 
     fn is_end_stream(&self) -> bool {
-        matches!(self, Self::Whole(bytes) if bytes.is_empty())
+        matches!(self, Self::Full(bytes) if bytes.is_empty())
     }
 
     fn size_hint(&self) -> SizeHint {
         match self {
-            Self::Whole(bytes) => SizeHint::with_exact(bytes.len() as u64),
-            Self::Pieces(_) => SizeHint::default(),
+            Self::Full(bytes) => SizeHint::with_exact(bytes.len() as u64),
+            Self::Stream(_) => SizeHint::default(),
         }
     }
 }

@@ -26,19 +26,19 @@ const CONNECT_MAX: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreachable {
     /// The name has no address.
-    #[error("{host} is not known: {reason}")]
+    #[error("cannot resolve {host}: {reason}")]
     Name { host: String, reason: String },
     /// Nothing accepts connections there.
     #[error("{host}:{port} cannot be reached: {reason}")]
     Address { host: String, port: u16, reason: String },
     /// The server is there, but does not speak TLS, or cannot be trusted.
-    #[error("{host} and TLS: {reason}")]
+    #[error("TLS handshake with {host} failed: {reason}")]
     Tls { host: String, reason: String },
     /// The connection broke, or what came was no answer.
     #[error("{host}: {reason}")]
     Broken { host: String, reason: String },
     /// Nothing came in time.
-    #[error("{host}: no answer within {} ms", limit.as_millis())]
+    #[error("{host}: no response within {} ms", limit.as_millis())]
     Silent { host: String, limit: Duration },
 }
 
@@ -153,7 +153,7 @@ pub async fn reach(
             reason: error.to_string(),
         };
         let addresses = env.network().resolve(host, port).await.map_err(named)?;
-        let mut reached = Err(failed("the name has no address".to_owned()));
+        let mut reached = Err(failed("the host name resolves to no address".to_owned()));
         for address in addresses {
             reached = env.network().connect(address).await.map_err(|e| failed(e.to_string()));
             if reached.is_ok() {
@@ -162,7 +162,7 @@ pub async fn reach(
         }
         reached
     };
-    let late = || failed(format!("nothing accepts within {} s", limit.as_secs()));
+    let late = || failed(format!("connection timed out after {} s", limit.as_secs()));
     tokio::time::timeout(limit, connecting).await.unwrap_or_else(|_| Err(late()))
 }
 
@@ -180,12 +180,12 @@ pub struct Client {
 /// A connection. It makes progress only while somebody waits for it.
 #[derive(Debug)]
 struct Open {
-    sender: http1::SendRequest<Whole>,
+    sender: http1::SendRequest<Full>,
     driver: Driver,
 }
 
 /// `None` once the connection has ended.
-type Driver = Option<Pin<Box<http1::Connection<Connection, Whole>>>>;
+type Driver = Option<Pin<Box<http1::Connection<Connection, Full>>>>;
 
 impl Client {
     /// Talks to `host:port`, with TLS if it is given. No answer may take longer than `limit`.
@@ -212,7 +212,7 @@ impl Client {
                 let untrusted =
                     |reason: String| Unreachable::Tls { host: self.host.clone(), reason };
                 let connecting = tls.connect(self.env.files(), socket, &self.host);
-                let late = |_| untrusted(format!("no answer within {} s", limit.as_secs()));
+                let late = |_| untrusted(format!("timed out after {} s", limit.as_secs()));
                 let connected = tokio::time::timeout(limit, connecting).await.map_err(late)?;
                 connected.map_err(|error| untrusted(error.to_string()))?
             }
@@ -252,7 +252,7 @@ impl Client {
                 Ok(response) => {
                     let reply = drive(driver, read(response)).await;
                     return reply.map_err(|error| self.broken(&error))?.ok_or_else(|| {
-                        let reason = format!("the answer has more than {REPLY_BYTES_MAX} bytes");
+                        let reason = format!("the response is larger than {REPLY_BYTES_MAX} bytes");
                         Unreachable::Broken { host: self.host.clone(), reason }
                     });
                 }
@@ -262,13 +262,13 @@ impl Client {
         }
     }
 
-    fn request(&self, question: &Question) -> Result<hyper::Request<Whole>, Unreachable> {
+    fn request(&self, question: &Question) -> Result<hyper::Request<Full>, Unreachable> {
         let wrong = |what: &str| Unreachable::Broken {
             host: self.host.clone(),
-            reason: format!("{what} cannot be sent"),
+            reason: format!("{what} is not valid in an HTTP request"),
         };
         let body = Some(question.body.clone()).filter(|body| !body.is_empty());
-        let mut request = hyper::Request::new(Whole(body));
+        let mut request = hyper::Request::new(Full(body));
         *request.method_mut() = question.method.clone();
         *request.uri_mut() = question.target.parse().map_err(|_| wrong("the path"))?;
         *request.headers_mut() = question.headers.clone();
@@ -349,9 +349,9 @@ async fn read(response: hyper::Response<Incoming>) -> Result<Option<Reply>, hype
 }
 
 #[derive(Debug)]
-struct Whole(Option<Bytes>);
+struct Full(Option<Bytes>);
 
-impl hyper::body::Body for Whole {
+impl hyper::body::Body for Full {
     type Data = Bytes;
     type Error = std::convert::Infallible;
 

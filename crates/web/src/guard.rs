@@ -40,15 +40,16 @@ impl Guard {
         let host = request.header("host").unwrap_or_default();
         if self.is_local && !host.is_empty() && !self.is_own(host) {
             let message = format!(
-                "Host '{host}' is not a name of this machine, so a page of another site may have \
-                 sent this. Use localhost, or let the server listen on an address for others"
+                "Host '{host}' is not a name of this server, so the request may come from another \
+                 site (DNS rebinding). Use localhost, or listen on a non-loopback address"
             );
             return Some(Response::error(403, &message));
         }
         let origin = request.header("origin")?;
         if !self.lets_in(origin, host) {
             let message = format!(
-                "Pages of {origin} may not ask here; access.control.allow.origin can let them"
+                "Cross-origin requests from {origin} are not allowed; add it to \
+                 access.control.allow.origin"
             );
             return Some(Response::error(403, &message));
         }

@@ -19,7 +19,7 @@ mod server;
 mod socket;
 pub mod url;
 
-pub use body::{Body, Pieces};
+pub use body::{Body, BodyStream};
 pub use credentials::Credentials;
 pub use guard::Guard;
 pub use hyper::header;

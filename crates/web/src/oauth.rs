@@ -1,9 +1,10 @@
 //! Tokens for programs, by a name and a secret (RFC 6749, client credentials).
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use env::Env;
 use hyper::{HeaderMap, Method, header};
-use std::time::Duration;
 use tls::Connector;
 
 use crate::Credentials;
@@ -11,7 +12,7 @@ use crate::client::{Client, Question, Target};
 use crate::url::encode;
 
 /// The most letters of an answer in an error.
-const TOLD_MAX: usize = 200;
+const SHOWN_CHARS_MAX: usize = 200;
 
 /// Who asks for tokens, and where. `Debug` does not print the secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,12 +73,12 @@ impl ClientCredentials {
         let text = |name: &str| answer.get(name).and_then(serde_json::Value::as_str);
         if reply.is_success() {
             let token = text(&self.property).map(str::trim).filter(|token| !token.is_empty());
-            let none = || format!("{name}: its answer has no {}", self.property);
+            let none = || format!("{name}: the response has no {}", self.property);
             return token.map(str::to_owned).ok_or_else(|| NoToken::Refused(none()));
         }
         let why = [text("error"), text("error_description")];
         let why: Vec<&str> = why.into_iter().flatten().collect();
-        let why: String = why.join(" - ").chars().take(TOLD_MAX).collect();
+        let why: String = why.join(" - ").chars().take(SHOWN_CHARS_MAX).collect();
         let told = format!("{name}: status {} {why}", reply.status);
         Err(match reply.status {
             // Request Timeout, Too Early, Too Many Requests

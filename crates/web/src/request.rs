@@ -36,7 +36,7 @@ pub struct RequestBody(Source);
 
 #[derive(Debug)]
 enum Source {
-    Whole(Bytes),
+    Full(Bytes),
     /// The flag is set when a piece comes.
     Incoming(Incoming, Arc<AtomicBool>),
 }
@@ -44,11 +44,11 @@ enum Source {
 /// Why a body cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BodyError {
-    #[error("the body of the request has more than {0} bytes")]
+    #[error("the request body is larger than {0} bytes")]
     TooLarge(usize),
-    #[error("the body of the request has not come within {} s", .0.as_secs())]
+    #[error("the request body was not received within {} s", .0.as_secs())]
     TooSlow(Duration),
-    #[error("the body of the request is cut off: {0}")]
+    #[error("the request body is incomplete: {0}")]
     Broken(String),
 }
 
@@ -64,7 +64,7 @@ impl BodyError {
 }
 
 /// How long a whole body may take.
-const WHOLE_BODY_TIME_MAX: Duration = Duration::from_mins(1);
+const BODY_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl RequestBody {
     pub(crate) fn incoming(body: Incoming, active: Arc<AtomicBool>) -> Self {
@@ -74,8 +74,8 @@ impl RequestBody {
     /// The next bytes of the body; none at its end.
     pub async fn next(&mut self) -> Option<Result<Bytes, BodyError>> {
         match &mut self.0 {
-            Source::Whole(bytes) if bytes.is_empty() => None,
-            Source::Whole(bytes) => Some(Ok(std::mem::take(bytes))),
+            Source::Full(bytes) if bytes.is_empty() => None,
+            Source::Full(bytes) => Some(Ok(std::mem::take(bytes))),
             Source::Incoming(body, active) => loop {
                 let frame = poll_fn(|cx| Pin::new(&mut *body).poll_frame(cx)).await?;
                 active.store(true, Ordering::Relaxed);
@@ -118,15 +118,15 @@ impl RequestBody {
             let whole = if more.is_empty() { bytes } else { more.freeze() };
             if whole.len() > bytes_max { Err(BodyError::TooLarge(bytes_max)) } else { Ok(whole) }
         };
-        match tokio::time::timeout(WHOLE_BODY_TIME_MAX, whole).await {
+        match tokio::time::timeout(BODY_TIMEOUT, whole).await {
             Ok(whole) => whole,
-            Err(_) => Err(BodyError::TooSlow(WHOLE_BODY_TIME_MAX)),
+            Err(_) => Err(BodyError::TooSlow(BODY_TIMEOUT)),
         }
     }
 }
 
 impl From<Bytes> for RequestBody {
     fn from(bytes: Bytes) -> Self {
-        Self(Source::Whole(bytes))
+        Self(Source::Full(bytes))
     }
 }

@@ -77,7 +77,7 @@ pub async fn serve(env: Env, listener: Listener, options: Options, handler: Arc<
             }
         };
         let Ok(permit) = Arc::clone(&room).try_acquire_owned() else {
-            tracing::debug!("too many connections: {client} is turned away");
+            tracing::debug!("too many connections: rejected {client}");
             continue;
         };
         let connection = Arc::clone(&server).converse(socket, client);
@@ -101,7 +101,7 @@ impl Server {
             Some(acceptor) => match acceptor.accept(socket) {
                 Ok((reader, writer, _)) => (reader, writer),
                 Err(error) => {
-                    tracing::debug!("TLS with {client}: {error}");
+                    tracing::debug!("TLS handshake with {client} failed: {error}");
                     return;
                 }
             },
@@ -201,14 +201,14 @@ mod tests {
     use env::{ListenOptions, Sim};
 
     use super::*;
-    use crate::{Answering, Pieces};
+    use crate::{Answering, BodyStream};
 
     /// Says nothing before the last part of the body, which is an exclamation mark.
     struct Patient;
 
     impl Handler for Patient {
         fn answer(&self, mut request: Request) -> Answering {
-            let pieces = Pieces::made_by(move |sender| async move {
+            let pieces = BodyStream::made_by(move |sender| async move {
                 while let Some(Ok(piece)) = request.body.next().await {
                     if piece == "!" {
                         _ = sender.send(piece).await;

@@ -11,11 +11,11 @@ use web::{Method, Response};
 use super::answers::{Message, created, empty, json};
 use super::call::Call;
 use crate::Properties;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::herder::{ConnectorInfo, ConnectorStatus, Restart, target_of};
 use crate::store::{Target, TaskId};
 
-type Answer = Result<Response, Refusal>;
+type Answer = Result<Response, ApiError>;
 
 #[derive(Serialize)]
 struct Expanded {
@@ -127,8 +127,8 @@ pub(super) async fn tasks(call: Call) -> Answer {
     json(200, &call.herder.tasks(call.argument(0))?)
 }
 
-fn task_of(call: &Call) -> Result<TaskId, Refusal> {
-    let task = call.argument(1).parse().map_err(|_| Refusal::new(404, "HTTP 404 Not Found"))?;
+fn task_of(call: &Call) -> Result<TaskId, ApiError> {
+    let task = call.argument(1).parse().map_err(|_| ApiError::new(404, "HTTP 404 Not Found"))?;
     Ok(TaskId { connector: call.argument(0).to_owned(), task })
 }
 
@@ -142,7 +142,13 @@ pub(super) async fn restart_task(call: Call) -> Answer {
         let path = format!("/connectors/{}/tasks/{}/restart", encode(&id.connector), id.task);
         let query = Query::default();
         let request = (Method::POST, path.as_str(), query);
-        return super::forward(&call.herder, &url, request, (call.passed_on, Bytes::new())).await;
+        return super::forward(
+            &call.herder,
+            &url,
+            request,
+            (call.forwarded_headers.clone(), Bytes::new()),
+        )
+        .await;
     }
     call.herder.restart_task(&id).await?;
     Ok(empty(204))
@@ -172,7 +178,7 @@ pub(super) async fn reset_topics(call: Call) -> Answer {
     let name = call.argument(0);
     let worker = call.herder.worker();
     if !worker.settings().tracks_topics || !worker.settings().may_reset_topics {
-        return Err(Refusal::new(403, "Topic tracking reset is disabled."));
+        return Err(ApiError::new(403, "Topic tracking reset is disabled."));
     }
     call.herder.existing(name)?;
     worker.statuses().forget_topics(name).await?;
@@ -197,7 +203,7 @@ struct Offset {
 pub(super) async fn alter_offsets(call: Call) -> Answer {
     let Offsets { offsets } = call.json()?;
     if offsets.is_empty() {
-        return Err(Refusal::bad(
+        return Err(ApiError::bad(
             "Partitions / offsets need to be provided for an alter offsets request",
         ));
     }

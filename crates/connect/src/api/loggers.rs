@@ -6,9 +6,9 @@ use web::Response;
 
 use super::answers::{empty, json};
 use super::call::Call;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
-type Answer = Result<Response, Refusal>;
+type Answer = Result<Response, ApiError>;
 
 pub(super) async fn list(call: Call) -> Answer {
     json(200, &call.herder.levels())
@@ -22,7 +22,7 @@ pub(super) async fn set(call: Call) -> Answer {
     let body: BTreeMap<String, Option<String>> = call.json()?;
     let level =
         body.get("level").cloned().flatten().ok_or_else(|| {
-            Refusal::bad("Desired 'level' parameter was not specified in request.")
+            ApiError::bad("Desired 'level' parameter was not specified in request.")
         })?;
     let of_cluster = call.query.get("scope").is_some_and(|s| s.eq_ignore_ascii_case("cluster"));
     if of_cluster {

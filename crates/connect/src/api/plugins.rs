@@ -12,11 +12,11 @@ use super::answers::json;
 use super::call::Call;
 use crate::Properties;
 use crate::client_settings::{ClientSettings, Purpose};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::herder::kind_of;
 use crate::validate::{definitions, sections};
 
-type Answer = Result<Response, Refusal>;
+type Answer = Result<Response, ApiError>;
 
 /// The release of Apache Kafka whose interface this is.
 const KAFKA: &str = "4.3.1";
@@ -37,7 +37,8 @@ pub(super) async fn server(call: Call) -> Answer {
         connector: None,
         purpose: Purpose::Administrate,
     };
-    let config = client.cluster("connect").map_err(|error| Refusal::internal(error.to_string()))?;
+    let config =
+        client.cluster("connect").map_err(|error| ApiError::internal(error.to_string()))?;
     let metadata = Cluster::new(worker.env(), config).metadata(Some(&[])).await?;
     let kafka_cluster_id = metadata.cluster_id.unwrap_or_default().to_string();
     json(200, &Server { version: KAFKA, commit: env!("CARGO_PKG_VERSION"), kafka_cluster_id })
@@ -139,13 +140,13 @@ pub(super) async fn config(call: Call) -> Answer {
     } else if let Some(plugin) = catalogue.converter(class) {
         plugin.settings.to_vec()
     } else {
-        return Err(Refusal::new(404, format!("Unknown plugin {class}.")));
+        return Err(ApiError::new(404, format!("Unknown plugin {class}.")));
     };
     json(200, &definitions(&settings))
 }
 
 /// The settings of the body, whose class has to be that of the path.
-fn settings_of(call: &Call) -> Result<Properties, Refusal> {
+fn settings_of(call: &Call) -> Result<Properties, ApiError> {
     let settings: Properties = call.json()?;
     let class = call.argument(0);
     let given = settings.get("connector.class").map(String::as_str).unwrap_or_default();
@@ -156,7 +157,7 @@ fn settings_of(call: &Call) -> Result<Properties, Refusal> {
     };
     if !same {
         let text = format!("Included connector type {given} does not match request type {class}");
-        return Err(Refusal::bad(text));
+        return Err(ApiError::bad(text));
     }
     Ok(settings)
 }

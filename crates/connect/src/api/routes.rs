@@ -1,6 +1,5 @@
 //! The table of operations.
 
-use serde_json::{Value, json};
 use web::api::{About, Parameter, Route};
 
 use super::call::Action;
@@ -26,27 +25,27 @@ const fn with_query(mut route: Route<Action>, query: &'static [Parameter]) -> Ro
 const EXPAND: &[Parameter] = &[Parameter {
     name: "expand",
     kind: "string",
-    about: "status, info, or both: shows these instead of names",
+    about: "status, info, or both: return these instead of only the names",
 }];
 const RESTART: &[Parameter] = &[
-    Parameter { name: "includeTasks", kind: "boolean", about: "restarts the tasks, too" },
-    Parameter { name: "onlyFailed", kind: "boolean", about: "restarts only what has failed" },
+    Parameter { name: "includeTasks", kind: "boolean", about: "also restart the tasks" },
+    Parameter { name: "onlyFailed", kind: "boolean", about: "restart only failed instances" },
 ];
 const SCOPE: &[Parameter] = &[Parameter {
     name: "scope",
     kind: "string",
-    about: "worker, or cluster: all workers of the group",
+    about: "worker, or cluster for all workers of the group",
 }];
 const OF_PLUGINS: &[Parameter] = &[
     Parameter {
         name: "connectorsOnly",
         kind: "boolean",
-        about: "false lists converters, transforms and predicates, too",
+        about: "false also lists converters, transforms and predicates",
     },
     Parameter {
         name: "expand",
         kind: "string",
-        about: "about: also says what connectors do, with an example",
+        about: "about: add each connector's description and an example config",
     },
 ];
 
@@ -58,88 +57,98 @@ macro_rules! action {
 
 /// All operations.
 pub(super) const ROUTES: &[Route<Action>] = &[
-    route(("GET", "/"), action!(plugins::server), "The worker and its cluster", (None, "Thing")),
-    route(("GET", "/health"), action!(plugins::health), "Whether it is ready", (None, "Thing")),
+    route(
+        ("GET", "/"),
+        action!(plugins::server),
+        "Get the worker's version and Kafka cluster ID",
+        (None, "ServerInfo"),
+    ),
+    route(
+        ("GET", "/health"),
+        action!(plugins::health),
+        "Check the worker's health",
+        (None, "WorkerStatus"),
+    ),
     route(
         ("GET", "/metrics"),
         action!(plugins::metrics),
-        "Figures for Prometheus",
-        (None, "Thing"),
+        "Get Prometheus metrics",
+        (None, "Metrics"),
     ),
     with_query(
         route(
             ("GET", "/connectors"),
             action!(connectors::list),
-            "All connectors",
-            (None, "Things"),
+            "List connectors",
+            (None, "ConnectorList"),
         ),
         EXPAND,
     ),
     route(
         ("POST", "/connectors"),
         action!(connectors::create),
-        "Creates a connector",
-        (Some("NewConnector"), "Thing"),
+        "Create a connector",
+        (Some("CreateConnectorRequest"), "ConnectorInfo"),
     ),
     route(
         ("GET", "/connectors/{connector}"),
         action!(connectors::show),
-        "A connector",
-        (None, "Thing"),
+        "Get a connector",
+        (None, "ConnectorInfo"),
     ),
     route(
         ("DELETE", "/connectors/{connector}"),
         action!(connectors::delete),
-        "Deletes a connector; its offsets stay",
+        "Delete a connector; its offsets are kept",
         (None, ""),
     ),
     route(
         ("GET", "/connectors/{connector}/config"),
         action!(connectors::config),
-        "Its settings",
-        (None, "Settings"),
+        "Get a connector's config",
+        (None, "Config"),
     ),
     route(
         ("PUT", "/connectors/{connector}/config"),
         action!(connectors::put_config),
-        "Creates a connector, or replaces its settings",
-        (Some("Settings"), "Thing"),
+        "Create a connector, or replace its config",
+        (Some("Config"), "ConnectorInfo"),
     ),
     route(
         ("PATCH", "/connectors/{connector}/config"),
         action!(connectors::patch_config),
-        "Changes single settings; null removes one",
-        (Some("Settings"), "Thing"),
+        "Patch a connector's config; null removes a key",
+        (Some("Config"), "ConnectorInfo"),
     ),
     route(
         ("GET", "/connectors/{connector}/status"),
         action!(connectors::status),
-        "What it and its tasks do",
-        (None, "Thing"),
+        "Get the status of a connector and its tasks",
+        (None, "ConnectorStateInfo"),
     ),
     route(
         ("PUT", "/connectors/{connector}/pause"),
         action!(connectors::pause),
-        "Pauses it; its tasks stay ready",
+        "Pause a connector",
         (None, ""),
     ),
     route(
         ("PUT", "/connectors/{connector}/resume"),
         action!(connectors::resume),
-        "Lets it go on",
+        "Resume a connector",
         (None, ""),
     ),
     route(
         ("PUT", "/connectors/{connector}/stop"),
         action!(connectors::stop),
-        "Stops it; then its offsets can be changed",
+        "Stop a connector, so that its offsets can be altered",
         (None, ""),
     ),
     with_query(
         route(
             ("POST", "/connectors/{connector}/restart"),
             action!(connectors::restart),
-            "Restarts it",
+            "Restart a connector",
             (None, ""),
         ),
         RESTART,
@@ -147,81 +156,81 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     route(
         ("GET", "/connectors/{connector}/tasks"),
         action!(connectors::tasks),
-        "Its tasks with their settings",
-        (None, "Things"),
+        "List a connector's tasks and their configs",
+        (None, "TaskInfoList"),
     ),
     route(
         ("POST", "/connectors/{connector}/tasks"),
         action!(connectors::put_tasks),
-        "Between workers: the tasks that a connector was made of",
-        (Some("Things"), ""),
+        "Internal: store a connector's task configs",
+        (Some("TaskConfigList"), ""),
     ),
     route(
         ("PUT", "/connectors/{connector}/fence"),
         action!(connectors::fence),
-        "Between workers: earlier tasks write nothing more",
+        "Internal: fence zombie source tasks",
         (None, ""),
     ),
     route(
         ("GET", "/connectors/{connector}/tasks/{task}/status"),
         action!(connectors::task_status),
-        "What a task does",
-        (None, "Thing"),
+        "Get a task's status",
+        (None, "TaskState"),
     ),
     route(
         ("POST", "/connectors/{connector}/tasks/{task}/restart"),
         action!(connectors::restart_task),
-        "Restarts a task",
+        "Restart a task",
         (None, ""),
     ),
     route(
         ("GET", "/connectors/{connector}/topics"),
         action!(connectors::topics),
-        "Topics that it has used",
-        (None, "Thing"),
+        "List a connector's active topics",
+        (None, "ActiveTopics"),
     ),
     route(
         ("PUT", "/connectors/{connector}/topics/reset"),
         action!(connectors::reset_topics),
-        "Forgets which topics it has used",
+        "Reset a connector's active topics",
         (None, ""),
     ),
     route(
         ("GET", "/connectors/{connector}/offsets"),
         action!(connectors::offsets),
-        "Where it stands",
-        (None, "Offsets"),
+        "Get a connector's offsets",
+        (None, "ConnectorOffsets"),
     ),
     route(
         ("PATCH", "/connectors/{connector}/offsets"),
         action!(connectors::alter_offsets),
-        "Changes where a stopped connector stands",
-        (Some("Offsets"), "Thing"),
+        "Alter a stopped connector's offsets",
+        (Some("ConnectorOffsets"), "Message"),
     ),
     route(
         ("DELETE", "/connectors/{connector}/offsets"),
         action!(connectors::reset_offsets),
-        "Lets a stopped connector begin anew",
-        (None, "Thing"),
+        "Reset a stopped connector's offsets",
+        (None, "Message"),
     ),
     route(
         ("GET", "/admin/loggers"),
         action!(loggers::list),
-        "Loggers with a level of their own",
-        (None, "Thing"),
+        "List loggers that have an explicit level",
+        (None, "LoggerLevels"),
     ),
     route(
         ("GET", "/admin/loggers/{logger}"),
         action!(loggers::show),
-        "The level of a logger",
-        (None, "Thing"),
+        "Get a logger's level",
+        (None, "LoggerLevel"),
     ),
     with_query(
         route(
             ("PUT", "/admin/loggers/{logger}"),
             action!(loggers::set),
-            "Changes the level of a logger and of those below it",
-            (Some("Thing"), "Things"),
+            "Set the level of a logger and its descendants",
+            (Some("LoggerLevel"), "LoggerNames"),
         ),
         SCOPE,
     ),
@@ -229,51 +238,27 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         route(
             ("GET", "/connector-plugins"),
             action!(plugins::list),
-            "What can be run",
-            (None, "Things"),
+            "List connector plugins",
+            (None, "PluginInfoList"),
         ),
         OF_PLUGINS,
     ),
     route(
         ("GET", "/connector-plugins/{plugin}/config"),
         action!(plugins::config),
-        "The settings that a plugin knows",
-        (None, "Things"),
+        "Get a plugin's config definitions",
+        (None, "ConfigKeyInfoList"),
     ),
     route(
         ("PUT", "/connector-plugins/{plugin}/config/validate"),
         action!(plugins::validate),
-        "Checks settings, and describes them for a form",
-        (Some("Settings"), "Thing"),
+        "Validate a connector config",
+        (Some("Config"), "ConfigInfos"),
     ),
     route(
         ("PUT", "/connector-plugins/{plugin}/config/test"),
         action!(plugins::test),
-        "Tries step by step whether a connector would work; only Ottla has it",
-        (Some("Settings"), "Thing"),
+        "Test a connector config step by step (Ottla extension)",
+        (Some("Config"), "ConnectorTest"),
     ),
 ];
-
-/// What the table names.
-pub(super) fn schemas() -> Value {
-    let text = json!({"type": "string"});
-    let object = json!({"type": "object"});
-    json!({
-        "Thing": object,
-        "Things": {"type": "array", "items": {}},
-        "Settings": {"type": "object", "additionalProperties": {"type": ["string", "null"]}},
-        "NewConnector": {"type": "object", "required": ["name", "config"], "properties": {
-            "name": text,
-            "config": {"$ref": "#/components/schemas/Settings"},
-            "initial_state": {"type": "string", "enum": ["RUNNING", "PAUSED", "STOPPED"]},
-        }},
-        "Offsets": {"type": "object", "properties": {"offsets": {"type": "array", "items": {
-            "type": "object",
-            "properties": {"partition": object, "offset": {"type": ["object", "null"]}},
-        }}}},
-        "Error": {"type": "object", "properties": {
-            "error_code": {"type": "integer"},
-            "message": text,
-        }},
-    })
-}

@@ -10,7 +10,7 @@ use wire::{ErrorCode, Str};
 
 use super::assignor::{Assignor, Round};
 use super::protocol::{Assignment, PROTOCOLS, Unit, Units, WorkerState};
-use super::{Group, Standing};
+use super::{Group, MemberStatus};
 use crate::herder::Herder;
 
 const PROTOCOL_TYPE: Str = Str::from_static("connect");
@@ -76,7 +76,7 @@ pub(crate) async fn take_part(
         let assignment = match membership.join(&protocol).await {
             Ok(assignment) => assignment,
             Err(error) => {
-                tracing::warn!("the group {} cannot be joined: {error}", membership.group_id());
+                tracing::warn!("cannot join group {}: {error}", membership.group_id());
                 protocol.give_up(&group).await;
                 env.sleep(PAUSE * 5).await;
                 continue;
@@ -86,7 +86,7 @@ pub(crate) async fn take_part(
         let decoded = match decoded {
             Ok(decoded) => decoded,
             Err(error) => {
-                tracing::warn!("the leader's assignment cannot be read: {error}");
+                tracing::warn!("cannot parse the leader's assignment: {error}");
                 env.sleep(PAUSE).await;
                 continue;
             }
@@ -132,7 +132,7 @@ impl Protocol {
             state.current = Assignment::default();
             state.units.clear();
         }
-        group.standing.send_replace(Standing::default());
+        group.standing.send_replace(MemberStatus::default());
         self.herder.reconcile().await;
     }
 
@@ -144,7 +144,7 @@ impl Protocol {
         is_eager: bool,
     ) -> After {
         if let Err(error) = self.herder.worker().configs().catch_up().await {
-            tracing::warn!("the settings of connectors are not read: {error}");
+            tracing::warn!("cannot read connector configs: {error}");
             tokio::time::sleep(PAUSE).await;
             return After::JoinAgain;
         }
@@ -162,7 +162,7 @@ impl Protocol {
             state.units.retain(|unit| !revoked.contains(unit));
             state.units.extend(assignment.assigned.iter().cloned());
             let is_leader = assignment.leader == membership.member_id().as_str();
-            let standing = Standing {
+            let standing = MemberStatus {
                 is_member: true,
                 is_leader,
                 leader_url: assignment.leader_url.clone(),
@@ -176,7 +176,7 @@ impl Protocol {
         tracing::info!(
             units = standing.units.len(),
             leader = standing.leader_url,
-            "joined the group of workers"
+            "joined the worker group"
         );
         group.standing.send_replace(standing);
         self.herder.renew_session_key().await;
@@ -225,7 +225,7 @@ impl GroupProtocol for Protocol {
             Round::default()
         } else {
             let offset = configs.state().offset;
-            tracing::debug!(workers = workers.len(), offset, "this worker decides who runs what");
+            tracing::debug!(workers = workers.len(), offset, "this worker is the group leader");
             let configured = self.herder.units();
             let mut running: BTreeMap<String, Units> =
                 workers.iter().map(|(id, worker)| (id.clone(), worker.units.clone())).collect();

@@ -17,7 +17,7 @@ pub(crate) use session_key::{ALGORITHM, ALGORITHM_HEADER, SIGNATURE_HEADER, Sess
 
 /// What this worker is in its group at present.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct MemberStatus {
     /// Whether the group has agreed on something that still holds.
     pub(crate) is_member: bool,
     pub(crate) is_leader: bool,
@@ -33,18 +33,18 @@ pub(crate) struct Standing {
 /// This worker's place in its group, as the rest of the worker sees it.
 #[derive(Clone)]
 pub(crate) struct Group {
-    standing: Arc<watch::Sender<Standing>>,
+    standing: Arc<watch::Sender<MemberStatus>>,
     /// Asks for a new round, since there is more or less to run.
     rejoin: Arc<Notify>,
 }
 
 impl Group {
     pub(crate) fn new() -> Self {
-        let standing = Arc::new(watch::Sender::new(Standing::default()));
+        let standing = Arc::new(watch::Sender::new(MemberStatus::default()));
         Group { standing, rejoin: Arc::new(Notify::new()) }
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn standing(&self) -> MemberStatus {
         self.standing.borrow().clone()
     }
 
@@ -53,7 +53,7 @@ impl Group {
         let mut standing = self.standing.subscribe();
         let is_member = standing.wait_for(|standing| standing.is_member);
         if tokio::time::timeout(limit, is_member).await.is_err() {
-            tracing::debug!("the group has not agreed on anything yet");
+            tracing::debug!("the worker group has not completed its first rebalance");
         }
     }
 

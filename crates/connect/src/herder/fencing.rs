@@ -15,7 +15,7 @@ use web::url::encode;
 use super::{Herder, Inner};
 use crate::Properties;
 use crate::client_settings::{ClientSettings, Purpose};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::settings::Mode;
 use crate::store::TaskId;
 use crate::task::transactional_id;
@@ -57,9 +57,9 @@ impl Ownership {
     async fn ask<T, F>(&self, question: impl FnOnce(Herder) -> F) -> Result<T, Error>
     where
         T: Send + 'static,
-        F: Future<Output = Result<T, Refusal>> + Send + 'static,
+        F: Future<Output = Result<T, ApiError>> + Send + 'static,
     {
-        let gone = || Error::Retry("the worker ends".to_owned());
+        let gone = || Error::Retry("the worker is shutting down".to_owned());
         let herder = Herder(self.herder.upgrade().ok_or_else(gone)?);
         let env = herder.worker().env().clone();
         let answer = env.spawn("connect fencing", question(herder)).await.map_err(|_| gone())?;
@@ -74,7 +74,7 @@ impl Herder {
     }
 
     /// Fences the earlier tasks of a source, or has the leader do it.
-    pub(super) async fn have_fenced(&self, name: &str) -> Result<(), Refusal> {
+    pub(super) async fn have_fenced(&self, name: &str) -> Result<(), ApiError> {
         match self.leader_elsewhere()? {
             None => self.fence(name).await,
             Some(url) => {
@@ -89,7 +89,7 @@ impl Herder {
     ///
     /// # Errors
     /// The connector is no source, or the cluster is away.
-    pub(crate) async fn fence(&self, name: &str) -> Result<(), Refusal> {
+    pub(crate) async fn fence(&self, name: &str) -> Result<(), ApiError> {
         let configs = self.worker().configs();
         // Nobody stores other tasks meanwhile.
         let _leading = self.0.leading.lock().await;
@@ -97,9 +97,9 @@ impl Herder {
         configs.catch_up().await?;
         let state = configs.state();
         let (settings, connector) =
-            state.connector(name).ok_or_else(|| Refusal::no_connector(name))?;
+            state.connector(name).ok_or_else(|| ApiError::no_connector(name))?;
         if !matches!(self.plugin(settings), Some(Plugin::Source(_))) {
-            return Err(Refusal::bad(format!("Connector {name} is not a source connector")));
+            return Err(ApiError::bad(format!("Connector {name} is not a source connector")));
         }
         if !connector.needs_fencing {
             return Ok(());
@@ -118,11 +118,11 @@ impl Herder {
         configs.put_fencing(name, now).await
     }
 
-    fn admin(&self) -> Result<Admin, Refusal> {
+    fn admin(&self) -> Result<Admin, ApiError> {
         let worker = self.worker().settings();
         let client = ClientSettings { worker, connector: None, purpose: Purpose::Administrate };
         let config = client.cluster("connect-fencing");
-        let config = config.map_err(|error| Refusal::bad(error.to_string()))?;
+        let config = config.map_err(|error| ApiError::bad(error.to_string()))?;
         Ok(Admin::new(&Cluster::new(self.worker().env(), config)))
     }
 
@@ -131,7 +131,7 @@ impl Herder {
         &self,
         name: &str,
         tasks: Vec<Properties>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let _leading = self.0.leading.lock().await;
         self.worker().configs().put_tasks(name, tasks).await
     }

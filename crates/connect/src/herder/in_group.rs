@@ -12,38 +12,44 @@ use web::{HeaderMap, Method, header};
 use super::Herder;
 use crate::Properties;
 use crate::client_settings::{ClientSettings, Purpose};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::group::{
-    ALGORITHM, ALGORITHM_HEADER, Group, MemberSettings, SIGNATURE_HEADER, SessionKey, Standing,
+    ALGORITHM, ALGORITHM_HEADER, Group, MemberSettings, MemberStatus, SIGNATURE_HEADER, SessionKey,
     Unit, Units, take_part,
 };
 use crate::settings::Mode;
 
 const PROTOCOL: Setting =
-    Setting::string("connect.protocol", "The newest protocol that workers of the group speak.")
+    Setting::string("connect.protocol", "The newest rebalance protocol that the worker uses.")
         .default("sessioned")
         .one_of(&["eager", "compatible", "sessioned"]);
-const SESSION_TIMEOUT: Setting =
-    Setting::int("session.timeout.ms", "A worker that is silent for so long is gone.")
-        .default("10000")
-        .between(1, i32::MAX as i64);
-const HEARTBEAT: Setting =
-    Setting::int("heartbeat.interval.ms", "How often a worker shows itself.")
-        .default("3000")
-        .between(1, i32::MAX as i64);
-const REBALANCE_TIMEOUT: Setting =
-    Setting::int("rebalance.timeout.ms", "How long workers may take to join again.")
-        .default("60000")
-        .between(1, i32::MAX as i64);
+const SESSION_TIMEOUT: Setting = Setting::int(
+    "session.timeout.ms",
+    "A worker that sends no heartbeat for this long is removed from the group.",
+)
+.default("10000")
+.between(1, i32::MAX as i64);
+const HEARTBEAT: Setting = Setting::int(
+    "heartbeat.interval.ms",
+    "The interval between heartbeats to the group coordinator.",
+)
+.default("3000")
+.between(1, i32::MAX as i64);
+const REBALANCE_TIMEOUT: Setting = Setting::int(
+    "rebalance.timeout.ms",
+    "How long workers may take to rejoin the group in a rebalance.",
+)
+.default("60000")
+.between(1, i32::MAX as i64);
 const DELAY_MAX: Setting = Setting::int(
     "scheduled.rebalance.max.delay.ms",
-    "How long the work of a worker that is gone waits for its return.",
+    "How long to wait for a departed worker before its connectors and tasks are reassigned.",
 )
 .default("300000")
 .between(0, i32::MAX as i64);
 const KEY_TTL: Setting = Setting::int(
     "inter.worker.key.ttl.ms",
-    "After this time the leader makes a new secret for what workers send each other.",
+    "How often the leader rotates the session key that signs requests between workers.",
 )
 .default("3600000")
 .between(0, i32::MAX as i64);
@@ -53,17 +59,17 @@ const LIMIT: Duration = Duration::from_secs(90);
 
 impl Herder {
     /// Starts the tasks of a member, if this worker has a group.
-    pub(super) fn join_group(&self) -> Result<(), Refusal> {
+    pub(super) fn join_group(&self) -> Result<(), ApiError> {
         let (Some(group), Mode::Distributed(names)) =
             (&self.0.group, &self.worker().settings().mode)
         else {
             return Ok(());
         };
-        let wrong = |error: SettingError| Refusal::bad(error.to_string());
+        let wrong = |error: SettingError| ApiError::bad(error.to_string());
         let all = &self.worker().settings().all;
         let worker = self.worker().settings();
         let client = ClientSettings { worker, connector: None, purpose: Purpose::Administrate };
-        let ms = |setting| -> Result<Duration, Refusal> {
+        let ms = |setting| -> Result<Duration, ApiError> {
             Ok(Duration::from_millis(all.integer(setting).map_err(wrong)?.unsigned_abs()))
         };
         let times = (ms(&SESSION_TIMEOUT)?, ms(&HEARTBEAT)?, ms(&REBALANCE_TIMEOUT)?);
@@ -123,7 +129,7 @@ impl Herder {
         }
     }
 
-    pub(crate) fn standing(&self) -> Option<Standing> {
+    pub(crate) fn standing(&self) -> Option<MemberStatus> {
         self.0.group.as_ref().map(Group::standing)
     }
 
@@ -142,7 +148,7 @@ impl Herder {
     ///
     /// # Errors
     /// The group has no leader at present.
-    pub(crate) fn leader_elsewhere(&self) -> Result<Option<String>, Refusal> {
+    pub(crate) fn leader_elsewhere(&self) -> Result<Option<String>, ApiError> {
         match self.standing() {
             None => Ok(None),
             Some(standing) if !standing.is_member => Err(rebalancing()),
@@ -167,12 +173,12 @@ impl Herder {
         &self,
         name: &str,
         tasks: Vec<Properties>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let Some(url) = self.leader_elsewhere()? else {
             return self.put_tasks(name, tasks).await;
         };
         let body = serde_json::to_vec(&tasks);
-        let body = body.map_err(|error| Refusal::internal(error.to_string()))?;
+        let body = body.map_err(|error| ApiError::internal(error.to_string()))?;
         let path = format!("/connectors/{}/tasks", web::url::encode(name));
         self.ask_signed(&url, Method::POST, (path, body.into())).await
     }
@@ -183,7 +189,7 @@ impl Herder {
         url: &str,
         method: Method,
         (path, body): (String, Bytes),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let mut headers = HeaderMap::new();
         let key = self.worker().configs().state().session_key;
         if let Some(signature) = key.and_then(|key| key.sign(&body))
@@ -198,7 +204,7 @@ impl Herder {
             return Ok(());
         }
         let text = String::from_utf8_lossy(&answer);
-        Err(Refusal::internal(format!("the leader {url} refuses {path}: {status} {text}")))
+        Err(ApiError::internal(format!("leader {url} rejected {path}: {status} {text}")))
     }
 
     /// Sends a request to another worker.
@@ -207,15 +213,18 @@ impl Herder {
         url: &str,
         method: Method,
         (target, mut headers, body): (String, HeaderMap, Bytes),
-    ) -> Result<(u16, Bytes), Refusal> {
-        let wrong = || Refusal::internal(format!("{url} is not http://host:port"));
+    ) -> Result<(u16, Bytes), ApiError> {
+        let wrong =
+            || ApiError::internal(format!("{url} is not a valid URL; expected http://host:port"));
         let address = url.strip_prefix("http://").ok_or_else(wrong)?.trim_end_matches('/');
         let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
         let port = port.parse().map_err(|_| wrong())?;
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         let question = Question { method, target, headers, body };
         let reply = ask(self.worker().env(), (host, port), question, LIMIT).await;
-        let reply = reply.map_err(|error| Refusal::internal(format!("another worker: {error}")))?;
+        let reply = reply.map_err(|error| {
+            ApiError::internal(format!("request to another worker failed: {error}"))
+        })?;
         Ok((reply.status, reply.body))
     }
 
@@ -227,15 +236,15 @@ impl Herder {
         &self,
         body: &[u8],
         signature: Option<&str>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let Some(signature) = signature else {
-            return Err(Refusal::bad("Internal request missing required signature"));
+            return Err(ApiError::bad("Internal request missing required signature"));
         };
         let key = self.worker().configs().state().session_key;
         if key.is_some_and(|key| key.verifies(body, signature)) {
             Ok(())
         } else {
-            Err(Refusal::new(403, "the request is not signed by a worker of this group"))
+            Err(ApiError::new(403, "the request is not signed by a worker of this group"))
         }
     }
 
@@ -250,14 +259,14 @@ impl Herder {
         if is_leader && !is_good {
             let key = SessionKey::generate(self.worker().env());
             if let Err(error) = configs.put_session_key(&key).await {
-                tracing::warn!("the workers have no new secret: {error}");
+                tracing::warn!("cannot rotate the session key: {error}");
             }
         }
     }
 }
 
-fn rebalancing() -> Refusal {
-    Refusal::new(
+fn rebalancing() -> ApiError {
+    ApiError::new(
         409,
         "Cannot complete request momentarily due to stale configuration (typically caused by a \
          concurrent config change)",

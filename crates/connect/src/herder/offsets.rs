@@ -9,7 +9,7 @@ use super::views::{OffsetView, OffsetsView};
 use super::{Herder, SinkOffsetChanges, SourceOffsetChanges};
 use crate::Properties;
 use crate::client_settings::{ClientSettings, Purpose};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::Target;
 
 const TOPIC: &str = "kafka_topic";
@@ -17,7 +17,7 @@ const PARTITION: &str = "kafka_partition";
 const OFFSET: &str = "kafka_offset";
 
 impl Herder {
-    pub(crate) async fn offsets(&self, name: &str) -> Result<OffsetsView, Refusal> {
+    pub(crate) async fn offsets(&self, name: &str) -> Result<OffsetsView, ApiError> {
         let settings = self.existing(name)?;
         let offsets = match self.plugin(&settings) {
             Some(Plugin::Sink(_)) => {
@@ -46,12 +46,12 @@ impl Herder {
         &self,
         name: &str,
         changes: Option<SourceOffsetChanges>,
-    ) -> Result<String, Refusal> {
+    ) -> Result<String, ApiError> {
         let settings = self.existing(name)?;
         let state = self.worker().configs().state();
         let target = state.connector(name).map(|(_, connector)| connector.target);
         if target != Some(Target::Stopped) {
-            return Err(Refusal::bad(format!(
+            return Err(ApiError::bad(format!(
                 "Connectors must be in the STOPPED state before their offsets can be modified. \
                  This can be done for the specified connector by issuing a 'PUT' request to the \
                  '/connectors/{name}/stop' endpoint"
@@ -87,8 +87,8 @@ impl Herder {
     }
 
     /// The group of a sink's consumers, and a client that may ask for it.
-    fn sink_group(&self, name: &str, settings: &Properties) -> Result<(Admin, Str), Refusal> {
-        let wrong = |error: connector::SettingError| Refusal::bad(error.to_string());
+    fn sink_group(&self, name: &str, settings: &Properties) -> Result<(Admin, Str), ApiError> {
+        let wrong = |error: connector::SettingError| ApiError::bad(error.to_string());
         let resolved: Settings =
             self.worker().providers().resolve(settings, None).map_err(wrong)?;
         let client = ClientSettings {
@@ -111,7 +111,7 @@ fn view(partition: Value, offset: Value) -> Option<OffsetView> {
     }
 }
 
-fn sink_changes(changes: &SourceOffsetChanges) -> Result<SinkOffsetChanges, Refusal> {
+fn sink_changes(changes: &SourceOffsetChanges) -> Result<SinkOffsetChanges, ApiError> {
     let number = |value: Option<&Value>| match value {
         Some(Value::String(text)) => text.trim().parse().ok(),
         Some(value) => value.as_i64(),
@@ -121,7 +121,7 @@ fn sink_changes(changes: &SourceOffsetChanges) -> Result<SinkOffsetChanges, Refu
         .iter()
         .map(|(partition, offset)| {
             let wrong = || {
-                Refusal::bad(format!(
+                ApiError::bad(format!(
                     "The partition for a sink connector offset has the keys '{TOPIC}' and \
                      '{PARTITION}', the offset is null or has the key '{OFFSET}', a number from 0 on"
                 ))
@@ -141,7 +141,7 @@ fn sink_changes(changes: &SourceOffsetChanges) -> Result<SinkOffsetChanges, Refu
 }
 
 /// Removes all offsets of a group; one that does not exist has none.
-async fn delete_group(admin: &Admin, group: &Str) -> Result<(), Refusal> {
+async fn delete_group(admin: &Admin, group: &Str) -> Result<(), ApiError> {
     match admin.delete_group(group).await {
         Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => Ok(()),
         other => Ok(other?),
@@ -152,7 +152,7 @@ async fn alter_group(
     admin: &Admin,
     group: &Str,
     changes: SinkOffsetChanges,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let (mut set, mut removed) = (std::collections::BTreeMap::new(), Vec::new());
     for ((topic, partition), offset) in changes {
         let at = (Str::copy_from(&topic), partition);

@@ -66,7 +66,7 @@ impl Herder {
         self.stop_tasks(ending).await;
         for id in gone {
             if let Err(error) = self.worker().statuses().forget_task(&id).await {
-                tracing::warn!("the state of task {id} is not removed: {error}");
+                tracing::warn!("cannot remove the status of task {id}: {error}");
             }
         }
         let ending: Vec<String> = running
@@ -81,7 +81,7 @@ impl Herder {
                 continue;
             }
             if let Err(error) = self.worker().statuses().forget(&name).await {
-                tracing::warn!("the state of connector {name} is not removed: {error}");
+                tracing::warn!("cannot remove the status of connector {name}: {error}");
             }
         }
     }
@@ -124,7 +124,7 @@ impl Herder {
                     continue;
                 }
                 if let Err(error) = self.worker().statuses().forget_tasks(name, count).await {
-                    tracing::warn!("the state of old tasks of {name} is not removed: {error}");
+                    tracing::warn!("cannot remove the status of old tasks of {name}: {error}");
                 }
                 has_stored = true;
             }
@@ -136,7 +136,7 @@ impl Herder {
     fn tasks_of(&self, settings: &Properties) -> Result<Vec<Properties>, String> {
         let class = settings.get("connector.class").map(String::as_str).unwrap_or_default();
         let plugin = self.plugin(settings);
-        let plugin = plugin.ok_or_else(|| format!("the connector {class} is not known here"))?;
+        let plugin = plugin.ok_or_else(|| format!("unknown connector class {class}"))?;
         let resolved = self.worker().providers().resolve(settings, Some(plugin));
         let resolved = resolved.map_err(|error| error.to_string())?;
         let most = resolved.integer(&TASKS_MAX).map_err(|error| error.to_string())?;
@@ -174,7 +174,7 @@ impl Herder {
                     Assignment { id: id.clone(), settings, command, generation, ownership };
                 match RunningTask::start(self.worker(), assignment) {
                     Ok(task) => _ = running.tasks.insert(id, task),
-                    Err(error) => tracing::error!("task {id} has no thread: {error}"),
+                    Err(error) => tracing::error!("cannot start a thread for task {id}: {error}"),
                 }
             }
         }
@@ -192,7 +192,7 @@ impl Herder {
 
     async fn tell_connector(&self, name: &str, state: State, trace: Option<String>) {
         if let Some(trace) = &trace {
-            tracing::error!("connector {name} has failed: {trace}");
+            tracing::error!("connector {name} failed: {trace}");
         }
         let status = Status {
             state,
@@ -202,7 +202,7 @@ impl Herder {
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         };
         if let Err(error) = self.worker().statuses().put_connector(name, &status).await {
-            tracing::warn!("the state of connector {name} is not stored: {error}");
+            tracing::warn!("cannot store the status of connector {name}: {error}");
         }
     }
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Herder;
 use crate::Properties;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::{State, Status, TaskId};
 
 #[derive(Debug, Serialize)]
@@ -84,10 +84,10 @@ impl Herder {
         state.connectors().map(|(name, _, _)| name.to_owned()).collect()
     }
 
-    pub(crate) fn info(&self, name: &str) -> Result<ConnectorInfo, Refusal> {
+    pub(crate) fn info(&self, name: &str) -> Result<ConnectorInfo, ApiError> {
         let state = self.worker().configs().state();
         let (settings, connector) =
-            state.connector(name).ok_or_else(|| Refusal::no_connector(name))?;
+            state.connector(name).ok_or_else(|| ApiError::no_connector(name))?;
         let tasks = (0..).zip(&connector.tasks);
         let tasks = tasks.map(|(task, _)| TaskId { connector: name.to_owned(), task });
         Ok(ConnectorInfo {
@@ -98,8 +98,8 @@ impl Herder {
         })
     }
 
-    pub(crate) fn status(&self, name: &str) -> Result<ConnectorStatus, Refusal> {
-        let missing = || Refusal::new(404, format!("No status found for connector {name}"));
+    pub(crate) fn status(&self, name: &str) -> Result<ConnectorStatus, ApiError> {
+        let missing = || ApiError::new(404, format!("No status found for connector {name}"));
         let settings = self.existing(name).map_err(|_| missing())?;
         let statuses = self.worker().statuses();
         let connector = statuses.connector(name).ok_or_else(missing)?;
@@ -112,15 +112,15 @@ impl Herder {
         })
     }
 
-    pub(crate) fn task_status(&self, id: &TaskId) -> Result<TaskStatus, Refusal> {
-        let missing = || Refusal::new(404, format!("No status found for task {id}"));
+    pub(crate) fn task_status(&self, id: &TaskId) -> Result<TaskStatus, ApiError> {
+        let missing = || ApiError::new(404, format!("No status found for task {id}"));
         let status = self.worker().statuses().task(id).ok_or_else(missing)?;
         Ok(TaskStatus { id: id.task, status: status.into() })
     }
 
-    pub(crate) fn tasks(&self, name: &str) -> Result<Vec<TaskInfo>, Refusal> {
+    pub(crate) fn tasks(&self, name: &str) -> Result<Vec<TaskInfo>, ApiError> {
         let state = self.worker().configs().state();
-        let (_, connector) = state.connector(name).ok_or_else(|| Refusal::no_connector(name))?;
+        let (_, connector) = state.connector(name).ok_or_else(|| ApiError::no_connector(name))?;
         let tasks = (0..).zip(&connector.tasks).map(|(task, settings)| TaskInfo {
             id: TaskId { connector: name.to_owned(), task },
             config: Properties::clone(settings),
@@ -129,9 +129,9 @@ impl Herder {
     }
 
     /// Topics that a connector has used, by its name.
-    pub(crate) fn topics(&self, name: &str) -> Result<BTreeMap<String, Topics>, Refusal> {
+    pub(crate) fn topics(&self, name: &str) -> Result<BTreeMap<String, Topics>, ApiError> {
         if !self.worker().settings().tracks_topics {
-            return Err(Refusal::new(403, "Topic tracking is disabled."));
+            return Err(ApiError::new(403, "Topic tracking is disabled."));
         }
         self.existing(name)?;
         let topics = Topics { topics: self.worker().statuses().topics(name) };

@@ -13,7 +13,7 @@ use super::statuses::{json, task_of};
 use super::topic::Claim;
 use super::{Apply, Entry, Log};
 use crate::Properties;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::group::SessionKey;
 use crate::java_order;
 
@@ -192,9 +192,9 @@ pub(crate) struct ConfigStore {
 
 impl ConfigStore {
     /// `open` makes the log for the store's state.
-    pub(crate) async fn new<F>(open: impl FnOnce(Apply) -> F) -> Result<Self, Refusal>
+    pub(crate) async fn new<F>(open: impl FnOnce(Apply) -> F) -> Result<Self, ApiError>
     where
-        F: Future<Output = Result<Log, Refusal>>,
+        F: Future<Output = Result<Log, ApiError>>,
     {
         let state = Arc::new(Mutex::new(ConfigState::default()));
         let applied = Arc::clone(&state);
@@ -228,7 +228,7 @@ impl ConfigStore {
         name: &str,
         settings: Properties,
         target: Option<Target>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let mut records = Vec::new();
         records.extend(target.map(|target| target_record(name, target)));
         let key = format!("connector-{name}").into();
@@ -237,12 +237,12 @@ impl ConfigStore {
     }
 
     /// Removes a connector.
-    pub(crate) async fn remove(&self, name: &str) -> Result<(), Refusal> {
+    pub(crate) async fn remove(&self, name: &str) -> Result<(), ApiError> {
         let keys = [format!("connector-{name}"), format!("target-state-{name}")];
         self.write_as_leader(keys.map(|key| (key.into(), None)).into(), Claim::Again).await
     }
 
-    pub(crate) async fn put_target(&self, name: &str, target: Target) -> Result<(), Refusal> {
+    pub(crate) async fn put_target(&self, name: &str, target: Target) -> Result<(), ApiError> {
         self.write(vec![target_record(name, target)]).await
     }
 
@@ -251,7 +251,7 @@ impl ConfigStore {
         &self,
         name: &str,
         tasks: Vec<Properties>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let count = u32::try_from(tasks.len()).unwrap_or(u32::MAX);
         let mut records = Vec::with_capacity(tasks.len() + 1);
         for (at, properties) in tasks.into_iter().enumerate() {
@@ -264,7 +264,7 @@ impl ConfigStore {
     }
 
     /// Reads everything that others have stored.
-    pub(crate) async fn catch_up(&self) -> Result<(), Refusal> {
+    pub(crate) async fn catch_up(&self) -> Result<(), ApiError> {
         self.log.catch_up().await
     }
 
@@ -274,23 +274,23 @@ impl ConfigStore {
     }
 
     /// Tells all workers to restart a connector.
-    pub(crate) async fn put_restart(&self, name: &str, restart: Restart) -> Result<(), Refusal> {
+    pub(crate) async fn put_restart(&self, name: &str, restart: Restart) -> Result<(), ApiError> {
         self.write(vec![(format!("restart-connector-{name}").into(), Some(json(&restart)))]).await
     }
 
     /// Fences the leaders before this one, if leaders do that here.
-    pub(crate) async fn lead(&self) -> Result<(), Refusal> {
+    pub(crate) async fn lead(&self) -> Result<(), ApiError> {
         self.log.lead().await
     }
 
     /// Notes that earlier tasks are fenced, and how many there are now.
-    pub(crate) async fn put_fencing(&self, name: &str, tasks: u32) -> Result<(), Refusal> {
+    pub(crate) async fn put_fencing(&self, name: &str, tasks: u32) -> Result<(), ApiError> {
         let records =
             vec![(format!("tasks-fencing-{name}").into(), Some(json(&Fencing { tasks })))];
         self.write_as_leader(records, Claim::Never).await
     }
 
-    pub(crate) async fn put_session_key(&self, key: &SessionKey) -> Result<(), Refusal> {
+    pub(crate) async fn put_session_key(&self, key: &SessionKey) -> Result<(), ApiError> {
         self.write_as_leader(vec![(SESSION_KEY.into(), Some(json(key)))], Claim::Again).await
     }
 
@@ -300,7 +300,7 @@ impl ConfigStore {
     }
 
     /// Tells all workers to change the level of a logger.
-    pub(crate) async fn put_level(&self, name: &str, level: &str) -> Result<(), Refusal> {
+    pub(crate) async fn put_level(&self, name: &str, level: &str) -> Result<(), ApiError> {
         let value = json(&Level { level: level.to_owned() });
         self.write(vec![(format!("logger-cluster-{name}").into(), Some(value))]).await
     }
@@ -309,12 +309,12 @@ impl ConfigStore {
         &self,
         records: Vec<(Bytes, Option<Bytes>)>,
         claim: Claim,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         self.log.write_as_leader(records, claim).await?;
         self.log.catch_up().await
     }
 
-    async fn write(&self, records: Vec<(Bytes, Option<Bytes>)>) -> Result<(), Refusal> {
+    async fn write(&self, records: Vec<(Bytes, Option<Bytes>)>) -> Result<(), ApiError> {
         self.log.write(records).await?;
         self.log.catch_up().await
     }

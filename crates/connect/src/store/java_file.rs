@@ -23,7 +23,7 @@ const END: &[u8] = b"x";
 /// # Errors
 /// It is none.
 pub(super) fn read(bytes: &[u8]) -> Result<BTreeMap<Bytes, Bytes>, &'static str> {
-    const WRONG: &str = "this is no file with offsets of Kafka Connect";
+    const WRONG: &str = "not a Kafka Connect offsets file";
     let mut rest = bytes.strip_prefix(HEAD).ok_or(WRONG)?;
     let number = |rest: &mut &[u8]| -> Option<usize> {
         let (head, tail) = rest.split_first_chunk::<4>()?;

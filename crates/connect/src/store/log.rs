@@ -10,7 +10,7 @@ use env::Env;
 
 use super::java_file;
 use super::topic::{Claim, Producers, TopicLog};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::settings::InternalTopic;
 
 /// A record of the log. The last one of a key counts; without a value there is none any more.
@@ -27,10 +27,10 @@ pub(crate) type Apply = Box<dyn Fn(Entry) + Send + Sync>;
 /// A log, and what is made of its records.
 pub(crate) struct Log {
     apply: Arc<Apply>,
-    place: Place,
+    backend: Backend,
 }
 
-enum Place {
+enum Backend {
     Memory { next: AtomicI64 },
     File { env: Env, path: String, content: Arc<Mutex<BTreeMap<Bytes, Bytes>>> },
     Topic(Box<TopicLog>),
@@ -39,15 +39,15 @@ enum Place {
 impl Log {
     /// A log that ends with this process.
     pub(crate) fn in_memory(apply: Apply) -> Self {
-        Log { apply: Arc::new(apply), place: Place::Memory { next: AtomicI64::new(0) } }
+        Log { apply: Arc::new(apply), backend: Backend::Memory { next: AtomicI64::new(0) } }
     }
 
     /// A log in a file of Kafka Connect's standalone mode.
     ///
     /// # Errors
     /// The file cannot be read.
-    pub(crate) fn in_file(env: &Env, path: &str, apply: Apply) -> Result<Self, Refusal> {
-        let wrong = |error: String| Refusal::internal(format!("{path}: {error}"));
+    pub(crate) fn in_file(env: &Env, path: &str, apply: Apply) -> Result<Self, ApiError> {
+        let wrong = |error: String| ApiError::internal(format!("{path}: {error}"));
         let files = env.files();
         let mut content = BTreeMap::new();
         if files.exists(path).map_err(|error| wrong(error.to_string()))? {
@@ -58,8 +58,8 @@ impl Log {
             apply(Entry { offset: 0, key: key.clone(), value: Some(value.clone()) });
         }
         let content = Arc::new(Mutex::new(content));
-        let place = Place::File { env: env.clone(), path: path.to_owned(), content };
-        Ok(Log { apply: Arc::new(apply), place })
+        let backend = Backend::File { env: env.clone(), path: path.to_owned(), content };
+        Ok(Log { apply: Arc::new(apply), backend })
     }
 
     /// A log that all workers of a group share. What is in it already is applied before this returns.
@@ -71,22 +71,22 @@ impl Log {
         topic: &InternalTopic,
         producers: Producers,
         apply: Apply,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ApiError> {
         let apply = Arc::new(apply);
         let log = TopicLog::open(cluster, (topic, producers), Arc::clone(&apply)).await?;
         // What a killed worker has left open must not keep this one from starting.
         log.catch_up(false).await?;
-        Ok(Log { apply, place: Place::Topic(Box::new(log)) })
+        Ok(Log { apply, backend: Backend::Topic(Box::new(log)) })
     }
 
     /// Fences whoever wrote as leader before.
     ///
     /// # Errors
     /// The cluster is away.
-    pub(crate) async fn lead(&self) -> Result<(), Refusal> {
-        match &self.place {
-            Place::Topic(log) => log.lead().await,
-            Place::Memory { .. } | Place::File { .. } => Ok(()),
+    pub(crate) async fn lead(&self) -> Result<(), ApiError> {
+        match &self.backend {
+            Backend::Topic(log) => log.lead().await,
+            Backend::Memory { .. } | Backend::File { .. } => Ok(()),
         }
     }
 
@@ -98,10 +98,10 @@ impl Log {
         &self,
         records: Vec<(Bytes, Option<Bytes>)>,
         claim: Claim,
-    ) -> Result<(), Refusal> {
-        match &self.place {
-            Place::Topic(log) => log.write_as_leader(records, claim).await,
-            Place::Memory { .. } | Place::File { .. } => self.write(records).await,
+    ) -> Result<(), ApiError> {
+        match &self.backend {
+            Backend::Topic(log) => log.write_as_leader(records, claim).await,
+            Backend::Memory { .. } | Backend::File { .. } => self.write(records).await,
         }
     }
 
@@ -109,16 +109,16 @@ impl Log {
     ///
     /// # Errors
     /// They cannot be stored.
-    pub(crate) async fn write(&self, records: Vec<(Bytes, Option<Bytes>)>) -> Result<(), Refusal> {
-        match &self.place {
-            Place::Memory { next } => {
+    pub(crate) async fn write(&self, records: Vec<(Bytes, Option<Bytes>)>) -> Result<(), ApiError> {
+        match &self.backend {
+            Backend::Memory { next } => {
                 for (key, value) in records {
                     let offset = next.fetch_add(1, Ordering::AcqRel);
                     (self.apply)(Entry { offset, key, value });
                 }
                 Ok(())
             }
-            Place::File { env, path, content } => {
+            Backend::File { env, path, content } => {
                 let (files, at) = (env.files().clone(), path.clone());
                 let (content, changes) = (Arc::clone(content), records.clone());
                 // Tasks store their offsets at the same time: only one may write the file.
@@ -133,13 +133,13 @@ impl Log {
                     files.write_atomically(at, &java_file::write(&content))
                 });
                 let written = written.await;
-                written.map_err(|error| Refusal::internal(format!("{path}: {error}")))?;
+                written.map_err(|error| ApiError::internal(format!("{path}: {error}")))?;
                 for (key, value) in records {
                     (self.apply)(Entry { offset: 0, key, value });
                 }
                 Ok(())
             }
-            Place::Topic(log) => log.write(records).await,
+            Backend::Topic(log) => log.write(records).await,
         }
     }
 
@@ -147,7 +147,7 @@ impl Log {
     ///
     /// # Errors
     /// The cluster does not answer.
-    pub(crate) async fn catch_up(&self) -> Result<(), Refusal> {
+    pub(crate) async fn catch_up(&self) -> Result<(), ApiError> {
         self.read_up_to_now(false).await
     }
 
@@ -155,14 +155,14 @@ impl Log {
     ///
     /// # Errors
     /// The same, or they do not end in time.
-    pub(crate) async fn catch_up_with_open(&self) -> Result<(), Refusal> {
+    pub(crate) async fn catch_up_with_open(&self) -> Result<(), ApiError> {
         self.read_up_to_now(true).await
     }
 
-    async fn read_up_to_now(&self, waits_for_open: bool) -> Result<(), Refusal> {
-        match &self.place {
-            Place::Memory { .. } | Place::File { .. } => Ok(()),
-            Place::Topic(log) => log.catch_up(waits_for_open).await,
+    async fn read_up_to_now(&self, waits_for_open: bool) -> Result<(), ApiError> {
+        match &self.backend {
+            Backend::Memory { .. } | Backend::File { .. } => Ok(()),
+            Backend::Topic(log) => log.catch_up(waits_for_open).await,
         }
     }
 }

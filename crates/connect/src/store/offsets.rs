@@ -8,7 +8,7 @@ use connector::{JsonObject, SourceOffsets};
 use serde_json::Value;
 
 use super::{Apply, Entry, Log};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::java_order;
 
 /// Offsets by the bytes of their keys, which others may have written in another order.
@@ -29,9 +29,9 @@ pub(crate) struct OffsetStore {
 
 impl OffsetStore {
     /// `open` makes the log for the store's table.
-    pub(crate) async fn new<F>(open: impl FnOnce(Apply) -> F) -> Result<Self, Refusal>
+    pub(crate) async fn new<F>(open: impl FnOnce(Apply) -> F) -> Result<Self, ApiError>
     where
-        F: Future<Output = Result<Log, Refusal>>,
+        F: Future<Output = Result<Log, ApiError>>,
     {
         let table = Arc::new(Mutex::new(Table::new()));
         let applied = Arc::clone(&table);
@@ -43,14 +43,14 @@ impl OffsetStore {
     }
 
     /// Returns the offsets of a connector as they are now.
-    pub(crate) async fn read(&self, connector: &str) -> Result<SourceOffsets, Refusal> {
+    pub(crate) async fn read(&self, connector: &str) -> Result<SourceOffsets, ApiError> {
         self.log.catch_up().await?;
         Ok(self.known(connector))
     }
 
     /// Returns the offsets of a connector whose last transaction has ended. Nobody sees them before
     /// the transactions of others have ended, too, that began earlier in the topic.
-    pub(crate) async fn read_last(&self, connector: &str) -> Result<SourceOffsets, Refusal> {
+    pub(crate) async fn read_last(&self, connector: &str) -> Result<SourceOffsets, ApiError> {
         self.log.catch_up_with_open().await?;
         Ok(self.known(connector))
     }
@@ -67,7 +67,7 @@ impl OffsetStore {
         &self,
         connector: &str,
         offsets: Vec<(JsonObject, Option<JsonObject>)>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         self.log.write(self.records(connector, offsets)).await
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{Apply, Entry, Log, TaskId};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// The state of a connector or a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,9 +66,9 @@ pub(crate) struct StatusStore {
 
 impl StatusStore {
     /// `open` makes the log for the store's table.
-    pub(crate) async fn new<F>(open: impl FnOnce(Apply) -> F) -> Result<Self, Refusal>
+    pub(crate) async fn new<F>(open: impl FnOnce(Apply) -> F) -> Result<Self, ApiError>
     where
-        F: Future<Output = Result<Log, Refusal>>,
+        F: Future<Output = Result<Log, ApiError>>,
     {
         let table = Arc::new(Mutex::new(Table::default()));
         let applied = Arc::clone(&table);
@@ -96,11 +96,11 @@ impl StatusStore {
         table.topics.get(connector).into_iter().flatten().cloned().collect()
     }
 
-    pub(crate) async fn put_connector(&self, name: &str, status: &Status) -> Result<(), Refusal> {
+    pub(crate) async fn put_connector(&self, name: &str, status: &Status) -> Result<(), ApiError> {
         self.put(connector_key(name), Some(json(status))).await
     }
 
-    pub(crate) async fn put_task(&self, id: &TaskId, status: &Status) -> Result<(), Refusal> {
+    pub(crate) async fn put_task(&self, id: &TaskId, status: &Status) -> Result<(), ApiError> {
         self.put(task_key(id), Some(json(status))).await
     }
 
@@ -110,7 +110,7 @@ impl StatusStore {
         id: &TaskId,
         topic: &str,
         now: i64,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         if lock(&self.table).topics.get(&id.connector).is_some_and(|all| all.contains(topic)) {
             return Ok(());
         }
@@ -125,14 +125,14 @@ impl StatusStore {
     }
 
     /// Forgets which topics a connector uses.
-    pub(crate) async fn forget_topics(&self, connector: &str) -> Result<(), Refusal> {
+    pub(crate) async fn forget_topics(&self, connector: &str) -> Result<(), ApiError> {
         let topics = self.topics(connector);
         let keys = topics.iter().map(|topic| (topic_key(topic, connector).into(), None));
         self.log.write(keys.collect()).await
     }
 
     /// Forgets everything about a connector that is gone.
-    pub(crate) async fn forget(&self, connector: &str) -> Result<(), Refusal> {
+    pub(crate) async fn forget(&self, connector: &str) -> Result<(), ApiError> {
         let tasks = self
             .tasks(connector)
             .into_iter()
@@ -143,12 +143,12 @@ impl StatusStore {
     }
 
     /// Forgets a task that has ended for good.
-    pub(crate) async fn forget_task(&self, id: &TaskId) -> Result<(), Refusal> {
+    pub(crate) async fn forget_task(&self, id: &TaskId) -> Result<(), ApiError> {
         self.put(task_key(id), None).await
     }
 
     /// Forgets tasks that a connector does not have any more.
-    pub(crate) async fn forget_tasks(&self, connector: &str, from: u32) -> Result<(), Refusal> {
+    pub(crate) async fn forget_tasks(&self, connector: &str, from: u32) -> Result<(), ApiError> {
         let tasks = self.tasks(connector).into_iter().filter(|(task, _)| *task >= from);
         let keys = tasks.map(|(task, _)| {
             (task_key(&TaskId { connector: connector.to_owned(), task }).into(), None)
@@ -156,7 +156,7 @@ impl StatusStore {
         self.log.write(keys.collect()).await
     }
 
-    async fn put(&self, key: String, value: Option<Bytes>) -> Result<(), Refusal> {
+    async fn put(&self, key: String, value: Option<Bytes>) -> Result<(), ApiError> {
         self.log.write(vec![(key.into(), value)]).await
     }
 }

@@ -1,36 +1,22 @@
 //! A log that is a compacted topic, which all workers read from its beginning on.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::{
-    Admin, Cluster, Consumer, ConsumerConfig, Isolation, NewTopic, OffsetReset, Producer,
-    ProducerConfig, ProducerRecord,
+    Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Isolation, NewTopic, Producer,
+    ProducerConfig, ProducerRecord, StateTopic,
 };
-use env::Task;
-use tokio::sync::{Mutex, Notify, watch};
-use wire::{ErrorCode, Str};
+use tokio::sync::Mutex;
+use wire::Str;
 
 use super::log::{Apply, Entry};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::settings::InternalTopic;
 
-/// After this the position counts even if nothing came, as behind the markers of a transaction.
-const PATIENCE: Duration = Duration::from_millis(500);
-/// The same while somebody waits.
-const HURRIED_PATIENCE: Duration = Duration::from_millis(20);
-/// The pause after an error.
-const PAUSE: Duration = Duration::from_secs(1);
-/// The timestamp that asks for the end of a partition.
-const LATEST: i64 = -1;
 /// How long reading what is stored already may take.
 const CATCH_UP_MAX: Duration = Duration::from_secs(60);
-
-/// The offsets after the last applied record, by partition.
-type Positions = BTreeMap<i32, i64>;
 
 /// The settings of producers for a topic.
 #[derive(Clone)]
@@ -54,44 +40,12 @@ struct Leading {
     has_claimed: Mutex<bool>,
 }
 
-/// Those who wait for the reader, which then looks more often whether it has come to the end.
-#[derive(Default)]
-struct Waiters {
-    count: AtomicUsize,
-    came: Notify,
-}
-
-struct Waiter<'a>(&'a Waiters);
-
-impl Waiters {
-    fn add(&self) -> Waiter<'_> {
-        self.count.fetch_add(1, Ordering::AcqRel);
-        self.came.notify_one();
-        Waiter(self)
-    }
-}
-
-impl Drop for Waiter<'_> {
-    fn drop(&mut self) {
-        self.0.count.fetch_sub(1, Ordering::AcqRel);
-    }
-}
-
 /// A topic, producers for it, and a task that reads it.
 pub(super) struct TopicLog {
-    topic: Str,
-    admin: Admin,
+    topic: StateTopic,
     producer: Producer,
     leading: Option<Leading>,
-    positions: watch::Receiver<Positions>,
-    waiters: Arc<Waiters>,
-    reader: Task<()>,
-}
-
-impl Drop for TopicLog {
-    fn drop(&mut self) {
-        self.reader.abort();
-    }
+    follower: Follower,
 }
 
 impl TopicLog {
@@ -100,39 +54,36 @@ impl TopicLog {
         cluster: &Cluster,
         (topic, producers): (&InternalTopic, Producers),
         apply: Arc<Apply>,
-    ) -> Result<Self, Refusal> {
-        let admin = Admin::new(cluster);
-        let name = Str::copy_from(&topic.name);
-        create(&admin, topic).await?;
-        let partitions = cluster.partitions(&name, false).await?;
-        let partitions: Vec<_> =
-            partitions.iter().map(|known| (name.clone(), known.partition_index)).collect();
-        let config = ConsumerConfig {
-            offset_reset: OffsetReset::Earliest,
-            isolation: Isolation::ReadCommitted,
-            auto_commit_interval: None,
-            may_create_topics: false,
-            ..ConsumerConfig::default()
+    ) -> Result<Self, ApiError> {
+        let (spec, topic) = (topic, StateTopic::new(cluster, Str::copy_from(&topic.name)));
+        create(&topic, spec).await?;
+        let follow = Follow {
+            task: "connect topic",
+            partitions: partitions(&topic).await?,
+            consumer: ConsumerConfig { isolation: Isolation::ReadCommitted, ..Default::default() },
+            poll_timeout: Duration::from_millis(500),
+            retry_delay: Duration::from_secs(1),
         };
-        // A broker answers a connection in order: with one for all, everything else would wait for
-        // records to come.
-        let own = Cluster::new(cluster.env(), cluster.config().clone());
-        let mut consumer = Consumer::new(&own, config);
-        consumer.assign(&partitions);
-        let (sender, positions) = watch::channel(Positions::new());
-        let waiters = Arc::new(Waiters::default());
-        let reading = read(consumer, partitions, apply, (sender, Arc::clone(&waiters)));
-        let reader = cluster.env().spawn("connect topic", reading);
+        let name = topic.name().clone();
+        let on_poll = move |polled: Result<Vec<ConsumedRecord>, client::Error>| {
+            let polled =
+                polled.inspect_err(|error| tracing::warn!("cannot read topic {name}: {error}"));
+            for record in polled.unwrap_or_default() {
+                let Some(key) = record.key else { continue };
+                apply(Entry { offset: record.offset, key, value: record.value });
+            }
+        };
+        let follower = Follower::start(&topic, follow, Box::new(on_poll));
         let leading = producers.leader.map(|config| Leading {
             producer: Producer::new(cluster, config),
             has_claimed: Mutex::default(),
         });
         let producer = Producer::new(cluster, producers.all);
-        Ok(TopicLog { topic: name, admin, producer, leading, positions, waiters, reader })
+        Ok(TopicLog { topic, producer, leading, follower })
     }
 
     /// Fences the leaders before this one, if that has not happened yet.
-    pub(super) async fn lead(&self) -> Result<(), Refusal> {
+    pub(super) async fn lead(&self) -> Result<(), ApiError> {
         let Some(leading) = &self.leading else { return Ok(()) };
         let mut has_claimed = leading.has_claimed.lock().await;
         if !*has_claimed {
@@ -147,13 +98,13 @@ impl TopicLog {
         &self,
         records: Vec<(Bytes, Option<Bytes>)>,
         claim: Claim,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let Some(leading) = &self.leading else { return self.write(records).await };
         let mut written = self.try_as_leader(leading, &records).await;
         if written.is_err() && claim == Claim::Again {
             written = self.try_as_leader(leading, &records).await;
         }
-        written.map_err(|error| Refusal::internal(format!("topic {}: {error}", self.topic)))
+        written.map_err(|error| self.failed(&error))
     }
 
     async fn try_as_leader(
@@ -169,7 +120,7 @@ impl TopicLog {
         *has_claimed = false;
         producer.begin_transaction()?;
         for (key, value) in records {
-            let (topic, key) = (self.topic.clone(), Some(key.clone()));
+            let (topic, key) = (self.topic.name().clone(), Some(key.clone()));
             let record =
                 ProducerRecord { topic, key, value: value.clone(), ..ProducerRecord::default() };
             producer.send(record).await?;
@@ -180,112 +131,55 @@ impl TopicLog {
     }
 
     /// Stores records in their order, and waits until they are safe.
-    pub(super) async fn write(&self, records: Vec<(Bytes, Option<Bytes>)>) -> Result<(), Refusal> {
+    pub(super) async fn write(&self, records: Vec<(Bytes, Option<Bytes>)>) -> Result<(), ApiError> {
         let mut sent = Vec::with_capacity(records.len());
         for (key, value) in records {
-            let topic = self.topic.clone();
+            let topic = self.topic.name().clone();
             let record =
                 ProducerRecord { topic, key: Some(key), value, ..ProducerRecord::default() };
             sent.push(self.producer.send(record).await?);
         }
         for delivery in sent {
             let settled = delivery.settled().await;
-            settled.map_err(|error| Refusal::internal(format!("topic {}: {error}", self.topic)))?;
+            settled.map_err(|error| self.failed(&error))?;
         }
         Ok(())
     }
 
     /// Waits until everything is applied that was stored before this call. With `waits_for_open`
     /// transactions that are open now have to end first.
-    pub(super) async fn catch_up(&self, waits_for_open: bool) -> Result<(), Refusal> {
-        let cluster = self.admin.cluster();
-        let partitions = cluster.partitions(&self.topic, false).await?;
-        let asked =
-            partitions.iter().map(|known| ((self.topic.clone(), known.partition_index), LATEST));
-        let mut ends = Positions::new();
-        let ended = self.admin.list_offsets(asked.collect(), !waits_for_open).await?;
-        for ((_, partition), end) in ended {
-            ends.insert(partition, end?.offset);
+    pub(super) async fn catch_up(&self, waits_for_open: bool) -> Result<(), ApiError> {
+        let ends = self.topic.end_offsets(partitions(&self.topic).await?, !waits_for_open).await?;
+        if self.follower.reach(&ends, CATCH_UP_MAX).await {
+            return Ok(());
         }
-        let _waiter = self.waiters.add();
-        let mut positions = self.positions.clone();
-        let is_there = |positions: &Positions| {
-            ends.iter().all(|(partition, end)| {
-                positions.get(partition).copied().unwrap_or_default() >= *end
-            })
-        };
-        let there = tokio::time::timeout(CATCH_UP_MAX, positions.wait_for(is_there)).await;
-        match there {
-            Ok(Ok(_)) => Ok(()),
-            _ => Err(Refusal::internal(format!("topic {} is not read in time", self.topic))),
-        }
+        Err(self.failed(&format!("not read to its end within {} s", CATCH_UP_MAX.as_secs())))
+    }
+
+    fn failed(&self, error: &dyn std::fmt::Display) -> ApiError {
+        ApiError::internal(format!("topic {}: {error}", self.topic.name()))
     }
 }
 
-async fn create(admin: &Admin, topic: &InternalTopic) -> Result<(), Refusal> {
-    let name = Str::copy_from(&topic.name);
-    let known = admin.cluster().metadata(Some(std::slice::from_ref(&name))).await?;
-    if known.topics.iter().any(|topic| topic.error_code == 0) {
+async fn partitions(topic: &StateTopic) -> Result<Vec<i32>, client::Error> {
+    let partitions = topic.cluster().partitions(topic.name(), false).await?;
+    Ok(partitions.iter().map(|partition| partition.partition_index).collect())
+}
+
+async fn create(topic: &StateTopic, spec: &InternalTopic) -> Result<(), ApiError> {
+    if topic.exists().await? {
         return Ok(());
     }
     let mut configs = vec![(Str::from("cleanup.policy"), Str::from("compact"))];
-    for (name, value) in &topic.settings {
+    for (name, value) in &spec.settings {
         configs.push((Str::copy_from(name), Str::copy_from(value)));
     }
-    let new = NewTopic {
-        name,
-        partitions: topic.partitions,
-        replication_factor: topic.replication_factor,
-        configs,
-        ..NewTopic::default()
-    };
-    for (name, result) in admin.create_topics(vec![new]).await? {
-        match result {
-            Ok(_) => tracing::info!("created topic {name}"),
-            Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {}
-            Err(error) => {
-                return Err(Refusal::internal(format!(
-                    "the topic {name} cannot be created: {error}"
-                )));
-            }
-        }
+    let (partitions, replication_factor) = (spec.partitions, spec.replication_factor);
+    let new = NewTopic { partitions, replication_factor, configs, ..NewTopic::default() };
+    let name = topic.name();
+    let failed = |error| ApiError::internal(format!("cannot create topic {name}: {error}"));
+    if topic.create(new).await.map_err(failed)? {
+        tracing::info!("created topic {name}");
     }
     Ok(())
-}
-
-async fn read(
-    mut consumer: Consumer,
-    partitions: Vec<client::TopicPartition>,
-    apply: Arc<Apply>,
-    (positions, waiters): (watch::Sender<Positions>, Arc<Waiters>),
-) {
-    loop {
-        let is_hurried = waiters.count.load(Ordering::Acquire) > 0;
-        let patience = if is_hurried { HURRIED_PATIENCE } else { PATIENCE };
-        let polled = tokio::select! {
-            biased;
-            () = waiters.came.notified() => continue,
-            polled = consumer.poll(patience) => polled,
-        };
-        let records = match polled {
-            Ok(records) => records,
-            Err(error) => {
-                tracing::warn!("a topic of Kafka Connect cannot be read: {error}");
-                tokio::time::sleep(PAUSE).await;
-                continue;
-            }
-        };
-        for record in records {
-            let Some(key) = record.key else { continue };
-            apply(Entry { offset: record.offset, key, value: record.value });
-        }
-        positions.send_if_modified(|known| {
-            let mut has_changed = false;
-            for at in &partitions {
-                let position = consumer.position(at).unwrap_or_default();
-                has_changed |= known.insert(at.1, position) != Some(position);
-            }
-            has_changed
-        });
-    }
 }

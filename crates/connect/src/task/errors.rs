@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use client::{Admin, Cluster, NewTopic, Producer, ProducerRecord};
+use client::{Cluster, NewTopic, Producer, ProducerRecord, StateTopic};
 use connector::{
     Error, Errors, Original, Refused, SettingError, Settings, SinkRecord, TopicPartition,
 };
-use wire::{ErrorCode, Str};
+use env::{Backoff, Random};
+use wire::Str;
 
 use crate::connector_settings::{
     DEAD_LETTERS, DEAD_LETTERS_FACTOR, DEAD_LETTERS_HEADERS, LOG_ERRORS, LOG_MESSAGES,
@@ -62,7 +63,7 @@ impl Failure {
 }
 
 /// A record that was read from a topic.
-pub(crate) struct Letter<'a> {
+pub(crate) struct FailedRecord<'a> {
     pub(crate) origin: &'a TopicPartition,
     pub(crate) offset: i64,
     pub(crate) timestamp: Option<i64>,
@@ -91,11 +92,11 @@ pub(crate) struct ErrorPolicy {
     /// `None` is for ever.
     retry_for: Option<Duration>,
     retry_pause_max: Duration,
-    dead_letters: Option<DeadLetters>,
+    dead_letters: Option<DeadLetterQueue>,
     pub(crate) counts: Arc<ErrorCounts>,
 }
 
-struct DeadLetters {
+struct DeadLetterQueue {
     topic: Str,
     has_headers: bool,
     producer: Producer,
@@ -143,40 +144,23 @@ impl ErrorPolicy {
         }
         let topic = Str::copy_from(topic);
         let factor = i16::try_from(settings.integer(&DEAD_LETTERS_FACTOR)?).unwrap_or(-1);
-        let known = cluster.metadata(Some(std::slice::from_ref(&topic))).await;
-        let is_known =
-            known.is_ok_and(|known| known.topics.iter().any(|topic| topic.error_code == 0));
-        if !is_known {
-            let new = NewTopic {
-                name: topic.clone(),
-                partitions: Some(1),
-                replication_factor: Some(factor).filter(|factor| *factor > 0),
-                ..NewTopic::default()
-            };
-            let created = Admin::new(cluster).create_topics(vec![new]).await;
-            let wrong = |error: client::Error| {
-                Error::Failed(format!(
-                    "the topic {topic} for dead letters cannot be created: {error}"
-                ))
-            };
-            for (_, result) in created.map_err(wrong)? {
-                match result {
-                    Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. })
-                    | Ok(_) => {}
-                    Err(error) => return Err(wrong(error)),
-                }
-            }
+        let queue = StateTopic::new(cluster, topic.clone());
+        if !queue.exists().await.unwrap_or(false) {
+            let replication_factor = Some(factor).filter(|factor| *factor > 0);
+            let new = NewTopic { partitions: Some(1), replication_factor, ..NewTopic::default() };
+            queue.create(new).await.map_err(|error| {
+                Error::Failed(format!("cannot create dead letter queue topic {topic}: {error}"))
+            })?;
         }
         let has_headers = settings.boolean(&DEAD_LETTERS_HEADERS)?;
-        self.dead_letters = Some(DeadLetters { topic, has_headers, producer });
+        self.dead_letters = Some(DeadLetterQueue { topic, has_headers, producer });
         Ok(())
     }
 
     /// How long to wait before the try after `tries` ones that took `spent` together; `None` if
     /// there is to be none.
-    pub(crate) fn pause(&self, tries: u32, spent: Duration) -> Option<Duration> {
-        let pause = Duration::from_millis(300).saturating_mul(1 << tries.min(20));
-        let pause = pause.min(self.retry_pause_max);
+    pub(crate) fn pause(&self, tries: u32, spent: Duration, random: &Random) -> Option<Duration> {
+        let pause = Backoff::delay(Duration::from_millis(300), self.retry_pause_max, tries, random);
         let goes_on = self.retry_for.is_none_or(|limit| spent + pause <= limit);
         goes_on.then(|| {
             self.counts.retries.fetch_add(1, Ordering::Relaxed);
@@ -191,7 +175,7 @@ impl ErrorPolicy {
     pub(crate) async fn skip(
         &self,
         failure: &Failure,
-        letter: Option<Letter<'_>>,
+        letter: Option<FailedRecord<'_>>,
     ) -> Result<(), Error> {
         self.counts.record_errors.fetch_add(1, Ordering::Relaxed);
         let Failure { stage, class, message, .. } = failure;
@@ -211,7 +195,7 @@ impl ErrorPolicy {
         }
         if !self.tolerates {
             self.counts.record_failures.fetch_add(1, Ordering::Relaxed);
-            let advice = "errors.tolerance=all leaves such records out";
+            let advice = "set errors.tolerance=all to skip such records";
             return Err(Error::Failed(format!("{message}{place}. {advice}")));
         }
         self.counts.records_skipped.fetch_add(1, Ordering::Relaxed);
@@ -223,9 +207,9 @@ impl ErrorPolicy {
 
     async fn send(
         &self,
-        letters: &DeadLetters,
+        letters: &DeadLetterQueue,
         failure: &Failure,
-        letter: Letter<'_>,
+        letter: FailedRecord<'_>,
     ) -> Result<(), Error> {
         self.counts.dead_letter_requests.fetch_add(1, Ordering::Relaxed);
         let headers = letter.original.headers.iter().map(|(name, value)| records::Header {
@@ -250,12 +234,14 @@ impl ErrorPolicy {
             Err(error) => {
                 self.counts.dead_letter_failures.fetch_add(1, Ordering::Relaxed);
                 let topic = &letters.topic;
-                Err(Error::Failed(format!("the topic {topic} takes no dead letter: {error}")))
+                Err(Error::Failed(format!(
+                    "cannot write to dead letter queue topic {topic}: {error}"
+                )))
             }
         }
     }
 
-    fn context(&self, failure: &Failure, letter: &Letter<'_>) -> [records::Header; 10] {
+    fn context(&self, failure: &Failure, letter: &FailedRecord<'_>) -> [records::Header; 10] {
         let header = |name: &str, value: String| records::Header {
             key: format!("__connect.errors.{name}").into(),
             value: Some(value.into()),
@@ -284,7 +270,7 @@ impl Errors for ErrorPolicy {
             exception: "org.apache.kafka.connect.errors.DataException",
             message: reason.0,
         };
-        let letter = Letter {
+        let letter = FailedRecord {
             origin: &record.origin,
             offset: record.offset,
             timestamp: record.record.timestamp,

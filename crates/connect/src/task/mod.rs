@@ -18,7 +18,7 @@ use std::time::Duration;
 use client::{Cluster, Consumer, Producer};
 use connector::{Error, Plugin, Settings};
 use convert::Pattern;
-use env::{Env, Task, TaskError};
+use env::{Backoff, Env, Task, TaskError};
 use tokio::sync::watch;
 use wire::Str;
 
@@ -43,10 +43,10 @@ use source::SourceRun;
 use topics::KnownTopics;
 
 /// The pause before the other side is tried again after it was away.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), RETRY_PAUSE_MAX);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// How long work waits until others know its state.
-const TELL_MAX: Duration = Duration::from_secs(1);
+const STATUS_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a task is made of.
 pub(crate) struct Assignment {
@@ -66,7 +66,7 @@ struct Context {
     generation: i32,
     counts: Arc<Counts>,
     /// Whether its status says why it waits.
-    has_trouble: AtomicBool,
+    is_retrying: AtomicBool,
 }
 
 /// A task that was started here. It stops when this is dropped.
@@ -90,7 +90,7 @@ impl RunningTask {
             id: id.clone(),
             generation,
             counts: Arc::clone(&counts),
-            has_trouble: AtomicBool::new(false),
+            is_retrying: AtomicBool::new(false),
         };
         let given = Arc::clone(&settings);
         let running = async move { run(&context, (commands, ownership), &given).await };
@@ -103,13 +103,13 @@ impl RunningTask {
                 Ok(Ok(())) => (State::Unassigned, None),
                 Ok(Err(error)) => (State::Failed, Some(error.to_string())),
                 Err(TaskError::Panicked { message, .. }) => {
-                    let text = format!("the connector has a fault and panicked: {message}");
+                    let text = format!("the connector panicked: {message}");
                     (State::Failed, Some(text))
                 }
                 Err(TaskError::Aborted(_)) => (State::Unassigned, None),
             };
             if let Some(trace) = &trace {
-                tracing::error!("task {id} has failed: {trace}");
+                tracing::error!("task {id} failed: {trace}");
             }
             tell(&worker, &id, generation, (state, trace)).await;
             drop(env);
@@ -127,7 +127,7 @@ impl RunningTask {
         self.command(Command::Stop);
         let RunningTask { mut done, .. } = self;
         if tokio::time::timeout(limit, &mut done).await.is_err() {
-            tracing::warn!("a task has not ended within {} ms, and is cut off", limit.as_millis());
+            tracing::warn!("a task did not stop within {} ms and was cancelled", limit.as_millis());
             done.abort();
         }
     }
@@ -156,7 +156,7 @@ async fn tell(
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
     };
     if let Err(error) = worker.statuses().put_task(id, &status).await {
-        tracing::warn!("the state of task {id} is not stored: {error}");
+        tracing::warn!("cannot store the status of task {id}: {error}");
     }
 }
 
@@ -173,38 +173,38 @@ impl Context {
         let now = self.env.clock().wall_ms();
         // Without this note only a list in the REST interface is shorter.
         if let Err(error) = self.worker.statuses().use_topic(&self.id, topic, now).await {
-            tracing::warn!("task {}: the use of topic {topic} is not noted: {error}", self.id);
+            tracing::warn!("task {}: cannot record active topic {topic}: {error}", self.id);
         }
     }
 
     /// Tells that the task works.
     async fn works(&self) {
-        self.has_trouble.store(false, Ordering::Relaxed);
+        self.is_retrying.store(false, Ordering::Relaxed);
         self.tell(State::Running, None).await;
     }
 
     /// Tells that the task works again, if it was said that it waits.
     async fn goes_on(&self) {
-        if self.has_trouble.load(Ordering::Relaxed) {
+        if self.is_retrying.load(Ordering::Relaxed) {
             self.works().await;
         }
     }
 
     /// Waits before the next try, longer each time, or until there is a command. The status of the
     /// task says why.
-    async fn wait(&self, reason: &str, commands: &mut Commands, pause: &mut Duration) {
-        tracing::warn!("task {}: {reason}; trying again in {} s", self.id, pause.as_secs());
-        if !self.has_trouble.swap(true, Ordering::Relaxed) {
-            let told = self.tell(State::Running, Some(format!("{reason}. The task tries again")));
+    async fn wait(&self, reason: &str, commands: &mut Commands, backoff: &mut Backoff) {
+        let delay = backoff.next(self.env.random());
+        tracing::warn!("task {}: {reason}; retrying in {:.1} s", self.id, delay.as_secs_f32());
+        if !self.is_retrying.swap(true, Ordering::Relaxed) {
+            let told = self.tell(State::Running, Some(format!("{reason}. The task is retrying")));
             // The cluster that keeps the status may be what is away.
-            let _ = tokio::time::timeout(TELL_MAX, told).await;
+            let _ = tokio::time::timeout(STATUS_WRITE_TIMEOUT, told).await;
         }
         tokio::select! {
             biased;
             _ = commands.changed() => {}
-            () = self.env.sleep(*pause) => {}
+            () = self.env.sleep(delay) => {}
         }
-        *pause = (*pause * 2).min(RETRY_PAUSE_MAX);
     }
 }
 
@@ -217,7 +217,7 @@ async fn run(
     let class = given.get("connector.class").map(String::as_str).unwrap_or_default();
     let catalogue = worker.catalogue().clone();
     let plugin = catalogue.connector(class).ok_or_else(|| {
-        Error::Failed(format!("the connector {class} is not known to this worker"))
+        Error::Failed(format!("connector class {class} is not available on this worker"))
     })?;
     let settings = worker.providers().resolve(given, Some(plugin))?;
     let pipeline = Pipeline::new(&catalogue, (worker.settings(), &settings), &context.env)?;

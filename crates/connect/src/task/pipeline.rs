@@ -9,11 +9,11 @@ use convert::{Converter, Error as ConvertError, Part, Predicate, Side, Transform
 use super::errors::{Failure, Stage};
 use crate::catalogue::Catalogue;
 use crate::connector_settings::{PREDICATES, TRANSFORMS};
-use crate::registry::{NoAnswer, Registry};
+use crate::registry::Registry;
 use crate::settings;
 
 /// A converter asks the registry at most as often for one record.
-const QUESTIONS_MAX: usize = 100;
+const REGISTRY_REQUESTS_MAX: usize = 100;
 
 /// All transforms and converters of a task.
 pub(crate) struct Pipeline {
@@ -197,9 +197,9 @@ fn steps(catalogue: &Catalogue, connector: &Settings) -> Result<Vec<Step>, Setti
         let own = below(connector, &prefix);
         let setting = format!("{prefix}type");
         let class = own.given("type").unwrap_or_default().trim();
-        let (plugin, part): (_, Part) = catalogue.transform(class).ok_or_else(|| {
-            SettingError::new(&setting, format!("{class:?} is no transform that is known here"))
-        })?;
+        let (plugin, part): (_, Part) = catalogue
+            .transform(class)
+            .ok_or_else(|| SettingError::new(&setting, format!("unknown transform {class:?}")))?;
         let named =
             |error: SettingError| SettingError::new(prefix.clone() + &error.name, error.reason);
         let negate =
@@ -215,7 +215,7 @@ fn steps(catalogue: &Catalogue, connector: &Settings) -> Result<Vec<Step>, Setti
                 let own = below(connector, &prefix);
                 let class = own.given("type").unwrap_or_default().trim();
                 let plugin = catalogue.predicate(class).ok_or_else(|| {
-                    let reason = format!("{class:?} is no predicate that is known here");
+                    let reason = format!("unknown predicate {class:?}");
                     SettingError::new(format!("{prefix}type"), reason)
                 })?;
                 let made = (plugin.make)(&own);
@@ -245,7 +245,7 @@ impl Conversion {
         let source = if connector.given(setting.name).is_some() { connector } else { &worker.all };
         let class = source.required(setting)?;
         let plugin = catalogue.converter(class).ok_or_else(|| {
-            SettingError::new(setting.name, format!("{class:?} is no converter that is known here"))
+            SettingError::new(setting.name, format!("unknown converter {class:?}"))
         })?;
         let prefix = format!("{}.", setting.name);
         let own = below(source, &prefix);
@@ -260,23 +260,27 @@ impl Conversion {
     }
 
     async fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Failure> {
-        for _ in 0..QUESTIONS_MAX {
+        for _ in 0..REGISTRY_REQUESTS_MAX {
             match self.converter.write(topic, data) {
                 Err(ConvertError::Missing(question)) => self.ask(*question).await?,
                 other => return other.map_err(|error| self.failure(error.to_string())),
             }
         }
-        Err(self.failure("the converter asks the registry without an end".to_owned()))
+        Err(self.failure(
+            "the converter made too many Schema Registry requests for one record".to_owned(),
+        ))
     }
 
     async fn read(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data, Failure> {
-        for _ in 0..QUESTIONS_MAX {
+        for _ in 0..REGISTRY_REQUESTS_MAX {
             match self.converter.read(topic, bytes) {
                 Err(ConvertError::Missing(question)) => self.ask(*question).await?,
                 other => return other.map_err(|error| self.failure(error.to_string())),
             }
         }
-        Err(self.failure("the converter asks the registry without an end".to_owned()))
+        Err(self.failure(
+            "the converter made too many Schema Registry requests for one record".to_owned(),
+        ))
     }
 
     async fn ask(&mut self, question: convert::Question) -> Result<(), Failure> {
@@ -285,11 +289,13 @@ impl Conversion {
             Ok(answer) => {
                 self.converter.learn(answer).map_err(|error| self.failure(error.to_string()))
             }
-            Err(NoAnswer::Refused(message)) => Err(self.failure(message)),
-            Err(NoAnswer::Away(message)) => Err(Failure {
-                exception: "org.apache.kafka.connect.errors.RetriableException",
-                ..self.failure(message)
-            }),
+            Err(error) => {
+                let mut failure = self.failure(format!("Schema Registry: {error}"));
+                if error.is_retriable() {
+                    failure.exception = "org.apache.kafka.connect.errors.RetriableException";
+                }
+                Err(failure)
+            }
         }
     }
 

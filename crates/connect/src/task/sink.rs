@@ -9,13 +9,13 @@ use env::Instant;
 use wire::Str;
 
 use super::commands::{Command, Commands, stopped};
-use super::errors::{ErrorPolicy, Failure, Letter};
+use super::errors::{ErrorPolicy, FailedRecord, Failure};
 use super::pipeline::Pipeline;
-use super::{Context, RETRY_PAUSE};
+use super::{BACKOFF, Context};
 use crate::store::State;
 
 /// How long a poll waits for records: as often a sink hears that time goes by.
-const PATIENCE: std::time::Duration = std::time::Duration::from_millis(500);
+const POLL_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// What a poll brought.
 struct Batch {
@@ -60,7 +60,7 @@ impl<'a> SinkRun<'a> {
     /// Runs until it is told to stop.
     pub(super) async fn run(mut self, sink: &dyn Sink, settings: Settings) -> Result<(), Error> {
         let mut commands = self.commands.clone();
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = BACKOFF;
         let mut task = loop {
             let errors: Arc<dyn connector::Errors> = Arc::<ErrorPolicy>::clone(&self.errors);
             let started = tokio::select! {
@@ -71,7 +71,7 @@ impl<'a> SinkRun<'a> {
             match started {
                 Ok(task) => break task,
                 Err(Error::Retry(reason)) => {
-                    self.context.wait(&reason, &mut commands, &mut pause).await;
+                    self.context.wait(&reason, &mut commands, &mut backoff).await;
                 }
                 Err(error) => return Err(error),
             }
@@ -140,9 +140,9 @@ impl<'a> SinkRun<'a> {
         let polled = tokio::select! {
             biased;
             _ = commands.changed() => return Ok(Vec::new()),
-            polled = self.consumer.poll_once(PATIENCE) => polled,
+            polled = self.consumer.poll_once(POLL_TIMEOUT) => polled,
         };
-        let records = polled.map_err(|error| Error::Failed(format!("reading topics: {error}")))?;
+        let records = polled.map_err(|error| Error::Failed(format!("cannot consume: {error}")))?;
         for (_, rebalance) in self.consumer.take_rebalances() {
             match rebalance {
                 Rebalance::Revoked(partitions) | Rebalance::Lost(partitions) => {
@@ -166,11 +166,11 @@ impl<'a> SinkRun<'a> {
         let mut assigned: Assigned =
             partitions.iter().map(|at| (self.partition(at), None)).collect();
         let mut commands = self.commands.clone();
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = BACKOFF;
         loop {
             match task.open(&mut assigned).await {
                 Err(Error::Retry(reason)) => {
-                    self.context.wait(&reason, &mut commands, &mut pause).await;
+                    self.context.wait(&reason, &mut commands, &mut backoff).await;
                     if commands.next() == Command::Stop {
                         return Ok(());
                     }
@@ -234,7 +234,7 @@ impl<'a> SinkRun<'a> {
                 Ok(None) => {}
                 Err(failure) => {
                     let timestamp = Some(record.timestamp).filter(|timestamp| *timestamp >= 0);
-                    let letter = Letter {
+                    let letter = FailedRecord {
                         origin: &origin,
                         offset: record.offset,
                         timestamp,
@@ -261,7 +261,11 @@ impl<'a> SinkRun<'a> {
                 Err(failure) => failure,
             };
             let spent = self.context.env.now().duration_since(began);
-            match self.errors.pause(tries, spent).filter(|_| failure.may_pass()) {
+            match self
+                .errors
+                .pause(tries, spent, self.context.env.random())
+                .filter(|_| failure.may_pass())
+            {
                 Some(pause) => self.context.env.sleep(pause).await,
                 None => return Err(failure),
             }
@@ -277,14 +281,14 @@ impl<'a> SinkRun<'a> {
         Batch { records, ends }: Batch,
         commit_due: &mut Instant,
     ) -> Result<bool, Error> {
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = BACKOFF;
         let assigned = self.consumer.assignment().len();
         loop {
             match task.put(&records).await {
                 Ok(()) => break,
                 Err(Error::Retry(reason)) => {
                     let mut commands = self.commands.clone();
-                    self.context.wait(&reason, &mut commands, &mut pause).await;
+                    self.context.wait(&reason, &mut commands, &mut backoff).await;
                     if self.commands.next() == Command::Stop {
                         return Ok(false);
                     }
@@ -342,7 +346,7 @@ impl<'a> SinkRun<'a> {
         self.context.counts.committed(began, self.context.env.now(), committed.is_ok());
         if let Err(error) = committed {
             // Others have the partitions, or the next commit has these offsets, too.
-            tracing::warn!("task {}: offsets are not committed: {error}", self.context.id);
+            tracing::warn!("task {}: offset commit failed: {error}", self.context.id);
         }
         Ok(())
     }

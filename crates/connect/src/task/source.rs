@@ -9,7 +9,7 @@ use super::pipeline::{Pipeline, Written};
 use super::sent::{Offsets, Sent};
 use super::topics::KnownTopics;
 use super::transaction::{Transactions, failed};
-use super::{Context, RETRY_PAUSE, RETRY_PAUSE_MAX};
+use super::{BACKOFF, Context, RETRY_PAUSE_MAX};
 use crate::herder::Ownership;
 use crate::store::{OffsetStore, State};
 
@@ -44,14 +44,14 @@ impl SourceRun<'_> {
     ) -> Result<(), Error> {
         let env = self.context.env.clone();
         let mut commands = self.commands.clone();
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = BACKOFF;
         loop {
             let began = env.now();
             match self.run_once(source, &settings).await {
                 Err(Error::Retry(_)) if commands.next() == Command::Stop => return Ok(()),
                 Err(Error::Retry(reason)) => {
                     if env.now().duration_since(began) > RETRY_PAUSE_MAX {
-                        pause = RETRY_PAUSE;
+                        backoff.reset();
                     }
                     self.sent.clear();
                     if let Some(transactions) = &mut self.transactions {
@@ -60,7 +60,7 @@ impl SourceRun<'_> {
                     // What is still on its way in the old one must not get into a new transaction.
                     self.producer =
                         Producer::new(&self.topics.cluster, self.producer_config.clone());
-                    self.context.wait(&reason, &mut commands, &mut pause).await;
+                    self.context.wait(&reason, &mut commands, &mut backoff).await;
                 }
                 ended => return ended,
             }
@@ -100,7 +100,7 @@ impl SourceRun<'_> {
         offsets: SourceOffsets,
     ) -> Result<Option<Box<dyn SourceTask>>, Error> {
         let mut commands = self.commands.clone();
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = BACKOFF;
         loop {
             let started = tokio::select! {
                 biased;
@@ -110,7 +110,7 @@ impl SourceRun<'_> {
             match started {
                 Ok(task) => return Ok(Some(task)),
                 Err(Error::Retry(reason)) => {
-                    self.context.wait(&reason, &mut commands, &mut pause).await;
+                    self.context.wait(&reason, &mut commands, &mut backoff).await;
                 }
                 Err(error) => return Err(error),
             }
@@ -123,7 +123,7 @@ impl SourceRun<'_> {
         let interval =
             of_transactions.unwrap_or_else(|| self.context.worker.settings().flush_interval);
         let mut commit_due = env.now() + interval;
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = BACKOFF;
         self.context.works().await;
         loop {
             match self.commands.next() {
@@ -150,7 +150,7 @@ impl SourceRun<'_> {
             };
             match polled {
                 Ok(records) => {
-                    pause = RETRY_PAUSE;
+                    backoff.reset();
                     self.context.goes_on().await;
                     self.context.counts.polled(records.len());
                     let began = env.now();
@@ -169,7 +169,7 @@ impl SourceRun<'_> {
                 }
                 Err(Error::Retry(reason)) => {
                     let mut commands = self.commands.clone();
-                    self.context.wait(&reason, &mut commands, &mut pause).await;
+                    self.context.wait(&reason, &mut commands, &mut backoff).await;
                 }
                 Err(error) => return Err(error),
             }
@@ -224,7 +224,11 @@ impl SourceRun<'_> {
             };
             let now = self.context.env.now();
             let spent = now.duration_since(*failed.get_or_insert(now));
-            match self.errors.pause(tries, spent).filter(|_| failure.may_pass()) {
+            match self
+                .errors
+                .pause(tries, spent, self.context.env.random())
+                .filter(|_| failure.may_pass())
+            {
                 Some(pause) => self.context.env.sleep(pause).await,
                 None => return Err(failure),
             }
@@ -234,7 +238,7 @@ impl SourceRun<'_> {
 
     /// Hands a record to the producer, which may wait as long as the cluster is away.
     async fn produce(&mut self, record: &Record, written: Written) -> Result<Sending, Error> {
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = BACKOFF;
         let topic = loop {
             // Most often both are there at once, and nobody needs to look for commands.
             let prepared = tokio::select! {
@@ -244,7 +248,7 @@ impl SourceRun<'_> {
             };
             match prepared {
                 Err(Error::Retry(reason)) => {
-                    self.context.wait(&reason, &mut self.commands, &mut pause).await;
+                    self.context.wait(&reason, &mut self.commands, &mut backoff).await;
                     if self.commands.next() == Command::Stop {
                         return Ok(Sending::Stopped);
                     }
@@ -307,11 +311,11 @@ impl SourceRun<'_> {
             Ok(Ok(())) => self.sent.stored(),
             // They are stored with the next ones.
             Ok(Err(error)) => {
-                tracing::warn!("task {}: offsets are not stored: {error}", self.context.id);
+                tracing::warn!("task {}: offset commit failed: {error}", self.context.id);
                 return collected;
             }
             Err(_) => {
-                tracing::warn!("task {}: offsets are not stored in time", self.context.id);
+                tracing::warn!("task {}: offset commit timed out", self.context.id);
                 return collected;
             }
         }
@@ -396,6 +400,6 @@ fn produce_failure(error: &client::Error) -> Failure {
         stage: Stage::KafkaProduce,
         class: "org.apache.kafka.clients.producer.KafkaProducer".into(),
         exception: "org.apache.kafka.common.KafkaException",
-        message: format!("the record is not written: {error}"),
+        message: format!("cannot produce the record: {error}"),
     }
 }

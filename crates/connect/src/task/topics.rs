@@ -77,7 +77,9 @@ impl Group {
             let number = number.ok_or_else(|| {
                 wrong(
                     name,
-                    format!("is {text:?}, not a positive number, or -1 for the broker's default"),
+                    format!(
+                        "is {text:?}; expected a positive number, or -1 for the broker's default"
+                    ),
                 )
             })?;
             Ok(Some(number).filter(|number| *number > 0))
@@ -144,7 +146,7 @@ impl KnownTopics {
         let name = Str::copy_from(topic);
         if let Some(new) = self.new.topic(&name) {
             let failed = |error: client::Error| {
-                let text = format!("the topic {topic} cannot be created: {error}");
+                let text = format!("cannot create topic {topic}: {error}");
                 if error.is_retriable() { Error::Retry(text) } else { Error::Failed(text) }
             };
             let metadata = self.cluster.metadata(Some(std::slice::from_ref(&name))).await;
@@ -166,7 +168,7 @@ impl KnownTopics {
             let now = self.cluster.env().clock().wall_ms();
             // Without this note only a list in the REST interface is shorter.
             if let Err(error) = statuses.use_topic(&self.id, topic, now).await {
-                tracing::warn!("task {}: the use of topic {topic} is not noted: {error}", self.id);
+                tracing::warn!("task {}: cannot record active topic {topic}: {error}", self.id);
             }
         }
         self.known.insert(Arc::clone(topic), name.clone());

@@ -39,7 +39,8 @@ impl Transactions {
                 }
             }),
             _ => {
-                let reason = "is connector, but this connector does not say where transactions end";
+                let reason =
+                    "is connector, but this connector does not define transaction boundaries";
                 return Err(SettingError::new(BOUNDARY.name, reason));
             }
         };
@@ -79,7 +80,8 @@ const OF_TRANSACTION: [ErrorCode; 7] = [
 
 /// Tells whether the task can begin again where the last transaction ended.
 pub(super) fn failed(error: &client::Error) -> Error {
-    let text = format!("the transaction is not committed, so nothing of it is written: {error}");
+    let text =
+        format!("the transaction failed to commit, so none of its records were written: {error}");
     let may_pass = match error {
         client::Error::Refused { code, .. } => code.is_retriable() || OF_TRANSACTION.contains(code),
         client::Error::RecordTooLarge { .. } | client::Error::NoSuchPartition { .. } => false,

@@ -8,11 +8,11 @@ use crate::api::other::failed_tasks;
 use crate::console::Console;
 use crate::error::Error;
 use crate::problems::{self, Kind, Problem};
-use crate::survey::{Group, Picture};
+use crate::survey::{ClusterSnapshot, Group};
 
 /// Late groups that are told one by one, and those that are looked at.
 const LATE_MAX: usize = 20;
-const LOOKED_AT_MAX: usize = 500;
+const CHECKED_MAX: usize = 500;
 
 /// What is wrong, and what could not be found out.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ pub(crate) struct Found {
 pub(crate) async fn find(
     console: &Console,
     settings: &Settings,
-    looked: Result<&Picture, &Error>,
+    looked: Result<&ClusterSnapshot, &Error>,
 ) -> Found {
     let mut found = Found::default();
     if settings.connectors {
@@ -59,7 +59,7 @@ pub(crate) async fn find(
 async fn late(
     console: &Console,
     settings: &Settings,
-    picture: &Picture,
+    picture: &ClusterSnapshot,
     found: &mut Found,
 ) -> Result<(), Error> {
     let is_behind = |group: &&Group| group.lag() > 0 && !settings.excepts(&group.id);
@@ -69,7 +69,7 @@ async fn late(
     let limit_ms = i64::try_from(settings.lag_seconds).unwrap_or(i64::MAX).saturating_mul(1_000);
     let oldest_ms = picture.time_ms.saturating_sub(limit_ms).max(0);
     let mut count = 0;
-    for group in groups.into_iter().take(LOOKED_AT_MAX) {
+    for group in groups.into_iter().take(CHECKED_MAX) {
         if !is_late(&admin, group, picture, oldest_ms).await? {
             continue;
         }
@@ -87,7 +87,7 @@ async fn late(
 async fn is_late(
     admin: &Admin,
     group: &Group,
-    picture: &Picture,
+    picture: &ClusterSnapshot,
     oldest_ms: i64,
 ) -> Result<bool, Error> {
     let mut committed = committed(admin, group).await?;

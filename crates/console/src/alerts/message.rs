@@ -36,7 +36,7 @@ fn slack(cluster: &str, news: &News) -> String {
         (0, solved) => format!("{} solved", count(solved, "problem is", "problems are")),
         (new, _) => count(new, "problem", "problems"),
     };
-    let mut lines = vec![format!("*{title}* in the Kafka cluster {}", escaped(cluster))];
+    let mut lines = vec![format!("*{title}* in Kafka cluster {}", escaped(cluster))];
     lines.extend(news.new.iter().map(|problem| {
         let sign = if problem.is_error() { ":red_circle:" } else { ":large_orange_circle:" };
         format!("{sign} {}. {}", escaped(&problem.title), escaped(&problem.advice))

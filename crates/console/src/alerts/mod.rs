@@ -25,13 +25,13 @@ use web::{HeaderMap, Method};
 use crate::console::Console;
 use crate::error::Error;
 use crate::problems::{Kind, Problem};
-use crate::survey::Picture;
+use crate::survey::ClusterSnapshot;
 pub(crate) use conditions::{Found, find};
 pub(crate) use settings::{Receiver, Settings};
 pub(crate) use shared::{Part, Shared};
 
 /// How long a receiver may take to answer.
-const ANSWER_MAX: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const VERSION: u32 = 1;
 
 /// Settings, and what was told of whom.
@@ -137,7 +137,8 @@ impl Alerts {
     /// Reads what [`Alerts::write`] has written. None for anything else.
     pub(crate) fn read(bytes: &[u8]) -> Option<Self> {
         let stored = serde_json::from_slice::<Stored>(bytes);
-        let stored = stored.inspect_err(|error| tracing::warn!("alerts cannot be read: {error}"));
+        let stored =
+            stored.inspect_err(|error| tracing::warn!("cannot read the stored alerts: {error}"));
         let stored = stored.ok().filter(|stored| stored.version == VERSION)?;
         Some(Self { stored: Mutex::new(stored), ..Self::default() })
     }
@@ -199,8 +200,8 @@ impl Alerts {
                     Part::Settings => stored.take_settings(new.settings),
                     Part::Told => stored.told = new.told,
                 },
-                Ok(_) => tracing::warn!("alerts of a later version are left alone"),
-                Err(error) => tracing::warn!("alerts cannot be read: {error}"),
+                Ok(_) => tracing::warn!("ignoring alerts stored by a newer version"),
+                Err(error) => tracing::warn!("cannot read the stored alerts: {error}"),
             }
         }
         let mut all = stored.settings.clone();
@@ -216,7 +217,7 @@ impl Alerts {
         if all.receivers.len() > stored.settings.receivers.len() {
             match all.complete(&stored.settings) {
                 Ok(()) => stored.take_settings(all),
-                Err(error) => tracing::warn!("receivers of this node are left out: {error}"),
+                Err(error) => tracing::warn!("ignoring this node's alert receivers: {error}"),
             }
         }
         !own.is_empty()
@@ -248,7 +249,7 @@ impl Alerts {
     pub(crate) async fn look(
         &self,
         console: &Console,
-        looked: Result<Arc<Picture>, Error>,
+        looked: Result<Arc<ClusterSnapshot>, Error>,
     ) -> bool {
         let settings = self.settings();
         let now_ms = console.cluster().env().clock().wall_ms();
@@ -276,7 +277,7 @@ impl Alerts {
                 }
                 // The next look tries again.
                 Err(error) => {
-                    tracing::warn!("an alert was not sent: {error}");
+                    tracing::warn!("failed to send an alert: {error}");
                     lock(&self.failures).insert(receiver.id, error);
                 }
             }
@@ -305,7 +306,7 @@ async fn cluster_id(console: &Console) -> String {
 /// Sends messages to the address that an operator gave. Redirections are not followed, and nothing
 /// of the answer but its status is told.
 async fn send(console: &Console, to: &Receiver, messages: Vec<Value>) -> Result<(), String> {
-    let address = Target::parse(&to.url).ok_or("the address is none")?;
+    let address = Target::parse(&to.url).ok_or("the URL is not valid")?;
     let tls = address.is_tls.then(|| tls::Connector::new(tls::Settings::new(|_| None)));
     for message in messages {
         let mut headers = HeaderMap::new();
@@ -318,9 +319,9 @@ async fn send(console: &Console, to: &Receiver, messages: Vec<Value>) -> Result<
         };
         let server = (&*address.host, address.port);
         let env = console.cluster().env();
-        let reply = ask_over(env, tls.as_ref(), server, question, ANSWER_MAX).await?;
+        let reply = ask_over(env, tls.as_ref(), server, question, REQUEST_TIMEOUT).await?;
         if !(200..300).contains(&reply.status) {
-            return Err(format!("{} answers with status {}", address.host, reply.status));
+            return Err(format!("{} responded with status {}", address.host, reply.status));
         }
     }
     Ok(())

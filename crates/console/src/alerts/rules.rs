@@ -19,7 +19,7 @@ pub(super) fn text(settings: &Settings) -> String {
             "1m",
             "warning",
             expression,
-            "Group {{ $labels.consumergroup }} is late",
+            "Consumer group {{ $labels.consumergroup }} is lagging",
         ));
     }
     if settings.connectors {
@@ -38,7 +38,7 @@ pub(super) fn text(settings: &Settings) -> String {
             "0m",
             "critical",
             lost,
-            "{{ $labels.instance }} has lost a directory",
+            "{{ $labels.instance }} has an offline log directory",
         ));
     }
     if settings.partitions {
@@ -51,7 +51,7 @@ pub(super) fn text(settings: &Settings) -> String {
             "5m",
             "warning",
             lack,
-            "{{ $value }} partitions lack copies",
+            "{{ $value }} partitions are under-replicated",
         ));
     }
     let mut text = "groups:\n  - name: ottla-console\n    rules:\n".to_owned();

@@ -101,10 +101,12 @@ impl Receiver {
 
     pub(crate) fn check(&self) -> Result<(), String> {
         if self.url.len() > TEXT_BYTES_MAX || self.key.len() > TEXT_BYTES_MAX {
-            return Err("the address or the key is too long".to_owned());
+            return Err("the URL or the key is too long".to_owned());
         }
         if Address::parse(&self.url).is_none() {
-            return Err("the address is not http://host/path or https://host/path".to_owned());
+            return Err(
+                "the URL is not valid; expected http://host/path or https://host/path".to_owned()
+            );
         }
         if self.channel == Channel::PagerDuty && self.key.is_empty() {
             return Err("PagerDuty needs the integration key of a service".to_owned());
@@ -127,11 +129,15 @@ impl Settings {
     pub(crate) fn complete(&mut self, known: &Self) -> Result<(), String> {
         if self.receivers.len() > RECEIVERS_MAX || self.except_groups.len() > EXCEPTIONS_MAX {
             return Err(format!(
-                "there can be {RECEIVERS_MAX} receivers and {EXCEPTIONS_MAX} exceptions"
+                "at most {RECEIVERS_MAX} receivers and {EXCEPTIONS_MAX} exceptions are allowed"
             ));
         }
         if self.disk_percent > 99 || self.lag_seconds > LAG_SECONDS_MAX {
-            return Err("disks can be up to 99 % free, and groups up to 30 days late".to_owned());
+            return Err(
+                "the free disk space threshold can be at most 99 %, and the lag threshold at most \
+                 30 days"
+                    .to_owned(),
+            );
         }
         if let Some(quiet) = &self.quiet {
             quiet.read()?;
@@ -177,11 +183,11 @@ impl Quiet {
     fn read(&self) -> Result<(Time, Time, TimeZone), String> {
         let time = |text: &str| {
             let time = Time::strptime("%H:%M", text);
-            time.map_err(|_| format!("'{text}' is not a time such as 22:00"))
+            time.map_err(|_| format!("'{text}' is not a valid time; expected HH:MM, such as 22:00"))
         };
         let zone = zone(&self.zone).ok_or_else(|| {
             let name = &self.zone;
-            format!("this machine does not know the time zone '{name}'; say it like +01:00")
+            format!("unknown time zone '{name}' on this host; use an offset such as +01:00")
         })?;
         Ok((time(&self.from)?, time(&self.to)?, zone))
     }

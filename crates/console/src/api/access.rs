@@ -49,7 +49,7 @@ fn code(table: &[(i8, &'static str)], name: &str) -> Result<i8, Error> {
     let found = table.iter().find(|(_, known)| *known == name).map(|(code, _)| *code);
     found.ok_or_else(|| {
         let all: Vec<&str> = table.iter().map(|(_, name)| *name).collect();
-        Error::bad_request(format!("'{name}' is none of {}", all.join(", ")))
+        Error::bad_request(format!("'{name}' is not one of {}", all.join(", ")))
     })
 }
 
@@ -154,7 +154,7 @@ pub(crate) async fn set_user(mut call: Call) -> Result<Response, Error> {
     if password.is_empty() {
         return Err(Error::bad_request("the password is empty"));
     }
-    let user = call.str(0);
+    let user = Str::copy_from(call.argument(0));
     // A request may change only one credential of a user.
     for hash in [ScramHash::Sha256, ScramHash::Sha512] {
         let mut salt = vec![0; SALT_BYTES];
@@ -171,11 +171,11 @@ pub(crate) async fn set_user(mut call: Call) -> Result<Response, Error> {
 }
 
 pub(crate) async fn delete_user(call: Call) -> Result<Response, Error> {
-    let user = call.str(0);
+    let user = Str::copy_from(call.argument(0));
     let known = call.admin().describe_scram(Some(std::slice::from_ref(&user))).await?;
     let credentials: Vec<_> = known.into_iter().flat_map(|(_, credentials)| credentials).collect();
     if credentials.is_empty() {
-        return Err(Error::not_found(format!("There is no user {user} with a password")));
+        return Err(Error::not_found(format!("User {user} has no SCRAM credentials")));
     }
     for (mechanism, _) in credentials {
         call.admin().alter_scram(&user, vec![ScramChange::Delete { mechanism }]).await?;

@@ -4,6 +4,7 @@ mod fold;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use fold::Fold;
 use serde::Serialize;
 use web::Response;
 use web::url::encode;
@@ -11,9 +12,8 @@ use web::url::encode;
 use super::other::failed_tasks;
 use crate::call::{Call, json as answer};
 use crate::error::Error;
-use crate::survey::{Group, Picture};
-use crate::writers::Told;
-use fold::Fold;
+use crate::survey::{ClusterSnapshot, Group};
+use crate::writers::ProducerReport;
 
 /// Nodes of one column; what is smaller is folded together by the beginning of its name.
 const NODES_MAX: usize = 24;
@@ -117,18 +117,18 @@ struct Connected<'a> {
 }
 
 /// Who writes to which topic. Tasks of a connector are one.
-fn writers(picture: &Picture, told: &Told) -> Vec<(String, String, f64)> {
+fn writers(picture: &ClusterSnapshot, told: &ProducerReport) -> Vec<(String, String, f64)> {
     let is_shown = |name: &str| picture.topic(name).is_some_and(|topic| !topic.is_internal);
     match told {
-        Told::Nothing => {
+        ProducerReport::Nothing => {
             let busy = picture.topics.iter().filter_map(|topic| {
                 let rate = topic.rate.filter(|rate| *rate > 0.0 && !topic.is_internal)?;
                 Some((UNKNOWN.to_owned(), topic.name.to_string(), rate))
             });
             busy.collect()
         }
-        Told::Soon => Vec::new(),
-        Told::Writers(writers) => {
+        ProducerReport::Soon => Vec::new(),
+        ProducerReport::Writers(writers) => {
             let mut rates: BTreeMap<(String, &str), f64> = BTreeMap::new();
             for writer in writers.iter().filter(|writer| is_shown(&writer.topic)) {
                 let task =
@@ -155,7 +155,7 @@ fn state_of(group: &Group, lag: i64) -> State {
     }
 }
 
-fn links<'a>(picture: &'a Picture, writers: &'a [(String, String, f64)]) -> Vec<Link<'a>> {
+fn links<'a>(picture: &'a ClusterSnapshot, writers: &'a [(String, String, f64)]) -> Vec<Link<'a>> {
     let mut links = Vec::new();
     for (writer, topic, rate) in writers {
         let (from, to) = ((Column::Writer, writer.as_str()), (Column::Topic, topic.as_str()));
@@ -178,7 +178,7 @@ fn links<'a>(picture: &'a Picture, writers: &'a [(String, String, f64)]) -> Vec<
     links
 }
 
-fn draw(picture: &Picture, state: &Connected<'_>, search: &str) -> Flow {
+fn draw(picture: &ClusterSnapshot, state: &Connected<'_>, search: &str) -> Flow {
     let mut links = links(picture, &state.writers);
     let mut lone: Vec<(Column, &str)> = Vec::new();
     let fits = |name: &str| name.to_lowercase().contains(search);
@@ -299,9 +299,9 @@ mod tests {
     use crate::survey::Topic;
     use crate::writers::Writer;
 
-    fn flow(told: &Told, failed: &[&str]) -> Vec<(String, usize, f64, State)> {
+    fn flow(told: &ProducerReport, failed: &[&str]) -> Vec<(String, usize, f64, State)> {
         let topics = ["clicks", "orders"].map(|name| Topic::with_records(name, 5));
-        let picture = Picture::of_topics(0, topics.to_vec());
+        let picture = ClusterSnapshot::of_topics(0, topics.to_vec());
         let failed = failed.iter().map(|name| (*name).to_owned()).collect();
         let broken = vec!["connector lost".to_owned()];
         let state = Connected { writers: writers(&picture, told), broken, failed: &failed };
@@ -322,7 +322,7 @@ mod tests {
             writer("connector-producer-pg-one-0".to_owned(), "orders", 1.0),
             writer("connector-producer-pg-one-1".to_owned(), "orders", 1.0),
         ];
-        let mut nodes = flow(&Told::Writers(Arc::new(told)), &["lost", "pg-one"]);
+        let mut nodes = flow(&ProducerReport::Writers(Arc::new(told)), &["lost", "pg-one"]);
         nodes.sort_by(|a, b| a.0.cmp(&b.0));
         let of = |name: &str, rate, state| (name.to_owned(), 1, rate, state);
         let expected = [
@@ -336,7 +336,7 @@ mod tests {
     #[test]
     fn a_thousand_writers_are_folded() {
         let told = (0..1_000).map(|at| writer(format!("web-{at}"), "orders", f64::from(at)));
-        let nodes = flow(&Told::Writers(Arc::new(told.collect())), &[]);
+        let nodes = flow(&ProducerReport::Writers(Arc::new(told.collect())), &[]);
         assert!(nodes.len() <= NODES_MAX);
         assert_eq!(nodes.iter().map(|(_, count, ..)| count).sum::<usize>(), 1_001);
         assert!(nodes.iter().any(|(name, count, ..)| name == "web-*" && *count > 900));

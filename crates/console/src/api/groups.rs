@@ -49,11 +49,11 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
 }
 
 fn unknown(id: &str) -> Error {
-    Error::not_found(format!("There is no group {id}"))
+    Error::not_found(format!("Group {id} does not exist"))
 }
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
-    let id = call.str(0);
+    let id = Str::copy_from(call.argument(0));
     let survey = call.console.survey();
     let mut view = survey.latest().await?;
     if view.picture.group(&id).is_none() {
@@ -230,7 +230,7 @@ async fn next_time(console: &Console, at: &TopicPartition, offset: i64) -> Optio
 }
 
 pub(crate) async fn delete(call: Call) -> Result<Response, Error> {
-    call.admin().delete_group(&call.str(0)).await?;
+    call.admin().delete_group(&Str::copy_from(call.argument(0))).await?;
     call.console.survey().after_change().await?;
     Ok(Response::empty())
 }

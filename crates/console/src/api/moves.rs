@@ -19,12 +19,12 @@ const LISTED_MAX: usize = 200;
 /// Partitions that are moved at a time; the rest can follow.
 const PARTITIONS_MAX: usize = 10_000;
 /// How often it is asked whether the copies are there.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// What should be where.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Aim {
+enum Goal {
     /// Leaders, disk space and replicas are spread evenly over brokers and racks.
     Spread,
     /// A broker has none.
@@ -36,7 +36,7 @@ enum Aim {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Order {
-    aim: Aim,
+    aim: Goal,
     /// Bytes per second that a broker may send and receive for it.
     #[serde(default)]
     rate: Option<u64>,
@@ -48,7 +48,7 @@ struct Order {
 pub(crate) async fn start(mut call: Call) -> Result<Response, Error> {
     let Order { aim, rate, preview } = call.json().await?;
     if rate == Some(0) {
-        return Err(Error::bad_request("the rate is not above 0"));
+        return Err(Error::bad_request("the throttle rate must be greater than 0"));
     }
     let survey = Survey::of(&call.admin()).await?;
     let mut moves = plan(&survey, aim)?;
@@ -71,22 +71,25 @@ pub(crate) async fn start(mut call: Call) -> Result<Response, Error> {
     }))
 }
 
-fn plan(survey: &Survey, aim: Aim) -> Result<Vec<Move>, Error> {
+fn plan(survey: &Survey, aim: Goal) -> Result<Vec<Move>, Error> {
     match aim {
-        Aim::Spread => Ok(reassignment::balance(&survey.layout)),
-        Aim::Empty(broker) => {
+        Goal::Spread => Ok(reassignment::balance(&survey.layout)),
+        Goal::Empty(broker) => {
             let drained = reassignment::drain(&survey.layout, broker);
             match drained.stuck.first() {
                 None => Ok(drained.moves),
                 Some((topic, index)) => Err(Error::bad_request(format!(
-                    "no other broker can take {topic}-{index}, whose only copy is on broker {broker}"
+                    "no other broker can take {topic}-{index}, whose only replica is on broker \
+                     {broker}"
                 ))),
             }
         }
-        Aim::Copies { topic, count } => {
+        Goal::Copies { topic, count } => {
             let most = survey.brokers.len();
             if !(1..=most).contains(&count) {
-                return Err(Error::bad_request(format!("there can be 1 to {most} copies")));
+                return Err(Error::bad_request(format!(
+                    "the replication factor must be between 1 and {most}"
+                )));
             }
             Ok(reassignment::resize(&survey.layout, count, |partition| *partition.topic == *topic))
         }
@@ -107,7 +110,7 @@ async fn carry_out(call: &Call, moves: &[Move], rate: Option<u64>) -> Result<(),
     for ((topic, partition), result) in results? {
         result.map_err(|error| {
             let Error { status, message } = Error::from(error);
-            Error::new(status, format!("{topic}-{partition} cannot be moved: {message}"))
+            Error::new(status, format!("{topic}-{partition} cannot be reassigned: {message}"))
         })?;
     }
     Ok(())
@@ -116,7 +119,7 @@ async fn carry_out(call: &Call, moves: &[Move], rate: Option<u64>) -> Result<(),
 /// Removes the throttle once nothing moves any more.
 async fn lift_when_done(admin: Admin) {
     loop {
-        admin.cluster().env().sleep(LOOK_EVERY).await;
+        admin.cluster().env().sleep(POLL_INTERVAL).await;
         let done = match admin.list_reassignments().await {
             Ok(moving) if !moving.is_empty() => continue,
             Ok(_) => throttle::lift(&admin).await,
@@ -124,7 +127,7 @@ async fn lift_when_done(admin: Admin) {
         };
         match done {
             Ok(_) => return,
-            Err(error) => tracing::debug!("the throttle of moves is still set: {error}"),
+            Err(error) => tracing::debug!("cannot remove the reassignment throttle: {error}"),
         }
     }
 }

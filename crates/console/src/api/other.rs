@@ -21,9 +21,9 @@ pub(crate) enum Server {
 }
 
 /// How long an answer may take; Connect looks into databases for some.
-const ANSWER_MAX: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// The overview does not wait long for connectors.
-const GLANCE_MAX: Duration = Duration::from_secs(1);
+const OVERVIEW_TIMEOUT: Duration = Duration::from_secs(1);
 const BODY_BYTES_MAX: usize = 16 << 20;
 
 impl Server {
@@ -58,7 +58,7 @@ impl Server {
 
     fn name(self) -> &'static str {
         match self {
-            Self::Registry => "The schema registry",
+            Self::Registry => "Schema Registry",
             Self::Connect => "Kafka Connect",
         }
     }
@@ -74,7 +74,7 @@ pub(crate) async fn pass_on(
 ) -> Result<Response, Error> {
     let segments = path.iter().skip(2);
     if segments.clone().any(|segment| matches!(segment.as_str(), "." | "..")) {
-        return Err(Error::bad_request("the address has a segment of dots"));
+        return Err(Error::bad_request("the URL path must not contain . or .. segments"));
     }
     let mut target: String = segments.map(|segment| format!("/{}", encode(segment))).collect();
     if target.is_empty() {
@@ -95,7 +95,7 @@ pub(crate) async fn pass_on(
     let tls = registry.tls.as_deref().filter(|_| server == Server::Registry);
     let question = Question { method, target, headers, body };
     let (env, address) = (console.cluster().env(), server.address(console));
-    let reply = ask_over(env, tls, address, question, ANSWER_MAX).await;
+    let reply = ask_over(env, tls, address, question, REQUEST_TIMEOUT).await;
     let reply = reply.map_err(|error| Error::new(503, format!("{}: {error}", server.name())))?;
     let content_type = if reply.body.is_empty() { "" } else { JSON };
     Ok(Response::new(reply.status, content_type, reply.body))
@@ -130,7 +130,7 @@ pub(crate) async fn failed_tasks(console: &Console) -> Option<Vec<(String, usize
         body: bytes::Bytes::new(),
     };
     let address = Server::Connect.address(console);
-    let reply = ask(console.cluster().env(), address, question, GLANCE_MAX).await.ok()?;
+    let reply = ask(console.cluster().env(), address, question, OVERVIEW_TIMEOUT).await.ok()?;
     let found: std::collections::BTreeMap<String, Expanded> =
         serde_json::from_slice(&reply.body).ok()?;
     let failed = found.into_iter().filter_map(|(name, Expanded { status })| {

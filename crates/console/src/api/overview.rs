@@ -7,7 +7,7 @@ use super::other::failed_tasks;
 use crate::call::{Call, json as answer};
 use crate::error::Error;
 use crate::problems::{Problem, find};
-use crate::survey::Picture;
+use crate::survey::ClusterSnapshot;
 use crate::words::count;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
@@ -34,7 +34,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     }))
 }
 
-fn verdict(picture: &Picture, problems: &[Problem]) -> String {
+fn verdict(picture: &ClusterSnapshot, problems: &[Problem]) -> String {
     let errors = problems.iter().filter(|problem| problem.is_error()).count();
     let warnings = problems.len() - errors;
     match (errors, warnings) {
@@ -48,14 +48,14 @@ fn verdict(picture: &Picture, problems: &[Problem]) -> String {
             }
             format!("All is well: {}.", parts.join(", "))
         }
-        (0, 1) => "The cluster works; one thing deserves a look.".to_owned(),
-        (0, many) => format!("The cluster works; {many} things deserve a look."),
-        (1, _) => "One problem needs you.".to_owned(),
-        (many, _) => format!("{many} problems need you."),
+        (0, 1) => "The cluster is available, with one warning.".to_owned(),
+        (0, many) => format!("The cluster is available, with {many} warnings."),
+        (1, _) => "One problem needs attention.".to_owned(),
+        (many, _) => format!("{many} problems need attention."),
     }
 }
 
-fn counts(picture: &Picture) -> Value {
+fn counts(picture: &ClusterSnapshot) -> Value {
     let own = || picture.topics.iter().filter(|topic| !topic.is_internal);
     let bytes = picture.topics.iter().filter_map(|topic| topic.bytes).sum::<i64>();
     let rates = own().filter_map(|topic| topic.rate);

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 use web::Response;
+use wire::Str;
 
 use crate::call::{Call, json as answer};
 use crate::console::Console;
@@ -62,7 +63,7 @@ pub(crate) async fn send(mut call: Call) -> Result<Response, Error> {
     let header =
         |(name, value): (String, String)| Header { key: name.into(), value: Some(value.into()) };
     let record = ProducerRecord {
-        topic: call.str(0),
+        topic: Str::copy_from(call.argument(0)),
         partition: new.partition,
         timestamp: new.time_ms,
         key: bytes(&call.console, new.key).await?,

@@ -38,22 +38,22 @@ pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64)
         [] if parts.is_empty() => {
             return good("This group has not committed any offsets.".to_owned());
         }
-        [] => return good("Up to date: it has read everything.".to_owned()),
+        [] => return good("No lag: the group has consumed all records.".to_owned()),
         [part] => format!("in partition {} of {}", part.partition, part.topic),
         _ => format!("in {} of {all}", late.len()),
     };
     let oldest = late.iter().filter_map(|part| part.waiting_since_ms).min();
     let age = |oldest: i64| duration(u64::try_from(now_ms - oldest).unwrap_or(0));
-    let since = oldest.map_or(String::new(), |at| format!("; the oldest waits for {}", age(at)));
+    let since = oldest.map_or(String::new(), |at| format!("; the oldest has waited {}", age(at)));
     let behind = format!("{} behind {place}{since}.", count(lag, "record", "records"));
     if members == 0 {
-        let why = "Nobody reads: the group has no members. Start its application.";
+        let why = "The group has no active members. Start its application.";
         return bad(format!("{behind} {why}"));
     }
     let unread = late.iter().filter(|part| part.member.is_none()).count();
     if unread > 0 && !matches!(group.kind.as_str(), "share" | "streams") {
-        let unread = count(unread, "late partition", "late partitions");
-        return bad(format!("{behind} {unread} without a member that reads."));
+        let unread = count(unread, "lagging partition is", "lagging partitions are");
+        return bad(format!("{behind} {unread} not assigned to any member."));
     }
     match group.growth {
         Some(growth) if growth > GROWTH => {
@@ -63,26 +63,28 @@ pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64)
         Some(growth) if growth < -GROWTH => {
             // The conversion saturates.
             let left = duration((lag as f64 / -growth * 1_000.0) as u64);
-            good(format!("{behind} It catches up; at this pace it is done in {left}."))
+            good(format!(
+                "{behind} The group is catching up and will be done in {left} at this rate."
+            ))
         }
-        _ => bad(format!("{behind} The lag has not changed lately.")),
+        _ => bad(format!("{behind} Lag is stable.")),
     }
 }
 
 fn advice(is_in_few: bool, members: usize, parts: usize) -> String {
     if is_in_few {
-        return "Only a few partitions are late: their member is stuck or slow, or many records \
-                have the same key."
+        return "Only a few partitions are lagging: their consumer is stuck or slow, or many records \
+             have the same key."
             .to_owned();
     }
     if members < parts {
-        let members = count(members, "member reads", "members read");
+        let members = count(members, "member consumes", "members consume");
         return format!(
-            "Records are written faster than its {members}. More members can help, up to {parts}."
+            "Records are produced faster than its {members}. More members can help, up to {parts}."
         );
     }
-    "Records are written faster than it reads, and each partition has a member already. Make it do \
-     less for each record, or add partitions."
+    "Records are produced faster than the group consumes them, and every partition already has \
+     its own member. Speed up processing, or add partitions."
         .to_owned()
 }
 
@@ -118,13 +120,13 @@ mod tests {
 
     #[test]
     fn a_late_group_is_told_why() {
-        assert_eq!(told(None, &[0, 0], 1), "Up to date: it has read everything.");
-        let behind = "5 records behind in partition 1 of orders; the oldest waits for 1 min.";
-        let why = "Nobody reads: the group has no members. Start its application.";
+        assert_eq!(told(None, &[0, 0], 1), "No lag: the group has consumed all records.");
+        let behind = "5 records behind in partition 1 of orders; the oldest has waited 1 min.";
+        let why = "The group has no active members. Start its application.";
         assert_eq!(told(None, &[0, 5], 0), format!("{behind} {why}"));
-        assert!(told(Some(-5.0), &[0, 500], 1).ends_with("it is done in 1 min."));
+        assert!(told(Some(-5.0), &[0, 500], 1).ends_with("will be done in 1 min at this rate."));
         assert!(told(Some(5.0), &[9, 9], 1).ends_with("More members can help, up to 2."));
-        assert!(told(Some(5.0), &[9, 0, 0, 0], 4).contains("Only a few partitions are late"));
+        assert!(told(Some(5.0), &[9, 0, 0, 0], 4).contains("Only a few partitions are lagging"));
         assert!(told(Some(5.0), &[9, 9], 2).contains("add partitions"));
     }
 }

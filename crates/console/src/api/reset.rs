@@ -45,9 +45,9 @@ const START: i64 = -2;
 
 pub(crate) async fn reset(mut call: Call) -> Result<Response, Error> {
     let reset: Reset = call.json().await?;
-    let id = call.str(0);
+    let id = Str::copy_from(call.argument(0));
     let view = call.console.survey().after_change().await?;
-    let unknown = || Error::not_found(format!("There is no group {id}"));
+    let unknown = || Error::not_found(format!("Group {id} does not exist"));
     let group = view.picture.group(&id).ok_or_else(unknown)?;
     let admin = call.admin();
     let mut before = committed(&admin, group).await?;
@@ -123,7 +123,8 @@ async fn apply(
 ) -> Result<(), Error> {
     let id = &group.id;
     if group.has_members() {
-        let text = format!("Group {id} has members. Stop its application first, then reset it");
+        let text =
+            format!("Group {id} has active members. Stop its application before resetting offsets");
         return Err(Error::new(409, text));
     }
     if group.kind == "share" {

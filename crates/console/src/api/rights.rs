@@ -38,5 +38,5 @@ pub(super) async fn need(call: &Call, right: Right) -> Result<(), Error> {
         Right::DescribeConfigs => "describe configs",
         Right::AlterConfigs => "alter configs",
     };
-    Err(Error::new(403, format!("This needs the right to {name} of the cluster")))
+    Err(Error::new(403, format!("This requires the '{name}' permission on the cluster")))
 }

@@ -47,7 +47,7 @@ fn show(setting: &DescribeConfigsResourceResult, own: i8) -> Value {
 }
 
 async fn describe(call: &Call, kind: i8) -> Result<Response, Error> {
-    let name = call.str(0);
+    let name = Str::copy_from(call.argument(0));
     let connection = match kind {
         BROKER_RESOURCE => call.cluster().broker(call.number(0)?).await?,
         _ => call.cluster().any().await?,
@@ -93,7 +93,7 @@ async fn change(mut call: Call, kind: i8) -> Result<Response, Error> {
         let change = value.map_or(ConfigChange::Delete, |value| ConfigChange::Set(value.into()));
         (Str::from(name), change)
     });
-    call.admin().alter_configs(kind, &call.str(0), changes.collect()).await?;
+    call.admin().alter_configs(kind, &Str::copy_from(call.argument(0)), changes.collect()).await?;
     Ok(Response::empty())
 }
 

@@ -74,7 +74,7 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
 }
 
 fn unknown(name: &str) -> Error {
-    Error::not_found(format!("There is no topic {name}"))
+    Error::not_found(format!("Topic {name} does not exist"))
 }
 
 /// The topic of a request, from a picture that knows it if it exists.
@@ -147,7 +147,7 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
 }
 
 pub(crate) async fn delete(call: Call) -> Result<Response, Error> {
-    for (_, deleted) in call.admin().delete_topics(&[call.str(0)]).await? {
+    for (_, deleted) in call.admin().delete_topics(&[Str::copy_from(call.argument(0))]).await? {
         deleted?;
     }
     call.console.survey().after_change().await?;
@@ -162,14 +162,14 @@ struct MorePartitions {
 
 pub(crate) async fn add_partitions(mut call: Call) -> Result<Response, Error> {
     let MorePartitions { count } = call.json().await?;
-    call.admin().create_partitions(&call.str(0), count, None).await?;
+    call.admin().create_partitions(&Str::copy_from(call.argument(0)), count, None).await?;
     call.console.survey().after_change().await?;
     Ok(Response::empty())
 }
 
 /// Deletes all records of a topic and keeps the topic.
 pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
-    let topic = call.str(0);
+    let topic = Str::copy_from(call.argument(0));
     let partitions = call.cluster().partitions(&topic, false).await?;
     // -1 stands for the end.
     let before = partitions.iter().map(|p| ((topic.clone(), p.partition_index), -1)).collect();

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use web::url::encode;
 use web::{Body, Handler, HeaderMap, Method, Request};
 
-use super::tools::{Argument, Place, Tool};
+use super::tools::{Argument, Location, Tool};
 use crate::console::Console;
 
 /// Entries of a list, if the assistant does not say.
@@ -46,7 +46,9 @@ pub(super) async fn run(
     };
     match answer.to_string().len() {
         ..=ANSWER_BYTES_MAX => Ok(answer),
-        bytes => Err(format!("The answer has {bytes} bytes; ask for less, with a limit")),
+        bytes => Err(format!(
+            "The result is too large ({bytes} bytes); narrow the request or set a limit"
+        )),
     }
 }
 
@@ -61,21 +63,21 @@ fn request(tool: &Tool, arguments: &Map<String, Value>) -> Result<Request, Strin
     for Argument { name, place, is_needed, .. } in tool.arguments {
         let Some(value) = arguments.get(*name).filter(|value| !value.is_null()) else {
             if *is_needed {
-                return Err(format!("{} needs the argument {name}", tool.name));
+                return Err(format!("{} requires the argument {name}", tool.name));
             }
             continue;
         };
         let text = || value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         match place {
-            Place::Path => path = path.replace(&format!("{{{name}}}"), &encode(&text())),
-            Place::Query => {
+            Location::Path => path = path.replace(&format!("{{{name}}}"), &encode(&text())),
+            Location::Query => {
                 if !query.is_empty() {
                     query.push('&');
                 }
                 query += &format!("{name}={}", encode(&text()));
             }
-            Place::Body => _ = body.insert((*name).to_owned(), value.clone()),
-            Place::Answer => {}
+            Location::Body => _ = body.insert((*name).to_owned(), value.clone()),
+            Location::Answer => {}
         }
     }
     let body = if body.is_empty() { Bytes::new() } else { Value::Object(body).to_string().into() };
@@ -91,8 +93,8 @@ fn request(tool: &Tool, arguments: &Map<String, Value>) -> Result<Request, Strin
 /// Reads an answer, and tells whether it is whole.
 async fn read(console: &Console, body: Body) -> (Vec<u8>, bool) {
     let mut pieces = match body {
-        Body::Whole(bytes) => return (bytes.to_vec(), true),
-        Body::Pieces(pieces) => pieces,
+        Body::Full(bytes) => return (bytes.to_vec(), true),
+        Body::Stream(pieces) => pieces,
     };
     let mut text = Vec::new();
     let over = console.cluster().env().sleep(SEARCH_MAX);
@@ -123,7 +125,8 @@ fn records(lines: &[u8], is_whole: bool) -> Value {
     let mut answer = json!({"records": records, "progress": progress, "end": end});
     if !is_whole {
         let seconds = SEARCH_MAX.as_secs();
-        answer["end"] = json!({"reason": format!("stopped after {seconds} s; there is more")});
+        answer["end"] =
+            json!({"reason": format!("stopped after {seconds} s; the result is incomplete")});
     }
     answer
 }
@@ -162,7 +165,7 @@ mod tests {
         let path = "GET /api/topics/a%2F..%2Fb%3Fx/records?at=5&search=x%26limit%3D9";
         assert_eq!(asked("read_records", &arguments).as_deref(), Ok(path));
         assert!(
-            asked("read_records", &json!({})).unwrap_err().contains("needs the argument topic")
+            asked("read_records", &json!({})).unwrap_err().contains("requires the argument topic")
         );
         assert!(asked("overview", &json!({"all": 1})).unwrap_err().contains("no argument all"));
     }

@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 /// Where an argument goes in the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Location {
     Path,
     Query,
     Body,
@@ -18,7 +18,7 @@ pub(super) struct Argument {
     /// A type of JSON Schema.
     pub(super) kind: &'static str,
     pub(super) about: &'static str,
-    pub(super) place: Place,
+    pub(super) place: Location,
     pub(super) is_needed: bool,
 }
 
@@ -44,14 +44,14 @@ pub(super) enum Effect {
     Destroys,
 }
 
-const fn needed(name: &'static str, place: Place, about: &'static str) -> Argument {
+const fn needed(name: &'static str, place: Location, about: &'static str) -> Argument {
     Argument { name, kind: "string", about, place, is_needed: true }
 }
 
 const fn free(
     name: &'static str,
     kind: &'static str,
-    place: Place,
+    place: Location,
     about: &'static str,
 ) -> Argument {
     Argument { name, kind, about, place, is_needed: false }
@@ -67,103 +67,134 @@ const fn reads(
     Tool { name, about, method: "GET", path, arguments, list, effect: Effect::Reads }
 }
 
-const SEARCH: Argument =
-    free("search", "string", Place::Answer, "Only entries that hold this text, in any case");
-const LIMIT: Argument = free("limit", "integer", Place::Answer, "So many entries; 50 by default");
-const TOPIC: Argument = needed("topic", Place::Path, "The name of the topic");
-const GROUP: Argument = needed("group", Place::Path, "The id of the group");
-const CONNECTOR: Argument = needed("connector", Place::Path, "The name of the connector");
+const SEARCH: Argument = free(
+    "search",
+    "string",
+    Location::Answer,
+    "Only entries that contain this text (case-insensitive)",
+);
+const LIMIT: Argument =
+    free("limit", "integer", Location::Answer, "Maximum number of entries; default 50");
+const TOPIC: Argument = needed("topic", Location::Path, "The topic name");
+const GROUP: Argument = needed("group", Location::Path, "The consumer group ID");
+const CONNECTOR: Argument = needed("connector", Location::Path, "The connector name");
 
 const READS: &[Tool] = &[
     reads(
         "overview",
-        "How the Kafka cluster is: a verdict, each problem with what to do about it, and totals. \
-         Begin here.",
+        "Get the health of the Kafka cluster: a summary, each problem with a suggested fix, and \
+         totals. Start here.",
         "/api/overview",
         &[],
         None,
     ),
     reads(
         "list_topics",
-        "Topics with partitions, records, size, records written per second, and the groups that \
-         read them with their lag",
+        "List topics with partition count, record count, size, produce rate, and their consumer \
+         groups with lag",
         "/api/topics",
         &[SEARCH, LIMIT],
         Some("topics"),
     ),
     reads(
         "describe_topic",
-        "A topic with its partitions (leader, copies, offsets) and the groups that read it",
+        "Describe a topic: its partitions (leader, replicas, offsets) and its consumer groups",
         "/api/topics/{topic}",
         &[TOPIC, LIMIT],
         Some("partitions"),
     ),
     reads(
         "topic_settings",
-        "The settings of a topic, and where each value comes from",
+        "Get a topic's configs and the source of each value",
         "/api/topics/{topic}/settings",
         &[TOPIC, SEARCH, LIMIT],
         Some("settings"),
     ),
     reads(
         "read_records",
-        "Reads records of a topic, the newest first, or searches them. Values with a schema are \
-         shown as JSON",
+        "Consume or search records of a topic, newest first. Values with a schema are decoded to \
+         JSON",
         "/api/topics/{topic}/records",
         &[
             TOPIC,
-            free("from", "string", Place::Query, "latest (the default), earliest, offset or time"),
-            free("at", "integer", Place::Query, "The offset, or the time in ms since 1970"),
-            free("partition", "integer", Place::Query, "Only this one"),
-            free("search", "string", Place::Query, "Only records that hold this text, in any case"),
-            free("limit", "integer", Place::Query, "So many records; 50 by default"),
+            free(
+                "from",
+                "string",
+                Location::Query,
+                "latest (the default), earliest, offset or time",
+            ),
+            free(
+                "at",
+                "integer",
+                Location::Query,
+                "The offset, or the timestamp in epoch milliseconds",
+            ),
+            free("partition", "integer", Location::Query, "Only this partition"),
+            free(
+                "search",
+                "string",
+                Location::Query,
+                "Only records that contain this text (case-insensitive)",
+            ),
+            free("limit", "integer", Location::Query, "Maximum number of records; default 50"),
         ],
         None,
     ),
     reads(
         "list_groups",
-        "Groups of consumers with state, lag in records, and how fast the lag grows",
+        "List consumer groups with state, lag in records, and lag growth rate",
         "/api/groups",
         &[SEARCH, LIMIT],
         Some("groups"),
     ),
     reads(
         "explain_lag",
-        "Why a group of consumers is late: the reason in a sentence, then offsets, lag, the age of \
-         the next record and the member of each partition",
+        "Explain a consumer group's lag: the likely cause, then for each partition its offsets, \
+         lag, the age of the next record and the assigned member",
         "/api/groups/{group}",
         &[GROUP, LIMIT],
         Some("partitions"),
     ),
     reads(
         "flow",
-        "Who writes to which topic and who reads it, with records per second",
+        "Get the data flow: the producers and consumers of each topic, with records per second",
         "/api/flow",
-        &[free("search", "string", Place::Query, "Only what is connected with such names")],
+        &[free(
+            "search",
+            "string",
+            Location::Query,
+            "Only what is connected to names that contain this text",
+        )],
         None,
     ),
     reads(
         "last_day",
-        "What was written in the last day, in steps of two minutes: in all with the busiest \
-         topics, to one topic, or how late one group was",
+        "Get the last day's metrics in two-minute steps: cluster throughput with the busiest \
+         topics, one topic's throughput, or one consumer group's lag",
         "/api/history",
         &[
-            free("topic", "string", Place::Query, "Only this topic"),
-            free("group", "string", Place::Query, "The lag of this group instead"),
+            free("topic", "string", Location::Query, "Only this topic"),
+            free("group", "string", Location::Query, "Return this consumer group's lag instead"),
         ],
         None,
     ),
-    reads("list_brokers", "Brokers, their disks, and the quorum", "/api/brokers", &[], None),
+    reads(
+        "list_brokers",
+        "List brokers, their log directories, and the controller quorum",
+        "/api/brokers",
+        &[],
+        None,
+    ),
     reads(
         "list_schemas",
-        "The latest schema of each subject in the schema registry",
+        "List the latest schema of each subject in Schema Registry",
         "/api/registry/schemas?latestOnly=true",
         &[SEARCH, LIMIT],
         Some("entries"),
     ),
     reads(
         "list_connectors",
-        "Connectors with the states of their tasks and the errors of failed ones",
+        "List connectors with their task states and the errors of failed tasks",
         "/api/connect/connectors?expand=status",
         &[],
         None,
@@ -183,27 +214,32 @@ const fn changes(
 const CHANGES: &[Tool] = &[
     changes(
         "create_topic",
-        "Creates a topic",
+        "Create a topic",
         ("POST", "/api/topics"),
         &[
-            needed("name", Place::Body, "The name of the topic"),
-            free("partitions", "integer", Place::Body, "As the brokers say by default"),
-            free("replicas", "integer", Place::Body, "As the brokers say by default"),
-            free("settings", "object", Place::Body, "Settings as text, such as retention.ms"),
+            needed("name", Location::Body, "The topic name"),
+            free("partitions", "integer", Location::Body, "Defaults to the broker's setting"),
+            free("replicas", "integer", Location::Body, "Defaults to the broker's setting"),
+            free(
+                "settings",
+                "object",
+                Location::Body,
+                "Topic configs as strings, such as retention.ms",
+            ),
         ],
         Effect::Changes,
     ),
     changes(
         "change_topic_settings",
-        "Changes settings of a topic",
+        "Alter a topic's configs",
         ("PATCH", "/api/topics/{topic}/settings"),
         &[
             TOPIC,
             Argument {
                 name: "settings",
                 kind: "object",
-                about: "New values as text by the names of settings; null takes one back",
-                place: Place::Body,
+                about: "New string values by config name; null resets a config to its default",
+                place: Location::Body,
                 is_needed: true,
             },
         ],
@@ -211,53 +247,58 @@ const CHANGES: &[Tool] = &[
     ),
     changes(
         "write_record",
-        "Writes a record",
+        "Produce a record",
         ("POST", "/api/topics/{topic}/records"),
         &[
             TOPIC,
-            free("key", "object", Place::Body, "Such as {\"text\": \"ann\"}; no key if left out"),
-            free("value", "object", Place::Body, "Likewise"),
-            free("partition", "integer", Place::Body, "By the key if left out"),
+            free(
+                "key",
+                "object",
+                Location::Body,
+                "For example {\"text\": \"ann\"}; no key if omitted",
+            ),
+            free("value", "object", Location::Body, "Likewise"),
+            free("partition", "integer", Location::Body, "Chosen by the key if omitted"),
         ],
         Effect::Changes,
     ),
     changes(
         "move_group",
-        "Moves a group without members to other offsets. Ask for a preview first",
+        "Reset the offsets of a consumer group that has no active members. Request a preview first",
         ("POST", "/api/groups/{group}/offsets"),
         &[
             GROUP,
             Argument {
                 name: "to",
                 kind: "",
-                about: "\"earliest\", \"latest\", {\"offset\": 5}, {\"time\": ms since 1970} or \
-                        {\"shift\": -5}",
-                place: Place::Body,
+                about: "\"earliest\", \"latest\", {\"offset\": 5}, {\"time\": epoch milliseconds} or \
+                     {\"shift\": -5}",
+                place: Location::Body,
                 is_needed: true,
             },
-            free("topic", "string", Place::Body, "Only this one"),
-            free("partition", "integer", Place::Body, "Only this one"),
-            free("preview", "boolean", Place::Body, "Only show what would change"),
+            free("topic", "string", Location::Body, "Only this partition"),
+            free("partition", "integer", Location::Body, "Only this partition"),
+            free("preview", "boolean", Location::Body, "Dry run: only show what would change"),
         ],
         Effect::Destroys,
     ),
     changes(
         "restart_connector",
-        "Restarts a connector's tasks that have failed",
+        "Restart a connector's failed tasks",
         ("POST", "/api/connect/connectors/{connector}/restart?includeTasks=true&onlyFailed=true"),
         &[CONNECTOR],
         Effect::Changes,
     ),
     changes(
         "delete_topic",
-        "Deletes a topic with all its records",
+        "Delete a topic and all its records",
         ("DELETE", "/api/topics/{topic}"),
         &[TOPIC],
         Effect::Destroys,
     ),
     changes(
         "delete_group",
-        "Deletes a group without members, with its offsets",
+        "Delete a consumer group that has no active members, and its offsets",
         ("DELETE", "/api/groups/{group}"),
         &[GROUP],
         Effect::Destroys,

@@ -9,7 +9,7 @@ use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use wire::messages::{DescribeShareGroupOffsetsRequest, ListGroupsRequest, OffsetFetchRequest};
 use wire::{ApiKey, Str};
 
-use super::picture::{Group, Picture, Progress};
+use super::picture::{ClusterSnapshot, Group, Progress};
 use crate::error::Error;
 
 /// The last version with names of topics, and the first with several groups.
@@ -18,7 +18,10 @@ const OFFSETS_OF_GROUPS: i16 = 8;
 /// Groups in one request.
 const GROUPS_MAX: usize = 200;
 
-pub(super) async fn survey(cluster: &Cluster, picture: &Picture) -> Result<Vec<Group>, Error> {
+pub(super) async fn survey(
+    cluster: &Cluster,
+    picture: &ClusterSnapshot,
+) -> Result<Vec<Group>, Error> {
     let mut groups = BTreeMap::new();
     for broker in &picture.brokers {
         let connection = cluster.broker(broker.id).await?;
@@ -61,12 +64,12 @@ async fn committed(
     cluster: &Cluster,
     coordinator: i32,
     ids: &[Str],
-    (picture, groups): (&Picture, &mut BTreeMap<Str, Group>),
+    (picture, groups): (&ClusterSnapshot, &mut BTreeMap<Str, Group>),
 ) -> Result<(), Error> {
     let connection = cluster.broker(coordinator).await?;
     let version = connection.version(ApiKey::OffsetFetch, OFFSETS_BY_NAME)?;
     if version < OFFSETS_OF_GROUPS {
-        return Err(Error::new(501, "lag needs brokers of Apache Kafka 3.0 or later"));
+        return Err(Error::new(501, "lag requires Apache Kafka 3.0 or later"));
     }
     let group = |id: &Str| OffsetFetchRequestGroup {
         group_id: id.clone(),

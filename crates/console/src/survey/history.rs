@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 
 use wire::Str;
 
-use super::picture::Picture;
+use super::picture::ClusterSnapshot;
 
 /// Samples that are kept: ten minutes at one a second.
 const SAMPLES_MAX: usize = 600;
@@ -33,7 +33,7 @@ fn push<T>(samples: &mut VecDeque<T>, sample: T) {
 
 impl History {
     /// Remembers a picture, and completes it with rates, growth, and who reads each topic.
-    pub(super) fn add(&mut self, picture: &mut Picture, before: Option<&Picture>) {
+    pub(super) fn add(&mut self, picture: &mut ClusterSnapshot, before: Option<&ClusterSnapshot>) {
         if let Some(before) = before {
             self.add_rates(picture, before);
         }
@@ -67,7 +67,7 @@ impl History {
         picture.groups = groups;
     }
 
-    fn add_rates(&mut self, picture: &mut Picture, before: &Picture) {
+    fn add_rates(&mut self, picture: &mut ClusterSnapshot, before: &ClusterSnapshot) {
         let elapsed = picture.time_ms - before.time_ms;
         let mut total = None;
         for topic in &mut picture.topics {

@@ -15,12 +15,12 @@ use std::time::Duration;
 
 use client::Cluster;
 use env::Instant;
+use history::History;
 use tokio::sync::{Notify, watch};
 use wire::Str;
 
 use crate::error::Error;
-use history::History;
-pub(crate) use picture::{Group, Partition, Picture, Topic};
+pub(crate) use picture::{ClusterSnapshot, Group, Partition, Topic};
 
 /// The pause between two surveys is this many times what the last one took, within these bounds, so
 /// that an open page costs a large cluster little.
@@ -28,22 +28,22 @@ const PAUSE_FACTOR: u32 = 30;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Surveys go on this long after somebody looked.
-const INTEREST: Duration = Duration::from_secs(15);
+const IDLE_AFTER: Duration = Duration::from_secs(15);
 /// A picture of this age is shown without waiting for the next.
 const AGE_MAX: Duration = Duration::from_secs(60);
 /// One of this age is new enough for what is looked at once a minute.
-const GLANCE_AGE_MAX: Duration = Duration::from_secs(20);
+const BACKGROUND_AGE_MAX: Duration = Duration::from_secs(20);
 /// A picture of more partitions than this is not kept for people who may look later.
 const KEPT_MAX: usize = 10_000;
 /// How long a request waits for a picture.
-const PATIENCE: Duration = Duration::from_secs(12);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(12);
 /// How often sizes and first offsets are asked for.
 const SLOW_PART_EVERY: Duration = Duration::from_secs(10);
 
 /// What is known of the cluster.
 #[derive(Clone, Debug, Default)]
 struct Known {
-    picture: Option<Arc<Picture>>,
+    picture: Option<Arc<ClusterSnapshot>>,
     /// Why the last survey failed, and when it began.
     failure: Option<(Instant, Error)>,
 }
@@ -67,7 +67,7 @@ struct Inner {
 /// A picture, and why there is no newer one.
 #[derive(Clone, Debug)]
 pub(crate) struct View {
-    pub(crate) picture: Arc<Picture>,
+    pub(crate) picture: Arc<ClusterSnapshot>,
     pub(crate) failure: Option<String>,
 }
 
@@ -107,7 +107,7 @@ impl Survey {
     }
 
     /// The latest picture, whatever its age.
-    pub(crate) fn known(&self) -> Option<Arc<Picture>> {
+    pub(crate) fn known(&self) -> Option<Arc<ClusterSnapshot>> {
         self.0.known.borrow().picture.clone()
     }
 
@@ -116,10 +116,10 @@ impl Survey {
     ///
     /// # Errors
     /// Why the cluster cannot be asked.
-    pub(crate) async fn glance(&self) -> Result<Arc<Picture>, Error> {
+    pub(crate) async fn glance(&self) -> Result<Arc<ClusterSnapshot>, Error> {
         let now = self.0.cluster.env().now();
         let known = self.0.known.borrow().clone();
-        let is_new = |began: Instant| now.saturating_duration_since(began) < GLANCE_AGE_MAX;
+        let is_new = |began: Instant| now.saturating_duration_since(began) < BACKGROUND_AGE_MAX;
         match known {
             Known { failure: Some((began, error)), .. } if is_new(began) => Err(error),
             Known { picture: Some(picture), failure: None }
@@ -154,7 +154,8 @@ impl Survey {
 
     fn is_looked_at(&self) -> bool {
         let now = self.0.cluster.env().now();
-        lock(&self.0.looked).is_some_and(|looked| now.saturating_duration_since(looked) <= INTEREST)
+        lock(&self.0.looked)
+            .is_some_and(|looked| now.saturating_duration_since(looked) <= IDLE_AFTER)
     }
 
     async fn taken_since(&self, when: Option<Instant>) -> Result<View, Error> {
@@ -171,13 +172,16 @@ impl Survey {
                 || known.failure.as_ref().is_some_and(|(began, _)| is_new(*began))
         });
         // Whatever comes of waiting, what is known is shown.
-        drop(tokio::time::timeout(PATIENCE, news).await);
+        drop(tokio::time::timeout(SNAPSHOT_TIMEOUT, news).await);
         let Known { picture, failure } = self.0.known.borrow().clone();
         let failure = failure.map(|(_, error)| error);
         match picture {
             Some(picture) => Ok(View { picture, failure: failure.map(|error| error.message) }),
             None => Err(failure.unwrap_or_else(|| {
-                Error::new(504, "the cluster has not answered yet; it may be slow or starting")
+                Error::new(
+                    504,
+                    "the cluster has not responded yet; it may be slow or still starting",
+                )
             })),
         }
     }
@@ -204,12 +208,12 @@ impl Survey {
         }
     }
 
-    fn publish(&self, picture: Picture) {
+    fn publish(&self, picture: ClusterSnapshot) {
         let picture = Some(Arc::new(picture));
         self.0.known.send_replace(Known { picture, failure: None });
     }
 
-    async fn take(&self, began: Instant) -> Result<Picture, Error> {
+    async fn take(&self, began: Instant) -> Result<ClusterSnapshot, Error> {
         let cluster = &self.0.cluster;
         let before = self.0.known.borrow().picture.clone();
         let mut picture = topics::survey(cluster, began).await?;
@@ -231,9 +235,9 @@ impl Survey {
                 missing.push(format!("{what}: {error}"));
             }
         };
-        note("offsets of topics", offsets::survey(cluster, &mut picture, is_slow_due).await);
+        note("topic offsets", offsets::survey(cluster, &mut picture, is_slow_due).await);
         if is_slow_due {
-            note("sizes of logs", sizes::survey(cluster, &mut picture).await);
+            note("log sizes", sizes::survey(cluster, &mut picture).await);
         }
         match groups::survey(cluster, &picture).await {
             Ok(groups) => picture.groups = Some(groups),
@@ -257,7 +261,7 @@ impl Survey {
 }
 
 /// Topics by name, with the place in the picture.
-fn places(picture: &Picture) -> HashMap<Str, usize> {
+fn places(picture: &ClusterSnapshot) -> HashMap<Str, usize> {
     picture.topics.iter().enumerate().map(|(at, topic)| (topic.name.clone(), at)).collect()
 }
 
@@ -280,7 +284,7 @@ mod tests {
         sim.block_on(async {
             let survey = Survey::new(&Cluster::new(&env, config));
             let topic = |nth| Topic::with_records(&format!("t{nth}"), 1);
-            let picture = |count| Picture::of_topics(0, (0..count).map(topic).collect());
+            let picture = |count| ClusterSnapshot::of_topics(0, (0..count).map(topic).collect());
             survey.publish(picture(KEPT_MAX + 1));
             survey.forget_large();
             assert!(survey.known().is_none(), "nobody has ever looked");
@@ -288,7 +292,7 @@ mod tests {
             survey.publish(picture(KEPT_MAX + 1));
             survey.forget_large();
             assert!(survey.known().is_some(), "somebody has just looked");
-            env.sleep(INTEREST * 2).await;
+            env.sleep(IDLE_AFTER * 2).await;
             survey.forget_large();
             assert!(survey.known().is_none());
             survey.publish(picture(2));

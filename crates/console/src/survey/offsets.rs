@@ -7,7 +7,7 @@ use wire::Str;
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 
-use super::picture::Picture;
+use super::picture::ClusterSnapshot;
 use super::places;
 use crate::error::Error;
 
@@ -24,7 +24,7 @@ type Led = Vec<(Str, Vec<i32>)>;
 /// Fills in offsets; first ones only if asked for, or unknown.
 pub(super) async fn survey(
     cluster: &Cluster,
-    picture: &mut Picture,
+    picture: &mut ClusterSnapshot,
     with_starts: bool,
 ) -> Result<(), Error> {
     let places = places(picture);
@@ -38,7 +38,10 @@ pub(super) async fn survey(
     Ok(())
 }
 
-fn by_leader(picture: &Picture, is_wanted: impl Fn(Option<i64>) -> bool) -> BTreeMap<i32, Led> {
+fn by_leader(
+    picture: &ClusterSnapshot,
+    is_wanted: impl Fn(Option<i64>) -> bool,
+) -> BTreeMap<i32, Led> {
     let mut by_leader: BTreeMap<i32, Led> = BTreeMap::new();
     for topic in &picture.topics {
         for partition in topic.partitions.iter().filter(|p| p.leader >= 0 && is_wanted(p.start)) {
@@ -57,7 +60,7 @@ async fn ask(
     broker: i32,
     timestamp: i64,
     led: Led,
-    (picture, places): (&mut Picture, &HashMap<Str, usize>),
+    (picture, places): (&mut ClusterSnapshot, &HashMap<Str, usize>),
 ) -> Result<(), Error> {
     let mut led = led.into_iter().peekable();
     while led.peek().is_some() {

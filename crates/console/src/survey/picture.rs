@@ -8,7 +8,7 @@ use wire::Str;
 
 /// The state of a cluster. What is `None` is not known, or not yet.
 #[derive(Clone, Debug)]
-pub(crate) struct Picture {
+pub(crate) struct ClusterSnapshot {
     /// When the survey began.
     pub(crate) began: Instant,
     /// The same as ms since 1970.
@@ -97,7 +97,7 @@ pub(crate) struct Progress {
     pub(crate) rate: Option<f64>,
 }
 
-impl Picture {
+impl ClusterSnapshot {
     pub(crate) fn topic(&self, name: &str) -> Option<&Topic> {
         let found = self.topics.binary_search_by(|topic| topic.name.as_str().cmp(name));
         found.ok().and_then(|at| self.topics.get(at))
@@ -176,7 +176,7 @@ impl Topic {
 }
 
 #[cfg(test)]
-impl Picture {
+impl ClusterSnapshot {
     /// A cluster of one broker with these topics.
     pub(crate) fn of_topics(time_ms: i64, topics: Vec<Topic>) -> Self {
         let broker =

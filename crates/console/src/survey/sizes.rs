@@ -2,14 +2,14 @@
 
 use client::{Admin, Cluster};
 
-use super::picture::{Dir, Picture};
+use super::picture::{ClusterSnapshot, Dir};
 use super::places;
 use crate::error::Error;
 
 /// Kafka's code for a log directory that failed.
 const NO_ERROR: i16 = 0;
 
-pub(super) async fn survey(cluster: &Cluster, picture: &mut Picture) -> Result<(), Error> {
+pub(super) async fn survey(cluster: &Cluster, picture: &mut ClusterSnapshot) -> Result<(), Error> {
     let places = places(picture);
     let admin = Admin::new(cluster);
     let mut sizes: Vec<Option<i64>> = vec![None; picture.topics.len()];

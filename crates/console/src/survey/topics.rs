@@ -7,10 +7,10 @@ use client::Cluster;
 use env::Instant;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
-use super::picture::{Broker, Partition, Picture, Topic};
+use super::picture::{Broker, ClusterSnapshot, Partition, Topic};
 use crate::error::Error;
 
-pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<Picture, Error> {
+pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterSnapshot, Error> {
     let time_ms = cluster.env().clock().wall_ms();
     let metadata = cluster.metadata(None).await?;
     let brokers = metadata.brokers.into_iter().map(|broker| Broker {
@@ -26,7 +26,7 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<Picture,
     let mut topics: Vec<Topic> =
         metadata.topics.into_iter().filter_map(|found| topic(found, &mut sets)).collect();
     topics.sort_by(|a, b| a.name.cmp(&b.name));
-    Ok(Picture {
+    Ok(ClusterSnapshot {
         began,
         time_ms,
         cluster_id: metadata.cluster_id.unwrap_or_default().detach(),
@@ -79,7 +79,7 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
 }
 
 /// Takes over sizes and first offsets, which are not asked for each time.
-pub(super) fn keep_slow_part(picture: &mut Picture, before: &Picture) {
+pub(super) fn keep_slow_part(picture: &mut ClusterSnapshot, before: &ClusterSnapshot) {
     for broker in &mut picture.brokers {
         if let Some(known) = before.brokers.iter().find(|known| known.id == broker.id) {
             broker.dirs.clone_from(&known.dirs);

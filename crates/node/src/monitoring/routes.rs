@@ -6,7 +6,7 @@ use arc_swap::ArcSwapOption;
 use bytes::Bytes;
 use env::Env;
 use tokio::sync::mpsc;
-use web::{Answering, Handler, Pieces, Request, Response, ready as now};
+use web::{Answering, BodyStream, Handler, Request, Response, ready as now};
 
 use super::health::Life;
 use super::page::Page;
@@ -38,7 +38,7 @@ impl Handler for Routes {
         match request.path.as_str() {
             "/metrics" => {
                 let make = move |sender| write(env, state, sources, sender);
-                now(Response::new(200, EXPOSITION, Pieces::made_by(make)))
+                now(Response::new(200, EXPOSITION, BodyStream::made_by(make)))
             }
             "/live" => {
                 let life = Life { env, sources: Arc::clone(&self.sources) };

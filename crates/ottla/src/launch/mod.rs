@@ -2,6 +2,7 @@
 
 pub mod container;
 pub(crate) mod free_memory;
+pub(crate) mod greeting;
 pub(crate) mod logging;
 pub(crate) mod secure;
 pub mod server_start;

@@ -69,7 +69,7 @@ pub fn run(words: &[String]) -> ExitCode {
         daemon(&words[1..]).map_err(|error| error.to_string())
     } else {
         let arguments = StartArguments { file: Some(file), overrides, ..StartArguments::default() };
-        start::run(&arguments).map_err(|error| error.to_string())
+        start::run_as_kafka(&arguments).map_err(|error| error.to_string())
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

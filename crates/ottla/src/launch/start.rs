@@ -1,7 +1,5 @@
 //! `ottla start`: runs a node until it is asked to stop.
 
-use std::fmt::Write as _;
-use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -18,15 +16,11 @@ use node::{Node, NodeOptions};
 
 use crate::launch::container;
 use crate::launch::free_memory;
+use crate::launch::greeting::Greeting;
 use crate::launch::logging;
 use crate::launch::secure::{self, Chosen, Secure};
 use crate::launch::systemd::Systemd;
-use crate::services::connect_beside;
-use crate::services::connect_loggers::ConnectLoggers;
-use crate::services::console;
-use crate::services::products::Running;
-use crate::services::rest_proxy;
-use crate::services::schema_registry;
+use crate::services::embedded::Services;
 
 /// Starts a Kafka node.
 ///
@@ -137,7 +131,12 @@ const STOP_PATIENCE: Duration = Duration::from_secs(30);
 /// # Errors
 /// Why it did not start.
 pub fn run(arguments: &StartArguments) -> Result<(), StartError> {
-    serve(begin(arguments)?)
+    serve(begin(arguments)?, Greeting::for_stdout())
+}
+
+/// Does the same for `kafka-server-start`, whose start line scripts wait for even on a terminal.
+pub(crate) fn run_as_kafka(arguments: &StartArguments) -> Result<(), StartError> {
+    serve(begin(arguments)?, Greeting::Line)
 }
 
 /// Runs the node of a container, whose entry point was called as `called` with `words`.
@@ -145,10 +144,10 @@ pub fn run(arguments: &StartArguments) -> Result<(), StartError> {
 /// # Errors
 /// Why it did not start.
 pub fn run_container(called: &Path, words: &[String]) -> Result<(), StartError> {
-    serve(container::begin(called, words, environment()?)?)
+    serve(container::begin(called, words, environment()?)?, Greeting::Line)
 }
 
-fn serve(beginning: Beginning) -> Result<(), StartError> {
+fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
     let began = Instant::now();
     let Beginning { log, log_format, mut cluster_id, join, security, mut settings } = beginning;
     let loggers = logging::start(log.as_deref(), log_format)?;
@@ -173,22 +172,16 @@ fn serve(beginning: Beginning) -> Result<(), StartError> {
     let serving = env.clone();
     let result = env.block_on(async move {
         let termination = serving.termination();
-        let connect_loggers = ConnectLoggers::new(&loggers);
-        let options = NodeOptions { config: config.clone(), cluster_id, data_threads, loggers };
+        let options = NodeOptions {
+            config: config.clone(),
+            cluster_id,
+            data_threads,
+            loggers: loggers.clone(),
+        };
         let mut node = Box::pin(systemd.wait_for(&serving, Node::start(&serving, options))).await?;
         let addresses = node.addresses();
-        let schemas = schema_registry::beside_broker(&serving, &config, &addresses).await;
-        let rest = rest_proxy::beside_broker(&serving, &config, &addresses, &schemas).await;
-        let console = console::beside_broker(&serving, &config, &addresses, &schemas).await;
-        let beside = (&schemas, connect_loggers);
-        let connect = connect_beside::beside_broker(&serving, &config, &addresses, beside).await;
-        let products = [
-            ("schemas", &schemas),
-            ("rest", &rest),
-            ("console", &console),
-            ("connect", &connect.running),
-        ];
-        announce(&node, products, config.node.node_id, began.elapsed());
+        let services = Services::start(&serving, &config, &addresses, &loggers).await;
+        greeting.print(&node, &config, &services, began.elapsed());
         warn_of_strangers(&node, &config);
         let _renewal = match secure {
             Some(secure) => Some(complete(&serving, secure, &config, &addresses).await),
@@ -208,8 +201,7 @@ fn serve(beginning: Beginning) -> Result<(), StartError> {
         }
         systemd.stopping();
         node.keep_replicas_in_memory();
-        drop((schemas, rest, console));
-        systemd.wait_for(&serving, connect.stop()).await;
+        systemd.wait_for(&serving, services.stop()).await;
         systemd.wait_for(&serving, node.stop()).await;
         Ok(())
     });
@@ -315,29 +307,4 @@ fn warn_of_strangers(node: &Node, config: &ServerConfig) {
     if !open.is_empty() {
         tracing::warn!("whoever reaches {} may do anything in this cluster", open.join(" or "));
     }
-}
-
-/// Prints a line when the node serves. It contains the texts of Apache Kafka's log that test
-/// libraries wait for.
-fn announce(node: &Node, products: [(&str, &Running); 4], node_id: i32, took: Duration) {
-    let mut line = format!(
-        "Transitioning from RECOVERY to RUNNING; [KafkaRaftServer nodeId={node_id}] Kafka Server \
-         started; Successfully started Ottla {} in {} ms, cluster {}",
-        env!("CARGO_PKG_VERSION"),
-        took.as_millis(),
-        node.cluster_id(),
-    );
-    for (name, address) in node.addresses() {
-        let _ = write!(line, ", {name}://{address}");
-    }
-    for address in node.watched_at() {
-        let _ = write!(line, ", metrics http://{address}/metrics");
-    }
-    for (name, running) in products {
-        for url in &running.urls {
-            let _ = write!(line, ", {name} {url}");
-        }
-    }
-    // A closed stdout is no reason not to serve.
-    let _ = writeln!(std::io::stdout(), "{line}");
 }

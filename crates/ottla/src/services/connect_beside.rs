@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use client::Cluster;
 use config::ServerConfig;
-use connect::{Api, Attached, Herder, Mode, SchemaRegistry, Worker, WorkerSettings};
+use connect::{Api, Attached, Herder, Mode, Worker, WorkerSettings};
 use connector_exec::Programs;
-use env::{Env, Task};
+use env::Env;
 use node::StartError;
 use node::schema_checks::{own_connector, own_credentials};
 use node::settings::ssl_settings;
+use schema_client::SchemaRegistry;
 use tokio::sync::OnceCell;
 use web::{Answering, Handler, Method, Request, Response};
 use wire::Str;
@@ -21,15 +22,16 @@ use wire::Str;
 use crate::services::connect_loggers::ConnectLoggers;
 use crate::services::connect_users::{is_signed, with_login};
 use crate::services::connectors::{catalogue, programs};
+use crate::services::embedded::{Host, Service};
 use crate::services::http_access::Access;
-use crate::services::products::{Running, tell_failure};
+use crate::services::products::{Running, start_error};
 
 const LISTENERS: &str = "connect.listeners";
 const CLIENT_ID: &str = "connect";
 /// Settings of the node with this prefix are those of its worker.
 const PREFIX: &str = "connect.";
 /// How often a node looks whether another one has created the first connector.
-const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What holds unless a setting of the node says otherwise.
 const DEFAULTS: &[(&str, &str)] = &[
@@ -39,6 +41,14 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("status.storage.replication.factor", "-1"),
     ("offset.flush.interval.ms", "10000"),
 ];
+
+pub(crate) const SERVICE: Service = Service {
+    name: "connect",
+    title: "Kafka Connect",
+    setting: LISTENERS,
+    listeners: |config| &config.products.connect_listeners,
+    start: |host, running| Box::pin(start(host, running)),
+};
 
 /// The worker of a node.
 struct Beside {
@@ -63,52 +73,11 @@ struct Active {
     api: Api,
 }
 
-/// Ends with the node.
-#[derive(Default)]
-pub(crate) struct ConnectBeside {
-    pub(crate) running: Running,
-    beside: Option<Arc<Beside>>,
-    looking: Option<Task<()>>,
-}
-
-impl ConnectBeside {
-    /// Stops all connectors, so that their offsets are stored.
-    pub(crate) async fn stop(self) {
-        drop(self.running);
-        self.looking.iter().for_each(Task::abort);
-        if let Some(active) = self.beside.as_ref().and_then(|beside| beside.active.get()) {
-            active.herder.shut_down().await;
-        }
-    }
-}
-
-/// Serves Kafka Connect's REST interface beside a node that serves clients at `addresses`. Whatever
-/// fails there is logged: the node runs on.
-pub(crate) async fn beside_broker(
-    env: &Env,
-    config: &ServerConfig,
-    addresses: &[(String, SocketAddr)],
-    (schemas, loggers): (&Running, Arc<ConnectLoggers>),
-) -> ConnectBeside {
-    if config.products.connect_listeners.is_empty() || !config.node.process_roles.broker {
-        return ConnectBeside::default();
-    }
-    let access = Access::beside_broker(config, addresses, CLIENT_ID);
-    let access = access.map_err(StartError::Unsupported);
-    let started = async { start(env, config, access?, (schemas, loggers)).await };
-    started.await.unwrap_or_else(|error| {
-        tell_failure(config, LISTENERS, "Kafka Connect is", &error.to_string());
-        ConnectBeside::default()
-    })
-}
-
-async fn start(
-    env: &Env,
-    config: &ServerConfig,
-    access: Access,
-    (schemas, loggers): (&Running, Arc<ConnectLoggers>),
-) -> Result<ConnectBeside, StartError> {
-    let wrong = |error: &dyn std::fmt::Display| StartError::Unsupported(error.to_string());
+/// Serves Kafka Connect's REST API for a node.
+async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, loggers, schemas } = host;
+    let access = Access::beside_broker(config, addresses, CLIENT_ID).map_err(start_error)?;
+    let loggers = ConnectLoggers::new(loggers);
     let listeners: &[String] = &config.products.connect_listeners;
     let mut values: BTreeMap<String, String> =
         DEFAULTS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
@@ -122,7 +91,7 @@ async fn start(
         Access::Users { own, users, logins } => (own, Some((users, logins))),
     };
     let settings = |values| {
-        let mut read = WorkerSettings::new(values).map_err(|error| wrong(&error))?;
+        let mut read = WorkerSettings::new(values).map_err(start_error)?;
         read.way_to_brokers = Some(way.clone());
         read.schema_registry = schemas_here(config, schemas);
         Ok::<_, StartError>(read)
@@ -136,8 +105,8 @@ async fn start(
     let topic = Str::copy_from(&group.configs.name);
     let programs = programs(env, &values).await;
     let idle = Worker::new(env, String::new(), alone, catalogue(env, &programs)).await;
-    let idle = idle.map_err(|error| wrong(&error))?.with_loggers(loggers.clone());
-    let idle = Api::new(&Herder::start(&idle).await.map_err(|error| wrong(&error))?);
+    let idle = idle.map_err(start_error)?.with_loggers(loggers.clone());
+    let idle = Api::new(&Herder::start(&idle).await.map_err(start_error)?);
     let beside = Arc::new(Beside {
         env: env.clone(),
         id: OnceLock::new(),
@@ -159,8 +128,15 @@ async fn start(
     running.listen_at(env, (LISTENERS, listeners), (&[], &[]), &handler).await?;
     let port = running.addresses.first().map(SocketAddr::port).unwrap_or_default();
     _ = beside.id.set(advertised(&values, listeners, port));
-    let looking = env.spawn("connect", look(Arc::clone(&beside)));
-    Ok(ConnectBeside { running, beside: Some(beside), looking: Some(looking) })
+    running.also(env.spawn("connect", look(Arc::clone(&beside))));
+    // Stopping the connectors commits their offsets.
+    running.on_stop(|| async move {
+        if let Some(active) = beside.active.get() {
+            active.herder.shut_down().await;
+        }
+    });
+    *started = running;
+    Ok(())
 }
 
 /// The registry of this node, which knows the node's own user.
@@ -189,9 +165,9 @@ async fn look(beside: Arc<Beside>) {
         if beside.has_connectors().await
             && let Err(error) = beside.active().await
         {
-            tracing::error!("Kafka Connect does not start: {error}");
+            tracing::error!("Kafka Connect failed to start: {error}");
         }
-        beside.env.sleep(LOOK_INTERVAL).await;
+        beside.env.sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -247,7 +223,7 @@ impl Handler for Served {
                     answered.await.unwrap_or_else(|error| Response::error(500, &error.to_string()))
                 }
                 Err(error) => {
-                    Response::error(500, &format!("Kafka Connect does not start: {error}"))
+                    Response::error(500, &format!("Kafka Connect failed to start: {error}"))
                 }
             }
         })

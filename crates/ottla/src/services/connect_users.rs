@@ -82,8 +82,8 @@ impl Handler for ForUser {
                 Ok(true) => own.served.answer(request).await,
                 Ok(false) => Response::error(
                     403,
-                    "connectors have the rights of the cluster itself, so only users who may \
-                     alter the cluster may use them",
+                    "connectors run with the cluster's own permissions, so using Kafka Connect \
+                     requires the Alter permission on the cluster",
                 ),
                 Err(error) => Response::error(503, &error.to_string()),
             }

@@ -17,7 +17,7 @@ use crate::launch::logging;
 use crate::launch::start::{environment, log_format_of, read, variable};
 use crate::services::connect_loggers::ConnectLoggers;
 use crate::services::connectors::{catalogue, programs};
-use crate::services::products::Running;
+use crate::services::products::{Running, start_error};
 
 /// The names of the programs.
 pub const NAMES: [&str; 2] = ["connect-distributed", "connect-standalone"];
@@ -25,18 +25,22 @@ const LISTENERS: &str = "http://localhost:8083";
 
 /// What each of the two is called with.
 pub(crate) fn definitions() -> [clap::Command; 2] {
-    let file = || clap::Arg::new("FILE").help("The worker's settings, as Kafka Connect has them.");
+    let file = || clap::Arg::new("FILE").help("A Kafka Connect worker properties file.");
     let [distributed, standalone] = NAMES.map(clap::Command::new);
     [
         distributed
-            .about("Runs a worker of Kafka Connect that shares its connectors with others.")
+            .about("Runs a Kafka Connect worker in distributed mode.")
             .after_help("Example: connect-distributed worker.properties")
             .arg(file()),
         standalone
-            .about("Runs a worker of Kafka Connect by itself, with the connectors of these files.")
+            .about("Runs a Kafka Connect worker in standalone mode, with the given connectors.")
             .after_help("Example: connect-standalone worker.properties orders.json")
             .arg(file())
-            .arg(clap::Arg::new("CONNECTOR").num_args(0..).help("Files in JSON or properties.")),
+            .arg(
+                clap::Arg::new("CONNECTOR")
+                    .num_args(0..)
+                    .help("Connector configs, as JSON or properties files."),
+            ),
     ]
 }
 
@@ -134,7 +138,7 @@ fn serve(
         let result = tokio::select! {
             _ = serving.termination() => Ok(()),
             task = serving.task_panicked() => Err(StartError::Failed(format!(
-                "the task \"{task}\" panicked, which is a fault of this program"
+                "task \"{task}\" panicked; this is a bug in Ottla"
             ))),
         };
         herder.shut_down().await;
@@ -148,7 +152,6 @@ async fn open(
     values: BTreeMap<String, String>,
     loggers: Arc<ConnectLoggers>,
 ) -> Result<(Herder, Running), StartError> {
-    let wrong = |error: &dyn std::fmt::Display| StartError::Unsupported(error.to_string());
     let get = |name: &str| values.get(name).map(|text| text.trim()).filter(|text| !text.is_empty());
     let listeners: Vec<String> = get("listeners")
         .unwrap_or(LISTENERS)
@@ -173,11 +176,11 @@ async fn open(
         port.unwrap_or_else(|| own_port.to_string())
     );
     let catalogue = catalogue(env, &programs(env, &values).await);
-    let settings = WorkerSettings::new(values).map_err(|error| wrong(&error))?;
+    let settings = WorkerSettings::new(values).map_err(start_error)?;
     let attached = settings.attached.clone();
     let worker = Worker::new(env, id, settings, catalogue).await;
-    let worker = worker.map_err(|error| wrong(&error))?.with_loggers(loggers);
-    let herder = Herder::start(&worker).await.map_err(|error| wrong(&error))?;
+    let worker = worker.map_err(start_error)?.with_loggers(loggers);
+    let herder = Herder::start(&worker).await.map_err(start_error)?;
     let handler = Attached::to(env, Arc::new(Api::new(&herder)), &attached);
     let mut running = Running::with_tls(tls);
     let hosts: Vec<String> = host.into_iter().collect();

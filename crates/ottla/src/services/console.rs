@@ -1,15 +1,13 @@
 //! The platform in a browser: beside a broker, or by itself as `ottla console`.
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
 use client::{ClientConfig, Cluster, Security, Users};
+use config::StaticConfig;
 use config::endpoint::HostPort;
-use config::{ServerConfig, StaticConfig};
 use console::{Console, Settings};
-use env::Env;
 use node::StartError;
 use node::http_address::address;
 use node::schema_checks::own_credentials;
@@ -18,9 +16,10 @@ use web::{Credentials, Handler};
 
 use crate::launch::logging;
 use crate::launch::start::{LogFormat, environment, log_format_of, read};
+use crate::services::embedded::{Host, Service};
 use crate::services::http_access::Access;
 use crate::services::http_users::LoggedIn;
-use crate::services::products::{REALM, Running, run_alone, tell_failure};
+use crate::services::products::{REALM, Running, run_alone, start_error};
 use crate::services::rest_proxy::{registry_at, schemas_here};
 
 /// Where a broker has its console.
@@ -31,50 +30,60 @@ const CLIENT_ID: &str = "console";
 /// The login of a registry of schemas, as Confluent's clients have it.
 const REGISTRY_USER: &str = "schema.registry.basic.auth.user.info";
 
+pub(crate) const SERVICE: Service = Service {
+    name: "console",
+    title: "Console",
+    setting: BESIDE_BROKER,
+    listeners: |config| &config.products.console_listeners,
+    start: |host, running| Box::pin(start(host, running)),
+};
+
 /// What a program shows that is not beside a broker.
 #[derive(Debug, Args)]
 pub struct ClusterArguments {
-    /// Brokers of the cluster, separated by commas.
+    /// Bootstrap servers of the Kafka cluster, separated by commas.
     #[arg(long, value_name = "HOST:PORT", default_value = "localhost:9092")]
     pub bootstrap_server: String,
-    /// Properties of a client, such as `security.protocol`; whoever uses this has its rights.
+    /// Client properties, such as `security.protocol`. All users get this client's permissions.
     #[arg(long, value_name = "FILE")]
     pub command_config: Option<PathBuf>,
-    /// The registry of schemas; its login is `schema.registry.basic.auth.user.info` in FILE.
+    /// The Schema Registry URL. Its credentials are `schema.registry.basic.auth.user.info` in FILE.
     #[arg(long, value_name = "URL", default_value = "http://localhost:8081")]
     pub schema_registry: String,
-    /// Kafka Connect.
+    /// The Kafka Connect URL.
     #[arg(long, value_name = "URL", default_value = "http://localhost:8083")]
     pub connect: String,
-    /// What is logged to stderr, such as `debug` or `info,web::access=debug` (or RUST_LOG).
+    /// The log filter, such as `debug` or `info,web::access=debug` (or RUST_LOG).
     #[arg(long, value_name = "FILTER")]
     pub log: Option<String>,
-    /// How log lines are written: for people, or as JSON for programs (or OTTLA_LOG_FORMAT).
+    /// The format of log lines (or OTTLA_LOG_FORMAT).
     #[arg(long, value_enum, value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
 }
 
-/// Shows any Kafka cluster in a browser.
+/// Runs the web console for any Kafka cluster.
 ///
-/// `ottla start` does so, too, on http://localhost:8080.
+/// `ottla start` also serves it, on http://localhost:8080.
 ///
 /// Example: ottla console --bootstrap-server localhost:9092
 #[derive(Debug, Args)]
 pub struct ConsoleArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,
-    /// Where to listen. Nothing asks for a password.
+    /// The URLs to listen on. There is no authentication.
     #[arg(long, value_name = "URL", default_value = "http://localhost:8080")]
     pub listeners: String,
-    /// A folder for alerts and the metrics of the last day; without it they end with the program.
-    #[arg(long, value_name = "FOLDER")]
+    /// A directory for alerts and the last day's metrics. Without it they are lost on exit.
+    #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
 }
 
 /// The host and port of another server.
 fn server(setting: &str, url: &str) -> Result<(String, u16), StartError> {
     let HostPort { host, port } = address(url).ok_or_else(|| {
-        StartError::Unsupported(format!("{setting}: {url} is not http://host:port"))
+        StartError::Unsupported(format!(
+            "{setting}: {url} is not a valid URL; expected http://host:port"
+        ))
     })?;
     Ok((host, port))
 }
@@ -135,65 +144,48 @@ pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
     })
 }
 
-/// Starts the console of a node that serves clients at `addresses`, and schemas at `schemas`. It
-/// has a thread of its own, and whatever fails there is logged: the node runs on.
-pub(crate) async fn beside_broker(
-    env: &Env,
-    config: &ServerConfig,
-    addresses: &[(String, SocketAddr)],
-    schemas: &Running,
-) -> Running {
-    let mut running = Running::default();
-    let listeners = &config.products.console_listeners;
-    if listeners.is_empty() || !config.node.process_roles.broker {
-        return running;
-    }
-    let started = async {
-        let access = Access::beside_broker(config, addresses, CLIENT_ID)?;
-        let own = env.separate("console").map_err(|error| error.to_string())?;
-        let connect = &config.products.console_connect_url;
-        let connect = server(CONNECT, connect).map_err(|error| error.to_string())?;
-        let open = |client: ClientConfig, login: Option<Credentials>| {
-            let mut schema_registry = schemas_here(config, schemas);
-            schema_registry.credentials.clone_from(&login);
-            let settings = Settings {
-                bootstrap_servers: client.bootstrap_servers,
-                security: client.security,
-                schema_registry,
-                connect,
-                connect_login: login,
-                // Apache Kafka ignores files there, too.
-                folder: config.log_manager.dirs().first().map(PathBuf::from),
-                assistants_may_change: false,
-                node_id: Some(config.node.node_id),
-            };
-            Console::new(&own, settings)
+/// Starts the console of a node, on a thread of its own.
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, schemas, .. } = host;
+    let access = Access::beside_broker(config, addresses, CLIENT_ID).map_err(start_error)?;
+    let own = env.separate("console").map_err(start_error)?;
+    let connect = server(CONNECT, &config.products.console_connect_url)?;
+    let open = |client: ClientConfig, login: Option<Credentials>| {
+        let mut schema_registry = schemas_here(config, schemas);
+        schema_registry.credentials.clone_from(&login);
+        let settings = Settings {
+            bootstrap_servers: client.bootstrap_servers,
+            security: client.security,
+            schema_registry,
+            connect,
+            connect_login: login,
+            // Apache Kafka ignores files there, too.
+            folder: config.log_manager.dirs().first().map(PathBuf::from),
+            assistants_may_change: false,
+            node_id: Some(config.node.node_id),
         };
-        let (console, handler): (Console, Arc<dyn Handler>) = match access {
-            Access::Open(client) => {
-                let console = open(client, None);
-                let handler: Arc<dyn Handler> = Arc::new(console.clone());
-                (console, handler)
-            }
-            Access::Users { own: client, users, logins } => {
-                let console = open(client, own_credentials(config));
-                let shared = console.clone();
-                let make = move |cluster: &Cluster, name: &str, password: &str| {
-                    let (name, password) = (name.to_owned(), password.to_owned());
-                    shared.of_user(cluster, Credentials { name, password })
-                };
-                let users = Users::new(&own, users, logins, make);
-                (console, Arc::new(LoggedIn::new(users, REALM)))
-            }
-        };
-        running = Running::with_tls(settings::ssl_settings(config, ""));
-        let listening = running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler);
-        listening.await.map_err(|error| error.to_string())?;
-        running.also(own.spawn("console watch", console.keep_watch()));
-        Ok::<(), String>(())
+        Console::new(&own, settings)
     };
-    if let Err(error) = started.await {
-        tell_failure(config, BESIDE_BROKER, "the console is", &error);
-    }
-    running
+    let (console, handler): (Console, Arc<dyn Handler>) = match access {
+        Access::Open(client) => {
+            let console = open(client, None);
+            let handler: Arc<dyn Handler> = Arc::new(console.clone());
+            (console, handler)
+        }
+        Access::Users { own: client, users, logins } => {
+            let console = open(client, own_credentials(config));
+            let shared = console.clone();
+            let make = move |cluster: &Cluster, name: &str, password: &str| {
+                let (name, password) = (name.to_owned(), password.to_owned());
+                shared.of_user(cluster, Credentials { name, password })
+            };
+            let users = Users::new(&own, users, logins, make);
+            (console, Arc::new(LoggedIn::new(users, REALM)))
+        }
+    };
+    *running = Running::with_tls(settings::ssl_settings(config, ""));
+    let listeners = &config.products.console_listeners;
+    running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
+    running.also(own.spawn("console watch", console.keep_watch()));
+    Ok(())
 }

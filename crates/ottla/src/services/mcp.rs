@@ -17,16 +17,16 @@ const MESSAGE_BYTES_MAX: u64 = 16 << 20;
 /// Requests that are answered at a time.
 const REQUESTS_MAX: usize = 16;
 
-/// Lets an assistant use any Kafka cluster: a server of the Model Context Protocol.
+/// Runs a Model Context Protocol (MCP) server on stdio, for AI agents to use any Kafka cluster.
 ///
-/// The console of `ottla start` is one, too: http://localhost:8080/mcp
+/// `ottla start` also serves MCP over HTTP, on http://localhost:8080/mcp
 ///
 /// Example: ottla mcp --bootstrap-server localhost:9092
 #[derive(Debug, Args)]
 pub struct McpArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,
-    /// Lets the assistant create and delete topics, write records and move groups.
+    /// Allows the agent to create and delete topics, produce records and reset offsets.
     #[arg(long)]
     pub allow_changes: bool,
 }
@@ -76,10 +76,10 @@ fn read() -> Result<Option<Vec<u8>>, StartError> {
     loop {
         let mut input = std::io::stdin().lock().take(MESSAGE_BYTES_MAX);
         let mut line = Vec::new();
-        let failed = |error| StartError::Failed(format!("the input cannot be read: {error}"));
+        let failed = |error| StartError::Failed(format!("cannot read standard input: {error}"));
         let size = input.read_until(b'\n', &mut line).map_err(failed)?;
         if input.limit() == 0 && !line.ends_with(b"\n") {
-            let what = format!("a message has more than {MESSAGE_BYTES_MAX} bytes");
+            let what = format!("a message is larger than {MESSAGE_BYTES_MAX} bytes");
             return Err(StartError::Failed(what));
         }
         if size == 0 {

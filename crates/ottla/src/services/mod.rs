@@ -6,6 +6,7 @@ pub(crate) mod connect_users;
 pub mod connect_worker;
 pub(crate) mod connectors;
 pub mod console;
+pub(crate) mod embedded;
 pub(crate) mod http_access;
 pub(crate) mod http_users;
 pub mod mcp;

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
+use client::BoxFuture;
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, OsOptions, Task};
 use node::StartError;
@@ -19,6 +20,7 @@ use web::{Guard, Handler, Limits, Options};
 
 use crate::launch::logging;
 use crate::launch::start::{LogFormat, environment, log_format_of, read};
+use crate::services::embedded::Service;
 
 /// Connections at a time: each producer and consumer may keep one.
 const CONNECTIONS_MAX: usize = 4_096;
@@ -29,21 +31,21 @@ pub(crate) const REALM: &str = "ottla";
 /// How such a program is started by itself.
 #[derive(Debug, Default, Args)]
 pub struct ProductArguments {
-    /// A properties file of Confluent's program.
+    /// A properties file, as the Confluent server reads it.
     pub file: Option<PathBuf>,
-    /// Brokers of the cluster, separated by commas.
+    /// Bootstrap servers of the Kafka cluster, separated by commas.
     #[arg(long, value_name = "HOST:PORT")]
     pub bootstrap_server: Option<String>,
-    /// Where to listen: http://HOST:PORT,... or https://HOST:PORT,...
+    /// The URLs to listen on: http://HOST:PORT,... or https://HOST:PORT,...
     #[arg(long, value_name = "URL")]
     pub listeners: Option<String>,
-    /// Sets one property over what the file says.
+    /// Overrides a property of the file.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
-    /// What is logged to stderr, such as `debug` or `info,web::access=debug` (or RUST_LOG).
+    /// The log filter, such as `debug` or `info,web::access=debug` (or RUST_LOG).
     #[arg(long, value_name = "FILTER")]
     pub log: Option<String>,
-    /// How log lines are written: for people, or as JSON for programs (or OTTLA_LOG_FORMAT).
+    /// The format of log lines (or OTTLA_LOG_FORMAT).
     #[arg(long, value_enum, value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
 }
@@ -102,7 +104,7 @@ where
         tokio::select! {
             _ = serving.termination() => Ok(()),
             task = serving.task_panicked() => Err(StartError::Failed(format!(
-                "the task \"{task}\" panicked, which is a fault of this program"
+                "task \"{task}\" panicked; this is a bug in Ottla"
             ))),
         }
     })
@@ -119,7 +121,10 @@ pub(crate) struct Running {
     /// Made of them for the first such listener.
     acceptor: Option<Arc<tls::Acceptor>>,
     tasks: Vec<Task<()>>,
+    on_stop: Option<OnStop>,
 }
+
+type OnStop = Box<dyn FnOnce() -> BoxFuture<'static, ()> + Send + Sync>;
 
 impl Running {
     /// Nothing yet; listeners with `https` will have keys and certificates as `tls` says.
@@ -156,6 +161,23 @@ impl Running {
     /// Has a task end with the listeners.
     pub(crate) fn also(&mut self, task: Task<()>) {
         self.tasks.push(task);
+    }
+
+    /// Sets what [`stop`](Self::stop) does after the listeners are closed.
+    pub(crate) fn on_stop<F>(&mut self, finish: impl FnOnce() -> F + Send + Sync + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.on_stop = Some(Box::new(|| Box::pin(finish())));
+    }
+
+    /// Closes the listeners, then lets the service finish its work.
+    pub(crate) async fn stop(mut self) {
+        let on_stop = self.on_stop.take();
+        drop(self);
+        if let Some(finish) = on_stop {
+            finish().await;
+        }
     }
 
     fn acceptor(&mut self, env: &Env, setting: &str) -> Result<Arc<tls::Acceptor>, StartError> {
@@ -206,14 +228,20 @@ impl Drop for Running {
     }
 }
 
-/// Logs why something is not served beside a broker: loudly if somebody asked for it.
-pub(crate) fn tell_failure(config: &ServerConfig, setting: &str, what: &str, error: &str) {
+/// Logs why a service did not start. That is an error only if its listeners were configured.
+pub(crate) fn log_start_failure(config: &ServerConfig, service: &Service, error: &StartError) {
+    let Service { title, setting, .. } = service;
     let origin = config.static_config().origin(setting);
     if origin.is_some_and(|origin| *origin != Origin::BuiltIn) {
-        tracing::error!("{what} not served: {error}");
+        tracing::error!("{title} failed to start: {error}");
     } else {
-        tracing::info!("{what} not served: {error}");
+        tracing::info!("{title} is not started: {error}");
     }
+}
+
+/// Turns the error of a service's start into a [`StartError`] with the same text.
+pub(crate) fn start_error(error: impl std::fmt::Display) -> StartError {
+    StartError::Unsupported(error.to_string())
 }
 
 /// The settings `ssl.*` of a program by itself, for its clients.

@@ -16,11 +16,10 @@ use rest::{Proxy, Settings};
 use schema_client::SchemaRegistry;
 use web::{Credentials, Handler};
 
+use crate::services::embedded::{Host, Service};
 use crate::services::http_access::Access;
 use crate::services::http_users::LoggedIn;
-use crate::services::products::{
-    ProductArguments, REALM, Running, run_alone, tell_failure, tls_of,
-};
+use crate::services::products::{ProductArguments, REALM, Running, run_alone, start_error, tls_of};
 
 const CLIENT_ID: &str = "rest-proxy";
 /// Where a broker has its proxy.
@@ -28,9 +27,17 @@ const BESIDE_BROKER: &str = "rest.proxy.listeners";
 /// Where schemas are if nobody says so.
 const SCHEMAS: u16 = 8081;
 
-/// Serves any Kafka cluster over HTTP, to applications of Confluent's REST Proxy.
+pub(crate) const SERVICE: Service = Service {
+    name: "rest",
+    title: "REST Proxy",
+    setting: BESIDE_BROKER,
+    listeners: |config| &config.products.rest_listeners,
+    start: |host, running| Box::pin(start(host, running)),
+};
+
+/// Runs a Confluent-compatible REST Proxy for any Kafka cluster.
 ///
-/// `ottla start` does so, too, on http://localhost:8082.
+/// `ottla start` also serves it, on http://localhost:8082.
 ///
 /// Example: ottla rest --bootstrap-server localhost:9092
 #[derive(Debug, Default, Args)]
@@ -38,7 +45,7 @@ pub struct RestArguments {
     /// What all such programs have.
     #[command(flatten)]
     pub common: ProductArguments,
-    /// The registry with the schemas of records: http://HOST:PORT
+    /// The Schema Registry URL: http://HOST:PORT
     #[arg(long, value_name = "URL")]
     pub schema_registry: Option<String>,
 }
@@ -74,7 +81,7 @@ fn serve(arguments: &RestArguments, listeners: &str) -> Result<(), StartError> {
     }
     let (config, unknown) = RestConfig::new(&statics)?;
     for name in unknown {
-        tracing::warn!("{name} is not a setting of this proxy and does nothing");
+        tracing::warn!("ignoring unknown REST Proxy setting {name}");
     }
     let schemas = schemas_elsewhere(&config, &statics).map_err(StartError::Unsupported)?;
     let brokers = (&*config.bootstrap_servers, CLIENT_ID);
@@ -106,11 +113,11 @@ pub(crate) fn registry_at(
     user: Option<&str>,
     statics: &StaticConfig,
 ) -> Result<SchemaRegistry, String> {
-    let (HostPort { host, port }, is_tls) =
-        any_address(url).ok_or_else(|| format!("{setting}: {url} is not http://host:port"))?;
+    let (HostPort { host, port }, is_tls) = any_address(url)
+        .ok_or_else(|| format!("{setting}: {url} is not a valid URL; expected http://host:port"))?;
     let get = |name: &str| statics.get(&format!("schema.registry.{name}")).map(str::to_owned);
     let tls = is_tls.then(|| Arc::new(tls::Connector::new(tls::Settings::new(get))));
-    let wrong = "schema.registry.basic.auth.user.info is not name:password";
+    let wrong = "schema.registry.basic.auth.user.info must have the form user:password";
     let credentials = user.map(|user| Credentials::parse(user).ok_or(wrong)).transpose()?;
     Ok(SchemaRegistry { host, port, tls, credentials })
 }
@@ -141,32 +148,15 @@ fn is_here(host: &str) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-/// Starts the proxy of a node that serves clients at `addresses`, and schemas at `schemas`. It has
-/// a thread of its own, and whatever fails there is logged: the node runs on. Nothing is connected
-/// before the first request.
-pub(crate) async fn beside_broker(
-    env: &Env,
-    config: &ServerConfig,
-    addresses: &[(String, SocketAddr)],
-    schemas: &Running,
-) -> Running {
-    let mut running = Running::default();
+/// Starts the proxy of a node, on a thread of its own. It connects with the first request.
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, schemas, .. } = host;
+    let access = Access::beside_broker(config, addresses, CLIENT_ID).map_err(start_error)?;
+    let own = env.separate("rest").map_err(start_error)?;
+    let handler = open(&own, access, schemas_here(config, schemas), REALM);
+    *running = Running::with_tls(settings::ssl_settings(config, ""));
     let listeners = &config.products.rest_listeners;
-    if listeners.is_empty() || !config.node.process_roles.broker {
-        return running;
-    }
-    let started = async {
-        let access = Access::beside_broker(config, addresses, CLIENT_ID)?;
-        let own = env.separate("rest").map_err(|error| error.to_string())?;
-        let handler = open(&own, access, schemas_here(config, schemas), REALM);
-        running = Running::with_tls(settings::ssl_settings(config, ""));
-        let listening = running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler);
-        listening.await.map_err(|error| error.to_string())
-    };
-    if let Err(error) = started.await {
-        tell_failure(config, BESIDE_BROKER, "Kafka over HTTP is", &error);
-    }
-    running
+    running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await
 }
 
 /// The registry of this node. The name in its certificate does not matter, since it is on this

@@ -1,30 +1,36 @@
 //! The registry of schemas: beside a broker, or by itself as `ottla registry`.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use clap::Args;
 use client::{Cluster, Users};
-use config::{RegistryConfig, ServerConfig, StaticConfig};
+use config::{RegistryConfig, StaticConfig};
 use env::Env;
 use node::StartError;
 use node::settings;
 use registry::{Registry, Settings};
 use web::Handler;
 
+use crate::services::embedded::{Host, Service};
 use crate::services::http_access::Access;
 use crate::services::http_users::LoggedIn;
-use crate::services::products::{
-    ProductArguments, REALM, Running, run_alone, tell_failure, tls_of,
-};
+use crate::services::products::{ProductArguments, REALM, Running, run_alone, start_error, tls_of};
 
 const CLIENT_ID: &str = "schema-registry";
 /// Where a broker has its registry.
 const BESIDE_BROKER: &str = "schema.registry.listeners";
 
-/// Serves schemas to clients of Confluent's Schema Registry, with any Kafka cluster as its storage.
+pub(crate) const SERVICE: Service = Service {
+    name: "schemas",
+    title: "Schema Registry",
+    setting: BESIDE_BROKER,
+    listeners: |config| &config.products.registry_listeners,
+    start: |host, running| Box::pin(start(host, running)),
+};
+
+/// Runs a Confluent-compatible Schema Registry that stores its schemas in any Kafka cluster.
 ///
-/// `ottla start` serves them, too, on http://localhost:8081.
+/// `ottla start` also serves it, on http://localhost:8081.
 ///
 /// Example: ottla registry --bootstrap-server localhost:9092
 #[derive(Debug, Default, Args)]
@@ -62,7 +68,7 @@ fn serve(arguments: &ProductArguments, listeners: &str) -> Result<(), StartError
     let statics = arguments.settings(listeners, "kafkastore.bootstrap.servers", set_environment)?;
     let (config, unknown) = RegistryConfig::new(&statics)?;
     for name in unknown {
-        tracing::warn!("{name} is not a setting of this registry and does nothing");
+        tracing::warn!("ignoring unknown Schema Registry setting {name}");
     }
     let mut settings = Settings::new(&config).map_err(StartError::Unsupported)?;
     let tls = tls_of(&statics);
@@ -112,36 +118,20 @@ fn announce(registry: &Registry, running: &Running) {
     }
 }
 
-/// Starts the registry of a node that serves clients at `addresses`. It has a thread of its own,
-/// and whatever fails there is logged: the node runs on. Nothing is connected before the first
-/// request.
-pub(crate) async fn beside_broker(
-    env: &Env,
-    config: &ServerConfig,
-    addresses: &[(String, SocketAddr)],
-) -> Running {
+/// Starts the registry of a node, on a thread of its own. It connects with the first request.
+async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, .. } = host;
+    let access = Access::beside_broker(config, addresses, CLIENT_ID).map_err(start_error)?;
+    let own = env.separate("schemas").map_err(start_error)?;
+    let (defaults, _) = RegistryConfig::new(&StaticConfig::new())?;
+    let mut settings = Settings::new(&defaults).map_err(start_error)?;
+    let tls = settings::ssl_settings(config, "");
+    settings.tls = Some(Arc::new(tls::Connector::new(tls.clone())));
+    let (registry, handler) = open(&own, access, settings, REALM);
+    let mut running = Running::with_tls(tls);
     let listeners = &config.products.registry_listeners;
-    if listeners.is_empty() || !config.node.process_roles.broker {
-        return Running::default();
-    }
-    let started = async {
-        let access = Access::beside_broker(config, addresses, CLIENT_ID)?;
-        let own = env.separate("schemas").map_err(|error| error.to_string())?;
-        let (defaults, _) =
-            RegistryConfig::new(&StaticConfig::new()).map_err(|error| error.to_string())?;
-        let mut settings = Settings::new(&defaults)?;
-        let tls = settings::ssl_settings(config, "");
-        settings.tls = Some(Arc::new(tls::Connector::new(tls.clone())));
-        let (registry, handler) = open(&own, access, settings, REALM);
-        let mut running = Running::with_tls(tls);
-        let listening =
-            running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await;
-        listening.map_err(|error| error.to_string())?;
-        announce(&registry, &running);
-        Ok::<_, String>(running)
-    };
-    started.await.unwrap_or_else(|error| {
-        tell_failure(config, BESIDE_BROKER, "schemas are", &error);
-        Running::default()
-    })
+    running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
+    announce(&registry, &running);
+    *started = running;
+    Ok(())
 }

@@ -33,8 +33,8 @@ pub(crate) async fn ask(handler: &(impl Handler + ?Sized), line: &str, body: &st
     };
     let response = handler.answer(request).await;
     let body = match response.body {
-        Body::Whole(body) => body.to_vec(),
-        Body::Pieces(mut pieces) => {
+        Body::Full(body) => body.to_vec(),
+        Body::Stream(mut pieces) => {
             let mut body = Vec::new();
             while let Some(piece) = pieces.next().await {
                 body.extend_from_slice(&piece);

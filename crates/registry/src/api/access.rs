@@ -2,7 +2,7 @@
 
 use web::Method;
 
-use super::call::Call;
+use super::call::{Call, path_subject};
 use super::schemas;
 use crate::error::Error;
 use crate::rights::{Right, Rights};
@@ -55,14 +55,14 @@ pub(super) async fn check(
     let (right, thing) = need(method, path);
     match thing {
         Thing::Nothing => Ok(()),
-        Thing::Subject => rights.on_subject(right, &call.subject()).await,
+        Thing::Subject => rights.on_subject(right, &path_subject(call)).await,
         Thing::Registry => rights.on_registry(right).await,
         Thing::Schema { is_guid } => {
             let owners = schemas::owners(&store.state(), call, is_guid);
             let is_known = !owners.is_empty();
             let visible = rights.among(right, owners).await?;
             if is_known && visible.is_empty() {
-                return Err(Error::Denied { right, what: format!("schema {}", call.name()) });
+                return Err(Error::Denied { right, what: format!("schema {}", call.argument(0)) });
             }
             call.visible = Some(visible);
             Ok(())

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde::Serialize;
 
-use super::call::Call;
+use super::call::{Call, query_format};
 use crate::error::Error;
 use crate::parsed::Parsed;
 use crate::state::{State, Version};
@@ -50,7 +50,7 @@ pub(super) fn text<'a>(
     version: &'a Version,
     call: &Call,
 ) -> Result<Cow<'a, str>, Error> {
-    Ok(match call.format() {
+    Ok(match query_format(call) {
         Some(format) => Parsed::stored(state, version)?.formatted(format)?.into(),
         None => Cow::Borrowed(&version.schema),
     })

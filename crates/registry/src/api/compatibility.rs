@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use web::Response;
 
-use super::call::Call;
+use super::call::{Call, path_subject, path_version};
 use super::json;
 use crate::compatibility;
 use crate::draft::{Draft, Reading};
@@ -26,7 +26,7 @@ pub(super) fn with_version(
     settings: &Settings,
     call: &Call,
 ) -> Result<Response, Error> {
-    let (subject, version) = (call.subject(), call.version()?);
+    let (subject, version) = (path_subject(call), path_version(call)?);
     let found = state.find(&subject, version, Filter::Live);
     if found.is_none() && version != -1 {
         return Err(Error::VersionNotFound(version));
@@ -41,7 +41,7 @@ pub(super) fn with_subject(
     settings: &Settings,
     call: &Call,
 ) -> Result<Response, Error> {
-    let subject = call.subject();
+    let subject = path_subject(call);
     let live = state.versions(&subject).iter().filter(|version| !version.is_deleted);
     let versions: Vec<Arc<Version>> = live.cloned().collect();
     compare(state, settings, call, &subject, &versions)
@@ -54,7 +54,7 @@ fn compare(
     subject: &str,
     versions: &[Arc<Version>],
 ) -> Result<Response, Error> {
-    let mut draft: Draft = call.body()?;
+    let mut draft: Draft = call.json()?;
     let config = state.config_in_scope(Some(subject), settings.default_level);
     let reading = Reading {
         normalize: call.flag("normalize") || config.normalize.unwrap_or(false),

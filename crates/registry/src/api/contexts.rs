@@ -3,7 +3,7 @@
 use web::Response;
 use web::url::Query;
 
-use super::call::Call;
+use super::call::{Call, paginate};
 use super::json;
 use crate::change;
 use crate::error::Error;
@@ -15,7 +15,7 @@ use crate::subject::{ALL_CONTEXTS, DEFAULT_CONTEXT, Subject, context_name};
 pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
     let prefix = call.query.get("contextPrefix").unwrap_or_default();
     let names = state.context_names().filter(|name| name.starts_with(prefix));
-    Ok(json(&call.page(names, usize::MAX)?))
+    Ok(json(&paginate(call, names, usize::MAX)?))
 }
 
 pub(super) fn delete(
@@ -23,7 +23,7 @@ pub(super) fn delete(
     _: &Settings,
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
-    let context = named(call.name())?;
+    let context = named(call.argument(0))?;
     Ok((change::delete_context(state, &context)?, Response::empty()))
 }
 

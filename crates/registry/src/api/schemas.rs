@@ -3,7 +3,7 @@
 use serde::Serialize;
 use web::Response;
 
-use super::call::Call;
+use super::call::{Call, deleted_filter, paginate};
 use super::{MEDIA_TYPE, answers, json};
 use crate::error::Error;
 use crate::settings::Settings;
@@ -20,7 +20,7 @@ pub(super) fn types() -> Response {
 }
 
 fn by_id<'a>(state: &'a State, call: &Call) -> Result<&'a Version, Error> {
-    let id = call.id()?;
+    let id = call.number::<i32>(0)?;
     let subject = call.query.get("subject").map(|subject| Subject::read(subject).qualified());
     let found = state.by_id(id, subject.as_deref());
     found.map(AsRef::as_ref).ok_or_else(|| Error::NoSuchSchema(id.to_string()))
@@ -42,12 +42,12 @@ pub(super) fn get_text(state: &State, _: &Settings, call: &Call) -> Result<Respo
 }
 
 #[derive(Serialize)]
-struct Place<'a> {
+struct SubjectVersion<'a> {
     subject: &'a str,
     version: i32,
 }
 
-fn places<'a>(state: &'a State, call: &Call) -> Result<Vec<Place<'a>>, Error> {
+fn places<'a>(state: &'a State, call: &Call) -> Result<Vec<SubjectVersion<'a>>, Error> {
     let first = by_id(state, call).map_err(|error| match error {
         Error::NoSuchSchema(_) => Error::SchemaNotFound,
         error => error,
@@ -55,7 +55,7 @@ fn places<'a>(state: &'a State, call: &Call) -> Result<Vec<Place<'a>>, Error> {
     let is_wanted = |version: &&std::sync::Arc<Version>| {
         (call.flag("deleted") || !version.is_deleted) && call.shows(&version.subject)
     };
-    let place = |version: &'a std::sync::Arc<Version>| Place {
+    let place = |version: &'a std::sync::Arc<Version>| SubjectVersion {
         subject: &version.subject,
         version: version.version,
     };
@@ -66,11 +66,11 @@ fn places<'a>(state: &'a State, call: &Call) -> Result<Vec<Place<'a>>, Error> {
 
 pub(super) fn subjects(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
     let subjects = places(state, call)?.into_iter().map(|place| place.subject);
-    Ok(json(&call.page(subjects, usize::MAX)?))
+    Ok(json(&paginate(call, subjects, usize::MAX)?))
 }
 
 pub(super) fn versions(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
-    Ok(json(&call.page(places(state, call)?, usize::MAX)?))
+    Ok(json(&paginate(call, places(state, call)?, usize::MAX)?))
 }
 
 /// The ids of a GUID, by context.
@@ -99,24 +99,24 @@ pub(super) fn owners(state: &State, call: &Call, is_guid: bool) -> Vec<String> {
 }
 
 fn by_guid<'a>(state: &'a State, call: &Call) -> Option<&'a Version> {
-    let ContextId { context, id } = ids(state, call.name()).into_iter().next()?;
+    let ContextId { context, id } = ids(state, call.argument(0)).into_iter().next()?;
     let context = Subject { context: &context, name: "" }.qualified();
     state.by_id(id, Some(&context)).map(AsRef::as_ref)
 }
 
 pub(super) fn get_by_guid(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
     let version =
-        by_guid(state, call).ok_or_else(|| Error::NoSuchSchema(call.name().to_owned()))?;
+        by_guid(state, call).ok_or_else(|| Error::NoSuchSchema(call.argument(0).to_owned()))?;
     Ok(json(&answers::schema(state, version, call, false)?))
 }
 
 pub(super) fn ids_of_guid(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
-    Ok(json(&ids(state, call.name())))
+    Ok(json(&ids(state, call.argument(0))))
 }
 
 pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
     let prefix = call.query.get("subjectPrefix").unwrap_or_default();
-    let filter = call.filter();
+    let filter = deleted_filter(call);
     let latest_only = call.flag("latestOnly");
     let rule_type = call.query.get("ruleType").filter(|r#type| !r#type.is_empty());
     let subjects = state.subjects(prefix, filter).filter(|(subject, _)| call.shows(subject));
@@ -131,7 +131,7 @@ pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response,
     };
     let with_aliases = call.flag("aliases");
     let mut answers = Vec::new();
-    for version in call.page(versions.filter(has_rule), LIST_MAX)? {
+    for version in paginate(call, versions.filter(has_rule), LIST_MAX)? {
         let mut answer = answers::version(state, version, call)?;
         if with_aliases {
             answer.aliases = state.aliases(&version.subject);

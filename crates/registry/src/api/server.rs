@@ -21,7 +21,7 @@ pub(super) fn deployment() -> Response {
 
 pub(super) async fn cluster_id(registry: &Registry) -> Result<Response, Error> {
     let metadata = registry.cluster().metadata(Some(&[])).await.map_err(|source| Error::Store {
-        what: "the cluster does not answer",
+        what: "the Kafka cluster is unavailable",
         source: source.into(),
     })?;
     let clusters = serde_json::json!({

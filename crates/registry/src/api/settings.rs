@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use web::Response;
 
-use super::call::Call;
+use super::call::{Call, subject_or_global};
 use super::json;
 use crate::change::{self, ConfigUpdate};
 use crate::error::Error;
@@ -13,9 +13,9 @@ use crate::stored::{Mode, Record};
 use crate::subject::Subject;
 
 fn check_name(call: &Call) -> Result<(), Error> {
-    match Subject::read(call.name()).may_have_settings() {
+    match Subject::read(call.argument(0)).may_have_settings() {
         true => Ok(()),
-        false => Err(Error::InvalidSubject(call.name().to_owned())),
+        false => Err(Error::InvalidSubject(call.argument(0).to_owned())),
     }
 }
 
@@ -24,7 +24,7 @@ pub(super) fn get_config(
     settings: &Settings,
     call: &Call,
 ) -> Result<Response, Error> {
-    let subject = call.subject_or_registry();
+    let subject = subject_or_global(call);
     let (subject, default) = (subject.as_deref(), settings.default_level);
     let config = match call.flag("defaultToGlobal") {
         true => Some(state.config_in_scope(subject, default)),
@@ -39,10 +39,9 @@ pub(super) fn set_config(
     _: &Settings,
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
-    let update: ConfigUpdate = call.body()?;
+    let update: ConfigUpdate = call.json()?;
     check_name(call)?;
-    let (records, config) =
-        change::set_config(state, call.subject_or_registry().as_deref(), update)?;
+    let (records, config) = change::set_config(state, subject_or_global(call).as_deref(), update)?;
     Ok((records, json(&config)))
 }
 
@@ -51,7 +50,7 @@ pub(super) fn delete_config(
     settings: &Settings,
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
-    let subject = call.subject_or_registry();
+    let subject = subject_or_global(call);
     let (records, config) =
         change::delete_config(state, subject.as_deref(), settings.default_level)?;
     Ok((records, json(&config)))
@@ -68,7 +67,7 @@ fn told(mode: Option<Mode>) -> Response {
 }
 
 pub(super) fn get_mode(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
-    let subject = call.subject_or_registry();
+    let subject = subject_or_global(call);
     let mode = match call.flag("defaultToGlobal") {
         true => Some(state.mode_in_scope(subject.as_deref())),
         false => state.mode(subject.as_deref()),
@@ -91,13 +90,13 @@ pub(super) fn set_mode(
     settings: &Settings,
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
-    let ModeBody { mode } = call.body()?;
+    let ModeBody { mode } = call.json()?;
     check_name(call)?;
     check_mutable(settings)?;
     let invalid = "Invalid mode. Valid values are READWRITE, READONLY, IMPORT and FORWARD.";
     let named = |name: &String| Mode::named(name).ok_or(Error::InvalidMode(invalid));
     let wanted = mode.as_ref().map(named).transpose()?;
-    let subject = call.subject_or_registry();
+    let subject = subject_or_global(call);
     let records = change::set_mode(state, subject.as_deref(), wanted, call.flag("force"))?;
     Ok((records, json(&ModeBody { mode })))
 }
@@ -108,7 +107,7 @@ pub(super) fn delete_mode(
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
     check_mutable(settings)?;
-    let subject = call.subject_or_registry();
+    let subject = subject_or_global(call);
     let (records, mode) = change::delete_mode(state, subject.as_deref(), call.flag("recursive"))?;
     Ok((records, told(mode)))
 }

@@ -3,7 +3,7 @@
 use web::Response;
 use web::url::Query;
 
-use super::call::Call;
+use super::call::{Call, deleted_filter, paginate, path_subject};
 use super::{answers, json};
 use crate::change;
 use crate::draft::{Draft, Reading};
@@ -17,11 +17,11 @@ pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response,
     let prefix = call.query.get("subjectPrefix").unwrap_or(ALL_CONTEXTS);
     let filter = match call.flag("deletedOnly") {
         true => Filter::Deleted,
-        false => call.filter(),
+        false => deleted_filter(call),
     };
     let names = state.subjects(prefix, filter).map(|(subject, _)| &**subject);
     let names = names.filter(|subject| call.shows(subject));
-    Ok(json(&call.page(names, usize::MAX)?))
+    Ok(json(&paginate(call, names, usize::MAX)?))
 }
 
 /// What is missing when a schema is not found under a subject.
@@ -34,9 +34,9 @@ pub(super) fn missing(state: &State, subject: &str, filter: Filter, otherwise: E
 
 /// Looks for a schema under a subject.
 pub(super) fn look_up(state: &State, settings: &Settings, call: &Call) -> Result<Response, Error> {
-    let draft: Draft = call.body()?;
-    let subject = call.subject();
-    let filter = call.filter();
+    let draft: Draft = call.json()?;
+    let subject = path_subject(call);
+    let filter = deleted_filter(call);
     let normalize = call.flag("normalize");
     let under = |subject: &str| find(state, settings, subject, &draft, normalize, filter);
     let mut found = under(&subject)?;
@@ -99,14 +99,14 @@ pub(super) fn delete(
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
     let (records, versions) =
-        change::delete_subject(state, &call.subject(), call.flag("permanent"))?;
+        change::delete_subject(state, &path_subject(call), call.flag("permanent"))?;
     Ok((records, json(&versions)))
 }
 
 /// The latest version whose metadata has all pairs of `key` and `value`.
 pub(super) fn by_metadata(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
-    let subject = call.subject();
-    let filter = call.filter();
+    let subject = path_subject(call);
+    let filter = deleted_filter(call);
     let pairs = |query: &Query| {
         let pairs = query.all("key").zip(query.all("value"));
         pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect::<Vec<_>>()

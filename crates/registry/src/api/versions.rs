@@ -3,7 +3,7 @@
 use web::Response;
 
 use super::answers::{self, RegisteredAnswer};
-use super::call::Call;
+use super::call::{Call, deleted_filter, paginate, path_subject, path_version};
 use super::subjects::missing;
 use super::{MEDIA_TYPE, json};
 use crate::change::{self, Registered, Registering, TagUpdate};
@@ -15,7 +15,7 @@ use crate::stored::{Kind, Record, RuleSet};
 use crate::subject::{DEFAULT_CONTEXT, Subject};
 
 pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
-    let subject = call.subject();
+    let subject = path_subject(call);
     let as_negative = call.flag("deletedAsNegative");
     let filter = match (call.flag("deletedOnly"), call.flag("deleted")) {
         _ if as_negative => Filter::All,
@@ -35,12 +35,13 @@ pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response,
         true => -version.version,
         false => version.version,
     });
-    Ok(json(&call.page(numbers, usize::MAX)?))
+    Ok(json(&paginate(call, numbers, usize::MAX)?))
 }
 
 /// The version of the path. One of the default context is looked for in the others, too.
 fn find<'a>(state: &'a State, call: &Call) -> Result<&'a Version, Error> {
-    let (subject, version, filter) = (call.subject(), call.version()?, call.filter());
+    let (subject, version, filter) =
+        (path_subject(call), path_version(call)?, deleted_filter(call));
     let wanted = Subject::read(&subject);
     let elsewhere = || {
         let others = state.context_names().skip(1).filter(|_| wanted.context == DEFAULT_CONTEXT);
@@ -62,12 +63,12 @@ pub(super) fn get_text(state: &State, _: &Settings, call: &Call) -> Result<Respo
 
 /// The ids of the schemas that refer to a version.
 pub(super) fn referenced_by(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
-    let (subject, version) = (call.subject(), call.version()?);
+    let (subject, version) = (path_subject(call), path_version(call)?);
     let otherwise = Error::VersionNotFound(version);
     let found = state.find(&subject, version, Filter::All);
     let found = found.ok_or_else(|| missing(state, &subject, Filter::All, otherwise))?;
-    let ids = state.referring(&found.subject, found.version, call.filter());
-    Ok(json(&call.page(ids.into_iter().map(|id| id.id), usize::MAX)?))
+    let ids = state.referring(&found.subject, found.version, deleted_filter(call));
+    Ok(json(&paginate(call, ids.into_iter().map(|id| id.id), usize::MAX)?))
 }
 
 fn registering(state: &State, settings: &Settings, subject: &str, call: &Call) -> Registering {
@@ -89,9 +90,9 @@ pub(super) fn register(
     settings: &Settings,
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
-    let draft: Draft = call.body()?;
+    let draft: Draft = call.json()?;
     draft.rule_set.iter().try_for_each(RuleSet::check).map_err(Error::InvalidRules)?;
-    let subject = call.subject();
+    let subject = path_subject(call);
     let name = Subject::read(&subject);
     let is_empty = name.name.is_empty() && settings.reject_empty_subject;
     if !name.may_have_schemas() || is_empty {
@@ -112,7 +113,7 @@ pub(super) fn update_tags(
     settings: &Settings,
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
-    let update: TagUpdate = call.body()?;
+    let update: TagUpdate = call.json()?;
     let version = find(state, call)?;
     let how = registering(state, settings, &version.subject, call);
     Ok(answer(change::update_tags(state, version, update, how)?, call))
@@ -123,7 +124,7 @@ pub(super) fn delete(
     _: &Settings,
     call: &Call,
 ) -> Result<(Vec<Record>, Response), Error> {
-    let (subject, version) = (call.subject(), call.version()?);
+    let (subject, version) = (path_subject(call), path_version(call)?);
     let (records, version) =
         change::delete_version(state, &subject, version, call.flag("permanent"))?;
     Ok((records, json(&version)))

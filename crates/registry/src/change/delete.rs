@@ -86,7 +86,7 @@ pub(crate) fn delete_version(
     }
     if !permanent && found.kind == Kind::Other {
         // The record would lose the name of its language.
-        let what = "This registry does not know the language of the schema";
+        let what = "This registry does not support the schema's type";
         return Err(Error::NotPermitted(what.to_owned()));
     }
     if !permanent {

@@ -57,7 +57,7 @@ fn decide(all: &All, deed: Deed, call: &Call) -> Result<(Option<Change>, Respons
         Deed::Create => return create(all, call),
         _ => {}
     }
-    let name = call.name();
+    let name = call.argument(0);
     let exporter = all.get(name);
     let exporter =
         exporter.ok_or_else(|| refused(40450, format!("Exporter '{name}' not found")))?;
@@ -83,11 +83,11 @@ fn decide(all: &All, deed: Deed, call: &Call) -> Result<(Option<Change>, Respons
         Deed::Reset => changed(info.clone(), Status { state: Phase::Paused, ..Status::START }),
         Deed::UpdateConfig => {
             let mut info = info.clone();
-            info.set_config(call.body()?);
+            info.set_config(call.json()?);
             changed(info.checked()?, status.clone())
         }
         _ => {
-            let mut update: Info = call.body()?;
+            let mut update: Info = call.json()?;
             name.clone_into(&mut update.name);
             let config = std::mem::take(&mut update.config);
             update.config.clone_from(&info.config);
@@ -106,13 +106,13 @@ fn decide(all: &All, deed: Deed, call: &Call) -> Result<(Option<Change>, Respons
 }
 
 fn create(all: &All, call: &Call) -> Result<(Option<Change>, Response), Error> {
-    let info = call.body::<Info>()?.checked()?;
+    let info = call.json::<Info>()?.checked()?;
     let name = info.name.clone();
     if all.contains_key(&name) {
         return Err(refused(40960, format!("Exporter '{name}' already exists")));
     }
     if all.len() >= EXPORTERS_MAX {
-        return Err(refused(40964, format!("There are {EXPORTERS_MAX} exporters already")));
+        return Err(refused(40964, format!("The limit of {EXPORTERS_MAX} exporters is reached")));
     }
     let answer = as_json(&json!({"name": name}));
     Ok((Some((name, Some(Exporter { info, status: Status::START }))), answer))

@@ -2,24 +2,21 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
 
 use schema::Identity;
-use serde::{Deserialize, Serialize};
-use web::client::{Question, Target, ask_over};
-use web::header::{HeaderName, HeaderValue};
+use schema_client::{Client, RequestError, SchemaRegistry};
+use serde::Serialize;
+use web::Method;
+use web::header::HeaderName;
 use web::url::encode;
-use web::{Credentials, HeaderMap, Method, header};
 
 use super::exporter::Info;
-use crate::api::MEDIA_TYPE;
+use crate::error::Error;
 use crate::registry::Registry;
 use crate::state::Version;
 use crate::stored::{Kind, Metadata, Reference, RuleSet, to_string};
 use crate::subject::Subject;
 
-/// How long an answer may take.
-const LIMIT: Duration = Duration::from_secs(30);
 /// Tells the other registry who asks, as Confluent's exporters do.
 const EXPORTER: HeaderName = HeaderName::from_static("confluent-schema-exporter-name");
 
@@ -27,25 +24,25 @@ const EXPORTER: HeaderName = HeaderName::from_static("confluent-schema-exporter-
 #[derive(Debug)]
 pub(super) enum Failure {
     /// The other registry is away or busy.
-    Away(String),
+    Retriable(String),
     Refused(String),
 }
 
 /// What is in the other registry of an exporter's subjects, as far as this registry knows.
 #[derive(Default)]
 pub(super) struct Copied {
-    versions: BTreeMap<Place, There>,
+    versions: BTreeMap<VersionKey, Exported>,
     /// Deleted here for ever, but perhaps not there.
-    gone: VecDeque<Place>,
+    gone: VecDeque<VersionKey>,
     /// Subjects that take schemas with their ids.
     open: HashSet<String>,
 }
 
 /// A subject and the number of one of its versions.
-type Place = (Arc<str>, i32);
+type VersionKey = (Arc<str>, i32);
 
 /// A version in the other registry.
-struct There {
+struct Exported {
     id: i32,
     identity: Identity,
     is_deleted: bool,
@@ -53,12 +50,12 @@ struct There {
 
 impl Copied {
     /// With versions that were deleted here since something was copied.
-    pub(super) fn without(gone: Vec<Place>) -> Self {
+    pub(super) fn without(gone: Vec<VersionKey>) -> Self {
         Self { gone: gone.into(), ..Self::default() }
     }
 }
 
-fn place(version: &Version) -> Place {
+fn key_of(version: &Version) -> VersionKey {
     (Arc::clone(&version.subject), version.version)
 }
 
@@ -76,22 +73,37 @@ struct Copy<'a> {
     rule_set: Option<&'a RuleSet>,
 }
 
-#[derive(Deserialize)]
-struct Refusal {
-    message: String,
+/// The destination registry of an exporter.
+pub(super) struct Destination<'a> {
+    client: Client,
+    /// Its host and port, for messages.
+    address: String,
+    info: &'a Info,
+    /// The ID of this cluster.
+    own: &'a str,
 }
 
-/// Another registry, as an exporter sees it.
-pub(super) struct Other<'a> {
-    pub(super) registry: &'a Registry,
-    pub(super) info: &'a Info,
-    /// The name of this cluster.
-    pub(super) own: &'a str,
-    pub(super) target: Target,
-    pub(super) credentials: Option<Credentials>,
-}
+impl<'a> Destination<'a> {
+    pub(super) fn new(registry: &Registry, info: &'a Info, own: &'a str) -> Result<Self, Failure> {
+        let invalid = |error: Error| Failure::Refused(error.to_string());
+        let (target, credentials) =
+            (info.target().map_err(invalid)?, info.credentials().map_err(invalid)?);
+        let address = format!("{}:{}", target.host, target.port);
+        let tls = registry.settings().tls.clone().filter(|_| target.is_tls);
+        if target.is_tls && tls.is_none() {
+            return Err(Failure::Refused(format!(
+                "{address} requires TLS, which is not configured"
+            )));
+        }
+        let server = SchemaRegistry { host: target.host, port: target.port, tls, credentials };
+        let mut client = Client::new(registry.cluster().env(), server).with_base_path(&target.path);
+        // A name that is not a valid header value is left out.
+        if let Ok(name) = info.name.parse() {
+            client = client.with_header(EXPORTER, name);
+        }
+        Ok(Self { client, address, info, own })
+    }
 
-impl Other<'_> {
     /// Makes the other registry have these versions. They come in the order of their ids: what a
     /// schema refers to is registered before it, and deleted after it.
     pub(super) async fn copy(
@@ -102,8 +114,8 @@ impl Other<'_> {
         self.delete_copies(&versions, copied).await?;
         self.delete_for_ever(&versions, copied).await?;
         for version in &versions {
-            let there = copied.versions.get(&place(version));
-            let is_same = |there: &There| {
+            let there = copied.versions.get(&key_of(version));
+            let is_same = |there: &Exported| {
                 there.identity == version.identity && there.is_deleted == version.is_deleted
             };
             if there.is_some_and(is_same) {
@@ -115,8 +127,8 @@ impl Other<'_> {
                 copied.open.insert(subject.clone());
             }
             self.register(&subject, version).await?;
-            let there = There { id: version.id, identity: version.identity, is_deleted: false };
-            copied.versions.insert(place(version), there);
+            let there = Exported { id: version.id, identity: version.identity, is_deleted: false };
+            copied.versions.insert(key_of(version), there);
         }
         self.delete_copies(&versions, copied).await
     }
@@ -128,7 +140,7 @@ impl Other<'_> {
         copied: &mut Copied,
     ) -> Result<(), Failure> {
         for version in versions.iter().rev().filter(|version| version.is_deleted) {
-            let there = copied.versions.get_mut(&place(version));
+            let there = copied.versions.get_mut(&key_of(version));
             if let Some(there) = there.filter(|there| !there.is_deleted) {
                 let subject = self.info.renamed(&version.subject, self.own);
                 self.delete(&subject, version.version, false).await?;
@@ -144,22 +156,22 @@ impl Other<'_> {
         versions: &[Arc<Version>],
         copied: &mut Copied,
     ) -> Result<(), Failure> {
-        let here: HashMap<Place, i32> =
-            versions.iter().map(|version| (place(version), version.id)).collect();
+        let here: HashMap<VersionKey, i32> =
+            versions.iter().map(|version| (key_of(version), version.id)).collect();
         // A number can be given again when its whole subject was deleted.
         let lost =
-            copied.versions.iter().filter(|(place, there)| here.get(place) != Some(&there.id));
-        let mut lost: Vec<_> = lost.map(|(place, there)| (there.id, place.clone())).collect();
+            copied.versions.iter().filter(|(key_of, there)| here.get(key_of) != Some(&there.id));
+        let mut lost: Vec<_> = lost.map(|(key_of, there)| (there.id, key_of.clone())).collect();
         lost.sort_by(|a, b| b.cmp(a));
-        copied.gone.extend(lost.into_iter().map(|(_, place)| place));
-        while let Some(place) = copied.gone.front() {
-            let (subject, version) = place;
+        copied.gone.extend(lost.into_iter().map(|(_, key_of)| key_of));
+        while let Some(key_of) = copied.gone.front() {
+            let (subject, version) = key_of;
             if self.info.takes(subject) {
                 let renamed = self.info.renamed(subject, self.own);
                 self.delete(&renamed, *version, false).await?;
                 self.delete(&renamed, *version, true).await?;
             }
-            copied.versions.remove(place);
+            copied.versions.remove(key_of);
             copied.gone.pop_front();
         }
         Ok(())
@@ -168,7 +180,7 @@ impl Other<'_> {
     /// Lets a subject take schemas with the ids and versions that they have here.
     async fn open(&self, subject: &str) -> Result<(), Failure> {
         let path = format!("/mode/{}?force=true", encode(subject));
-        self.ask(Method::PUT, path, r#"{"mode":"IMPORT"}"#.to_owned(), &[]).await
+        self.send(Method::PUT, &path, r#"{"mode":"IMPORT"}"#.to_owned()).await
     }
 
     async fn register(&self, subject: &str, version: &Version) -> Result<(), Failure> {
@@ -186,55 +198,30 @@ impl Other<'_> {
             rule_set: version.rule_set.as_deref(),
         };
         let path = format!("/subjects/{}/versions", encode(subject));
-        self.ask(Method::POST, path, to_string(&copy), &[]).await
+        self.send(Method::POST, &path, to_string(&copy)).await
     }
 
     async fn delete(&self, subject: &str, version: i32, permanent: bool) -> Result<(), Failure> {
         let query = if permanent { "?permanent=true" } else { "" };
         let path = format!("/subjects/{}/versions/{version}{query}", encode(subject));
         // It may be deleted already.
-        self.ask(Method::DELETE, path, String::new(), &[404]).await
+        match self.client.send(Method::DELETE, &path, String::new()).await {
+            Err(error) if error.status() != Some(404) => Err(self.failure("DELETE", &path, &error)),
+            _ => Ok(()),
+        }
     }
 
-    async fn ask(
-        &self,
-        method: Method,
-        path: String,
-        body: String,
-        fine: &[u16],
-    ) -> Result<(), Failure> {
-        let Target { host, port, path: prefix, is_tls } = &self.target;
-        let mut headers = HeaderMap::new();
-        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE));
-        headers.extend(self.credentials.iter().map(|user| (header::AUTHORIZATION, user.header())));
-        // A name in another alphabet is left out.
-        headers.extend(self.info.name.parse().ok().map(|name: HeaderValue| (EXPORTER, name)));
-        let settings = self.registry.settings();
-        let tls = match (is_tls, &settings.tls) {
-            (false, _) => None,
-            (true, Some(tls)) => Some(&**tls),
-            (true, None) => {
-                let what = format!("{host} needs TLS, which is not set up here");
-                return Err(Failure::Refused(what));
-            }
+    async fn send(&self, method: Method, path: &str, body: String) -> Result<(), Failure> {
+        let sent = self.client.send(method.clone(), path, body).await;
+        sent.map(drop).map_err(|error| self.failure(method.as_str(), path, &error))
+    }
+
+    fn failure(&self, method: &str, path: &str, error: &RequestError) -> Failure {
+        let message = match error.status() {
+            Some(_) => format!("{}: {method} {path}: {error}", self.address),
+            None => error.to_string(),
         };
-        let target = format!("{}{path}", prefix.trim_end_matches('/'));
-        let shown = format!("{method} {target}");
-        let question = Question { method, target, headers, body: body.into() };
-        let env = self.registry.cluster().env();
-        let reply = ask_over(env, tls, (host, *port), question, LIMIT).await;
-        let reply = reply.map_err(Failure::Away)?;
-        match reply.status {
-            200..300 => Ok(()),
-            status if fine.contains(&status) => Ok(()),
-            status => {
-                let refusal = serde_json::from_slice::<Refusal>(&reply.body);
-                let message =
-                    refusal.map_or_else(|_| status.to_string(), |refusal| refusal.message);
-                let message = format!("{host}:{port}: {shown}: {message}");
-                let is_busy = status >= 500 || status == 429;
-                Err(if is_busy { Failure::Away(message) } else { Failure::Refused(message) })
-            }
-        }
+        let is_retriable = error.is_retriable() || error.status() == Some(429);
+        if is_retriable { Failure::Retriable(message) } else { Failure::Refused(message) }
     }
 }

@@ -102,14 +102,16 @@ impl Info {
         }
         let is_one = self.subjects.len() == 1 && !self.subjects[0].ends_with('*');
         if !is_one && !self.subject_rename_format.contains("${subject}") {
-            let what = "subjectRenameFormat gives several subjects one name; it needs ${subject}";
+            let what = "subjectRenameFormat must contain ${subject}, or several subjects get the same \
+                 name";
             return Err(refused(40952, what));
         }
         self.target()?;
         self.credentials()?;
         if self.context_type == ContextType::Custom {
             let name = context_name(&self.context).filter(|name| name.len() > 1);
-            self.context = name.ok_or_else(|| refused(40951, "CUSTOM needs a context"))?;
+            self.context =
+                name.ok_or_else(|| refused(40951, "contextType CUSTOM requires a context"))?;
         }
         Ok(self)
     }
@@ -118,15 +120,21 @@ impl Info {
     pub(super) fn target(&self) -> Result<Target, Error> {
         let url = self.config.get(URL).and_then(|urls| urls.split(',').next());
         url.and_then(Target::parse).ok_or_else(|| {
-            let what = format!("Missing or invalid exporter config: {URL} is no http://host:port");
+            let what = format!(
+                "Missing or invalid exporter config: {URL} must be a URL such as http://host:port"
+            );
             refused(40951, what)
         })
     }
 
     pub(super) fn credentials(&self) -> Result<Option<Credentials>, Error> {
         let user = self.config.get(USER).filter(|user| !user.is_empty());
-        let what =
-            || refused(40951, format!("Invalid exporter config: {USER} is no name:password"));
+        let what = || {
+            refused(
+                40951,
+                format!("Invalid exporter config: {USER} must have the form user:password"),
+            )
+        };
         user.map(|user| Credentials::parse(user).ok_or_else(what)).transpose()
     }
 

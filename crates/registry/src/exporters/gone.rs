@@ -1,9 +1,8 @@
 //! What was deleted for ever while an exporter did not run.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use client::{Consumer, ConsumerConfig, OffsetReset};
+use client::StateTopic;
 use wire::Str;
 
 use crate::error::Error;
@@ -15,29 +14,19 @@ use crate::stored::Key;
 /// (`delete.retention.ms`); an exporter that stood still for longer may miss some.
 pub(super) async fn since(registry: &Registry, offset: i64) -> Result<Vec<(Arc<str>, i32)>, Error> {
     let end = registry.store().await?.end(|| registry.term()).await?;
-    let config = ConsumerConfig {
-        offset_reset: OffsetReset::Earliest,
-        may_create_topics: false,
-        ..ConsumerConfig::default()
-    };
-    let mut consumer = Consumer::new(registry.cluster(), config);
-    let partition = (Str::copy_from(&registry.settings().topic), 0);
-    consumer.assign(std::slice::from_ref(&partition));
-    consumer.seek(&partition, offset);
+    let topic = StateTopic::new(registry.cluster(), Str::copy_from(&registry.settings().topic));
+    let mut replay = topic.replay();
+    replay.seek(offset);
+    let failed = |source| Error::Store { what: "the schemas topic", source: Arc::new(source) };
     let mut gone = Vec::new();
-    loop {
-        let records = consumer.poll(Duration::from_secs(1)).await.map_err(|source| {
-            Error::Store { what: "the topic of the schemas", source: Arc::new(source) }
-        })?;
-        for record in records {
+    while let Some(records) = replay.next(end + 1).await.map_err(failed)? {
+        for record in records.into_iter().filter(|record| record.offset <= end) {
             let key = record.key.as_deref().filter(|_| record.value.is_none());
-            // A key that nobody can read was reported when the state was read.
+            // An unreadable key was logged when the state was read.
             if let Some(Ok(Some(Key::Schema { subject, version }))) = key.map(Key::read) {
                 gone.push((Arc::from(subject), version));
             }
-            if record.offset >= end {
-                return Ok(gone);
-            }
         }
     }
+    Ok(gone)
 }

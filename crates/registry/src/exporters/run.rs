@@ -5,10 +5,10 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Env;
+use env::{Backoff, Env};
 use tokio::sync::watch;
 
-use super::copy::{Copied, Failure, Other};
+use super::copy::{Copied, Destination, Failure};
 use super::exporter::{Exporter, Phase, Status};
 use super::{Exporters, gone, topic};
 use crate::error::Error;
@@ -16,8 +16,8 @@ use crate::registry::Registry;
 use crate::state::Filter;
 use crate::subject::ALL_CONTEXTS;
 
-/// How long a registry that is away is left alone: first, and at most.
-const PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_mins(1));
+/// The delays before a failed export is retried.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(1));
 
 /// Copies for as long as there is a registry. Without exporters it waits for the first one, or until
 /// this registry is the one that writes: another one may have had some.
@@ -27,7 +27,7 @@ pub(crate) async fn run(
     registry: impl Fn() -> Option<Registry> + Send,
 ) {
     let mut copied = HashMap::new();
-    let mut pause = PAUSE.0;
+    let mut backoff = BACKOFF;
     loop {
         let Some(registry) = registry() else { return };
         let is_done = match topic::exists(&registry).await {
@@ -42,7 +42,7 @@ pub(crate) async fn run(
         drop(registry);
         match is_done {
             Ok(Some((mut applied, offset))) => {
-                pause = PAUSE.0;
+                backoff.reset();
                 tokio::select! {
                     () = exporters.changed.notified() => {}
                     _ = applied.wait_for(|applied| *applied > offset) => {}
@@ -52,9 +52,8 @@ pub(crate) async fn run(
             Ok(None) | Err(_) => {
                 tokio::select! {
                     () = exporters.changed.notified() => {}
-                    () = env.sleep(pause) => {}
+                    () = env.sleep(backoff.next(env.random())) => {}
                 }
-                pause = (pause * 2).min(PAUSE.1);
             }
         }
     }
@@ -97,12 +96,12 @@ async fn round(
                 let ts = registry.cluster().env().clock().wall_ms() / 1_000;
                 Status { state: Phase::Running, offset, ts, trace: String::new() }
             }
-            Err(Failure::Away(trace)) => {
+            Err(Failure::Retriable(trace)) => {
                 is_done = false;
                 Status { trace, ..exporter.status.clone() }
             }
             Err(Failure::Refused(trace)) => {
-                tracing::warn!("the exporter {name} of schemas stops: {trace}");
+                tracing::warn!("schema exporter {name} stopped: {trace}");
                 Status { state: Phase::Error, trace, ..exporter.status.clone() }
             }
         };
@@ -123,13 +122,11 @@ async fn export(
     exporter: &Exporter,
     copied: &mut Copied,
 ) -> Result<(), Failure> {
-    let away = |error: Error| Failure::Away(error.to_string());
-    let refused = |error: Error| Failure::Refused(error.to_string());
-    let (target, credentials) =
-        (exporter.info.target().map_err(refused)?, exporter.info.credentials().map_err(refused)?);
+    let away = |error: Error| Failure::Retriable(error.to_string());
     let metadata = registry.cluster().metadata(Some(&[])).await;
-    let metadata = metadata.map_err(|error| Failure::Away(error.to_string()))?;
+    let metadata = metadata.map_err(|error| Failure::Retriable(error.to_string()))?;
     let own = metadata.cluster_id.unwrap_or_default().to_string();
+    let destination = Destination::new(registry, &exporter.info, &own)?;
     let info = exporter.info.clone();
     let store = registry.store().await.map_err(away)?;
     let versions = store.look(move |state| {
@@ -139,6 +136,5 @@ async fn export(
         versions.sort_by(|a, b| (a.id, &a.subject, a.version).cmp(&(b.id, &b.subject, b.version)));
         versions
     });
-    let other = Other { registry, info: &exporter.info, own: &own, target, credentials };
-    other.copy(versions.await, copied).await
+    destination.copy(versions.await, copied).await
 }

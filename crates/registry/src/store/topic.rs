@@ -1,39 +1,16 @@
 //! The topic itself: it must have one partition, and be compacted, or schemas are lost.
 
-use client::{Admin, Cluster, Error, NewTopic, TOPIC_RESOURCE};
+use client::{Admin, Error, StateTopic, TOPIC_RESOURCE};
 use wire::{ErrorCode, Str};
 
 const CLEANUP: &str = "cleanup.policy";
 
-/// Creates the topic, or checks the one that is there.
-pub(crate) async fn prepare(
-    cluster: &Cluster,
-    name: &Str,
-    replication_factor: i16,
-) -> Result<(), Error> {
-    let admin = Admin::new(cluster);
-    let asked = std::slice::from_ref(name);
-    let metadata = cluster.retrying(|| cluster.metadata(Some(asked))).await?;
-    let is_there = metadata.topics.iter().any(|topic| topic.error_code == 0);
-    if !is_there {
-        let brokers = i16::try_from(metadata.brokers.len()).unwrap_or(i16::MAX).max(1);
-        let topic = NewTopic {
-            name: name.clone(),
-            partitions: Some(1),
-            replication_factor: Some(replication_factor.clamp(1, brokers)),
-            configs: vec![(Str::from_static(CLEANUP), Str::from_static("compact"))],
-            ..NewTopic::default()
-        };
-        for (_, created) in admin.create_topics(vec![topic]).await? {
-            match created {
-                Ok(_) => tracing::info!(topic = %name, "created a topic of the registry"),
-                // Another registry was faster.
-                Err(Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {}
-                Err(error) => return Err(error),
-            }
-        }
+/// Creates the topic, or checks the one that exists.
+pub(crate) async fn prepare(topic: &StateTopic, replication_factor: i16) -> Result<(), Error> {
+    if topic.ensure_compacted(replication_factor).await? {
+        tracing::info!(topic = %topic.name(), "created a Schema Registry topic");
     }
-    check(&admin, name).await
+    check(&Admin::new(topic.cluster()), topic.name()).await
 }
 
 async fn check(admin: &Admin, name: &Str) -> Result<(), Error> {

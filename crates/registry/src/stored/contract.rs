@@ -164,7 +164,7 @@ impl RuleSet {
         let enable_at = self.enable_at.as_deref();
         let places = ["ALL", "CLIENT", "GATEWAY", "SERVER", "NONE"];
         if let Some(other) = enable_at.filter(|place| !places.contains(place)) {
-            return Err(format!("enableAt is {other}; it may be {}", places.join(", ")));
+            return Err(format!("invalid enableAt {other}; expected {}", places.join(", ")));
         }
         let mut names = HashSet::new();
         for (what, rules, modes) in [
@@ -239,7 +239,7 @@ impl Rule {
         }
         let kind = self.kind.as_deref();
         if let Some(other) = kind.filter(|kind| !["TRANSFORM", "CONDITION"].contains(kind)) {
-            return Err(format!("kind is {other}; it may be TRANSFORM or CONDITION"));
+            return Err(format!("invalid kind {other}; expected TRANSFORM or CONDITION"));
         }
         let may_have_two = matches!(self.mode.as_deref(), None | Some("WRITEREAD" | "UPDOWN"));
         let has_two = |action: &Option<String>| action.as_ref().is_some_and(|a| a.contains(','));

@@ -66,7 +66,8 @@ impl Consumers {
             return Err(Error::new(40902, what));
         }
         if entries.len() >= CONSUMERS_MAX {
-            let what = format!("this proxy has {CONSUMERS_MAX} consumers already");
+            let what =
+                format!("this proxy has reached its limit of {CONSUMERS_MAX} consumer instances");
             return Err(Error::new(50301, what));
         }
         let instance = Arc::new(Mutex::new(Some(instance)));
@@ -158,7 +159,12 @@ pub(super) async fn subscribe(mut call: Call) -> Result<Response, Error> {
     match (wanted.topics, wanted.topic_pattern) {
         (Some(topics), None) => instance.subscribe(topics)?,
         (None, Some(pattern)) => instance.subscribe_to_pattern(&pattern)?,
-        _ => return Err(Error::new(42204, "a subscription has either topics or topic_pattern")),
+        _ => {
+            return Err(Error::new(
+                42204,
+                "a subscription must have either topics or topic_pattern",
+            ));
+        }
     }
     Ok(Response::empty())
 }
@@ -180,16 +186,16 @@ pub(super) async fn unsubscribe(call: Call) -> Result<Response, Error> {
 
 #[derive(Deserialize)]
 struct Partitions {
-    partitions: Vec<Place>,
+    partitions: Vec<PartitionId>,
 }
 
 #[derive(Deserialize)]
-struct Place {
+struct PartitionId {
     topic: String,
     partition: i32,
 }
 
-impl Place {
+impl PartitionId {
     fn key(&self) -> TopicPartition {
         (Str::copy_from(&self.topic), self.partition)
     }
@@ -198,7 +204,7 @@ impl Place {
 pub(super) async fn assign(mut call: Call) -> Result<Response, Error> {
     let wanted: Partitions = call.json().await?;
     with!(call, instance);
-    instance.assign(wanted.partitions.iter().map(Place::key).collect())?;
+    instance.assign(wanted.partitions.iter().map(PartitionId::key).collect())?;
     Ok(Response::empty())
 }
 
@@ -261,7 +267,7 @@ pub(super) async fn records(call: Call) -> Result<Response, Error> {
     let number = |name: &str| match call.query.get(name) {
         None | Some("") => Ok(None),
         Some(text) => {
-            let invalid = || Error::bad_request(format!("{name} is {text}, not a number"));
+            let invalid = || Error::bad_request(format!("{name}: '{text}' is not a valid number"));
             text.parse::<u64>().map(Some).map_err(|_| invalid())
         }
     };
@@ -320,8 +326,9 @@ pub(super) async fn commit(mut call: Call) -> Result<Response, Error> {
 pub(super) async fn committed(mut call: Call) -> Result<Response, Error> {
     let wanted: Partitions = call.json().await?;
     call.proxy.consumers().find(&call)?;
-    let asked: Vec<TopicPartition> = wanted.partitions.iter().map(Place::key).collect();
-    let found = call.proxy.admin().group_offsets(&call.str(0), Some(&asked)).await?;
+    let asked: Vec<TopicPartition> = wanted.partitions.iter().map(PartitionId::key).collect();
+    let found =
+        call.proxy.admin().group_offsets(&Str::copy_from(call.argument(0)), Some(&asked)).await?;
     let offsets = found.iter().map(|((topic, partition), found)| {
         json!({
             "topic": &**topic,

@@ -65,7 +65,7 @@ fn text(value: &serde_json::Value) -> String {
 
 fn number(name: &str, value: Option<&serde_json::Value>, default: i32) -> Result<i32, Error> {
     let Some(value) = value else { return Ok(default) };
-    let invalid = || Error::new(42204, format!("{name} is {value}, not a number"));
+    let invalid = || Error::new(42204, format!("{name}: {value} is not a valid number"));
     text(value).parse().ok().filter(|number| *number >= -1).ok_or_else(invalid)
 }
 
@@ -79,7 +79,8 @@ impl Instance {
             Some("earliest") => OffsetReset::Earliest,
             Some("none") => OffsetReset::None,
             Some(other) => {
-                let what = format!("auto.offset.reset is {other}; it may be earliest or latest");
+                let what =
+                    format!("invalid auto.offset.reset '{other}'; expected earliest or latest");
                 return Err(Error::new(42204, what));
             }
         };
@@ -179,7 +180,7 @@ impl Instance {
         if self.commit_due.is_some_and(|due| due <= now) {
             self.commit_due = Some(now + COMMIT_INTERVAL);
             if let Err(error) = self.commit().await {
-                tracing::warn!("offsets are not committed: {}", error.message);
+                tracing::warn!("offset commit failed: {}", error.message);
             }
         }
         if self.rest.is_empty() {
@@ -233,10 +234,10 @@ impl Instance {
         if self.commit_due.is_some()
             && let Err(error) = self.commit().await
         {
-            tracing::warn!("offsets are not committed: {}", error.message);
+            tracing::warn!("offset commit failed: {}", error.message);
         }
         if let Err(error) = self.consumer.close().await {
-            tracing::debug!("a group is not left: {error}");
+            tracing::debug!("failed to leave the consumer group: {error}");
         }
     }
 }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use client::ProducerRecord;
-use schema_client::{Format, Known, Wanted};
+use schema_client::{Format, ParsedSchema, SchemaSelector};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use web::Response;
-use wire::Bytes;
+use wire::{Bytes, Str};
 
 use super::{json as answer, media};
 use crate::call::Call;
@@ -41,7 +41,7 @@ struct NewRecord {
 /// How one side of all records is written.
 enum Side {
     Plain(Format),
-    Known(Arc<Known>),
+    ParsedSchema(Arc<ParsedSchema>),
 }
 
 impl Side {
@@ -62,23 +62,23 @@ impl Side {
             };
             return Err(Error::new(code, what));
         }
-        let wanted = Wanted { schema, schema_id, ..Wanted::default() };
+        let wanted = SchemaSelector { schema, schema_id, ..SchemaSelector::default() };
         let meant = call.proxy.registry().find((call.argument(0), part), format, &wanted).await?;
-        Ok(Self::Known(meant.0))
+        Ok(Self::ParsedSchema(meant.0))
     }
 
     fn write(&self, data: Option<&RawValue>) -> Result<Option<Bytes>, Error> {
         let Some(data) = data else { return Ok(None) };
         match self {
             Self::Plain(format) => data::plain(*format, data),
-            Self::Known(known) => Ok(known.write(data)?),
+            Self::ParsedSchema(known) => Ok(known.write(data)?),
         }
     }
 
     fn id(&self) -> Option<i32> {
         match self {
             Self::Plain(_) => None,
-            Self::Known(known) => Some(known.id),
+            Self::ParsedSchema(known) => Some(known.id),
         }
     }
 }
@@ -88,7 +88,7 @@ pub(super) async fn to_topic(call: Call) -> Result<Response, Error> {
 }
 
 pub(super) async fn to_partition(call: Call) -> Result<Response, Error> {
-    let partition = call.number(1)?;
+    let partition = call.number::<i32>(1)?;
     produce(call, Some(partition)).await
 }
 
@@ -104,7 +104,7 @@ async fn produce(mut call: Call, partition: Option<i32>) -> Result<Response, Err
     // All records have to be good before the first one is sent.
     let records = list.records.into_iter().map(|record| {
         Ok(ProducerRecord {
-            topic: call.str(0),
+            topic: Str::copy_from(call.argument(0)),
             partition: partition.or(record.partition),
             key: keys.write(record.key.as_deref())?,
             value: values.write(record.value.as_deref())?,

@@ -18,7 +18,7 @@ pub(super) async fn list(call: Call) -> Result<Response, Error> {
 }
 
 async fn find(call: &Call) -> Result<MetadataResponseTopic, Error> {
-    let name = call.str(0);
+    let name = Str::copy_from(call.argument(0));
     let metadata = call.proxy.cluster().metadata(Some(std::slice::from_ref(&name))).await?;
     let found = metadata.topics.into_iter().next().filter(|topic| topic.error_code == 0);
     let mut found = found.ok_or_else(|| Error::new(40401, "Topic not found."))?;
@@ -41,7 +41,7 @@ fn show(partition: &MetadataResponsePartition) -> Value {
 
 pub(super) async fn get(call: Call) -> Result<Response, Error> {
     let topic = find(&call).await?;
-    let name = call.str(0);
+    let name = Str::copy_from(call.argument(0));
     let described = call.proxy.admin().describe_configs(TOPIC_RESOURCE, &[name]).await?;
     let entries = described.into_iter().filter_map(|(_, entries)| entries.ok()).flatten();
     let configs = entries.map(|entry| {
@@ -59,7 +59,7 @@ pub(super) async fn partitions(call: Call) -> Result<Response, Error> {
 }
 
 async fn partition(call: &Call) -> Result<MetadataResponsePartition, Error> {
-    let index = call.number(1)?;
+    let index = call.number::<i32>(1)?;
     let mut partitions = find(call).await?.partitions.into_iter();
     let found = partitions.find(|partition| partition.partition_index == index);
     found.ok_or_else(|| Error::new(40402, "Partition not found."))
@@ -70,7 +70,8 @@ pub(super) async fn get_partition(call: Call) -> Result<Response, Error> {
 }
 
 pub(super) async fn offsets(call: Call) -> Result<Response, Error> {
-    let at: (Str, i32) = (call.str(0), partition(&call).await?.partition_index);
+    let at: (Str, i32) =
+        (Str::copy_from(call.argument(0)), partition(&call).await?.partition_index);
     let mut found = [0, 0];
     for (offset, timestamp) in found.iter_mut().zip([-2, -1]) {
         let asked = [(at.clone(), timestamp)].into();

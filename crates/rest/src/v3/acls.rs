@@ -7,7 +7,7 @@ use web::Response;
 use web::url::encode;
 use wire::Str;
 
-use super::resource::Place;
+use super::resource::ClusterLinks;
 use crate::answer::json as answer;
 use crate::call::Call;
 use crate::error::Error;
@@ -50,7 +50,7 @@ fn code(names: &[(i8, &str)], what: &str, name: &str) -> Result<i8, Error> {
     found.map(|(code, _)| *code).ok_or_else(unknown)
 }
 
-fn show(place: &Place, (pattern, rule): &(ResourcePattern, AclRule)) -> Value {
+fn show(place: &ClusterLinks, (pattern, rule): &(ResourcePattern, AclRule)) -> Value {
     let resource_type = name(RESOURCES, pattern.resource_type);
     let pattern_type = name(PATTERNS, pattern.pattern_type);
     let (operation, permission) =
@@ -108,7 +108,7 @@ async fn matching(call: &Call) -> Result<Vec<(ResourcePattern, AclRule)>, Error>
 }
 
 pub(super) async fn list(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let data = matching(&call).await?.iter().map(|rule| show(&place, rule)).collect();
     Ok(answer(&place.list("Acl", "/acls", data)))
 }
@@ -145,14 +145,14 @@ async fn add(call: &Call, new: NewRule) -> Result<(), Error> {
 }
 
 pub(super) async fn create(mut call: Call) -> Result<Response, Error> {
-    Place::of(&call).await?;
+    ClusterLinks::of(&call).await?;
     let new = call.json().await?;
     add(&call, new).await?;
     Ok(Response::new(201, "", bytes::Bytes::new()))
 }
 
 pub(super) async fn create_all(mut call: Call) -> Result<Response, Error> {
-    Place::of(&call).await?;
+    ClusterLinks::of(&call).await?;
     let NewRules { data } = call.json().await?;
     for new in data {
         add(&call, new).await?;
@@ -162,7 +162,7 @@ pub(super) async fn create_all(mut call: Call) -> Result<Response, Error> {
 
 /// Deletes rules; what it is about must be said, so that nobody deletes all by mistake.
 pub(super) async fn delete(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     for field in ["resource_type", "pattern_type", "operation", "permission"] {
         if call.query.get(field).is_none_or(str::is_empty) {
             let what = format!("{field} cannot be unspecified or UNKNOWN");

@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 use web::Response;
 use wire::messages::metadata_response::MetadataResponseBroker;
 
-use super::resource::Place;
+use super::resource::ClusterLinks;
 use crate::answer::json as answer;
 use crate::call::Call;
 use crate::error::Error;
 
-async fn cluster(call: &Call, place: &Place) -> Result<Value, Error> {
+async fn cluster(call: &Call, place: &ClusterLinks) -> Result<Value, Error> {
     let controller = call.proxy.cluster().metadata(Some(&[])).await?.controller_id;
     let fields = json!({
         "controller": place.link(&format!("/brokers/{controller}")),
@@ -24,18 +24,18 @@ async fn cluster(call: &Call, place: &Place) -> Result<Value, Error> {
 }
 
 pub(super) async fn list(call: Call) -> Result<Response, Error> {
-    let place = Place::new(&call.base, call.proxy.cluster_id().await?);
+    let place = ClusterLinks::new(&call.base, call.proxy.cluster_id().await?);
     let data = vec![cluster(&call, &place).await?];
     let metadata = json!({"self": format!("{}/v3/clusters", call.base), "next": null});
     Ok(answer(&json!({"kind": "KafkaClusterList", "metadata": metadata, "data": data})))
 }
 
 pub(super) async fn get(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     Ok(answer(&cluster(&call, &place).await?))
 }
 
-fn broker(place: &Place, broker: &MetadataResponseBroker) -> Value {
+fn broker(place: &ClusterLinks, broker: &MetadataResponseBroker) -> Value {
     let (id, path) = (broker.node_id, format!("/brokers/{}", broker.node_id));
     let fields = json!({
         "broker_id": id,
@@ -49,15 +49,15 @@ fn broker(place: &Place, broker: &MetadataResponseBroker) -> Value {
 }
 
 pub(super) async fn brokers(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let brokers = call.proxy.cluster().metadata(Some(&[])).await?.brokers;
     let data = brokers.iter().map(|found| broker(&place, found)).collect();
     Ok(answer(&place.list("Broker", "/brokers", data)))
 }
 
 pub(super) async fn get_broker(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
-    let id = call.number(1)?;
+    let place = ClusterLinks::of(&call).await?;
+    let id = call.number::<i32>(1)?;
     let brokers = call.proxy.cluster().metadata(Some(&[])).await?.brokers;
     let found = brokers.iter().find(|broker| broker.node_id == id);
     Ok(answer(&broker(&place, found.ok_or_else(Error::no_path)?)))

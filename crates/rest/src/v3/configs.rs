@@ -9,7 +9,7 @@ use wire::Str;
 use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
-use super::resource::Place;
+use super::resource::ClusterLinks;
 use crate::answer::json as answer;
 use crate::call::Call;
 use crate::error::Error;
@@ -35,7 +35,7 @@ const DELETE: i8 = 1;
 
 impl Owner {
     fn topic(call: &Call) -> Self {
-        let name = call.str(1);
+        let name = Str::copy_from(call.argument(1));
         Self {
             kind: TOPIC,
             shown: "TopicConfig",
@@ -48,7 +48,7 @@ impl Owner {
     }
 
     fn broker(call: &Call) -> Result<Self, Error> {
-        let id = call.number(1)?;
+        let id = call.number::<i32>(1)?;
         Ok(Self {
             kind: BROKER,
             name: id.to_string().into(),
@@ -72,7 +72,7 @@ impl Owner {
         }
     }
 
-    fn show(&self, place: &Place, entry: &ConfigEntry) -> Value {
+    fn show(&self, place: &ClusterLinks, entry: &ConfigEntry) -> Value {
         let mut fields = self.fields.clone();
         if let Value::Object(fields) = &mut fields {
             let synonyms = entry.synonyms.iter().map(|synonym| {
@@ -120,14 +120,14 @@ fn source(code: i8) -> &'static str {
 }
 
 async fn list(call: Call, owner: Owner) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let entries = owner.entries(&call).await?;
     let data = entries.iter().map(|entry| owner.show(&place, entry)).collect();
     Ok(answer(&place.list(owner.shown, &owner.path, data)))
 }
 
 async fn get(call: Call, owner: Owner) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let entries = owner.entries(&call).await?;
     let found = entries.iter().find(|entry| *entry.name == *call.argument(owner.at));
     Ok(answer(&owner.show(&place, found.ok_or_else(Error::no_path)?)))
@@ -156,13 +156,13 @@ struct NewValue {
 }
 
 async fn change(call: &Call, owner: &Owner, changes: Changes) -> Result<Response, Error> {
-    Place::of(call).await?;
+    ClusterLinks::of(call).await?;
     let configs = changes.data.into_iter().map(|change| {
         let config_operation = match change.operation.as_deref() {
             None | Some("SET") => SET,
             Some("DELETE") => DELETE,
             Some(other) => {
-                let what = format!("operation is {other}; it may be SET or DELETE");
+                let what = format!("invalid operation '{other}'; expected SET or DELETE");
                 return Err(Error::bad_request(what));
             }
         };

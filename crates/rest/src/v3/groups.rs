@@ -9,7 +9,7 @@ use wire::consumer_protocol::ConsumerProtocolAssignment;
 use wire::messages::list_groups_response::ListedGroup;
 use wire::{Bytes, Reader, Str};
 
-use super::resource::Place;
+use super::resource::ClusterLinks;
 use crate::answer::json as answer;
 use crate::call::Call;
 use crate::error::Error;
@@ -103,7 +103,7 @@ fn state(name: &str) -> String {
     state
 }
 
-fn show(place: &Place, group: &Group) -> Value {
+fn show(place: &ClusterLinks, group: &Group) -> Value {
     let path = format!("/consumer-groups/{}", encode(&group.id));
     let fields = json!({
         "consumer_group_id": &*group.id,
@@ -130,7 +130,7 @@ async fn listed(call: &Call) -> Result<Vec<ListedGroup>, Error> {
 }
 
 pub(super) async fn list(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let mut data = Vec::new();
     for group in listed(&call).await? {
         data.push(show(&place, &describe(&call, group).await?));
@@ -147,11 +147,11 @@ async fn find(call: &Call) -> Result<Group, Error> {
 }
 
 pub(super) async fn get(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     Ok(answer(&show(&place, &find(&call).await?)))
 }
 
-fn show_member(place: &Place, group: &Group, member: &Member) -> Value {
+fn show_member(place: &ClusterLinks, group: &Group, member: &Member) -> Value {
     let path = member_path(group, &member.id);
     let fields = json!({
         "consumer_group_id": &*group.id,
@@ -169,7 +169,7 @@ fn member_path(group: &Group, member: &str) -> String {
 }
 
 pub(super) async fn members(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let group = find(&call).await?;
     let data = group.members.iter().map(|member| show_member(&place, &group, member)).collect();
     let path = format!("/consumer-groups/{}/consumers", encode(&group.id));
@@ -182,13 +182,13 @@ fn member<'a>(call: &Call, group: &'a Group) -> Result<&'a Member, Error> {
 }
 
 pub(super) async fn get_member(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let group = find(&call).await?;
     Ok(answer(&show_member(&place, &group, member(&call, &group)?)))
 }
 
 pub(super) async fn assignments(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let group = find(&call).await?;
     let member = member(&call, &group)?;
     let path = format!("{}/assignments", member_path(&group, &member.id));
@@ -247,7 +247,7 @@ async fn lags<'a>(call: &Call, group: &'a Group) -> Result<Vec<Lag<'a>>, Error> 
     Ok(lags.collect())
 }
 
-fn show_lag(place: &Place, group: &Group, lag: &Lag<'_>) -> Value {
+fn show_lag(place: &ClusterLinks, group: &Group, lag: &Lag<'_>) -> Value {
     let Lag { topic, partition, .. } = lag;
     let path = format!(
         "/consumer-groups/{}/lags/{}/partitions/{partition}",
@@ -270,7 +270,7 @@ fn show_lag(place: &Place, group: &Group, lag: &Lag<'_>) -> Value {
 }
 
 pub(super) async fn list_lags(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let group = find(&call).await?;
     let lags = lags(&call, &group).await?;
     let data = lags.iter().map(|lag| show_lag(&place, &group, lag)).collect();
@@ -279,8 +279,8 @@ pub(super) async fn list_lags(call: Call) -> Result<Response, Error> {
 }
 
 pub(super) async fn get_lag(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
-    let (topic, partition) = (call.str(2), call.number(3)?);
+    let place = ClusterLinks::of(&call).await?;
+    let (topic, partition) = (Str::copy_from(call.argument(2)), call.number::<i32>(3)?);
     let group = find(&call).await?;
     let lags = lags(&call, &group).await?;
     let found = lags.iter().find(|lag| lag.topic == topic && lag.partition == partition);
@@ -288,7 +288,7 @@ pub(super) async fn get_lag(call: Call) -> Result<Response, Error> {
 }
 
 pub(super) async fn lag_summary(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let group = find(&call).await?;
     let lags = lags(&call, &group).await?;
     let Some(worst) = lags.iter().max_by_key(|lag| lag.size()) else {

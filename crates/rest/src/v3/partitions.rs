@@ -6,7 +6,7 @@ use web::url::encode;
 use wire::Str;
 use wire::messages::metadata_response::MetadataResponsePartition;
 
-use super::resource::Place;
+use super::resource::ClusterLinks;
 use super::topics::find;
 use crate::answer::json as answer;
 use crate::call::Call;
@@ -23,7 +23,7 @@ fn name(topic: &str, partition: i32) -> String {
     format!("/topic={topic}/partition={partition}")
 }
 
-fn partition(place: &Place, topic: &str, partition: &MetadataResponsePartition) -> Value {
+fn partition(place: &ClusterLinks, topic: &str, partition: &MetadataResponsePartition) -> Value {
     let index = partition.partition_index;
     let path = path(topic, index);
     let leader = partition.leader_id;
@@ -38,8 +38,8 @@ fn partition(place: &Place, topic: &str, partition: &MetadataResponsePartition) 
 }
 
 pub(super) async fn list(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
-    let topic = call.str(1);
+    let place = ClusterLinks::of(&call).await?;
+    let topic = Str::copy_from(call.argument(1));
     let mut partitions = find(&call, &topic).await?.partitions;
     partitions.sort_by_key(|partition| partition.partition_index);
     let data = partitions.iter().map(|found| partition(&place, &topic, found)).collect();
@@ -49,7 +49,7 @@ pub(super) async fn list(call: Call) -> Result<Response, Error> {
 
 /// The partition of a path.
 async fn one(call: &Call) -> Result<(Str, MetadataResponsePartition), Error> {
-    let (topic, index) = (call.str(1), call.number(2)?);
+    let (topic, index) = (Str::copy_from(call.argument(1)), call.number::<i32>(2)?);
     let mut partitions = find(call, &topic).await?.partitions.into_iter();
     let found = partitions.find(|partition| partition.partition_index == index);
     let missing = "This server does not host this topic-partition.";
@@ -57,13 +57,13 @@ async fn one(call: &Call) -> Result<(Str, MetadataResponsePartition), Error> {
 }
 
 pub(super) async fn get(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let (topic, found) = one(&call).await?;
     Ok(answer(&partition(&place, &topic, &found)))
 }
 
 pub(super) async fn offsets(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let (topic, found) = one(&call).await?;
     let index = found.partition_index;
     let (earliest, latest) = bounds(&call, &topic, index).await?;
@@ -92,7 +92,12 @@ pub(crate) async fn bounds(call: &Call, topic: &Str, index: i32) -> Result<(i64,
     Ok((at(-2).await?, at(-1).await?))
 }
 
-fn replica(place: &Place, topic: &str, of: &MetadataResponsePartition, broker: i32) -> Value {
+fn replica(
+    place: &ClusterLinks,
+    topic: &str,
+    of: &MetadataResponsePartition,
+    broker: i32,
+) -> Value {
     let index = of.partition_index;
     let path = format!("{}/replicas/{broker}", path(topic, index));
     let fields = json!({
@@ -107,7 +112,7 @@ fn replica(place: &Place, topic: &str, of: &MetadataResponsePartition, broker: i
 }
 
 pub(super) async fn replicas(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let (topic, found) = one(&call).await?;
     let brokers = found.replica_nodes.iter();
     let data = brokers.map(|broker| replica(&place, &topic, &found, *broker)).collect();
@@ -116,9 +121,9 @@ pub(super) async fn replicas(call: Call) -> Result<Response, Error> {
 }
 
 pub(super) async fn get_replica(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let (topic, found) = one(&call).await?;
-    let broker = call.number(3)?;
+    let broker = call.number::<i32>(3)?;
     match found.replica_nodes.contains(&broker) {
         true => Ok(answer(&replica(&place, &topic, &found, broker))),
         false => Err(Error::no_path()),
@@ -126,8 +131,8 @@ pub(super) async fn get_replica(call: Call) -> Result<Response, Error> {
 }
 
 pub(super) async fn of_broker(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
-    let broker = call.number(1)?;
+    let place = ClusterLinks::of(&call).await?;
+    let broker = call.number::<i32>(1)?;
     let mut data = Vec::new();
     for topic in call.proxy.admin().list_topics().await? {
         let name = topic.name.clone().unwrap_or_default();
@@ -140,7 +145,7 @@ pub(super) async fn of_broker(call: Call) -> Result<Response, Error> {
 
 /// Replicas that move: of one partition, of a topic, or of all.
 pub(super) async fn reassignments(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let (topic, index) = (call.argument(1), call.argument(2));
     let moving = call.proxy.admin().list_reassignments().await?;
     let wanted = moving.iter().filter(|((name, partition), _)| {

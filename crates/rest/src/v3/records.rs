@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use client::{Delivered, Delivery, ProducerRecord};
 use records::Header;
-use schema_client::{Format, Place, Wanted};
+use schema_client::{Format, SchemaSelector, SubjectVersion};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -63,22 +63,22 @@ struct NewData {
 pub(super) struct Sent {
     delivery: Delivery,
     timestamp: i64,
-    key: Option<Made>,
-    value: Option<Made>,
+    key: Option<Serialized>,
+    value: Option<Serialized>,
 }
 
 /// How a key or value was written.
 #[derive(Debug)]
-struct Made {
+struct Serialized {
     format: Format,
     schema_id: Option<i32>,
-    place: Option<Arc<Place>>,
+    place: Option<Arc<SubjectVersion>>,
     size: usize,
 }
 
 /// What is told of a record when it is stored.
 #[derive(Serialize)]
-pub(super) struct Told<'a> {
+pub(super) struct ProduceResponse<'a> {
     /// Names the record in a list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) id: Option<String>,
@@ -90,13 +90,13 @@ pub(super) struct Told<'a> {
     offset: Option<i64>,
     timestamp: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    key: Option<ToldData<'a>>,
+    key: Option<ProduceResponseData<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<ToldData<'a>>,
+    value: Option<ProduceResponseData<'a>>,
 }
 
 #[derive(Serialize)]
-struct ToldData<'a> {
+struct ProduceResponseData<'a> {
     r#type: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     subject: Option<&'a str>,
@@ -107,10 +107,10 @@ struct ToldData<'a> {
     size: usize,
 }
 
-impl Made {
-    fn told(&self) -> ToldData<'_> {
+impl Serialized {
+    fn told(&self) -> ProduceResponseData<'_> {
         let place = self.place.as_deref();
-        ToldData {
+        ProduceResponseData {
             r#type: self.format.name(),
             subject: place.map(|place| place.subject.as_str()),
             schema_id: self.schema_id,
@@ -125,7 +125,7 @@ async fn made(
     proxy: &Proxy,
     (topic, part): (&str, &str),
     data: Option<NewData>,
-) -> Result<(Option<Bytes>, Option<Made>), Error> {
+) -> Result<(Option<Bytes>, Option<Serialized>), Error> {
     let Some(new) = data else { return Ok((None, None)) };
     let unknown = |name: &String| {
         Error::bad_request(format!(
@@ -142,11 +142,11 @@ async fn made(
             (bytes.flatten(), format, None, None)
         }
         None if !names_schema && new.schema.is_none() && new.subject.is_none() => {
-            let what = "data needs a type, or a schema_id, schema_version or schema";
+            let what = "data requires a type, schema_id, schema_version or schema";
             return Err(Error::bad_request(what));
         }
         _ => {
-            let wanted = Wanted {
+            let wanted = SchemaSelector {
                 subject: new.subject,
                 subject_name_strategy: new.subject_name_strategy,
                 schema_id: new.schema_id,
@@ -160,7 +160,7 @@ async fn made(
         }
     };
     let size = bytes.as_ref().map_or(0, Bytes::len);
-    Ok((bytes, Some(Made { format, schema_id, place, size })))
+    Ok((bytes, Some(Serialized { format, schema_id, place, size })))
 }
 
 /// Sends a record; it keeps its place among those that are sent before and after.
@@ -173,7 +173,8 @@ pub(super) async fn send(proxy: &Proxy, topic: &Str, new: NewRecord) -> Result<S
     });
     let timestamp = match &new.timestamp {
         Some(text) => {
-            let invalid = || Error::bad_request(format!("timestamp {text} is not ISO 8601"));
+            let invalid =
+                || Error::bad_request(format!("timestamp {text} is not a valid ISO 8601 time"));
             time::read(text).ok_or_else(invalid)?
         }
         None => proxy.cluster().env().clock().wall_ms(),
@@ -196,10 +197,10 @@ impl Sent {
         self,
         cluster_id: &str,
         code: Option<u16>,
-        tell: impl FnOnce(Told<'_>) -> T,
+        tell: impl FnOnce(ProduceResponse<'_>) -> T,
     ) -> Result<T, Error> {
         let Delivered { topic, partition, offset } = self.delivery.settled().await?;
-        Ok(tell(Told {
+        Ok(tell(ProduceResponse {
             id: None,
             error_code: code,
             cluster_id,
@@ -207,8 +208,8 @@ impl Sent {
             partition_id: partition,
             offset,
             timestamp: time::write(self.timestamp),
-            key: self.key.as_ref().map(Made::told),
-            value: self.value.as_ref().map(Made::told),
+            key: self.key.as_ref().map(Serialized::told),
+            value: self.value.as_ref().map(Serialized::told),
         }))
     }
 }

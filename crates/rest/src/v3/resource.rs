@@ -6,12 +6,12 @@ use crate::call::Call;
 use crate::error::Error;
 
 /// Where the things of a cluster are shown.
-pub(super) struct Place {
+pub(super) struct ClusterLinks {
     base: String,
     pub(super) cluster_id: String,
 }
 
-impl Place {
+impl ClusterLinks {
     /// The cluster that a request names, which must be the one behind this proxy.
     pub(super) async fn of(call: &Call) -> Result<Self, Error> {
         let cluster_id = call.proxy.cluster_id().await?.to_owned();

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use web::api::{About, Route};
 
 use super::{acls, clusters, configs, groups, partitions, stream, topics};
-use crate::call::Action;
+use crate::call::{Action, with_wildcards};
 
 const FAILS: &[u16] = &[400, 401, 403, 404, 500];
 /// The codes of operations with a body; some create something.
@@ -12,7 +12,7 @@ const BODY_FAILS: &[u16] = &[201, 400, 401, 403, 404, 408, 413, 422, 500];
 
 /// An operation that answers with a thing or a list of things.
 const fn get(path: &'static str, action: Action, summary: &'static str) -> Route<Action> {
-    let about = About { summary, query: &[], takes: None, gives: "Thing", fails: FAILS };
+    let about = About { summary, query: &[], takes: None, gives: "Resource", fails: FAILS };
     Route { method: "GET", path, action, about }
 }
 
@@ -36,24 +36,24 @@ const fn with_body(
 macro_rules! settings {
     ($path:literal, $list:ident, $get:ident, $put:ident, $delete:ident, $alter:ident) => {
         [
-            get($path, |call| Box::pin(configs::$list(call)), "Settings"),
-            get(concat!($path, "/{name}"), |call| Box::pin(configs::$get(call)), "A setting"),
+            get($path, |call| Box::pin(configs::$list(call)), "List configs"),
+            get(concat!($path, "/{name}"), |call| Box::pin(configs::$get(call)), "Get a config"),
             with_body(
                 ("PUT", concat!($path, "/{name}")),
                 |call| Box::pin(configs::$put(call)),
-                "Changes a setting",
-                ("Value", ""),
+                "Update a config",
+                ("UpdateConfigRequest", ""),
             ),
             delete(
                 concat!($path, "/{name}"),
                 |call| Box::pin(configs::$delete(call)),
-                "Takes a setting back",
+                "Reset a config to its default",
             ),
             with_body(
                 ("POST", concat!($path, ":alter")),
                 |call| Box::pin(configs::$alter(call)),
-                "Changes several settings",
-                ("Changes", ""),
+                "Batch alter configs",
+                ("AlterConfigBatchRequest", ""),
             ),
         ]
     };
@@ -93,133 +93,137 @@ const OTHERS: &[Route<Action>] = &[
     with_body(
         ("POST", RECORDS),
         |call| Box::pin(stream::produce(call)),
-        "Writes a record, or as many as come",
-        ("Record", "Thing"),
+        "Produce a record, or a stream of records",
+        ("ProduceRequest", "Resource"),
     ),
     with_body(
         ("POST", "/v3/clusters/{cluster}/topics/{topic}/records:batch"),
         |call| Box::pin(stream::produce_list(call)),
-        "Writes a short list of records",
-        ("Records", "Thing"),
+        "Produce a batch of records",
+        ("ProduceBatchRequest", "Resource"),
     ),
-    get("/v3/clusters", |call| Box::pin(clusters::list(call)), "Clusters"),
-    get("/v3/clusters/{cluster}", |call| Box::pin(clusters::get(call)), "A cluster"),
-    get("/v3/clusters/{cluster}/brokers", |call| Box::pin(clusters::brokers(call)), "Brokers"),
+    get("/v3/clusters", |call| Box::pin(clusters::list(call)), "List clusters"),
+    get("/v3/clusters/{cluster}", |call| Box::pin(clusters::get(call)), "Get a cluster"),
+    get("/v3/clusters/{cluster}/brokers", |call| Box::pin(clusters::brokers(call)), "List brokers"),
     get(
         "/v3/clusters/{cluster}/brokers/{broker}",
         |call| Box::pin(clusters::get_broker(call)),
-        "A broker",
+        "Get a broker",
     ),
     get(
         "/v3/clusters/{cluster}/brokers/{broker}/partition-replicas",
         |call| Box::pin(partitions::of_broker(call)),
-        "The replicas of a broker",
+        "List a broker's replicas",
     ),
-    get(TOPICS, |call| Box::pin(topics::list(call)), "Topics"),
+    get(TOPICS, |call| Box::pin(topics::list(call)), "List topics"),
     with_body(
         ("POST", TOPICS),
         |call| Box::pin(topics::create(call)),
-        "Creates a topic",
-        ("Topic", "Thing"),
+        "Create a topic",
+        ("CreateTopicRequest", "Resource"),
     ),
     get(
         "/v3/clusters/{cluster}/topics/-/partitions/-/reassignment",
-        |call| Box::pin(partitions::reassignments(call.with_all(2))),
-        "Replicas that move",
+        |call| Box::pin(partitions::reassignments(with_wildcards(call, 2))),
+        "List all partition reassignments",
     ),
-    get(TOPIC, |call| Box::pin(topics::get(call)), "A topic"),
-    delete(TOPIC, |call| Box::pin(topics::delete(call)), "Deletes a topic"),
+    get(TOPIC, |call| Box::pin(topics::get(call)), "Get a topic"),
+    delete(TOPIC, |call| Box::pin(topics::delete(call)), "Delete a topic"),
     with_body(
         ("PATCH", TOPIC),
         |call| Box::pin(topics::grow(call)),
-        "Adds partitions",
-        ("Growth", "Thing"),
+        "Increase the partition count",
+        ("UpdatePartitionCountRequest", "Resource"),
     ),
     get(
         "/v3/clusters/{cluster}/topics/{topic}/partitions",
         |call| Box::pin(partitions::list(call)),
-        "Partitions",
+        "List a topic's partitions",
     ),
     get(
         "/v3/clusters/{cluster}/topics/{topic}/partitions/-/reassignment",
-        |call| Box::pin(partitions::reassignments(call.with_all(1))),
-        "Replicas of a topic that move",
+        |call| Box::pin(partitions::reassignments(with_wildcards(call, 1))),
+        "List a topic's partition reassignments",
     ),
     get(
         "/v3/clusters/{cluster}/topics/{topic}/partitions/{partition}",
         |call| Box::pin(partitions::get(call)),
-        "A partition",
+        "Get a partition",
     ),
     get(
         "/v3/clusters/{cluster}/topics/{topic}/partitions/{partition}/reassignment",
         |call| Box::pin(partitions::reassignments(call)),
-        "Replicas of a partition that move",
+        "Get a partition's reassignment",
     ),
     get(
         "/v3/clusters/{cluster}/topics/{topic}/partitions/{partition}/offset",
         |call| Box::pin(partitions::offsets(call)),
-        "The first and the next offset",
+        "Get a partition's earliest and latest offsets",
     ),
     get(
         "/v3/clusters/{cluster}/topics/{topic}/partitions/{partition}/replicas",
         |call| Box::pin(partitions::replicas(call)),
-        "Replicas",
+        "List a partition's replicas",
     ),
     get(
         "/v3/clusters/{cluster}/topics/{topic}/partitions/{partition}/replicas/{broker}",
         |call| Box::pin(partitions::get_replica(call)),
-        "A replica",
+        "Get a replica",
     ),
-    get("/v3/clusters/{cluster}/consumer-groups", |call| Box::pin(groups::list(call)), "Groups"),
+    get(
+        "/v3/clusters/{cluster}/consumer-groups",
+        |call| Box::pin(groups::list(call)),
+        "List consumer groups",
+    ),
     get(
         "/v3/clusters/{cluster}/consumer-groups/{group}",
         |call| Box::pin(groups::get(call)),
-        "A group",
+        "Get a consumer group",
     ),
     get(
         "/v3/clusters/{cluster}/consumer-groups/{group}/consumers",
         |call| Box::pin(groups::members(call)),
-        "The members of a group",
+        "List a group's consumers",
     ),
     get(
         "/v3/clusters/{cluster}/consumer-groups/{group}/consumers/{consumer}",
         |call| Box::pin(groups::get_member(call)),
-        "A member",
+        "Get a consumer",
     ),
     get(
         "/v3/clusters/{cluster}/consumer-groups/{group}/consumers/{consumer}/assignments",
         |call| Box::pin(groups::assignments(call)),
-        "The partitions of a member",
+        "List a consumer's assignments",
     ),
     get(
         "/v3/clusters/{cluster}/consumer-groups/{group}/lag-summary",
         |call| Box::pin(groups::lag_summary(call)),
-        "How far a group is behind",
+        "Get a consumer group's lag summary",
     ),
     get(
         "/v3/clusters/{cluster}/consumer-groups/{group}/lags",
         |call| Box::pin(groups::list_lags(call)),
-        "How far a group is behind in each partition",
+        "List a consumer group's lag by partition",
     ),
     get(
         "/v3/clusters/{cluster}/consumer-groups/{group}/lags/{topic}/partitions/{partition}",
         |call| Box::pin(groups::get_lag(call)),
-        "How far a group is behind in a partition",
+        "Get a consumer group's lag on a partition",
     ),
-    get(ACLS, |call| Box::pin(acls::list(call)), "Access rules"),
+    get(ACLS, |call| Box::pin(acls::list(call)), "List ACLs"),
     with_body(
         ("POST", ACLS),
         |call| Box::pin(acls::create(call)),
-        "Adds an access rule",
-        ("Rule", ""),
+        "Create an ACL",
+        ("CreateAclRequest", ""),
     ),
     with_body(
         ("POST", "/v3/clusters/{cluster}/acls:batch"),
         |call| Box::pin(acls::create_all(call)),
-        "Adds access rules",
-        ("Rules", ""),
+        "Batch create ACLs",
+        ("CreateAclBatchRequest", ""),
     ),
-    delete(ACLS, |call| Box::pin(acls::delete(call)), "Deletes access rules"),
+    delete(ACLS, |call| Box::pin(acls::delete(call)), "Delete ACLs"),
 ];
 
 const COUNT: usize = 15 + OTHERS.len();
@@ -254,14 +258,14 @@ pub(crate) fn schemas() -> Value {
             "required": ["error_code", "message"],
             "properties": {"error_code": {"type": "integer"}, "message": {"type": "string"}},
         },
-        "Thing": object(&[]),
-        "Value": {"type": "object", "properties": {"value": {"type": ["string", "null"]}}},
-        "Changes": object(&["data"]),
-        "Record": object(&[]),
-        "Records": object(&["entries"]),
-        "Topic": object(&["topic_name"]),
-        "Growth": object(&["partitions_count"]),
-        "Rule": object(&["resource_type", "resource_name", "pattern_type", "principal", "host", "operation", "permission"]),
-        "Rules": object(&["data"]),
+        "Resource": object(&[]),
+        "UpdateConfigRequest": {"type": "object", "properties": {"value": {"type": ["string", "null"]}}},
+        "AlterConfigBatchRequest": object(&["data"]),
+        "ProduceRequest": object(&[]),
+        "ProduceBatchRequest": object(&["entries"]),
+        "CreateTopicRequest": object(&["topic_name"]),
+        "UpdatePartitionCountRequest": object(&["partitions_count"]),
+        "CreateAclRequest": object(&["resource_type", "resource_name", "pattern_type", "principal", "host", "operation", "permission"]),
+        "CreateAclBatchRequest": object(&["data"]),
     })
 }

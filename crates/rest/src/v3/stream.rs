@@ -11,11 +11,11 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
-use web::{Pieces, RequestBody, Response};
+use web::{BodyStream, RequestBody, Response};
 use wire::Str;
 
-use super::records::{NewRecord, Sent, Told, send};
-use super::resource::Place;
+use super::records::{NewRecord, ProduceResponse, Sent, send};
+use super::resource::ClusterLinks;
 use crate::answer::JSON;
 use crate::call::Call;
 use crate::data::Splitter;
@@ -23,7 +23,7 @@ use crate::error::Error;
 use crate::proxy::Proxy;
 
 /// Records of one stream that are not answered yet.
-const UNANSWERED_MAX: usize = 1_000;
+const IN_FLIGHT_MAX: usize = 1_000;
 /// Bytes of one record as JSON.
 const RECORD_BYTES_MAX: usize = 64 << 20;
 /// Records in a list (`produce.batch.maximum.entries`).
@@ -42,8 +42,8 @@ async fn stored(sent: Sent, cluster_id: &str) -> Result<String, Error> {
 }
 
 pub(super) async fn produce(mut call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
-    let topic = call.str(1);
+    let place = ClusterLinks::of(&call).await?;
+    let topic = Str::copy_from(call.argument(1));
     if !call.is_stream {
         let bytes = call.bytes().await?;
         let mut records = serde_json::Deserializer::from_slice(&bytes).into_iter::<NewRecord>();
@@ -58,7 +58,7 @@ pub(super) async fn produce(mut call: Call) -> Result<Response, Error> {
         call.body = bytes.into();
     }
     let stream = Stream {
-        proxy: call.proxy,
+        proxy: call.context.proxy,
         topic,
         cluster_id: place.cluster_id.into(),
         body: call.body,
@@ -66,7 +66,7 @@ pub(super) async fn produce(mut call: Call) -> Result<Response, Error> {
         answers: VecDeque::new(),
         is_over: false,
     };
-    Ok(Response::new(200, JSON, Pieces::made_by(|sender| stream.run(sender))))
+    Ok(Response::new(200, JSON, BodyStream::made_by(|sender| stream.run(sender))))
 }
 
 /// An answer as JSON.
@@ -86,7 +86,7 @@ struct Stream {
 impl Stream {
     async fn run(mut self, sender: mpsc::Sender<Bytes>) {
         while !self.is_over || !self.answers.is_empty() {
-            let has_room = !self.is_over && self.answers.len() < UNANSWERED_MAX;
+            let has_room = !self.is_over && self.answers.len() < IN_FLIGHT_MAX;
             let first = self.answers.front_mut();
             let is_waiting = first.is_some();
             let told = async {
@@ -108,7 +108,7 @@ impl Stream {
                     Some(Err(error)) => self.end(Some(Error::bad_request(error.to_string()))),
                     None => {
                         let rest = std::mem::take(&mut self.splitter).finish();
-                        let cut_off = rest.map(|_| Error::bad_request("the last record is cut off"));
+                        let cut_off = rest.map(|_| Error::bad_request("the last record is incomplete"));
                         self.end(cut_off);
                     }
                 },
@@ -138,7 +138,7 @@ impl Stream {
             self.answers.push_back(told);
         }
         if self.splitter.waiting() > RECORD_BYTES_MAX {
-            let what = format!("a record has more than {RECORD_BYTES_MAX} bytes");
+            let what = format!("a record is larger than {RECORD_BYTES_MAX} bytes");
             self.end(Some(Error::new(413, what)));
         }
     }
@@ -170,18 +170,18 @@ struct List {
 
 /// A short list of records, each with an id of the client's.
 pub(super) async fn produce_list(mut call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
-    let topic = call.str(1);
+    let place = ClusterLinks::of(&call).await?;
+    let topic = Str::copy_from(call.argument(1));
     let List { entries } = call.json().await?;
     if entries.is_empty() || entries.len() > LIST_MAX {
-        let what = format!("a list has from 1 to {LIST_MAX} entries, not {}", entries.len());
+        let what = format!("a batch must have 1 to {LIST_MAX} entries, not {}", entries.len());
         return Err(Error::new(42208, what));
     }
     let mut ids: Vec<Option<&str>> = entries.iter().map(|entry| entry.id.as_deref()).collect();
     ids.sort_unstable();
     ids.dedup();
     if ids.len() != entries.len() || ids.contains(&None) {
-        return Err(Error::new(42208, "each entry of a list needs an id of its own"));
+        return Err(Error::new(42208, "each entry of a batch must have a unique id"));
     }
     let mut sent = Vec::new();
     for mut entry in entries {
@@ -192,7 +192,7 @@ pub(super) async fn produce_list(mut call: Call) -> Result<Response, Error> {
     for (id, sent) in sent {
         let told = match sent {
             Ok(sent) => {
-                let tell = |mut told: Told<'_>| {
+                let tell = |mut told: ProduceResponse<'_>| {
                     told.id = Some(id.clone());
                     json!(told)
                 };

@@ -13,7 +13,7 @@ use wire::messages::create_topics_request::{
 };
 use wire::messages::metadata_response::MetadataResponseTopic;
 
-use super::resource::Place;
+use super::resource::ClusterLinks;
 use crate::answer::{created, json as answer};
 use crate::call::Call;
 use crate::error::Error;
@@ -21,7 +21,7 @@ use crate::error::Error;
 /// How long brokers may take to create a topic.
 const TIMEOUT_MS: i32 = 30_000;
 
-fn topic(place: &Place, name: &str, counts: (usize, usize), is_internal: bool) -> Value {
+fn topic(place: &ClusterLinks, name: &str, counts: (usize, usize), is_internal: bool) -> Value {
     let path = format!("/topics/{}", encode(name));
     let (partitions, replicas) = counts;
     let fields = json!({
@@ -36,14 +36,14 @@ fn topic(place: &Place, name: &str, counts: (usize, usize), is_internal: bool) -
     place.one("Topic", &path, &format!("/topic={name}"), fields)
 }
 
-fn shown(place: &Place, found: &MetadataResponseTopic) -> Value {
+fn shown(place: &ClusterLinks, found: &MetadataResponseTopic) -> Value {
     let replicas = found.partitions.first().map_or(0, |first| first.replica_nodes.len());
     let name = found.name.as_deref().unwrap_or_default();
     topic(place, name, (found.partitions.len(), replicas), found.is_internal)
 }
 
 pub(super) async fn list(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let topics = call.proxy.admin().list_topics().await?;
     let data = topics.iter().map(|found| shown(&place, found)).collect();
     Ok(answer(&place.list("Topic", "/topics", data)))
@@ -58,8 +58,8 @@ pub(super) async fn find(call: &Call, name: &Str) -> Result<MetadataResponseTopi
 }
 
 pub(super) async fn get(call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
-    Ok(answer(&shown(&place, &find(&call, &call.str(1)).await?)))
+    let place = ClusterLinks::of(&call).await?;
+    Ok(answer(&shown(&place, &find(&call, &Str::copy_from(call.argument(1))).await?)))
 }
 
 #[derive(Deserialize)]
@@ -85,7 +85,7 @@ struct NewConfig {
 }
 
 pub(super) async fn create(mut call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let new: NewTopic = call.json().await?;
     let assigned = new.replicas_assignments.into_iter();
     let assignments: Vec<_> = assigned
@@ -124,8 +124,9 @@ pub(super) async fn create(mut call: Call) -> Result<Response, Error> {
 }
 
 pub(super) async fn delete(call: Call) -> Result<Response, Error> {
-    Place::of(&call).await?;
-    for (_, result) in call.proxy.admin().delete_topics(&[call.str(1)]).await? {
+    ClusterLinks::of(&call).await?;
+    for (_, result) in call.proxy.admin().delete_topics(&[Str::copy_from(call.argument(1))]).await?
+    {
         result?;
     }
     Ok(Response::empty())
@@ -137,9 +138,9 @@ struct Growth {
 }
 
 pub(super) async fn grow(mut call: Call) -> Result<Response, Error> {
-    let place = Place::of(&call).await?;
+    let place = ClusterLinks::of(&call).await?;
     let Growth { partitions_count } = call.json().await?;
-    let name = call.str(1);
+    let name = Str::copy_from(call.argument(1));
     call.proxy.admin().create_partitions(&name, partitions_count, None).await?;
     Ok(answer(&shown(&place, &find(&call, &name).await?)))
 }

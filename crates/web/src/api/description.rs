@@ -50,16 +50,16 @@ fn operation<A>(route: &Route<A>, media_type: &str) -> Value {
     let content = |name: &str| json!({media_type: {"schema": {"$ref": format!("#/components/schemas/{name}")}}});
     let mut responses = Map::new();
     if gives.is_empty() {
-        responses.insert("204".to_owned(), json!({"description": "done"}));
+        responses.insert("204".to_owned(), json!({"description": "Success"}));
     } else {
         let answer = json!({"description": gives, "content": content(gives)});
         responses.insert("200".to_owned(), answer);
     }
     for status in fails {
         let answer = match (*status < 400, gives) {
-            (true, "") => json!({"description": "done"}),
+            (true, "") => json!({"description": "Success"}),
             (true, gives) => json!({"description": gives, "content": content(gives)}),
-            (false, _) => json!({"description": "refused", "content": content("Error")}),
+            (false, _) => json!({"description": "Error", "content": content("Error")}),
         };
         responses.insert(status.to_string(), answer);
     }

@@ -8,7 +8,7 @@ use crate::call::Call;
 use crate::error::Error;
 
 /// Partitions whose producers are asked for.
-const ASKED_MAX: usize = 100;
+const DESCRIBED_MAX: usize = 100;
 const END: i64 = -1;
 
 /// Records that are there, but not shown until a transaction ends.
@@ -45,7 +45,7 @@ pub(super) async fn hidden(call: &Call, ranges: &Ranges) -> Result<Option<Hidden
     if held.is_empty() {
         return Ok(None);
     }
-    held.truncate(ASKED_MAX);
+    held.truncate(DESCRIBED_MAX);
     let producers = admin.describe_producers(&held, None).await?;
     let open = producers.into_iter().flat_map(|((_, partition), producers)| {
         let open = producers.into_iter().flatten();

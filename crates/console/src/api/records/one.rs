@@ -20,10 +20,10 @@ use crate::shown::Decoder;
 
 /// Bytes of a key or value that are shown; the rest can be downloaded.
 const SHOWN_BYTES: usize = 1 << 20;
-const PATIENCE: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often reading looks whether it has reached the end.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 const END: i64 = -1;
 
 /// Reads the record at an offset, or the next one if that is gone or was aborted.
@@ -55,18 +55,19 @@ pub(in crate::api) async fn read(
     let began = env.now();
     // Markers of transactions and aborted records move the position, but nothing comes of them.
     while consumer.position(&at).is_none_or(|position| position < end) {
-        if let Some(record) = consumer.poll(LOOK_EVERY).await?.into_iter().next() {
+        if let Some(record) = consumer.poll(POLL_TIMEOUT).await?.into_iter().next() {
             return Ok(Some(record));
         }
-        if env.now().saturating_duration_since(began) > PATIENCE {
-            return Err(Error::new(504, format!("{topic}-{partition} does not answer in time")));
+        if env.now().saturating_duration_since(began) > READ_TIMEOUT {
+            return Err(Error::new(504, format!("timed out reading {topic}-{partition}")));
         }
     }
     Ok(None)
 }
 
 async fn asked(call: &Call) -> Result<ConsumedRecord, Error> {
-    let (topic, partition, offset) = (call.str(0), call.number(1)?, call.number(2)?);
+    let (topic, partition, offset) =
+        (Str::copy_from(call.argument(0)), call.number(1)?, call.number(2)?);
     let found = read(&call.console, (&topic, partition), offset).await?;
     found.filter(|record| record.offset == offset).ok_or_else(|| {
         Error::not_found(format!("{topic}-{partition} has no record with offset {offset}"))
@@ -86,7 +87,7 @@ pub(crate) async fn download(call: Call) -> Result<Response, Error> {
     let bytes = match part {
         "key" => record.key,
         "value" => record.value,
-        _ => return Err(Error::not_found("a record has a key and a value")),
+        _ => return Err(Error::not_found("expected key or value")),
     };
     let bytes = bytes.ok_or_else(|| Error::not_found(format!("the record has no {part}")))?;
     let mut response = Response::new(200, "application/octet-stream", Bytes::from(bytes.to_vec()));

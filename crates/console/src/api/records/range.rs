@@ -26,7 +26,8 @@ impl From {
     pub(super) fn read(query: &Query) -> Result<Self, Error> {
         let at = || {
             let text = query.get("at").unwrap_or_default();
-            text.parse().map_err(|_| Error::bad_request(format!("at: '{text}' is not a number")))
+            text.parse()
+                .map_err(|_| Error::bad_request(format!("at: '{text}' is not a valid number")))
         };
         Ok(match query.get("from").unwrap_or("latest") {
             "earliest" => Self::Earliest,

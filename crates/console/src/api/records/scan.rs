@@ -7,7 +7,8 @@ use client::{ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, T
 use env::Instant;
 use serde_json::json;
 use tokio::sync::mpsc;
-use web::{Pieces, Response};
+use web::{BodyStream, Response};
+use wire::Str;
 
 use super::hidden::hidden;
 use super::range::{From, Ranges, ranges};
@@ -26,7 +27,7 @@ const SHOWN_BYTES: usize = 8 * 1024;
 /// How often progress is told.
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 /// How long nothing may come before the end is reached.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Records that the first step back reads, over all partitions; each further step reads more.
 const STEP: i64 = 5_000;
 const STEP_MAX: i64 = 1_000_000;
@@ -43,14 +44,14 @@ pub(crate) async fn stream(call: Call) -> Result<Response, Error> {
         (_, limit) => limit.unwrap_or(LIMIT).clamp(1, LIMIT_MAX),
     };
     let finder = Finder::new(call.query.get("search").unwrap_or_default());
-    let topic = call.str(0);
+    let topic = Str::copy_from(call.argument(0));
     let ranges = ranges(&call, &topic, call.query_number("partition")?, from).await?;
     let total = ranges.values().map(|(start, end)| end - start).sum::<i64>();
     // Brokers before 2.8 cannot tell; the records are shown all the same.
     let hidden = hidden(&call, &ranges).await.unwrap_or_default();
     let scan = Scan {
         began: call.cluster().env().now(),
-        console: call.console,
+        console: call.context.console,
         finder,
         limit,
         found: 0,
@@ -81,7 +82,7 @@ pub(crate) async fn stream(call: Call) -> Result<Response, Error> {
         // The reader may have gone.
         let _ = sender.send(last.into()).await;
     };
-    Ok(Response::new(200, "application/x-ndjson", Pieces::made_by(run)))
+    Ok(Response::new(200, "application/x-ndjson", BodyStream::made_by(run)))
 }
 
 /// Why a scan ends before its time.
@@ -217,7 +218,7 @@ impl Scan {
             let now = self.now();
             if !records.is_empty() {
                 moved = now;
-            } else if !is_live && now.saturating_duration_since(moved) > SILENCE_MAX {
+            } else if !is_live && now.saturating_duration_since(moved) > IDLE_TIMEOUT {
                 return Ok("silence");
             }
             if now.saturating_duration_since(live_since) >= LIVE_EVERY {
@@ -298,7 +299,7 @@ impl Scan {
             let records = consumer.poll(PROGRESS_EVERY).await?;
             if !records.is_empty() {
                 moved = self.now();
-            } else if self.now().saturating_duration_since(moved) > SILENCE_MAX {
+            } else if self.now().saturating_duration_since(moved) > IDLE_TIMEOUT {
                 break;
             }
             for record in &records {

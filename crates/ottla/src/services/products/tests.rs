@@ -11,11 +11,7 @@ use web::client::{Question, Reply, ask_over};
 use web::{Credentials, HeaderMap, Method, header};
 use wire::Str;
 
-use super::Running;
-use crate::services::connect_beside::{self, ConnectBeside};
-use crate::services::connect_loggers::ConnectLoggers;
-use crate::services::rest_proxy;
-use crate::services::schema_registry;
+use crate::services::embedded::Services;
 
 const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                      username=node password=\"of node\" user_node=\"of node\" \
@@ -36,9 +32,7 @@ const LIMIT: std::time::Duration = std::time::Duration::from_secs(60);
 struct World {
     env: Env,
     node: Node,
-    schemas: Running,
-    rest: Running,
-    connect: ConnectBeside,
+    services: Services,
     tls: Option<tls::Connector>,
 }
 
@@ -71,15 +65,19 @@ async fn start(env: Env, more: &[(&str, &str)], tls: Option<tls::Connector>) -> 
     };
     let node = Node::start(&env, options).await.expect("the node starts");
     let addresses = node.addresses();
-    let schemas = schema_registry::beside_broker(&env, &config, &addresses).await;
-    let rest = rest_proxy::beside_broker(&env, &config, &addresses, &schemas).await;
-    let loggers = ConnectLoggers::new(&Loggers::none());
-    let connect =
-        connect_beside::beside_broker(&env, &config, &addresses, (&schemas, loggers)).await;
-    World { env, node, schemas, rest, connect, tls }
+    let services = Services::start(&env, &config, &addresses, &Loggers::none()).await;
+    World { env, node, services, tls }
 }
 
 impl World {
+    fn urls(&self, name: &str) -> Vec<&str> {
+        self.services.urls().filter(|(it, _)| it.name == name).map(|(_, url)| url).collect()
+    }
+
+    fn port(&self, name: &str) -> u16 {
+        web::client::Target::parse(self.urls(name)[0]).expect("a URL").port
+    }
+
     async fn ask(
         &self,
         port: u16,
@@ -135,7 +133,7 @@ fn users_of_the_broker_log_in_and_have_their_own_rights() {
         allow(&admin, "alice", 4, "orders").await;
         allow(&admin, "alice", 3, "orders").await;
 
-        let schemas = world.schemas.addresses[0].port();
+        let schemas = world.port("schemas");
         let register = (Method::POST, "/subjects/orders-value/versions");
         let schema = r#"{"schema":"\"string\""}"#;
         let asked = world.ask(schemas, None, register.clone(), schema).await;
@@ -159,7 +157,7 @@ fn users_of_the_broker_log_in_and_have_their_own_rights() {
             assert_eq!(asked.0, 403, "{}", asked.1);
         }
 
-        let rest = world.rest.addresses[0].port();
+        let rest = world.port("rest");
         let node = Some("node:of node");
         let asked = world.ask(rest, node, (Method::GET, "/v3/clusters"), "").await;
         assert_eq!(asked.0, 200, "{}", asked.1);
@@ -187,7 +185,7 @@ fn who_may_alter_the_cluster_may_have_connectors() {
     let broker = sim.node("broker");
     sim.block_on(async {
         let world = start(broker.start(), &OF_USERS, None).await;
-        let port = world.connect.running.addresses[0].port();
+        let port = world.port("connect");
         let list = (Method::GET, "/connectors");
         let (alice, node) = (Some("alice:of alice"), Some("node:of node"));
         assert_eq!(world.ask(port, None, list.clone(), "").await.0, 401);
@@ -236,7 +234,7 @@ fn a_node_with_tls_only_serves_https() {
             |name: &str| (name == "ssl.truststore.certificates").then(|| certificate.clone());
         let tls = tls::Connector::new(tls::Settings::new(trust));
         let world = start(broker.start(), &settings, Some(tls)).await;
-        assert_eq!(world.schemas.urls, ["https://127.0.0.1:8081"]);
+        assert_eq!(world.urls("schemas"), ["https://127.0.0.1:8081"]);
         let schema = r#"{"schema":"\"string\""}"#;
         let register = (Method::POST, "/subjects/orders-value/versions");
         let asked = world.ask(8081, None, register, schema).await;
@@ -256,8 +254,8 @@ fn who_cannot_be_let_in_is_not_served() {
             ("authentication.method", "BASIC"),
         ];
         let world = start(broker.start(), &settings, None).await;
-        assert!(world.schemas.addresses.is_empty() && world.rest.addresses.is_empty());
-        assert!(world.connect.running.addresses.is_empty());
+        assert!(world.urls("schemas").is_empty() && world.urls("rest").is_empty());
+        assert!(world.urls("connect").is_empty());
     });
 }
 
@@ -343,12 +341,12 @@ fn a_topic_with_schemas_refuses_what_does_not_fit() {
 
         assert_eq!(produce(&cluster, b"\0\0\0\0\x01\x02b").await, (0, String::new(), vec![]));
         for (value, wrong) in [
-            (&b"plain text"[..], "the value has no id of a schema before it"),
-            (b"\0\0\0\0\x09\x02b", "the registry has no schema 9"),
-            (b"\0\0\0\0\x02\x02b", "schema 2 is not one of subject 'orders-value'"),
+            (&b"plain text"[..], "the value does not start with a schema ID"),
+            (b"\0\0\0\0\x09\x02b", "schema 9 is not in Schema Registry"),
+            (b"\0\0\0\0\x02\x02b", "schema 2 is not registered under subject 'orders-value'"),
             (
                 b"\0\0\0\0\x01\x08b",
-                "the value does not fit schema 1: at id: unexpected end of record: 4 bytes \
+                "the value does not match schema 1: at id: unexpected end of record: 4 bytes \
                  expected, 1 remaining",
             ),
         ] {
@@ -356,6 +354,6 @@ fn a_topic_with_schemas_refuses_what_does_not_fit() {
             assert_eq!((code, errors), (87, vec![format!("1 {wrong}")]));
             assert_eq!(message, format!("record 1 of the batch: {wrong}"));
         }
-        drop(world.schemas);
+        drop(world.services);
     });
 }

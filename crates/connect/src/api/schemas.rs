@@ -1,0 +1,85 @@
+//! The OpenAPI schemas that the routes name. Where Kafka Connect has a name for one, it is that.
+
+use serde_json::{Value, json};
+
+fn object(properties: Value) -> Value {
+    json!({"type": "object", "properties": properties})
+}
+
+fn list(items: Value) -> Value {
+    json!({"type": "array", "items": items})
+}
+
+fn map(values: Value) -> Value {
+    json!({"type": "object", "additionalProperties": values})
+}
+
+fn named(name: &str) -> Value {
+    json!({"$ref": format!("#/components/schemas/{name}")})
+}
+
+pub(super) fn all() -> Value {
+    let (text, integer) = (json!({"type": "string"}), json!({"type": "integer"}));
+    let any = json!({"type": "object"});
+    let task_id = object(json!({"connector": text, "task": integer}));
+    let state = object(json!({"state": text, "worker_id": text, "trace": text}));
+    let offset = object(json!({"partition": any, "offset": {"type": ["object", "null"]}}));
+    let step = object(json!({"name": text, "outcome": text, "detail": text}));
+    json!({
+        "ServerInfo": object(json!({"version": text, "commit": text, "kafka_cluster_id": text})),
+        "WorkerStatus": object(json!({"status": text, "message": text})),
+        "Metrics": {"type": "string", "description": "Prometheus text format"},
+        "Config": map(json!({"type": ["string", "null"]})),
+        "CreateConnectorRequest": {"type": "object", "required": ["name", "config"], "properties": {
+            "name": text,
+            "config": named("Config"),
+            "initial_state": {"type": "string", "enum": ["RUNNING", "PAUSED", "STOPPED"]},
+        }},
+        "ConnectorList": {"oneOf": [
+            list(text.clone()),
+            map(object(json!({"info": named("ConnectorInfo"), "status": named("ConnectorStateInfo")}))),
+        ]},
+        "ConnectorInfo": object(json!({
+            "name": text, "config": named("Config"), "tasks": list(task_id.clone()), "type": text,
+        })),
+        "ConnectorStateInfo": object(json!({
+            "name": text, "connector": state, "tasks": list(named("TaskState")), "type": text,
+        })),
+        "TaskState": {"allOf": [object(json!({"id": integer})), state]},
+        "TaskInfoList": list(object(json!({"id": task_id, "config": named("Config")}))),
+        "TaskConfigList": list(named("Config")),
+        "ActiveTopics": map(object(json!({"topics": list(text.clone())}))),
+        "ConnectorOffsets": object(json!({"offsets": list(offset)})),
+        "LoggerLevel": object(json!({"level": text, "last_modified": {"type": ["integer", "null"]}})),
+        "LoggerLevels": map(named("LoggerLevel")),
+        "LoggerNames": list(text.clone()),
+        "PluginInfoList": list(object(json!({"class": text, "type": text, "version": text}))),
+        "ConfigKeyInfoList": list(object(json!({"name": text, "type": text, "documentation": text}))),
+        "ConfigInfos": object(json!({
+            "name": text, "error_count": integer, "groups": list(text.clone()),
+            "configs": list(object(json!({"definition": any, "value": any}))),
+        })),
+        "ConnectorTest": object(json!({
+            "passed": {"type": "boolean"}, "steps": list(step),
+            "samples": list(object(json!({"topic": text, "key": text, "value": text}))),
+        })),
+        "Message": object(json!({"message": text})),
+        "Error": object(json!({"error_code": integer, "message": text})),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::api::routes::ROUTES;
+
+    #[test]
+    fn every_schema_that_a_route_names_is_defined() {
+        let all = super::all();
+        let names = ROUTES
+            .iter()
+            .flat_map(|route| route.about.takes.into_iter().chain([route.about.gives]));
+        for name in names.filter(|name| !name.is_empty()) {
+            assert!(all[name].is_object(), "{name}");
+        }
+    }
+}

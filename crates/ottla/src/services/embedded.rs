@@ -1,0 +1,88 @@
+//! The services that run inside a broker's process: one list, started and stopped in its order.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use broker::Loggers;
+use client::BoxFuture;
+use config::ServerConfig;
+use env::Env;
+use node::StartError;
+
+use crate::services::products::{Running, log_start_failure};
+use crate::services::{connect_beside, console, rest_proxy, schema_registry};
+
+/// Schema Registry is first, because the others are given its address.
+const SERVICES: [Service; 4] =
+    [schema_registry::SERVICE, rest_proxy::SERVICE, console::SERVICE, connect_beside::SERVICE];
+
+/// An HTTP service that a broker can host.
+#[derive(Clone, Copy)]
+pub(crate) struct Service {
+    /// Its name in the start line, which programs parse.
+    pub(crate) name: &'static str,
+    /// Its name in messages.
+    pub(crate) title: &'static str,
+    /// The setting with its listeners.
+    pub(crate) setting: &'static str,
+    /// The value of that setting. Without listeners the service is disabled.
+    pub(crate) listeners: fn(&ServerConfig) -> &[String],
+    pub(crate) start: Start,
+}
+
+/// Starts a service. What it has put into the [`Running`] keeps running even if it fails.
+type Start = for<'a> fn(Host<'a>, &'a mut Running) -> BoxFuture<'a, Result<(), StartError>>;
+
+/// The node that hosts a service.
+#[derive(Clone, Copy)]
+pub(crate) struct Host<'a> {
+    pub(crate) env: &'a Env,
+    pub(crate) config: &'a ServerConfig,
+    /// The node's Kafka listeners, by name.
+    pub(crate) addresses: &'a [(String, SocketAddr)],
+    pub(crate) loggers: &'a Arc<Loggers>,
+    /// The node's Schema Registry. It has no addresses if it does not run.
+    pub(crate) schemas: &'a Running,
+}
+
+/// The services of a node. Dropping this closes their listeners.
+pub(crate) struct Services(Vec<(Service, Running)>);
+
+impl Services {
+    /// Starts every enabled service. One that fails is logged, and the node keeps running.
+    pub(crate) async fn start(
+        env: &Env,
+        config: &ServerConfig,
+        addresses: &[(String, SocketAddr)],
+        loggers: &Arc<Loggers>,
+    ) -> Self {
+        let mut started: Vec<(Service, Running)> = Vec::new();
+        let none = Running::default();
+        for service in SERVICES {
+            let mut running = Running::default();
+            if config.node.process_roles.broker && !(service.listeners)(config).is_empty() {
+                let schemas = started.first().map_or(&none, |(_, schemas)| schemas);
+                let host = Host { env, config, addresses, loggers, schemas };
+                if let Err(error) = (service.start)(host, &mut running).await {
+                    log_start_failure(config, &service, &error);
+                }
+            }
+            started.push((service, running));
+        }
+        Self(started)
+    }
+
+    /// Returns each URL that is served, with its service.
+    pub(crate) fn urls(&self) -> impl Iterator<Item = (&Service, &str)> {
+        self.0.iter().flat_map(|(service, running)| {
+            running.urls.iter().map(move |url| (service, url.as_str()))
+        })
+    }
+
+    /// Stops the services one after the other.
+    pub(crate) async fn stop(self) {
+        for (_, running) in self.0 {
+            running.stop().await;
+        }
+    }
+}
