@@ -2,13 +2,12 @@
 //! answers of Apache Kafka that the tests of `config` use.
 
 use std::fs;
-use std::path::Path;
 
 const VALUES: &str = include_str!("../../crates/config/tests/kafka/values.txt");
 const STARTS: &str = include_str!("../../crates/config/tests/kafka/starts.txt");
 
-fn main() -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/config_server");
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let folder = crate::fuzz_directory().join("corpus/config_server");
     fs::create_dir_all(&folder)?;
     let single = VALUES.lines().filter_map(|line| {
         let (_, setting) = line.split_once(' ')?;

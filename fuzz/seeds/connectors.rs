@@ -2,10 +2,9 @@
 //! an answer of Cassandra.
 
 use std::fs;
-use std::path::Path;
 
-fn main() -> std::io::Result<()> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let root = crate::fuzz_directory();
     let folder = root.join("corpus/connector_protocols");
     fs::create_dir_all(&folder)?;
     let messages = fs::read_to_string(root.join("../crates/connector-syslog/src/messages.txt"))?;

@@ -2,7 +2,6 @@
 //! and records of other group types.
 
 use std::fs;
-use std::path::Path;
 
 use bytes::Bytes;
 use coordinator::StoredRecord;
@@ -16,8 +15,8 @@ const MARKER: u8 = 2;
 const COMMITS: u8 = 4;
 const COMMITTED: u8 = 8;
 
-fn main() -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/group_load");
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let folder = crate::fuzz_directory().join("corpus/group_load");
     fs::create_dir_all(&folder)?;
     let offset = entry(COMMITTED, &offset(Some(5)));
     let pending = entry(TRANSACTIONAL, &self::offset(Some(6)));

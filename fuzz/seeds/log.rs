@@ -2,13 +2,12 @@
 //! directory with two segments, an aborted transaction, an idempotent producer and checkpoints.
 
 use std::fs;
-use std::path::Path;
 
 use log::{MetaProperties, TopicPartition, checkpoint, clean_shutdown, partition_metadata};
 use records::BatchBuilder;
 use wire::Uuid;
 
-fn main() -> std::io::Result<()> {
+pub(crate) fn write_corpus() -> std::io::Result<()> {
     let topic = TopicPartition::new("t", 0);
     let offsets = checkpoint::encode_offsets([(&topic, 4)].into_iter());
     let epochs = checkpoint::encode_leader_epochs([(0, 0), (2, 5)].into_iter());
@@ -75,7 +74,7 @@ fn directory(files: &[(u8, &[u8])]) -> Vec<u8> {
 }
 
 fn write(target: &str, name: &str, seed: &[u8]) -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
+    let folder = crate::fuzz_directory().join("corpus").join(target);
     fs::create_dir_all(&folder)?;
     fs::write(folder.join(name), seed)
 }

@@ -2,10 +2,9 @@
 //! formatted and used. The tests of `quorum-node` have them in hexadecimal form.
 
 use std::fs;
-use std::path::Path;
 
-fn main() -> std::io::Result<()> {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/quorum-node/tests/golden");
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let golden = crate::fuzz_directory().join("../crates/quorum-node/tests/golden");
     for entry in fs::read_dir(golden)? {
         let path = entry?.path();
         if path.extension().is_none_or(|extension| extension != "hex") {
@@ -37,7 +36,7 @@ fn bytes(hexadecimal: &str) -> Vec<u8> {
 }
 
 fn write(target: &str, name: &str, seed: &[u8]) -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
+    let folder = crate::fuzz_directory().join("corpus").join(target);
     fs::create_dir_all(&folder)?;
     fs::write(folder.join(name), seed)
 }

@@ -2,12 +2,11 @@
 //! streams, and a produced batch for each codec.
 
 use std::fs;
-use std::path::Path;
 
 use records::{BatchBuilder, Compression, Record};
 
-fn main() -> std::io::Result<()> {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/records/tests/golden");
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let golden = crate::fuzz_directory().join("../crates/records/tests/golden");
     for entry in fs::read_dir(golden)? {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "hex") {
@@ -44,7 +43,7 @@ fn bytes(hexadecimal: &str) -> Vec<u8> {
 }
 
 fn write(target: &str, name: &str, seed: &[u8]) -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
+    let folder = crate::fuzz_directory().join("corpus").join(target);
     fs::create_dir_all(&folder)?;
     fs::write(folder.join(name), seed)
 }

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-fn main() -> std::io::Result<()> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let root = crate::fuzz_directory();
     let folder = root.join("corpus/schema_avro");
     fs::create_dir_all(&folder)?;
     let tables = root.join("../crates/schema/tests/avro");

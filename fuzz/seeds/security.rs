@@ -1,7 +1,5 @@
 //! Writes a corpus for `security_login`: a valid input of each kind.
 
-use std::path::Path;
-
 const INPUTS: &[(&str, &[u8])] = &[
     ("keys", b"\x00{\"keys\":[{\"kty\":\"OKP\",\"crv\":\"Ed25519\",\"kid\":\"1\",\"x\":\"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo\"}]}\0eyJhbGciOiJFZERTQSIsImtpZCI6IjEifQ.eyJzdWIiOiJhZGEiLCJpYXQiOjEsImV4cCI6OTk5OTk5OX0.AAAA"),
     ("line", b"\x01a.B required username=\"ada\" password='it is' /* note */ tokenauth=true;"),
@@ -11,8 +9,8 @@ const INPUTS: &[(&str, &[u8])] = &[
     ("bearer", b"\x05n,,\x01auth=Bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJhZGEiLCJpYXQiOjEsImV4cCI6OTk5OTk5OX0.\x01a=b\x01\x01\0\x01"),
 ];
 
-fn main() -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/security_login");
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let folder = crate::fuzz_directory().join("corpus/security_login");
     std::fs::create_dir_all(&folder)?;
     INPUTS.iter().try_for_each(|(name, input)| std::fs::write(folder.join(name), input))
 }

@@ -1,15 +1,14 @@
 //! Writes a corpus for the `share_load` target: logs with snapshots, updates and tombstones.
 
 use std::fs;
-use std::path::Path;
 
 use coordinator::StoredRecord;
 use share::coordinator::{Record, Snapshot, Stored, Update};
 use share::{ShareKey, StateBatch};
 use wire::{Str, Uuid};
 
-fn main() -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/share_load");
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let folder = crate::fuzz_directory().join("corpus/share_load");
     fs::create_dir_all(&folder)?;
     let batch = |first_offset, last_offset| StateBatch {
         first_offset,

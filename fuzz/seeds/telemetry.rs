@@ -2,7 +2,6 @@
 //! each type.
 
 use std::fs;
-use std::path::Path;
 
 fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
     let length = u8::try_from(bytes.len()).expect("a short field");
@@ -14,8 +13,8 @@ fn fixed(number: u8, value: u8) -> Vec<u8> {
     vec![number << 3 | 1, value, 0, 0, 0, 0, 0, 0, 0x40]
 }
 
-fn main() -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/telemetry_otlp");
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let folder = crate::fuzz_directory().join("corpus/telemetry_otlp");
     fs::create_dir_all(&folder)?;
     let values = [
         field(1, b"text"),

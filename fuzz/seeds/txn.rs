@@ -2,15 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
 use std::sync::Arc;
 
 use coordinator::StoredRecord;
 use txn::{Record, Status, TopicPartition, Transaction, TransactionVersion};
 use wire::Str;
 
-fn main() -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/txn_load");
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let folder = crate::fuzz_directory().join("corpus/txn_load");
     fs::create_dir_all(&folder)?;
     let gone = entry(&record("x", None));
     for (name, status) in [

@@ -1,10 +1,9 @@
 //! Writes a corpus for `web_request` from the requests that the tests of the HTTP interfaces send.
 
 use std::fs;
-use std::path::Path;
 
-fn main() -> std::io::Result<()> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+pub(crate) fn write_corpus() -> std::io::Result<()> {
+    let root = crate::fuzz_directory();
     let folder = root.join("corpus/web_request");
     fs::create_dir_all(&folder)?;
     for tests in ["rest", "schemas"] {

@@ -8,7 +8,6 @@ mod fill;
 mod generated;
 
 use std::fs;
-use std::path::Path;
 
 use bytes::Bytes;
 use fill::{Case, MODES};
@@ -17,7 +16,7 @@ use wire::stored::share::ShareRecord;
 use wire::stored::txn::TransactionRecord;
 use wire::{ApiKey, RequestHeader, Writer};
 
-fn main() -> std::io::Result<()> {
+pub(crate) fn write_corpus() -> std::io::Result<()> {
     for case in generated::CASES {
         for version in case.versions() {
             for mode in MODES {
@@ -34,7 +33,7 @@ fn main() -> std::io::Result<()> {
 }
 
 fn write(target: &str, name: &str, seed: &[u8]) -> std::io::Result<()> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
+    let folder = crate::fuzz_directory().join("corpus").join(target);
     fs::create_dir_all(&folder)?;
     fs::write(folder.join(name), seed)
 }

@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
         let at = arguments.iter().position(|argument| argument == name)?;
         arguments.get(at + 1).map(String::as_str)
     };
-    let address = |name| argument(name).ok_or_else(|| format!("want {name} HOST:PORT"));
+    let address = |name| argument(name).ok_or_else(|| format!("missing argument {name} HOST:PORT"));
     let sides = [address("--apache")?.parse()?, address("--ottla")?.parse()?].map(Side::new);
     let folder = workspace::root().join("interop/answers");
     let apis = codegen::apis()?;
@@ -202,10 +202,10 @@ impl Run<'_> {
         let open: usize = self.found.values().flat_map(BTreeMap::values).map(Vec::len).sum();
         let (requests, deliberate) = (self.requests, self.deliberate);
         println!(
-            "{}: {requests} requests to both; {open} answers differ, {deliberate} more for a reason",
+            "{}: {requests} requests to both; {open} responses differ, and {deliberate} more deliberately",
             self.part.name
         );
-        if open == 0 { Ok(()) } else { Err("answers differ".into()) }
+        if open == 0 { Ok(()) } else { Err("responses differ".into()) }
     }
 }
 

@@ -1,17 +1,20 @@
-//! `ci [--quick]`: runs all checks that a change must pass, the fastest first. `--quick` leaves out
-//! fuzzing and foreign clients.
+//! `ci [--quick | --full] [--only NAME,...] [--list]`: runs every check that a change must pass, the
+//! fastest first. `--quick` leaves out fuzzing and everything that needs other software; `--full`
+//! adds every interop suite that this host can run. `check` runs only the steps that compile nothing.
 //!
 //! The last line is `N passed, N failed`. It counts each test, and each other step.
 
+mod requirements;
+mod steps;
+
+use std::error::Error;
 use std::io::{BufRead, BufReader};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use crate::workspace;
-use crate::{CHORES, Outcome};
-
-/// The seconds for each fuzz target: enough to run all seeds and try some new inputs.
-const FUZZ_SECONDS: &str = "5";
+use self::steps::{Action, STEPS, Step, Tier};
+use crate::{Outcome, workspace};
 
 /// The numbers of tests and steps that passed and failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,19 +23,89 @@ struct Count {
     failed: usize,
 }
 
+#[derive(Debug, PartialEq, Eq)]
+struct Options {
+    tier: Tier,
+    only: Vec<String>,
+    list: bool,
+}
+
+impl Options {
+    fn parse(arguments: &[String]) -> Result<Self, String> {
+        let mut options = Self { tier: Tier::Default, only: Vec::new(), list: false };
+        let mut arguments = arguments.iter();
+        while let Some(argument) = arguments.next() {
+            match argument.as_str() {
+                "--quick" => options.tier = Tier::Quick,
+                "--full" => options.tier = Tier::Full,
+                "--list" => options.list = true,
+                "--only" => {
+                    let names = arguments.next().ok_or("--only needs the name of a step")?;
+                    options.only.extend(names.split(',').map(str::to_owned));
+                }
+                other => return Err(format!("unexpected argument {other}")),
+            }
+        }
+        match options.only.iter().find(|name| STEPS.iter().all(|step| step.name != *name)) {
+            Some(name) => Err(format!("unknown step {name}: see `cargo xtask ci --full --list`")),
+            None => Ok(options),
+        }
+    }
+
+    fn selects(&self, step: &Step) -> bool {
+        if self.only.is_empty() {
+            step.tier <= self.tier
+        } else {
+            self.only.iter().any(|name| name == step.name)
+        }
+    }
+}
+
 pub(crate) fn run(arguments: &[String]) -> Outcome {
-    let quick = match arguments {
-        [] => false,
-        [only] if only == "--quick" => true,
-        other => return Err(format!("unexpected {}", other.join(" ")).into()),
-    };
+    let options = Options::parse(arguments)?;
+    if options.list {
+        list(&options);
+        return Ok(());
+    }
+    run_steps(&options)
+}
+
+pub(crate) fn check(arguments: &[String]) -> Outcome {
+    if let Some(argument) = arguments.first() {
+        return Err(format!("unexpected argument {argument}").into());
+    }
+    run_steps(&Options { tier: Tier::Check, only: Vec::new(), list: false })
+}
+
+fn list(options: &Options) {
+    for step in STEPS.iter().filter(|step| options.selects(step)) {
+        let reason = step.obstacle().map(|reason| format!("  (cannot run: {reason})"));
+        println!("{:<20} {}{}", step.name, step.action, reason.unwrap_or_default());
+    }
+}
+
+fn run_steps(options: &Options) -> Outcome {
+    let xtask = std::env::current_exe()?;
     let started = Instant::now();
     let mut total = Count::default();
-    let mut failed = Vec::new();
-    for (name, step) in steps(quick) {
+    let (mut failed, mut skipped) = (Vec::new(), Vec::new());
+    for step in STEPS.iter().filter(|step| options.selects(step)) {
+        let name = step.name;
         println!("\n== {name}");
         let begun = Instant::now();
-        let count = run_step(&step)?;
+        let count = match step.obstacle() {
+            None => run_step(command(&step.action, &xtask))?,
+            // Only the optional suites may be skipped, and only if they were not requested by name.
+            Some(reason) if step.tier == Tier::Full && options.only.is_empty() => {
+                println!("== {name}: not run: {reason}");
+                skipped.push((name, reason));
+                continue;
+            }
+            Some(reason) => {
+                println!("cannot run: {reason}");
+                Count { passed: 0, failed: 1 }
+            }
+        };
         let outcome = if count.failed == 0 { "ok" } else { "FAILED" };
         println!("== {name}: {outcome} ({} s)", begun.elapsed().as_secs());
         total.passed += count.passed;
@@ -41,7 +114,10 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
             failed.push(name);
         }
     }
-    println!("\n== all of it: {} s", started.elapsed().as_secs());
+    println!("\n== total: {} s", started.elapsed().as_secs());
+    for (name, reason) in skipped {
+        println!("== not run: {name}: {reason}");
+    }
     if !failed.is_empty() {
         println!("== failed: {}", failed.join(", "));
     }
@@ -53,47 +129,23 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     Ok(())
 }
 
-/// Returns the steps by name, each with its arguments for cargo.
-fn steps(quick: bool) -> Vec<(&'static str, Vec<&'static str>)> {
-    let xtask =
-        |chore: &[&'static str]| [&["run", "--quiet", "--package", "xtask", "--"], chore].concat();
-    let mut steps = vec![
-        ("format", vec!["fmt", "--all", "--check"]),
-        ("format of fuzz", vec!["fmt", "--manifest-path", "fuzz/Cargo.toml", "--check"]),
-        ("layers", xtask(&["check-layers"])),
-        ("tidy", xtask(&["tidy"])),
-        ("generated code", xtask(&["codegen", "--check"])),
-        ("generated documents", xtask(&["docs", "--check"])),
-        (
-            "lints",
-            vec!["clippy", "--quiet", "--workspace", "--all-targets", "--", "-D", "warnings"],
-        ),
-        ("tests", vec!["test", "--workspace", "--no-fail-fast"]),
-    ];
-    if !quick {
-        steps.push(("fuzzing", xtask(&["fuzz", "--seconds", FUZZ_SECONDS, "--seed", "1"])));
-        if CHORES.iter().any(|chore| chore.name == "interop") {
-            steps.push(("foreign clients", xtask(&["interop", "--quick"])));
-            steps.push(("page of the console", xtask(&["web", "--check"])));
-            steps.push(("console", xtask(&["interop", "--console", "ottla"])));
-        }
-    }
-    steps
+fn command(action: &Action, xtask: &Path) -> Command {
+    let (mut command, arguments) = match action {
+        Action::Cargo(arguments) => (workspace::cargo(), arguments),
+        Action::Xtask(arguments) => (Command::new(xtask), arguments),
+    };
+    command.args(arguments.split(' ')).current_dir(workspace::root());
+    command
 }
 
 /// Runs one step and shows its output. A step without tests counts as one.
-fn run_step(arguments: &[&str]) -> Result<Count, Box<dyn std::error::Error>> {
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let mut child = Command::new(cargo)
-        .args(arguments)
-        .current_dir(workspace::root())
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .spawn()?;
+fn run_step(mut command: Command) -> Result<Count, Box<dyn Error>> {
+    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
     let mut tests = Count::default();
     if let Some(output) = child.stdout.take() {
-        for line in BufReader::new(output).lines() {
+        for line in BufReader::new(output).split(b'\n') {
             let line = line?;
+            let line = String::from_utf8_lossy(&line);
             let count = test_result(&line).unwrap_or_default();
             tests.passed += count.passed;
             tests.failed += count.failed;
@@ -140,5 +192,21 @@ mod tests {
         let line = "test result: FAILED. 3 passed; 1 failed; 0 ignored; 0 measured; 7 filtered out";
         assert_eq!(test_result(line), Some(Count { passed: 3, failed: 1 }));
         assert_eq!(test_result("test a ... ok"), None);
+    }
+
+    fn selected(arguments: &str) -> Result<Vec<&'static str>, String> {
+        let arguments: Vec<String> = arguments.split_whitespace().map(str::to_owned).collect();
+        let options = Options::parse(&arguments)?;
+        Ok(STEPS.iter().filter(|step| options.selects(step)).map(|step| step.name).collect())
+    }
+
+    #[test]
+    fn options_select_steps() {
+        let has = |arguments, name| selected(arguments).unwrap().contains(&name);
+        assert!(has("--quick", "tests") && !has("--quick", "postgres"));
+        assert!(has("", "postgres") && !has("", "cdc"));
+        assert_eq!(selected("--full").unwrap().len(), STEPS.len());
+        assert_eq!(selected("--only cdc,tidy").unwrap(), ["tidy", "cdc"]);
+        assert!(selected("--only cdx").unwrap_err().contains("cdx"));
     }
 }

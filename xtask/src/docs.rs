@@ -1,4 +1,5 @@
-//! `docs`: generates the reference pages from the same tables that the code uses.
+//! `docs [--check] [--no-build]`: generates the reference pages from the same tables that the code
+//! uses. `--no-build` leaves out the two pages that the `ottla` binary prints.
 
 mod compat;
 mod config;
@@ -8,41 +9,52 @@ mod tools;
 
 use std::error::Error;
 use std::fs;
-use std::path::PathBuf;
 
 use crate::Outcome;
 use crate::workspace;
 
-/// Returns the generated documents: their paths from the root, and their text.
-fn documents() -> Result<Vec<(PathBuf, String)>, Box<dyn Error>> {
-    Ok(vec![
-        (PathBuf::from("docs/reference/config.md"), config::reference()),
-        (PathBuf::from("docs/reference/connectors.md"), tools::reference("--connectors")?),
-        (PathBuf::from("docs/reference/errors.md"), errors::reference()),
-        (PathBuf::from("docs/reference/metrics.md"), metrics::reference()),
-        (PathBuf::from("docs/reference/tools.md"), tools::reference("--markdown")?),
-        (PathBuf::from("COMPAT.md"), compat::document(&workspace::root())?),
-    ])
+pub(crate) fn run(arguments: &[String]) -> Outcome {
+    if let Some(other) = arguments.iter().find(|it| *it != "--check" && *it != "--no-build") {
+        return Err(format!("unexpected argument {other}").into());
+    }
+    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
+    let documents = documents(!has("--no-build"))?;
+    if has("--check") { check(documents) } else { write(documents) }
 }
 
-/// Writes the documents.
-pub(crate) fn write() -> Outcome {
-    for (path, text) in documents()? {
-        let full = workspace::root().join(&path);
-        if let Some(folder) = full.parent() {
-            fs::create_dir_all(folder)?;
+/// Generated documents: their paths from the root, and their text.
+type Documents = Vec<(&'static str, String)>;
+
+fn documents(with_binary: bool) -> Result<Documents, Box<dyn Error>> {
+    let mut documents = vec![
+        ("docs/reference/config.md", config::reference()),
+        ("docs/reference/errors.md", errors::reference()),
+        ("docs/reference/metrics.md", metrics::reference()),
+        ("COMPAT.md", compat::document(&workspace::root())?),
+    ];
+    if with_binary {
+        documents.push(("docs/reference/connectors.md", tools::reference("--connectors")?));
+        documents.push(("docs/reference/tools.md", tools::reference("--markdown")?));
+    }
+    Ok(documents)
+}
+
+fn write(documents: Documents) -> Outcome {
+    for (path, text) in documents {
+        let full = workspace::root().join(path);
+        if let Some(directory) = full.parent() {
+            fs::create_dir_all(directory)?;
         }
         fs::write(full, text)?;
-        println!("docs: wrote {}", path.display());
+        println!("docs: wrote {path}");
     }
     Ok(())
 }
 
 /// Fails if a document in the repository is out of date.
-pub(crate) fn check() -> Outcome {
-    for (path, text) in documents()? {
-        if fs::read_to_string(workspace::root().join(&path)).ok() != Some(text) {
-            let path = path.display();
+fn check(documents: Documents) -> Outcome {
+    for (path, text) in documents {
+        if fs::read_to_string(workspace::root().join(path)).ok() != Some(text) {
             return Err(format!("{path} is not up to date: run `cargo xtask docs`").into());
         }
     }

@@ -1,9 +1,9 @@
-//! `fuzz [TARGET]... [--seconds N] [--seed S]`: runs fuzz targets, each for N seconds (10 by
-//! default). With a seed, two runs try the same inputs.
+//! `fuzz [TARGET]... [--seconds N] [--seed S] [--quick]`: runs fuzz targets, each for N seconds (10
+//! by default). With a seed, two runs try the same inputs. `--quick` optimizes less, for runs that
+//! are shorter than the build.
 //!
 //! It builds the targets with coverage instrumentation, like `cargo fuzz`, but with the stable
-//! toolchain and without installing that tool. The first inputs are the valid ones that the seed
-//! programs write.
+//! toolchain and without installing that tool. The package `fuzz-seeds` writes the initial corpus.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -24,35 +24,29 @@ const INSTRUMENTATION: &str = "--cfg fuzzing -Cpasses=sancov-module \
 /// exceeds it.
 const MEMORY_MIB: u32 = 2048;
 
-/// The targets and seed programs of the fuzz workspace.
-struct Programs {
-    targets: Vec<String>,
-    seeds: Vec<String>,
-}
-
 pub(crate) fn run(arguments: &[String]) -> Outcome {
-    let Arguments { wanted, seconds, seed } = parse(arguments)?;
+    let Arguments { wanted, seconds, seed, quick } = parse(arguments)?;
     let folder = workspace::root().join("fuzz");
-    let programs = programs(&folder)?;
-    if let Some(unknown) = wanted.iter().find(|name| !programs.targets.contains(name)) {
-        let known = programs.targets.join(", ");
-        return Err(format!("no target {unknown}; there are {known}").into());
+    let targets = targets(&folder)?;
+    if let Some(unknown) = wanted.iter().find(|name| !targets.contains(name)) {
+        return Err(format!("unknown target {unknown}; choose from {}", targets.join(", ")).into());
     }
-    for seeds in &programs.seeds {
-        run_quietly(cargo(&folder).args(["run", "--quiet", "--example", seeds]))?;
-    }
+    run_quietly(workspace::cargo().args(["run", "--quiet", "--package", "fuzz-seeds"]))?;
     let chosen: Vec<&String> =
-        programs.targets.iter().filter(|t| wanted.is_empty() || wanted.contains(t)).collect();
-    let release = folder.join("target").join("instrumented");
+        targets.iter().filter(|target| wanted.is_empty() || wanted.contains(target)).collect();
+    let instrumented = folder.join("target").join("instrumented");
+    let profile = if quick { "quick" } else { "release" };
+    // With an explicit target, cargo does not apply the instrumentation to build scripts.
+    let host = workspace::host()?;
     run_quietly(
         cargo(&folder)
-            .args(["build", "--quiet", "--release", "--target", &host()?])
+            .args(["build", "--quiet", "--profile", profile, "--target", &host])
             .args(chosen.iter().flat_map(|target| ["--bin", target.as_str()]))
             .arg("--target-dir")
-            .arg(&release)
+            .arg(&instrumented)
             .env("RUSTFLAGS", INSTRUMENTATION),
     )?;
-    let binaries = release.join(host()?).join("release");
+    let binaries = instrumented.join(host).join(profile);
     for target in chosen {
         println!("fuzz: {target} for {seconds} s");
         run_target(&folder, &binaries, target, (seconds, seed))?;
@@ -65,15 +59,20 @@ struct Arguments {
     seconds: u32,
     /// 0 stands for a seed that differs from run to run.
     seed: u32,
+    quick: bool,
 }
 
 fn parse(arguments: &[String]) -> Result<Arguments, String> {
-    let mut parsed = Arguments { wanted: Vec::new(), seconds: 10, seed: 0 };
+    let mut parsed = Arguments { wanted: Vec::new(), seconds: 10, seed: 0, quick: false };
     let mut arguments = arguments.iter();
     while let Some(argument) = arguments.next() {
         let place = match argument.as_str() {
             "--seconds" => &mut parsed.seconds,
             "--seed" => &mut parsed.seed,
+            "--quick" => {
+                parsed.quick = true;
+                continue;
+            }
             target => {
                 parsed.wanted.push(target.to_owned());
                 continue;
@@ -85,16 +84,11 @@ fn parse(arguments: &[String]) -> Result<Arguments, String> {
     Ok(parsed)
 }
 
-fn programs(folder: &Path) -> Result<Programs, Box<dyn std::error::Error>> {
-    let output = cargo(folder).args(["metadata", "--no-deps", "--format-version", "1"]).output()?;
-    let metadata: Value = serde_json::from_slice(&output.stdout)?;
-    let targets = metadata["packages"][0]["targets"].as_array().cloned().unwrap_or_default();
-    let of_kind = |kind: &str| {
-        let is_kind = |target: &&Value| target["kind"][0] == kind;
-        let names = targets.iter().filter(is_kind).filter_map(|target| target["name"].as_str());
-        names.map(str::to_owned).collect()
-    };
-    Ok(Programs { targets: of_kind("bin"), seeds: of_kind("example") })
+fn targets(folder: &Path) -> Result<Vec<String>, Box<dyn std::error::Error>> {
+    let arguments = ["metadata", "--no-deps", "--format-version", "1"];
+    let metadata: Value = serde_json::from_str(&workspace::output(cargo(folder).args(arguments))?)?;
+    let targets = metadata["packages"][0]["targets"].as_array().into_iter().flatten();
+    Ok(targets.filter_map(|target| target["name"].as_str()).map(str::to_owned).collect())
 }
 
 fn run_target(
@@ -119,18 +113,9 @@ fn run_target(
 }
 
 fn cargo(folder: &Path) -> Command {
-    let mut command = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()));
+    let mut command = workspace::cargo();
     command.current_dir(folder);
     command
-}
-
-/// Returns the target triple of this machine. With an explicit target, cargo does not apply the
-/// instrumentation to build scripts.
-fn host() -> Result<String, Box<dyn std::error::Error>> {
-    let output = Command::new("rustc").arg("-vV").output()?;
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let host = text.lines().find_map(|line| line.strip_prefix("host: "));
-    Ok(host.ok_or("rustc does not say what it runs on")?.to_owned())
 }
 
 /// Runs a command and shows its output only if it fails.

@@ -1,7 +1,7 @@
-//! `interop [--quick] [--only NAME] [--crash N] [--suite NAME]`: runs foreign clients against
+//! `interop [--quick] [--only NAME] [--crash N] [--suite NAME]`: runs third-party clients against
 //! Apache Kafka and Ottla and compares the results; or kills Ottla under load; or runs a client's
-//! own tests against Ottla. `interop --tools` and others run one of [`PROGRAMS`]; `interop/README.md`
-//! tells what each compares. `bench [--quick] ...`: measures both brokers in one run.
+//! own tests against Ottla. `interop --tools` and others run one of [`SCRIPTS`]; `interop/README.md`
+//! describes each. `bench [--quick] ...`: measures both brokers in one run.
 //!
 //! Package managers install the clients. `--quick` uses the dev build and compares with recorded
 //! results of Apache Kafka.
@@ -11,12 +11,15 @@ use std::process::Command;
 
 use crate::{Outcome, workspace};
 
-/// Scenarios that are programs of their own.
-const PROGRAMS: [(&str, &str); 9] = [
+/// Suites that have their own script.
+pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--answers", "interop/answers.py"),
     ("--cdc", "interop/cdc.py"),
     ("--connect", "interop/connect.py"),
     ("--console", "interop/console.py"),
+    ("--pipeline", "interop/pipeline.py"),
+    ("--prometheus", "interop/prometheus.py"),
+    ("--round-trip", "interop/round_trip.py"),
     ("--samples", "interop/samples.py"),
     ("--schemas", "interop/schemas.py"),
     ("--sinks", "interop/sinks.py"),
@@ -27,9 +30,9 @@ const PROGRAMS: [(&str, &str); 9] = [
 /// Runs the scenarios of `interop/`.
 pub(crate) fn run(arguments: &[String]) -> Outcome {
     if let Some((first, rest)) = arguments.split_first()
-        && let Some((_, program)) = PROGRAMS.iter().find(|(flag, _)| flag == first)
+        && let Some((_, script)) = SCRIPTS.iter().find(|(flag, _)| flag == first)
     {
-        return python("python3".into(), program, rest, &build(false)?);
+        return python("python3".into(), script, rest, &build(false)?);
     }
     if let Some((_, rest)) = arguments.split_first().filter(|(first, _)| *first == "--security") {
         return security(rest);
@@ -39,8 +42,8 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     python("python3".into(), "interop/run.py", arguments, &binary)
 }
 
-/// Runs the scenarios for TLS and logins; the first argument may name one. Kerberos has to be named:
-/// it needs a build of its own, and a server of tickets.
+/// Runs the scenarios for TLS and authentication; the first argument may name one. Kerberos has to be named:
+/// it needs a build of its own, and a KDC.
 fn security(arguments: &[String]) -> Outcome {
     if let Some((_, rest)) = arguments.split_first().filter(|(first, _)| *first == "kerberos") {
         let binary = build_with(&["--features", "kerberos"])?;
@@ -80,15 +83,19 @@ fn build_with(options: &[&str]) -> Result<PathBuf, Box<dyn std::error::Error>> {
     if let Some(binary) = std::env::var_os("OTTLA") {
         return Ok(workspace::root().join(binary));
     }
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let mut command = Command::new(cargo);
+    let is_release = options.contains(&"--release");
+    let mut command = workspace::cargo();
     command.args(["build", "--quiet", "--package", "ottla"]).args(options);
-    if !command.current_dir(workspace::root()).status()?.success() {
+    if options.is_empty() {
+        // With other features than `cargo test --workspace`, most crates would be compiled again.
+        command.args(["--package", workspace::FEATURES_PACKAGE]);
+    }
+    if !command.status()?.success() {
         return Err("ottla does not build".into());
     }
     let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
     let target = target.unwrap_or_else(|| workspace::root().join("target"));
-    let profile = if options.contains(&"--release") { "release" } else { "debug" };
+    let profile = if is_release { "release" } else { "debug" };
     Ok(target.join(profile).join("ottla"))
 }
 

@@ -8,7 +8,7 @@ use crate::workspace::{self, Crate};
 const FILE: &str = "layers.txt";
 
 /// The crates that belong to no layer.
-const SIDE: &[&str] = &["xtask", "bench", "interop", "fuzz"];
+const SIDE: &[&str] = &["xtask", "bench", "interop", "fuzz", "fuzz-seeds"];
 
 /// The content of `layers.txt`.
 #[derive(Debug, Default)]
@@ -39,9 +39,9 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
         println!("{complaint}");
     }
     if !complaints.is_empty() {
-        return Err(format!("{} dependencies do not fit {FILE}", complaints.len()).into());
+        return Err(format!("{} dependencies violate {FILE}", complaints.len()).into());
     }
-    println!("layers: {} crates fit {FILE}", crates.len());
+    println!("layers: {} crates conform to {FILE}", crates.len());
     Ok(())
 }
 
@@ -51,12 +51,13 @@ impl Layers {
         for line in text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty()) {
             if let Some(layer) = line.strip_prefix("layer ") {
                 let mut words = layer.split_whitespace().map(str::to_owned);
-                let name = words.next().ok_or("a layer without name")?;
+                let name = words.next().ok_or("layers.txt: a layer has no name")?;
                 let without = words.skip_while(|word| word == "without").collect();
                 layers.layers.push(Layer { name, without, crates: Vec::new() });
                 continue;
             }
-            let layer = layers.layers.last_mut().ok_or("a crate before the first layer")?;
+            let layer =
+                layers.layers.last_mut().ok_or("layers.txt: a crate precedes the first layer")?;
             let (name, beside) = line.split_once("->").unwrap_or((line, ""));
             let beside: Vec<String> = beside.split_whitespace().map(str::to_owned).collect();
             // A crate may only use those listed before it, so that no two crates of a layer depend
@@ -112,7 +113,7 @@ mod tests {
 
     fn complaints(name: &str, dependencies: &[&str]) -> Vec<String> {
         let dependencies = dependencies.iter().map(ToString::to_string).collect();
-        let krate = Crate { name: name.to_owned(), dependencies };
+        let krate = Crate { package: name.to_owned(), name: name.to_owned(), dependencies };
         Layers::read(LAYERS).unwrap().complaints(&[krate])
     }
 

@@ -1,17 +1,20 @@
-//! The project's own tasks, run as `cargo xtask <chore>`. Each has its own module; this file only
-//! calls the requested one.
+//! The project's development tasks, run as `cargo xtask <task>`. Each has its own module; this file
+//! only dispatches.
 
-#![expect(clippy::print_stdout, reason = "chores report to the terminal")]
+#![expect(clippy::print_stdout, reason = "tasks report to the terminal")]
 
 mod answers;
 mod ci;
 mod codegen;
 mod docs;
+mod features;
 mod fuzz;
 mod interop;
 mod layers;
+mod licenses;
 mod optimize;
 mod package;
+mod scripts;
 mod sim;
 mod tidy;
 mod web;
@@ -20,61 +23,69 @@ mod workspace;
 use std::error::Error;
 use std::process::ExitCode;
 
-/// The result of a chore.
+/// The result of a task.
 type Outcome = Result<(), Box<dyn Error>>;
 
-struct Chore {
+struct Task {
     name: &'static str,
     about: &'static str,
     run: fn(&[String]) -> Outcome,
 }
 
-const CHORES: &[Chore] = &[
-    Chore { name: "codegen", about: "generate wire's messages [--check]", run: run_codegen },
-    Chore {
-        name: "check-layers",
-        about: "check dependencies against layers.txt",
-        run: layers::run,
+const TASKS: &[Task] = &[
+    Task { name: "check", about: "run the checks that compile nothing", run: ci::check },
+    Task {
+        name: "ci",
+        about: "run every check of a change [--quick | --full] [--only STEP,...] [--list]",
+        run: ci::run,
     },
-    Chore { name: "docs", about: "generate docs/reference [--check]", run: run_docs },
-    Chore { name: "web", about: "make the console's page [--check]", run: run_web },
-    Chore { name: "tidy", about: "check what a reader can rely on", run: tidy::run },
-    Chore { name: "fuzz", about: "run fuzz targets [TARGET].. [--seconds N]", run: fuzz::run },
-    Chore {
+    Task { name: "codegen", about: "generate the protocol messages [--check]", run: run_codegen },
+    Task { name: "docs", about: "generate docs/reference [--check] [--no-build]", run: docs::run },
+    Task { name: "web", about: "build the console's frontend [--check]", run: run_web },
+    Task { name: "tidy", about: "check source conventions, and links in docs", run: tidy::run },
+    Task { name: "check-layers", about: "check dependencies against layers.txt", run: layers::run },
+    Task {
+        name: "check-features",
+        about: "check that workspace-features names the union of features",
+        run: features::run,
+    },
+    Task { name: "check-licenses", about: "check licenses of dependencies", run: licenses::run },
+    Task { name: "lint-scripts", about: "run ruff, mypy and ESLint", run: scripts::run },
+    Task {
+        name: "fuzz",
+        about: "run fuzz targets [TARGET]... [--seconds N] [--seed S] [--quick]",
+        run: fuzz::run,
+    },
+    Task {
         name: "interop",
-        about: "foreign clients against both brokers [--quick] [--only NAME]",
+        about: "test third-party clients against Ottla and Apache Kafka [--quick] [--only NAME]",
         run: interop::run,
     },
-    Chore {
+    Task {
         name: "answers",
-        about: "borderline requests to two running brokers --apache ADDRESS --ottla ADDRESS",
+        about: "compare responses to edge-case requests --apache HOST:PORT --ottla HOST:PORT",
         run: answers::run,
     },
-    Chore {
+    Task {
         name: "bench",
-        about: "both brokers side by side [--quick] [--groups] [--tools]",
+        about: "benchmark Ottla against Apache Kafka [--quick] [--groups] [--tools]",
         run: interop::bench,
     },
-    Chore {
+    Task {
         name: "sim",
-        about: "a node under faults [--seeds N] [--from S] [--seed S] [--canaries]",
+        about: "simulate nodes under faults [--cluster] [--seeds N] [--from S] [--seed S] [--canaries]",
         run: sim::run,
     },
-    Chore {
+    Task {
         name: "optimize",
-        about: "build target/optimized/ottla for speed, from counts of what runs under load",
+        about: "build target/optimized/ottla with profile-guided optimization (PGO)",
         run: optimize::run,
     },
-    Chore { name: "package", about: "build the Debian package", run: package::run },
-    Chore { name: "ci", about: "everything a change must pass [--quick]", run: ci::run },
+    Task { name: "package", about: "build the Debian package", run: package::run },
 ];
 
 fn run_codegen(arguments: &[String]) -> Outcome {
     Ok(if wants_check(arguments)? { codegen::check() } else { codegen::write() }?)
-}
-
-fn run_docs(arguments: &[String]) -> Outcome {
-    if wants_check(arguments)? { docs::check() } else { docs::write() }
 }
 
 fn run_web(arguments: &[String]) -> Outcome {
@@ -86,24 +97,24 @@ fn wants_check(arguments: &[String]) -> Result<bool, String> {
     match arguments {
         [] => Ok(false),
         [only] if only == "--check" => Ok(true),
-        other => Err(format!("unexpected {}", other.join(" "))),
+        other => Err(format!("unexpected argument {}", other.join(" "))),
     }
 }
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let asked = arguments.first().map(String::as_str);
-    let Some(chore) = CHORES.iter().find(|chore| Some(chore.name) == asked) else {
-        println!("cargo xtask <chore>\n");
-        for chore in CHORES {
-            println!("  {:<14} {}", chore.name, chore.about);
+    let requested = arguments.first().map(String::as_str);
+    let Some(task) = TASKS.iter().find(|task| Some(task.name) == requested) else {
+        println!("cargo xtask <task>\n");
+        for task in TASKS {
+            println!("  {:<15} {}", task.name, task.about);
         }
-        return if asked.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+        return if requested.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     };
-    match (chore.run)(&arguments[1..]) {
+    match (task.run)(&arguments[1..]) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            println!("xtask {}: {error}", chore.name);
+            println!("xtask {}: {error}", task.name);
             ExitCode::FAILURE
         }
     }

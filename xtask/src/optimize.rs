@@ -1,5 +1,5 @@
-//! `optimize`: builds the program twice. The first build counts what runs under load; from that the
-//! compiler learns which code belongs together in the second, `target/optimized/ottla`.
+//! `optimize`: profile-guided optimization (PGO). An instrumented build runs under load, and its
+//! profile guides the second build, `target/optimized/ottla`.
 //!
 //! `RUSTFLAGS` holds for both builds.
 
@@ -35,7 +35,7 @@ const LOADS: &[&str] = &[
 
 pub(crate) fn run(arguments: &[String]) -> Outcome {
     if let Some(argument) = arguments.first() {
-        return Err(format!("unexpected {argument}").into());
+        return Err(format!("unexpected argument {argument}").into());
     }
     let program = build()?;
     println!("{}", program.display());
@@ -95,18 +95,11 @@ struct Host {
 
 impl Host {
     fn of_compiler() -> Result<Self, Box<dyn std::error::Error>> {
-        let ask = |arguments: &[&str]| -> Result<String, Box<dyn std::error::Error>> {
-            let output = Command::new("rustc")
-                .args(arguments)
-                .current_dir(workspace::root())
-                .stderr(Stdio::inherit())
-                .output()?;
-            Ok(String::from_utf8(output.stdout)?.trim().to_owned())
-        };
-        let about = ask(&["--version", "--verbose"])?;
-        let target = about.lines().find_map(|line| line.strip_prefix("host: "));
-        let target = target.ok_or("rustc does not tell its host")?.to_owned();
-        let tools = Path::new(&ask(&["--print", "sysroot"])?).join("lib/rustlib").join(&target);
+        let target = workspace::host()?;
+        let mut rustc = Command::new("rustc");
+        rustc.args(["--print", "sysroot"]).current_dir(workspace::root());
+        let sysroot = workspace::output(&mut rustc)?;
+        let tools = Path::new(sysroot.trim()).join("lib/rustlib").join(&target);
         let profdata = tools.join("bin/llvm-profdata");
         if !profdata.exists() {
             let mut rustup = Command::new("rustup");
@@ -126,16 +119,14 @@ impl Host {
         last_flags: &[&str],
     ) -> Result<PathBuf, Box<dyn std::error::Error>> {
         let given = std::env::var("RUSTFLAGS").unwrap_or_default();
-        let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
         // With a target named, the flags are not those of build scripts and macros.
-        let built = Command::new(cargo)
+        let built = workspace::cargo()
             .args(["rustc", "--release", "--package", "ottla", "--bin", "ottla"])
             .args(["--target", &self.target, "--target-dir"])
             .arg(folder)
             .arg("--")
             .args(last_flags)
             .env("RUSTFLAGS", format!("{given} {flags}"))
-            .current_dir(workspace::root())
             .status()?;
         match built.success() {
             true => Ok(folder.join(&self.target).join("release/ottla")),

@@ -23,12 +23,9 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     if !stripped.success() {
         return Err("strip failed".into());
     }
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let packed = Command::new(cargo)
-        .args(["deb", "--no-build", "--package", "ottla"])
-        .args(arguments)
-        .current_dir(workspace::root())
-        .status()?;
+    let mut cargo = workspace::cargo();
+    let packed =
+        cargo.args(["deb", "--no-build", "--package", "ottla"]).args(arguments).status()?;
     match packed.success() {
         true => Ok(()),
         false => Err("cargo deb failed; `cargo install cargo-deb` installs it".into()),

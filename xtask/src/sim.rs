@@ -39,7 +39,8 @@ impl Arguments {
         let mut arguments = arguments.iter();
         while let Some(argument) = arguments.next() {
             let mut value = || arguments.next().ok_or_else(|| format!("{argument} needs a value"));
-            let number = |text: &String| text.parse().map_err(|_| format!("{text} is no number"));
+            let number =
+                |text: &String| text.parse().map_err(|_| format!("{text} is not a valid number"));
             match argument.as_str() {
                 "--seeds" => parsed.seeds = number(value()?)?,
                 "--from" => parsed.from = number(value()?)?,
@@ -49,7 +50,7 @@ impl Arguments {
                 "--dev" => parsed.dev = true,
                 "--twice" | "--cluster" => parsed.rest.push(argument.clone()),
                 "--log" | "--events" => parsed.rest.extend([argument.clone(), value()?.clone()]),
-                other => return Err(format!("unexpected {other}")),
+                other => return Err(format!("unexpected argument {other}")),
             }
         }
         Ok(parsed)
@@ -141,7 +142,7 @@ fn run_seeds(program: &Path, arguments: &Arguments) -> Result<Total, Box<dyn std
         child.wait()?;
     }
     if ended < processes {
-        return Err("a process ended without telling its result".into());
+        return Err("a process exited without reporting its result".into());
     }
     Ok(total)
 }
@@ -154,8 +155,7 @@ fn target_dir(root: &Path) -> PathBuf {
 /// Builds the program and returns its path.
 fn build(root: &Path, target: &Path, dev: bool) -> Result<PathBuf, Box<dyn std::error::Error>> {
     let profile = if dev { "dev" } else { "sim" };
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let status = Command::new(cargo)
+    let status = workspace::cargo()
         .args(["build", "--quiet", "--package", "ottla-sim", "--profile", profile])
         .env("CARGO_TARGET_DIR", target)
         .current_dir(root)
@@ -182,7 +182,7 @@ fn canaries(root: &Path, dev: bool) -> Outcome {
             .current_dir(&tree)
             .status()?;
         if !applied.success() {
-            return Err(format!("{name} does not fit the tree; make it anew").into());
+            return Err(format!("{name} no longer applies; update the patch").into());
         }
         let program = build(&tree, &target, dev)?;
         let found = find(&program, name.starts_with("cluster-"))?;

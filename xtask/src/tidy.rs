@@ -3,6 +3,8 @@
 
 mod dependencies;
 mod documents;
+mod links;
+mod markdown;
 mod rules;
 mod rust;
 mod settings;
@@ -45,6 +47,7 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
             _ => {}
         }
     }
+    links::check(&files, |path| root.join(path).exists(), &mut complaints);
     rules::check(&files, &mut complaints);
     settings::check(&files, &mut complaints);
     dependencies::check(&files, &workspace::crates()?, &mut complaints);
@@ -53,7 +56,7 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
         println!("{}{line}: {what}", file.display());
     }
     if !complaints.is_empty() {
-        return Err(format!("{} complaints", complaints.len()).into());
+        return Err(format!("{} violations", complaints.len()).into());
     }
     println!("tidy: {} files", files.len());
     Ok(())

@@ -41,6 +41,9 @@ fn npm(arguments: &[&str]) -> Outcome {
     match status {
         Ok(status) if status.success() => Ok(()),
         Ok(_) => Err(format!("npm {} failed", arguments.join(" ")).into()),
-        Err(error) => Err(format!("npm: {error}; the page is made with Node and npm").into()),
+        Err(error) => {
+            Err(format!("npm: {error}; building the console's frontend needs Node.js and npm")
+                .into())
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! The workspace: its root and its crates.
+//! The workspace: its root, its crates, and how to call cargo in it.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -6,30 +6,62 @@ use std::process::Command;
 
 use serde_json::Value;
 
+/// Selecting this package beside another gives that one the features of the whole workspace.
+pub(crate) const FEATURES_PACKAGE: &str = "ottla-workspace-features";
+
 pub(crate) struct Crate {
+    /// The name of the package.
+    pub(crate) package: String,
+    /// The same without `ottla-`.
     pub(crate) name: String,
     /// The names of its dependencies without those of tests: crates of the workspace and external
     /// ones.
     pub(crate) dependencies: Vec<String>,
 }
 
-/// Returns the folder of the root Cargo.toml.
+/// Returns the directory of the root Cargo.toml.
 pub(crate) fn root() -> PathBuf {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    // `cargo run` sets the variable, which stays right if the checkout has moved since the build.
+    let here = std::env::var_os("CARGO_MANIFEST_DIR");
+    let here = here.as_deref().map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")), Path::new);
     here.parent().unwrap_or(here).to_path_buf()
+}
+
+/// Returns a cargo command that runs in the root.
+pub(crate) fn cargo() -> Command {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    // `cargo run` describes xtask's package in these variables. A build script that watches one of
+    // them would run again, and all that depends on it would be rebuilt.
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(&name);
+        }
+    }
+    command.current_dir(root());
+    command
+}
+
+/// Runs a command and returns its standard output. The error contains its standard error.
+pub(crate) fn output(command: &mut Command) -> Result<String, Box<dyn Error>> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    let output = command.output().map_err(|error| format!("cannot run {name}: {error}"))?;
+    if !output.status.success() {
+        return Err(format!("{name} failed: {}", String::from_utf8_lossy(&output.stderr)).into());
+    }
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+/// Returns the target triple of this host.
+pub(crate) fn host() -> Result<String, Box<dyn Error>> {
+    let triple = output(Command::new("rustc").args(["--print", "host-tuple"]).current_dir(root()))?;
+    Ok(triple.trim().to_owned())
 }
 
 /// Returns all crates of the workspace, sorted by name.
 pub(crate) fn crates() -> Result<Vec<Crate>, Box<dyn Error>> {
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let output = Command::new(cargo)
-        .args(["metadata", "--no-deps", "--format-version", "1"])
-        .current_dir(root())
-        .output()?;
-    if !output.status.success() {
-        return Err(String::from_utf8_lossy(&output.stderr).into());
-    }
-    let metadata: Value = serde_json::from_slice(&output.stdout)?;
+    let metadata = output(cargo().args(["metadata", "--no-deps", "--format-version", "1"]))?;
+    let metadata: Value = serde_json::from_str(&metadata)?;
     let mut crates: Vec<Crate> = list(&metadata["packages"]).map(read_crate).collect();
     crates.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(crates)
@@ -38,7 +70,11 @@ pub(crate) fn crates() -> Result<Vec<Crate>, Box<dyn Error>> {
 fn read_crate(package: &Value) -> Crate {
     // A normal dependency has no kind; those of tests have `dev`.
     let normal = list(&package["dependencies"]).filter(|dependency| dependency["kind"].is_null());
-    Crate { name: short_name(package), dependencies: normal.map(short_name).collect() }
+    Crate {
+        package: package["name"].as_str().unwrap_or_default().to_owned(),
+        name: short_name(package),
+        dependencies: normal.map(short_name).collect(),
+    }
 }
 
 fn list(value: &Value) -> impl Iterator<Item = &Value> {

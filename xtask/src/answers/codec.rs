@@ -228,7 +228,7 @@ impl Form<'_> {
 }
 
 fn take<'a>(rest: &mut &'a [u8], length: usize) -> Result<&'a [u8], String> {
-    let (taken, left) = rest.split_at_checked(length).ok_or("it ends too soon")?;
+    let (taken, left) = rest.split_at_checked(length).ok_or("unexpected end of input")?;
     *rest = left;
     Ok(taken)
 }
@@ -246,7 +246,7 @@ fn read_uvarint(rest: &mut &[u8]) -> Result<u64, String> {
             return Ok(value);
         }
     }
-    Err("a number without end".to_owned())
+    Err("unterminated varint".to_owned())
 }
 
 fn read_length(flexible: bool, rest: &mut &[u8]) -> Result<Option<usize>, String> {

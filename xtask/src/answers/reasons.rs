@@ -37,7 +37,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Rule>, String> {
         } else if line.starts_with('#') {
             has_reason = true;
         } else if !has_reason {
-            return Err(format!("line {}: no reason stands above {line}", at + 1));
+            return Err(format!("line {}: no reason is given above {line}", at + 1));
         } else {
             let mut words = line.split(" | ").map(str::trim);
             let patterns = [(); 5].map(|()| words.next().unwrap_or("*").to_owned());

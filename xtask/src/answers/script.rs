@@ -116,7 +116,7 @@ fn step<'a>(text: &str, apis: &'a [Api]) -> Result<Step<'a>, String> {
     let mut words = text.splitn(3, ' ');
     let (name, version, json) = (words.next(), words.next(), words.next());
     let api = find(apis, name.unwrap_or_default())?;
-    let version = version.and_then(|text| text.parse().ok()).ok_or("want a version")?;
+    let version = version.and_then(|text| text.parse().ok()).ok_or("expected a version")?;
     let name = |word: &str| {
         let (name, path) = word.split_once('=').ok_or_else(|| format!("{word} names nothing"))?;
         Ok((name.to_owned(), path.to_owned()))

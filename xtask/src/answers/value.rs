@@ -61,7 +61,7 @@ impl Value {
 }
 
 fn fields(message: &Message, from: &Struct, json: &Json) -> Result<Value, String> {
-    let Json::Object(given) = json else { return Err(format!("{} is no object", from.name)) };
+    let Json::Object(given) = json else { return Err(format!("{} is not an object", from.name)) };
     if let Some(unknown) = given.keys().find(|key| !from.fields.iter().any(|f| f.name == **key)) {
         return Err(format!("{} has no field {unknown}", from.name));
     }

@@ -12,6 +12,8 @@ use std::process::Command;
 use model::{Api, Message};
 use parser::Definitions;
 
+use crate::workspace;
+
 const DEFINITIONS: &str = "crates/wire/messages";
 const GENERATED: [&str; 2] = ["crates/wire/src/generated", "crates/wire/tests/messages/generated"];
 
@@ -29,7 +31,7 @@ type Files = BTreeMap<String, String>;
 /// Writes the generated code.
 pub(crate) fn write() -> Result<(), String> {
     for (folder, files) in GENERATED.into_iter().zip(generate()?) {
-        put(&workspace().join(folder), &files)?;
+        put(&workspace::root().join(folder), &files)?;
     }
     Ok(())
 }
@@ -38,9 +40,9 @@ pub(crate) fn write() -> Result<(), String> {
 pub(crate) fn check() -> Result<(), String> {
     let mut drift = Vec::new();
     for (folder, files) in GENERATED.into_iter().zip(generate()?) {
-        let fresh = workspace().join("target/codegen-check");
+        let fresh = workspace::root().join("target/codegen-check");
         put(&fresh, &files)?;
-        let names = differences(&workspace().join(folder), &fresh)?;
+        let names = differences(&workspace::root().join(folder), &fresh)?;
         drift.extend(names.into_iter().map(|name| format!("{folder}/{name}")));
     }
     if drift.is_empty() {
@@ -51,16 +53,12 @@ pub(crate) fn check() -> Result<(), String> {
 
 /// All APIs with their messages.
 pub(crate) fn apis() -> Result<Vec<Api>, String> {
-    Ok(load(&workspace().join(DEFINITIONS))?.0)
-}
-
-fn workspace() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().map(Path::to_owned).unwrap_or_default()
+    Ok(load(&workspace::root().join(DEFINITIONS))?.0)
 }
 
 /// Returns the files for each of the folders of `GENERATED`, before formatting.
 fn generate() -> Result<[Files; 2], String> {
-    let (apis, areas) = load(&workspace().join(DEFINITIONS))?;
+    let (apis, areas) = load(&workspace::root().join(DEFINITIONS))?;
     let fill = emit::fill(&apis, &areas)?;
     Ok([emit::files(&apis, &areas)?, Files::from([("mod.rs".to_owned(), fill)])])
 }
@@ -124,7 +122,7 @@ fn put(root: &Path, files: &Files) -> Result<(), String> {
     for _ in 0..2 {
         let outcome = Command::new("rustfmt")
             .args(["--edition", "2024", "--config-path"])
-            .arg(workspace().join("rustfmt.toml"))
+            .arg(workspace::root().join("rustfmt.toml"))
             .arg(root.join("mod.rs"))
             .status()
             .map_err(|error| format!("rustfmt: {error}"))?;

@@ -34,7 +34,7 @@ pub(crate) fn parse(text: &str) -> Result<Definitions, String> {
             api(head, *request, *response).map(|api| Definitions::Api(Box::new(api)))
         }
         [(head, []), rest @ ..] if head.words[0] == "union" => {
-            let [_, name] = head.words[..] else { return Err(head.error("want: union NAME")) };
+            let [_, name] = head.words[..] else { return Err(head.error("expected: union NAME")) };
             messages(Some(name.to_owned()), rest)
         }
         blocks => messages(None, blocks),
@@ -79,7 +79,7 @@ fn api(
     response: (&Line<'_>, &[Line<'_>]),
 ) -> Result<Api, String> {
     let [_, key, name, flags @ ..] = head.words.as_slice() else {
-        return Err(head.error("want: api KEY NAME FLAGS"));
+        return Err(head.error("expected: api KEY NAME FLAGS"));
     };
     if let Some(unknown) =
         flags.iter().find(|flag| !["broker", "controller", "forwarded", "unstable"].contains(flag))
@@ -88,7 +88,7 @@ fn api(
     }
     let part = |(line, body): (&Line<'_>, &[Line<'_>]), word: &str, role, name: String| {
         if line.words[0] != word {
-            return Err(line.error(&format!("want: {word}")));
+            return Err(line.error(&format!("expected: {word}")));
         }
         message(line, &line.words[1..], body, role, name)
     };
@@ -116,9 +116,9 @@ fn stored(head: &Line<'_>, body: &[Line<'_>]) -> Result<Message, String> {
             };
             (role, rest)
         }
-        _ => return Err(head.error("want: data, record, key or value")),
+        _ => return Err(head.error("expected: data, record, key or value")),
     };
-    let [name, rest @ ..] = rest else { return Err(head.error("want a name")) };
+    let [name, rest @ ..] = rest else { return Err(head.error("expected a name")) };
     message(head, rest, body, role, (*name).to_owned())
 }
 
@@ -132,7 +132,7 @@ fn message(
     let (versions, flexible) = match rest {
         [versions] => (versions, None),
         [versions, "flexible", from] => (versions, Some(from)),
-        _ => return Err(head.error("want: VERSIONS [flexible FROM+]")),
+        _ => return Err(head.error("expected: VERSIONS [flexible FROM+]")),
     };
     let any = Versions { min: 0, max: i16::MAX };
     let versions = parse_versions(versions, any).ok_or_else(|| head.error("bad versions"))?;
@@ -170,7 +170,7 @@ fn fields(
                 [_, _, versions] => {
                     parse_versions(versions, outer).ok_or_else(|| line.error("bad versions"))?
                 }
-                _ => return Err(line.error("want: struct NAME [VERSIONS]")),
+                _ => return Err(line.error("expected: struct NAME [VERSIONS]")),
             };
             (line.words[1].to_owned(), versions)
         } else {
@@ -193,7 +193,7 @@ fn fields(
 /// `Name: type[?[VERSIONS]] [VERSIONS] [tag N] [= DEFAULT] [ignorable] [inflexible]`
 fn field(line: &Line<'_>, outer: Versions) -> Result<Field, String> {
     let [name, ty, rest @ ..] = line.words.as_slice() else {
-        return Err(line.error("want: NAME: TYPE"));
+        return Err(line.error("expected: NAME: TYPE"));
     };
     let name = name.strip_suffix(':').ok_or_else(|| line.error("want a colon"))?;
     let (ty, nullable) = match ty.split_once('?') {

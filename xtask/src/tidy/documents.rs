@@ -1,8 +1,8 @@
-//! Checks that the paths in documents exist.
+//! Checks that the paths that documents name in backquotes exist.
 
 use std::path::Path;
 
-use super::{Complaint, SourceFile};
+use super::{Complaint, SourceFile, markdown};
 
 /// The folders with which a path of the project begins.
 const ROOTS: &[&str] =
@@ -16,31 +16,23 @@ const MADE_LATER: &[&str] = &["fuzz/corpus", "fuzz/artifacts", "fuzz/target"];
 
 pub(super) fn check(root: &Path, file: &SourceFile, complaints: &mut Vec<Complaint>) {
     let folder = root.join(file.path.parent().unwrap_or_else(|| Path::new("")));
-    let mut in_block = false;
-    for (at, line) in file.text.lines().enumerate() {
-        in_block ^= line.trim_start().starts_with("```");
-        if in_block {
-            continue;
-        }
+    for (number, line) in markdown::prose(&file.text) {
         for path in named_paths(line) {
             if !root.join(path).exists() && !folder.join(path).exists() {
                 let what = format!("`{path}` does not exist");
-                complaints.push(Complaint { file: file.path.clone(), line: Some(at + 1), what });
+                complaints.push(Complaint { file: file.path.clone(), line: Some(number), what });
             }
         }
     }
 }
 
-/// Returns the names in a line that look like paths of the project: those in backquotes, and the
-/// targets of links.
+/// Returns the names in backquotes that look like paths of the project. The text of a link is not
+/// one: its target is checked instead.
 fn named_paths(line: &str) -> Vec<&str> {
-    let quoted = line.split('`').skip(1).step_by(2).filter(|text| is_path(text));
-    let prose = line.split('`').step_by(2);
-    let linked = prose.flat_map(|text| text.split("](").skip(1));
-    let linked = linked.filter_map(|rest| rest.split_once(')').map(|(to, _)| to));
-    let linked = linked.filter(|to| !to.contains("://") && !to.starts_with('#'));
-    let linked = linked.map(|to| to.split_once('#').map_or(to, |(file, _)| file));
-    quoted.chain(linked).collect()
+    let parts: Vec<&str> = line.split('`').collect();
+    let is_link_text = |at: usize| parts.get(at + 1).is_some_and(|after| after.starts_with("]("));
+    let quoted = (1..parts.len()).step_by(2).filter(|at| !is_link_text(*at));
+    quoted.map(|at| parts[at]).filter(|text| is_path(text)).collect()
 }
 
 fn is_path(text: &str) -> bool {
@@ -61,12 +53,7 @@ mod tests {
     #[test]
     fn paths_are_told_from_other_code() {
         assert_eq!(named_paths("see `crates/wire/messages` and `a/b`"), ["crates/wire/messages"]);
-        assert_eq!(
-            named_paths(
-                "[it](COMPAT.md#x) [`b`](b.md) [web](https://a.b/c.md) [up](#up) `[a](?:b)`"
-            ),
-            ["COMPAT.md", "b.md"]
-        );
+        assert_eq!(named_paths("[`a.md`](docs/a.md) and `b.md`"), ["b.md"]);
         assert_eq!(named_paths("`layers.txt`, `crates/<name>`, `fuzz/corpus/x`"), ["layers.txt"]);
         assert!(named_paths("`server.properties` `.md` `docs/*.md`").is_empty());
     }

@@ -12,7 +12,7 @@ const SECTIONS: std::ops::RangeInclusive<u32> = 4..=6;
 
 pub(super) fn check(files: &[SourceFile], complaints: &mut Vec<Complaint>) {
     let Some(list) = files.iter().find(|file| file.path == Path::new(LIST)) else {
-        let what = "the list of rules that tests name is gone".to_owned();
+        let what = "the list of rules that tests are named after is missing".to_owned();
         return complaints.push(Complaint { file: LIST.into(), line: None, what });
     };
     for (line, rule) in rules(&list.text) {

@@ -17,10 +17,10 @@ const NAMES: &[&str] =
 
 /// Forbidden texts, each with the alternative.
 const BANNED: &[(&str, &str)] = &[
-    ("#[ignore", "a test that does not run proves nothing: repair or delete it"),
+    ("#[ignore", "a test that does not run proves nothing: fix or delete it"),
     ("#[should_panic", "compare the error a function returns"),
     ("todo!(", "build it or leave it out"),
-    ("thread::sleep(", "wait for what you wait for; time is the clock of `env`"),
+    ("thread::sleep(", "wait for the condition, or use the clock of `env`"),
 ];
 
 /// Names that only `env` may use, so that a whole node can also run on simulated time, disks and
@@ -74,7 +74,7 @@ fn check_name(file: &SourceFile, complaints: &mut Vec<Complaint>) {
         let part = part.as_os_str().to_string_lossy();
         let name = part.strip_suffix(".rs").unwrap_or(&part);
         if NAMES.contains(&name) {
-            let what = format!("`{name}` says nothing; name it after what it does");
+            let what = format!("`{name}` is too vague; name it after what it does");
             complaints.push(Complaint { file: file.path.clone(), line: None, what });
         }
     }
@@ -82,7 +82,7 @@ fn check_name(file: &SourceFile, complaints: &mut Vec<Complaint>) {
 
 fn check_docs(file: &SourceFile, complaints: &mut Vec<Complaint>) {
     if !is_test(&file.path) && !file.text.starts_with("//!") {
-        complain(complaints, file, 1, "the first line must say what the module is".to_owned());
+        complain(complaints, file, 1, "the file must begin with a `//!` comment".to_owned());
     }
 }
 
@@ -156,7 +156,7 @@ fn check_outside_world(file: &SourceFile, complaints: &mut Vec<Complaint>) {
     for (at, line) in file.text.lines().take(own).enumerate() {
         let code = line.split("//").next().unwrap_or_default();
         for named in OUTSIDE_WORLD.iter().filter(|named| code.contains(**named)) {
-            let what = format!("`{named}`: only `env` touches the outside world; use it");
+            let what = format!("`{named}`: only `env` may do I/O, read the clock or spawn; use it");
             complain(complaints, file, at + 1, what);
         }
     }

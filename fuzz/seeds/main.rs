@@ -1,0 +1,38 @@
+//! Writes the initial corpus of every fuzz target: valid inputs, from which the fuzzer starts.
+
+mod config;
+mod connectors;
+mod group;
+mod log;
+mod quorum;
+mod records;
+mod schema;
+mod security;
+mod share;
+mod telemetry;
+mod txn;
+mod web;
+mod wire;
+
+use std::path::Path;
+
+fn main() -> std::io::Result<()> {
+    self::config::write_corpus()?;
+    self::connectors::write_corpus()?;
+    self::group::write_corpus()?;
+    self::log::write_corpus()?;
+    self::quorum::write_corpus()?;
+    self::records::write_corpus()?;
+    self::schema::write_corpus()?;
+    self::security::write_corpus()?;
+    self::share::write_corpus()?;
+    self::telemetry::write_corpus()?;
+    self::txn::write_corpus()?;
+    self::web::write_corpus()?;
+    self::wire::write_corpus()
+}
+
+/// Returns the directory of the fuzz workspace.
+fn fuzz_directory() -> &'static Path {
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
+}

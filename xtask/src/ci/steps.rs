@@ -1,0 +1,159 @@
+//! The steps of CI, in the order in which they run.
+
+use std::fmt;
+
+use super::requirements::Requirement::{
+    self, Chromium, Commands, File, NetworkNamespaces, Postgres, Root,
+};
+
+/// Each tier includes the steps of those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Tier {
+    /// `check`
+    Check,
+    /// `ci --quick`
+    Quick,
+    /// `ci`
+    Default,
+    /// `ci --full`
+    Full,
+}
+
+/// A command, by its arguments separated by spaces.
+#[derive(Debug)]
+pub(super) enum Action {
+    Cargo(&'static str),
+    Xtask(&'static str),
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Cargo(arguments) => write!(f, "cargo {arguments}"),
+            Self::Xtask(arguments) => write!(f, "cargo xtask {arguments}"),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Step {
+    pub(super) name: &'static str,
+    pub(super) tier: Tier,
+    pub(super) action: Action,
+    requirements: &'static [Requirement],
+}
+
+impl Step {
+    /// Returns why this host cannot run the step, if it cannot.
+    pub(super) fn obstacle(&self) -> Option<String> {
+        let missing: Vec<_> = self.requirements.iter().filter_map(Requirement::missing).collect();
+        (!missing.is_empty()).then(|| format!("needs {}", missing.join(", ")))
+    }
+
+    const fn needs(self, requirements: &'static [Requirement]) -> Self {
+        Self { requirements, ..self }
+    }
+}
+
+const fn cargo(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
+    Step { name, tier, action: Action::Cargo(arguments), requirements: &[] }
+}
+
+const fn xtask(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
+    Step { name, tier, action: Action::Xtask(arguments), requirements: &[] }
+}
+
+/// An interop suite of `ci --full`.
+const fn suite(name: &'static str, arguments: &'static str, needs: &'static [Requirement]) -> Step {
+    xtask(Tier::Full, name, arguments).needs(needs)
+}
+
+const PYTHON: Requirement = Commands("python3");
+const NODE: Requirement = Commands("node npm");
+/// Apache Kafka comes from Maven Central.
+const KAFKA: Requirement = Commands("python3 java javac mvn");
+const KCAT: Requirement = Commands("kcat");
+const GO: Requirement = Commands("go");
+const MARIADB: Requirement = Commands("mariadbd mariadb mariadb-install-db");
+/// MinIO, MongoDB, MySQL, RabbitMQ and Redis come from conda-forge.
+const CONDA: Requirement = Commands("micromamba");
+const OPENSSL: Requirement = Commands("openssl");
+const ZOOKEEPER: Requirement = File { path: "/usr/share/java/zookeeper.jar", package: "zookeeper" };
+const KERBEROS: &[Requirement] = &[
+    KAFKA,
+    Commands("krb5kdc kdb5_util kadmin.local kinit"),
+    File { path: "/usr/include/gssapi/gssapi.h", package: "libkrb5-dev" },
+];
+const SINKS: &[Requirement] =
+    &[KAFKA, Postgres, MARIADB, CONDA, ZOOKEEPER, KCAT, OPENSSL, Commands("zstd")];
+
+pub(super) const STEPS: &[Step] = &[
+    cargo(Tier::Check, "format", "fmt --all --check"),
+    cargo(Tier::Check, "format-fuzz", "fmt --manifest-path fuzz/Cargo.toml --check"),
+    xtask(Tier::Check, "layers", "check-layers"),
+    xtask(Tier::Check, "tidy", "tidy"),
+    xtask(Tier::Check, "features", "check-features"),
+    xtask(Tier::Check, "codegen", "codegen --check"),
+    xtask(Tier::Check, "reference-tables", "docs --check --no-build"),
+    xtask(Tier::Quick, "licenses", "check-licenses"),
+    xtask(Tier::Default, "scripts", "lint-scripts").needs(&[PYTHON, NODE]),
+    cargo(Tier::Quick, "clippy", "clippy --quiet --workspace --all-targets -- -D warnings"),
+    cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast"),
+    // From here on, steps use the binary that the tests built.
+    xtask(Tier::Quick, "reference", "docs --check"),
+    xtask(Tier::Default, "postgres", "interop --round-trip postgres").needs(&[PYTHON, Postgres]),
+    xtask(Tier::Default, "mariadb", "interop --round-trip mariadb").needs(&[PYTHON, MARIADB]),
+    xtask(Tier::Default, "s3", "interop --round-trip s3").needs(&[PYTHON, CONDA]),
+    xtask(Tier::Default, "secure-cluster", "interop --round-trip secure-cluster").needs(&[PYTHON]),
+    xtask(Tier::Default, "clients", "interop --quick").needs(&[KAFKA, NODE, KCAT]),
+    xtask(Tier::Default, "web", "web --check").needs(&[NODE]),
+    xtask(Tier::Default, "console", "interop --console ottla").needs(&[PYTHON, NODE, Chromium]),
+    xtask(Tier::Default, "fuzz", "fuzz --quick --seconds 5 --seed 1"),
+    suite("clients-live", "interop", &[KAFKA, NODE, KCAT]),
+    suite("guide", "interop --guide", &[KAFKA, NODE, GO]),
+    suite("tools", "interop --tools", &[KAFKA]),
+    suite("answers", "interop --answers", &[KAFKA]),
+    suite("compaction", "interop --compaction", &[KAFKA]),
+    suite("old-formats", "interop --old-formats", &[KAFKA]),
+    suite("directories", "interop --directories", &[KAFKA]),
+    suite("crash", "interop --crash", &[KAFKA]),
+    suite("copier", "interop --copier", &[KAFKA]),
+    suite("streams-smoke", "interop --streams-smoke", &[KAFKA]),
+    suite("cluster", "interop --cluster", &[KAFKA, Commands("ip"), NetworkNamespaces]),
+    suite("security", "interop --security", &[KAFKA, NODE, GO, OPENSSL]),
+    suite("kerberos", "interop --security kerberos", KERBEROS),
+    suite("schemas", "interop --schemas", &[KAFKA, NODE]),
+    suite("connect", "interop --connect", &[KAFKA, Postgres, Root]),
+    suite("cdc", "interop --cdc", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
+    suite("cdc-signals", "interop --cdc --signals", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
+    suite("samples", "interop --samples", &[PYTHON, Postgres, MARIADB, CONDA, Root]),
+    suite("sinks", "interop --sinks", SINKS),
+    suite("pipeline", "interop --pipeline", &[KAFKA, Postgres, CONDA, ZOOKEEPER]),
+    suite("syslog", "interop --syslog", &[PYTHON, Commands("logger"), OPENSSL, Root]),
+    suite("prometheus", "interop --prometheus", &[PYTHON, Commands("prometheus")]),
+    suite("console-apache", "interop --console apache", &[KAFKA, NODE, Chromium]),
+    suite("librdkafka", "interop --suite librdkafka", &[KAFKA, NODE, Commands("make gcc g++")]),
+    suite("kafka-python", "interop --suite kafka-python", &[KAFKA]),
+];
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::interop::SCRIPTS;
+
+    #[test]
+    fn names_are_unique() {
+        let names: BTreeSet<&str> = STEPS.iter().map(|step| step.name).collect();
+        assert_eq!(names.len(), STEPS.len());
+    }
+
+    #[test]
+    fn every_interop_script_has_a_step() {
+        for (flag, _) in SCRIPTS {
+            let runs_it = |step: &Step| step.action.to_string().split(' ').any(|it| it == *flag);
+            assert!(STEPS.iter().any(runs_it), "no step runs interop {flag}");
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Finds the links and anchors of a Markdown page, as GitHub renders it.
+
+use std::collections::BTreeSet;
+
+/// Returns the lines outside fenced code blocks, with their numbers from 1.
+pub(super) fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let mut open: Option<usize> = None;
+    (1..).zip(text.lines()).filter(move |(_, line)| {
+        let fence = line.trim_start().bytes().take_while(|byte| *byte == b'`').count();
+        let was_open = open;
+        open = match open {
+            None if fence >= 3 => Some(fence),
+            Some(length) if fence >= length => None,
+            unchanged => unchanged,
+        };
+        was_open.is_none() && open.is_none()
+    })
+}
+
+/// Returns the targets of inline links, images, link definitions and HTML tags, each with its line.
+pub(super) fn links(text: &str) -> Vec<(usize, &str)> {
+    let mut links = Vec::new();
+    for (number, line) in prose(text) {
+        let mut add = |target| links.push((number, target));
+        if let Some((label, rest)) = line.strip_prefix('[').and_then(|it| it.split_once("]: "))
+            && !label.starts_with('^')
+            && !label.contains(']')
+            && let Some(target) = rest.split_whitespace().next()
+        {
+            add(target);
+        }
+        for outside_code in line.split('`').step_by(2) {
+            for rest in outside_code.split("](").skip(1) {
+                // A title may follow the target.
+                let inside = rest.split_once(')').map(|(inside, _)| inside);
+                if let Some(target) = inside.and_then(|inside| inside.split_whitespace().next()) {
+                    add(target.trim_matches(['<', '>']));
+                }
+            }
+            attributes(outside_code, " href=\"").for_each(&mut add);
+            attributes(outside_code, " src=\"").for_each(&mut add);
+        }
+    }
+    links
+}
+
+/// Returns what may follow `#` in a link to the page.
+pub(super) fn anchors(text: &str) -> BTreeSet<String> {
+    let mut anchors = BTreeSet::new();
+    for (_, line) in prose(text) {
+        let explicit = attributes(line, " id=\"").chain(attributes(line, " name=\""));
+        anchors.extend(explicit.map(str::to_owned));
+        let title = line.trim_start_matches('#');
+        if title.len() < line.len() && title.starts_with(' ') {
+            // Headings with the same text are numbered from the second on.
+            let slug = slug(title.trim());
+            let (mut anchor, mut count) = (slug.clone(), 0);
+            while !anchors.insert(anchor) {
+                count += 1;
+                anchor = format!("{slug}-{count}");
+            }
+        }
+    }
+    anchors
+}
+
+fn attributes<'a>(text: &'a str, start: &'a str) -> impl Iterator<Item = &'a str> {
+    text.split(start).skip(1).filter_map(|rest| Some(rest.split_once('"')?.0))
+}
+
+fn slug(title: &str) -> String {
+    let mut parts = title.split("](");
+    let first = parts.next().unwrap_or_default();
+    let after_links = parts.map(|rest| rest.split_once(')').map_or(rest, |(_, after)| after));
+    let visible = std::iter::once(first).chain(after_links).flat_map(str::chars);
+    let kept = visible.filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+    kept.flat_map(char::to_lowercase).map(|c| if c == ' ' { '-' } else { c }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_are_found_outside_code() {
+        let text = "[a](a.md#x) [`b`](b.md \"B\") `[c](c.md)` ![d](d.png)\n\
+                    ````md\n```\n[e](e.md)\n````\n[f]: f.md\n<img src=\"g.png\">";
+        let expected = [(1, "a.md#x"), (1, "b.md"), (1, "d.png"), (6, "f.md"), (7, "g.png")];
+        assert_eq!(links(text), expected);
+    }
+
+    #[test]
+    fn headings_become_anchors() {
+        let text = "# Change data capture (CDC)\n## `log.dirs` & [TLS](tls.md)\n## Ports\n\
+                    ```sh\n# a comment\n```\n### Ports\n#7\n<a id=\"own\"></a>";
+        let expected = ["change-data-capture-cdc", "logdirs--tls", "own", "ports", "ports-1"];
+        assert_eq!(Vec::from_iter(anchors(text)), expected);
+    }
+}
