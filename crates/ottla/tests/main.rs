@@ -12,6 +12,7 @@ mod process;
 mod rest;
 mod schemas;
 mod secure;
+mod stored_format;
 #[path = "../../node/tests/support/mod.rs"]
 mod support;
 mod tables;

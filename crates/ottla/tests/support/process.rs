@@ -43,6 +43,8 @@ pub(crate) struct Process {
     /// Port of the console.
     #[allow(dead_code, reason = "not every test uses it")]
     pub(crate) console_port: u16,
+    /// Port of Kafka Connect, if it is served.
+    pub(crate) connect_port: Option<u16>,
     /// Port of the controller.
     #[allow(dead_code, reason = "not every test talks to the controller")]
     pub(crate) controller_port: u16,
@@ -144,6 +146,7 @@ impl Process {
         // HTTP is not served beside a secure node.
         let secure_port = port("SASL_SSL");
         let http = |name| port(name).or_else(|| secure_port.map(|_| 0));
+        let connect_port = port("connect http");
         let ports = [
             secure_port.or_else(|| port("PLAINTEXT")),
             port("CONTROLLER"),
@@ -168,7 +171,16 @@ impl Process {
             let log = std::fs::read_to_string(own.join("log")).unwrap_or_default();
             assert!(length > 0 && !log.contains("cannot be made"), "{log}");
         }
-        Self { folder, port, schemas_port, rest_port, console_port, controller_port, child }
+        Self {
+            folder,
+            port,
+            schemas_port,
+            rest_port,
+            console_port,
+            connect_port,
+            controller_port,
+            child,
+        }
     }
 }
 
