@@ -235,5 +235,5 @@ fn an_encrypted_key_needs_its_password() {
     assert!(refusal("").contains("ssl.key.password is not set"));
     assert!(refusal("wrong").contains("cannot be decrypted"));
     // The key is read, and does not belong to the certificate.
-    assert!(refusal("secret").contains("do not work together"), "{}", refusal("secret"));
+    assert!(refusal("secret").contains("no certificate belongs"), "{}", refusal("secret"));
 }

@@ -4,18 +4,22 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
-use env::{Env, Files, Socket, SocketReader, SocketWriter};
-use rustls::server::WebPkiClientVerifier;
+use env::{Clock, Env, Files, Socket, SocketReader, SocketWriter};
+use rustls::pki_types::CertificateDer;
+use rustls::sign::SingleCertAndKey;
 use rustls::{ServerConfig, ServerConnection};
 
+use crate::inspect::{self, Problem};
 use crate::mapping::Mapping;
 use crate::session::{Peer, Session};
 use crate::settings::{Fingerprint, Settings, TlsError, unusable};
+use crate::verifier::ClientVerifier;
 
 /// Makes the server's side of TLS on new connections.
 #[derive(Debug)]
 pub struct Acceptor {
     files: Files,
+    clock: Clock,
     mapping: Arc<Mapping>,
     current: ArcSwap<ServerConfig>,
     tried: Mutex<Tried>,
@@ -26,6 +30,23 @@ pub struct Acceptor {
 struct Tried {
     settings: Settings,
     fingerprint: Fingerprint,
+    /// The certificates in use.
+    chain: Vec<CertificateDer<'static>>,
+    /// The last warning about their validity period.
+    warned: Option<Problem>,
+}
+
+impl Tried {
+    /// Warns once when a certificate is not valid yet, is about to expire, or has expired.
+    fn watch_validity(&mut self, clock: &Clock) {
+        let problem = inspect::validity(&self.chain, clock.wall_ms() / 1000);
+        if let Some(Problem { text, remedy, .. }) = &problem
+            && problem != self.warned
+        {
+            tracing::warn!("{text}. {remedy}");
+        }
+        self.warned = problem;
+    }
 }
 
 impl Acceptor {
@@ -37,13 +58,19 @@ impl Acceptor {
         let files = env.files().clone();
         let setting = "ssl.principal.mapping.rules";
         let rules = settings.get(setting).unwrap_or("DEFAULT");
-        let mapping = Mapping::parse(rules)
-            .ok_or_else(|| TlsError::Value { setting, value: rules.to_owned() })?;
+        let mapping = Mapping::parse(rules).ok_or_else(|| TlsError::Value {
+            setting,
+            value: rules.to_owned(),
+            supported: "DEFAULT or RULE:pattern/replacement/[LU], separated by commas".to_owned(),
+        })?;
         // It is taken first: what changes meanwhile is read again.
         let fingerprint = settings.fingerprint(&files);
-        let current = ArcSwap::new(read(&files, &settings)?);
-        let tried = Mutex::new(Tried { settings, fingerprint });
-        Ok(Self { files, mapping: Arc::new(mapping), current, tried })
+        let (config, chain) = read(&files, &settings)?;
+        let clock = env.clock().clone();
+        let mut tried = Tried { settings, fingerprint, chain, warned: None };
+        tried.watch_validity(&clock);
+        let (current, tried) = (ArcSwap::new(config), Mutex::new(tried));
+        Ok(Self { files, clock, mapping: Arc::new(mapping), current, tried })
     }
 
     /// Takes other settings. What they name counts after [`renew`](Self::renew).
@@ -61,10 +88,14 @@ impl Acceptor {
         let mut tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner);
         let fingerprint = tried.settings.fingerprint(&self.files);
         if fingerprint == tried.fingerprint {
+            tried.watch_validity(&self.clock);
             return Ok(false);
         }
         tried.fingerprint = fingerprint;
-        self.current.store(read(&self.files, &tried.settings)?);
+        let (config, chain) = read(&self.files, &tried.settings)?;
+        self.current.store(config);
+        tried.chain = chain;
+        tried.watch_validity(&self.clock);
         Ok(true)
     }
 
@@ -80,23 +111,42 @@ impl Acceptor {
     }
 }
 
-fn read(files: &Files, settings: &Settings) -> Result<Arc<ServerConfig>, TlsError> {
-    let own = settings.own(files)?.ok_or(TlsError::NoKey)?;
-    let key = own.key.ok_or(TlsError::NoKey)?;
+/// Returns the configuration and its certificate chain.
+pub(crate) fn read(
+    files: &Files,
+    settings: &Settings,
+) -> Result<(Arc<ServerConfig>, Vec<CertificateDer<'static>>), TlsError> {
+    let own = settings.identity(files)?.ok_or(TlsError::NoKey)?;
     let provider = settings.provider()?;
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder.with_protocol_versions(&settings.versions()?).map_err(unusable)?;
-    let verifier = |is_required: bool| {
-        let roots = settings.trusted(files)?;
-        let builder = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider));
-        let builder = if is_required { builder } else { builder.allow_unauthenticated() };
-        builder.build().map_err(unusable)
-    };
-    let builder = match settings.get("ssl.client.auth").unwrap_or("none") {
-        "required" => builder.with_client_cert_verifier(verifier(true)?),
-        "requested" => builder.with_client_cert_verifier(verifier(false)?),
+    let builder = match settings.get("ssl.client.auth") {
+        Some(mode @ ("required" | "requested")) => {
+            let truststore = settings.truststore(files)?;
+            let verifier = ClientVerifier::new(truststore, provider, mode == "required")?;
+            builder.with_client_cert_verifier(Arc::new(verifier))
+        }
         _ => builder.with_no_client_auth(),
     };
-    let config = builder.with_single_cert(own.chain, key).map_err(unusable)?;
-    Ok(Arc::new(config))
+    let chain = own.cert.clone();
+    let config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
+    Ok((Arc::new(config), chain))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{files_in, settings};
+
+    #[test]
+    fn an_expired_certificate_causes_a_warning_until_it_is_replaced() {
+        let env = Env::sim(1);
+        files_in(&env);
+        let acceptor = Acceptor::new(&env, settings("expired.pem", "", &[])).expect("a keystore");
+        let warned = || acceptor.tried.lock().expect("a lock").warned.clone();
+        assert!(warned().is_some_and(|problem| problem.text.contains("expired on 2020-01-02")));
+        acceptor.set(settings("v1.pem", "", &[]));
+        assert!(acceptor.renew().expect("a keystore"));
+        assert_eq!(warned(), None);
+    }
 }

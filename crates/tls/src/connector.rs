@@ -5,15 +5,13 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use env::{Files, Socket, SocketReader, SocketWriter};
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{
-    CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, Error, SignatureScheme,
-};
+use rustls::pki_types::ServerName;
+use rustls::sign::SingleCertAndKey;
+use rustls::{ClientConfig, ClientConnection};
 
 use crate::session::Session;
-use crate::settings::{Fingerprint, NAME_CHECK, Settings, TlsError, unusable};
+use crate::settings::{Fingerprint, Settings, TlsError, unusable};
+use crate::verifier::ServerVerifier;
 
 /// Makes the client's side of TLS on new connections. It reads the files with the first one, and
 /// again when they have changed. Clones share what was read.
@@ -31,7 +29,7 @@ impl Connector {
         Self { settings, newest: Arc::default() }
     }
 
-    /// With these settings, whose files are read at once, so that somebody can be told about them.
+    /// With these settings, whose files are read at once, so that errors are reported early.
     ///
     /// # Errors
     /// They cannot be used.
@@ -61,7 +59,9 @@ impl Connector {
         let config = match (client_config(files, &self.settings), old) {
             (Ok(config), _) => config,
             (Err(error), Some(old)) => {
-                tracing::warn!("connections keep their old certificates: {error}");
+                tracing::warn!(
+                    "the certificates were not reloaded, the previous ones stay in use: {error}"
+                );
                 old
             }
             (Err(error), None) => return Err(error),
@@ -99,65 +99,11 @@ pub fn client_config(files: &Files, settings: &Settings) -> Result<Arc<ClientCon
     let provider = settings.provider()?;
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder.with_protocol_versions(&settings.versions()?).map_err(unusable)?;
-    let roots = settings.trusted(files)?;
-    let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider);
-    let verifier = verifier.build().map_err(unusable)?;
-    let builder = match settings.get(NAME_CHECK) {
-        Some("none") => {
-            let verifier = Arc::new(AnyName(verifier));
-            builder.dangerous().with_custom_certificate_verifier(verifier)
-        }
-        _ => builder.with_webpki_verifier(verifier),
-    };
-    let own = settings.own(files)?;
-    let config = match own.and_then(|own| Some((own.chain, own.key?))) {
-        Some((chain, key)) => builder.with_client_auth_cert(chain, key).map_err(unusable)?,
+    let verifier = ServerVerifier::new(settings.truststore(files)?, &provider, settings);
+    let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+    let config = match settings.identity(files)? {
+        Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
         None => builder.with_no_client_auth(),
     };
     Ok(Arc::new(config))
-}
-
-/// Accepts a trusted certificate whatever host it is for.
-#[derive(Debug)]
-struct AnyName(Arc<WebPkiServerVerifier>);
-
-impl ServerCertVerifier for AnyName {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        chain: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        // The name is checked last, after everything else was in order.
-        match self.0.verify_server_cert(certificate, chain, name, ocsp, now) {
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => Ok(ServerCertVerified::assertion()),
-            verified => verified,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, certificate, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, certificate, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
-    }
 }

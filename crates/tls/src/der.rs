@@ -2,6 +2,7 @@
 
 pub(crate) const SEQUENCE: u8 = 0x30;
 pub(crate) const OBJECT_ID: u8 = 0x06;
+pub(crate) const INTEGER: u8 = 0x02;
 pub(crate) const OCTETS: u8 = 0x04;
 
 /// One value.
@@ -47,4 +48,24 @@ fn split(bytes: &[u8]) -> Option<(Value<'_>, &[u8])> {
     let end = header.checked_add(length)?;
     let whole = bytes.get(..end)?;
     Some((Value { tag, content: whole.get(header..)?, whole }, bytes.get(end..)?))
+}
+
+/// Formats the content of an object identifier with dots.
+pub(crate) fn object_id(bytes: &[u8]) -> String {
+    let mut numbers: Vec<u64> = Vec::new();
+    let mut number = 0_u64;
+    for byte in bytes {
+        number = number << 7 | u64::from(byte & 0x7f);
+        if byte & 0x80 != 0 {
+            continue;
+        }
+        if numbers.is_empty() {
+            let first = (number / 40).min(2);
+            numbers.extend([first, number - first * 40]);
+        } else {
+            numbers.push(number);
+        }
+        number = 0;
+    }
+    numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(".")
 }

@@ -1,45 +1,62 @@
-//! Java's own format for stores of keys and certificates (JKS).
+//! Java's own formats for keystores and truststores: JKS, and JCEKS, which encrypts keys
+//! differently.
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::der::{OCTETS, SEQUENCE, Values};
-use crate::stores::Stores;
+use crate::encrypted_key;
+use crate::stores::{KeyEntry, Passwords, Store, StoreError};
 
-const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
+const JKS: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
+const JCEKS: [u8; 4] = [0xce; 4];
 const HASH: usize = 20;
-const KEY: u32 = 1;
+const PRIVATE_KEY: u32 = 1;
+const CERTIFICATE: u32 = 2;
 
 pub(crate) fn is_jks(bytes: &[u8]) -> bool {
-    bytes.starts_with(&MAGIC)
+    bytes.starts_with(&JKS) || bytes.starts_with(&JCEKS)
 }
 
-/// Reads a store; `None` if it is damaged, or if the password is wrong.
-pub(crate) fn read(bytes: &[u8], password: &str, key_password: &str) -> Option<Stores> {
-    let mut input = Input(bytes.get(MAGIC.len()..)?);
-    let version = input.u32()?;
-    let mut stores = Stores::default();
-    for _ in 0..input.u32()? {
-        let tag = input.u32()?;
-        let _alias = input.text()?;
-        input.take(8)?;
-        if tag != KEY {
-            stores.trusted.push(input.certificate(version)?);
-            continue;
-        }
-        let length = input.u32()?;
-        let key = decrypted(input.take(length as usize)?, key_password)?;
-        let count = input.u32()?;
-        let chain = (0..count).map(|_| input.certificate(version)).collect::<Option<Vec<_>>>()?;
-        if stores.key.is_none() {
-            stores.key = Some(PrivateKeyDer::try_from(key).ok()?);
-            stores.chain = chain;
+/// Reads a store. As in Java, a truststore may be read without its password, which only protects
+/// its integrity.
+pub(crate) fn read(bytes: &[u8], passwords: Passwords<'_>) -> Result<Store, StoreError> {
+    let (content, checksum) = bytes.split_last_chunk::<HASH>().ok_or(StoreError::Corrupt)?;
+    let is_checked = passwords.key.is_some() || !passwords.store.is_empty();
+    if is_checked && hash(&[&utf16(passwords.store), b"Mighty Aphrodite", content]) != checksum {
+        return Err(StoreError::Corrupt);
+    }
+    let mut input = Input(content.get(JKS.len()..).unwrap_or_default());
+    let (version, count) = input.u32().zip(input.u32()).ok_or(StoreError::Corrupt)?;
+    let mut store = Store::default();
+    for _ in 0..count {
+        match input.entry(version).ok_or(StoreError::Corrupt)? {
+            Entry::Certificate(certificate) => store.trusted.push(certificate),
+            Entry::SecretKey => return Err(StoreError::SecretKey),
+            Entry::PrivateKey { encrypted, chain } => {
+                store.trusted.extend(chain.first().cloned());
+                let Some(password) = passwords.key else { continue };
+                let key = if bytes.starts_with(&JCEKS) {
+                    encrypted_key::decrypt(encrypted, password)?
+                } else {
+                    let key = decrypted(encrypted, password).ok_or(StoreError::KeyPassword)?;
+                    PrivateKeyDer::Pkcs8(key.into())
+                };
+                store.keys.push(KeyEntry { key, chain });
+            }
         }
     }
-    let length = bytes.len() - input.0.len();
-    let (content, seal) = (bytes.get(..length)?, input.0);
-    let hash = hash(&[&utf16(password), b"Mighty Aphrodite", content]);
-    (hash == seal).then_some(stores)
+    Ok(store)
+}
+
+enum Entry<'a> {
+    PrivateKey {
+        encrypted: &'a [u8],
+        chain: Vec<CertificateDer<'static>>,
+    },
+    Certificate(CertificateDer<'static>),
+    /// A serialized Java object of unknown length, so nothing after it can be read.
+    SecretKey,
 }
 
 struct Input<'a>(&'a [u8]);
@@ -58,6 +75,23 @@ impl<'a> Input<'a> {
     fn text(&mut self) -> Option<&'a [u8]> {
         let length = u16::from_be_bytes(self.take(2)?.try_into().ok()?);
         self.take(length.into())
+    }
+
+    fn entry(&mut self, version: u32) -> Option<Entry<'a>> {
+        let tag = self.u32()?;
+        let _alias = self.text()?;
+        let _created = self.take(8)?;
+        match tag {
+            CERTIFICATE => self.certificate(version).map(Entry::Certificate),
+            PRIVATE_KEY => {
+                let length = self.u32()?;
+                let encrypted = self.take(length as usize)?;
+                let count = self.u32()?;
+                let chain = (0..count).map(|_| self.certificate(version)).collect::<Option<_>>()?;
+                Some(Entry::PrivateKey { encrypted, chain })
+            }
+            _ => Some(Entry::SecretKey),
+        }
     }
 
     fn certificate(&mut self, version: u32) -> Option<CertificateDer<'static>> {

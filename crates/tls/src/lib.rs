@@ -1,17 +1,31 @@
-//! TLS on connections: keys and trust from the settings of Apache Kafka, and the names in
-//! certificates.
+//! TLS on connections: keystores and truststores from the settings of Apache Kafka, certificate
+//! verification by Java's rules, and the principals in certificates.
 
 mod acceptor;
+mod certificate;
+mod chain;
 mod connector;
 mod der;
+mod encrypted_key;
+mod host_name;
+mod identity;
+mod inspect;
 mod jks;
 mod mapping;
 mod name;
+mod p521;
+mod pem;
+mod rejection;
 mod session;
 mod settings;
+mod signatures;
 mod stores;
+#[cfg(test)]
+mod tests;
+mod verifier;
 
 pub use acceptor::Acceptor;
 pub use connector::{Connector, client_config};
+pub use inspect::{Inspection, Problem, inspect};
 pub use session::Peer;
 pub use settings::{Settings, TlsError, provider};

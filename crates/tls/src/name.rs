@@ -1,6 +1,6 @@
-//! The name of a certificate's owner, as Java writes it (RFC 2253).
+//! Distinguished names, as Java writes them (RFC 2253).
 
-use crate::der::{OBJECT_ID, SEQUENCE, Values};
+use crate::der::{OBJECT_ID, SEQUENCE, Values, object_id};
 
 /// The attributes that have a short name.
 const KEYWORDS: [(&str, &str); 9] = [
@@ -22,7 +22,7 @@ const T61: u8 = 0x14;
 const IA5: u8 = 0x16;
 const BMP: u8 = 0x1e;
 
-/// The name of the owner; `None` if the certificate cannot be read.
+/// The subject; `None` if the certificate cannot be read.
 pub(crate) fn subject(certificate: &[u8]) -> Option<String> {
     let certificate = Values(certificate).expect(SEQUENCE)?;
     let mut fields = Values(Values(certificate).expect(SEQUENCE)?);
@@ -30,9 +30,13 @@ pub(crate) fn subject(certificate: &[u8]) -> Option<String> {
     if fields.next()?.tag == VERSION {
         fields.next()?;
     }
-    let subject = fields.nth(3)?;
-    let mut parts: Vec<String> =
-        Values(subject.content).map(|part| relative(part.content)).collect::<Option<_>>()?;
+    distinguished(fields.nth(3)?.whole)
+}
+
+/// Formats an encoded name.
+pub(crate) fn distinguished(name: &[u8]) -> Option<String> {
+    let parts = Values(Values(name).expect(SEQUENCE)?);
+    let mut parts: Vec<String> = parts.map(|part| relative(part.content)).collect::<Option<_>>()?;
     parts.reverse();
     Some(parts.join(","))
 }
@@ -58,26 +62,7 @@ fn attribute(content: &[u8]) -> Option<String> {
     })
 }
 
-fn object_id(bytes: &[u8]) -> String {
-    let mut numbers: Vec<u64> = Vec::new();
-    let mut number = 0_u64;
-    for byte in bytes {
-        number = number << 7 | u64::from(byte & 0x7f);
-        if byte & 0x80 != 0 {
-            continue;
-        }
-        if numbers.is_empty() {
-            let first = (number / 40).min(2);
-            numbers.extend([first, number - first * 40]);
-        } else {
-            numbers.push(number);
-        }
-        number = 0;
-    }
-    numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(".")
-}
-
-fn text(tag: u8, bytes: &[u8]) -> Option<String> {
+pub(crate) fn text(tag: u8, bytes: &[u8]) -> Option<String> {
     match tag {
         UTF8 | PRINTABLE | IA5 => String::from_utf8(bytes.to_vec()).ok(),
         T61 => Some(bytes.iter().map(|byte| char::from(*byte)).collect()),

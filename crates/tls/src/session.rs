@@ -14,6 +14,7 @@ use rustls::{Connection, InvalidMessage};
 
 use crate::mapping::Mapping;
 use crate::name::subject;
+use crate::rejection;
 
 /// The longest record of TLS fits into so many bytes (RFC 5246, 6.2.3).
 const RECORD_MAX: usize = 19 * 1024;
@@ -162,11 +163,11 @@ impl Session {
                         if self.tls.is_handshaking() =>
                     {
                         io::Error::other(
-                            "the other side does not speak TLS; is its security.protocol SSL or \
+                            "the peer does not use TLS; is its security.protocol SSL or \
                              SASL_SSL?",
                         )
                     }
-                    error => io::Error::other(error),
+                    error => rejection::explain(error),
                 }));
             }
         }
@@ -182,10 +183,11 @@ impl Session {
             && let Some([certificate, ..]) = self.tls.peer_certificates()
         {
             let owner = subject(certificate);
-            let owner = owner.ok_or_else(|| io::Error::other("the certificate has no owner"))?;
+            let owner =
+                owner.ok_or_else(|| io::Error::other("the certificate's subject is invalid"))?;
             let mapped = mapping.apply(&owner);
             name = Some(mapped.ok_or_else(|| {
-                io::Error::other(format!("no rule of ssl.principal.mapping.rules fits {owner}"))
+                io::Error::other(format!("no rule of ssl.principal.mapping.rules matches {owner}"))
             })?);
         }
         *self.peer.lock() = Known { is_known: true, name };

@@ -6,16 +6,18 @@ use std::sync::Arc;
 use ::aws_lc_rs::digest::{Context, SHA256};
 use env::Files;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
-use rustls::pki_types::CertificateDer;
-use rustls::{RootCertStore, SupportedCipherSuite, SupportedProtocolVersion, version};
+use rustls::sign::CertifiedKey;
+use rustls::{SupportedCipherSuite, SupportedProtocolVersion, version};
 
-use crate::stores::Stores;
+use crate::chain::Truststore;
+use crate::stores::{Passwords, Store, StoreError};
+use crate::{identity, p521};
 
 /// Where Linux systems keep the certificates of public authorities.
 const SYSTEM_TRUST: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// The setting that says whether a server's name has to be in its certificate.
-pub(crate) const NAME_CHECK: &str = "ssl.endpoint.identification.algorithm";
+const NAME_CHECK: &str = "ssl.endpoint.identification.algorithm";
 
 /// The settings of one side. `Debug` prints no value.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -31,7 +33,7 @@ impl std::fmt::Debug for Settings {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fingerprint(Vec<u8>);
 
-/// TLS cannot be had as the settings say.
+/// The TLS settings cannot be used.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file cannot be read.
@@ -39,20 +41,20 @@ pub enum TlsError {
     File { setting: &'static str, path: String, reason: String },
     /// A text in the settings cannot be read.
     #[error("{setting}: {reason}")]
-    Text { setting: &'static str, reason: &'static str },
+    Text { setting: &'static str, reason: String },
     /// A server without a key.
     #[error(
         "TLS needs a key and its certificate: set ssl.keystore.location, or ssl.keystore.key and \
          ssl.keystore.certificate.chain"
     )]
     NoKey,
-    /// Nobody is trusted.
-    #[error("TLS needs to know whom to trust: set ssl.truststore.location")]
+    /// There is no truststore, and the system has none either.
+    #[error("TLS needs trusted CA certificates: set ssl.truststore.location")]
     NoTrust,
     /// A value is not supported.
-    #[error("{setting}={value} is not supported")]
-    Value { setting: &'static str, value: String },
-    /// The key does not fit the certificate, or something else that the library refuses.
+    #[error("{setting}={value} is not supported; use {supported}")]
+    Value { setting: &'static str, value: String, supported: String },
+    /// The TLS library rejects the combination.
     #[error("the settings ssl.* do not work together: {0}")]
     Unusable(String),
 }
@@ -103,56 +105,55 @@ impl Settings {
         self.0.get(name).map(String::as_str)
     }
 
-    /// The own key with its certificates, if the settings name one.
-    pub(crate) fn own(&self, files: &Files) -> Result<Option<Stores>, TlsError> {
+    /// The own key with its certificate chain, if the settings name one.
+    pub(crate) fn identity(&self, files: &Files) -> Result<Option<CertifiedKey>, TlsError> {
         if let Some(key) = self.get("ssl.keystore.key") {
             let chain = self.get("ssl.keystore.certificate.chain").unwrap_or_default();
-            let both = format!("{key}\n{chain}");
             let password = self.get("ssl.key.password").unwrap_or_default();
-            let read = Stores::pem(both.as_bytes(), password);
-            let refused = |reason| TlsError::Text { setting: "ssl.keystore.key", reason };
-            return read.map(Some).map_err(refused);
+            let store = Store::pem(&format!("{key}\n{chain}"), Some(password));
+            return store.and_then(identity::select).map_err(in_text("ssl.keystore.key"));
         }
-        let password = self.get("ssl.keystore.password").unwrap_or_default();
-        let key_password = self.get("ssl.key.password").unwrap_or(password);
-        self.file(files, "ssl.keystore.location", password, key_password)
+        let store = self.get("ssl.keystore.password").unwrap_or_default();
+        let passwords = Passwords { store, key: self.get("ssl.key.password").or(Some(store)) };
+        let read = self.file(files, "ssl.keystore.location", |content| {
+            Store::read(content, passwords).and_then(identity::select)
+        });
+        read.map(Option::flatten)
     }
 
-    fn file(
+    /// Parses the file that a setting names, if it is set.
+    fn file<T>(
         &self,
         files: &Files,
         setting: &'static str,
-        password: &str,
-        key_password: &str,
-    ) -> Result<Option<Stores>, TlsError> {
+        parse: impl FnOnce(&[u8]) -> Result<T, StoreError>,
+    ) -> Result<Option<T>, TlsError> {
         let Some(path) = self.get(setting) else { return Ok(None) };
-        let refused = |reason: String| TlsError::File { setting, path: path.to_owned(), reason };
-        let content = files.read(path).map_err(|error| refused(error.to_string()))?;
-        let read = Stores::read(&content, password, key_password);
-        read.map(Some).map_err(|reason| refused(reason.to_owned()))
+        let failed = |reason: String| TlsError::File { setting, path: path.to_owned(), reason };
+        let content = files.read(path).map_err(|error| failed(error.to_string()))?;
+        parse(&content).map(Some).map_err(|reason| failed(reason.to_string()))
     }
 
-    /// Whom this side trusts. Without a setting, the authorities that the system trusts.
-    pub(crate) fn trusted(&self, files: &Files) -> Result<Arc<RootCertStore>, TlsError> {
-        let password = self.get("ssl.truststore.password").unwrap_or_default();
-        let stores = match self.get("ssl.truststore.certificates") {
-            Some(text) => {
-                let setting = "ssl.truststore.certificates";
-                let read = Stores::pem(text.as_bytes(), password);
-                Some(read.map_err(|reason| TlsError::Text { setting, reason })?)
-            }
-            None => self.file(files, "ssl.truststore.location", password, password)?,
+    /// The configured truststore, or else the system's.
+    pub(crate) fn truststore(&self, files: &Files) -> Result<Truststore, TlsError> {
+        let setting = "ssl.truststore.certificates";
+        if let Some(text) = self.get(setting) {
+            return Store::pem(text, None).and_then(Truststore::new).map_err(in_text(setting));
+        }
+        let store = self.get("ssl.truststore.password").unwrap_or_default();
+        let read = |content: &[u8]| {
+            Store::read(content, Passwords { store, key: None }).and_then(Truststore::new)
         };
-        let trusted: Vec<CertificateDer<'static>> = match stores {
-            Some(stores) => stores.trusted,
-            None => {
-                let system = files.read(SYSTEM_TRUST).unwrap_or_default();
-                Stores::pem(&system, "").map_err(|_| TlsError::NoTrust)?.trusted
-            }
-        };
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(trusted);
-        if roots.is_empty() { Err(TlsError::NoTrust) } else { Ok(Arc::new(roots)) }
+        if let Some(configured) = self.file(files, "ssl.truststore.location", read)? {
+            return Ok(configured);
+        }
+        let system = read(&files.read(SYSTEM_TRUST).unwrap_or_default());
+        Ok(Truststore { is_system: true, ..system.map_err(|_| TlsError::NoTrust)? })
+    }
+
+    /// Whether a server's host name has to be in its certificate.
+    pub(crate) fn verifies_host_name(&self) -> bool {
+        self.get(NAME_CHECK) != Some("none")
     }
 
     /// Tells whether the settings or the files that they name have changed.
@@ -182,9 +183,11 @@ impl Settings {
             let name = |suite: &SupportedCipherSuite| {
                 format!("{:?}", suite.suite()).replace("TLS13_", "TLS_")
             };
+            let supported: Vec<String> = provider.cipher_suites.iter().map(name).collect();
             provider.cipher_suites.retain(|suite| wanted.contains(&name(suite).as_str()));
             if provider.cipher_suites.is_empty() {
-                return Err(TlsError::Value { setting, value: wanted.join(",") });
+                let supported = format!("one of {}", supported.join(", "));
+                return Err(TlsError::Value { setting, value: wanted.join(","), supported });
             }
         }
         Ok(Arc::new(provider))
@@ -194,20 +197,35 @@ impl Settings {
     pub(crate) fn versions(&self) -> Result<Vec<&'static SupportedProtocolVersion>, TlsError> {
         let setting = "ssl.enabled.protocols";
         let names = self.get(setting).unwrap_or("TLSv1.2,TLSv1.3");
-        let known = |name: &str| match name.trim() {
-            "TLSv1.2" => Ok(&version::TLS12),
-            "TLSv1.3" => Ok(&version::TLS13),
-            other => Err(TlsError::Value { setting, value: other.to_owned() }),
+        let unsupported = |value: &str| TlsError::Value {
+            setting,
+            value: value.to_owned(),
+            supported: "TLSv1.2 or TLSv1.3".to_owned(),
         };
-        names.split(',').map(known).collect()
+        let mut versions = Vec::new();
+        for name in names.split(',').map(str::trim) {
+            match name {
+                "TLSv1.2" => versions.push(&version::TLS12),
+                "TLSv1.3" => versions.push(&version::TLS13),
+                // Java accepts these names too, and has the versions disabled.
+                "TLSv1.1" | "TLSv1" | "SSLv3" | "SSLv2Hello" => {}
+                other => return Err(unsupported(other)),
+            }
+        }
+        if versions.is_empty() { Err(unsupported(names)) } else { Ok(versions) }
     }
 }
 
 /// The cryptography of all TLS here.
-#[allow(deprecated, reason = "the other provider takes three times as long to build")]
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(aws_lc_rs::default_provider())
+    let mut provider = aws_lc_rs::default_provider();
+    provider.kx_groups.push(&p521::Secp521r1);
+    Arc::new(provider)
+}
+
+fn in_text(setting: &'static str) -> impl FnOnce(StoreError) -> TlsError {
+    move |reason| TlsError::Text { setting, reason: reason.to_string() }
 }
 
 pub(crate) fn unusable(error: impl ToString) -> TlsError {
