@@ -119,3 +119,33 @@ fn a_node_for_other_machines_tells_them_the_name_of_its_own() {
     };
     assert!(shown.lines().any(has_both), "{name}: {shown}");
 }
+
+#[test]
+fn the_certificates_of_tls_listeners_are_checked() {
+    let place = env::TempDir::new().expect("a directory");
+    let (place, keystore) = (place.path(), place.path().join("node.pem"));
+    let settings = format!(
+        "{}listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT\n\
+         inter.broker.listener.name=PLAINTEXT\n\
+         ssl.keystore.location={path}\nssl.truststore.location={path}\n",
+        settings(&place.join("data"), 0),
+        path = keystore.display()
+    );
+    let key = || rcgen::KeyPair::generate().expect("a key");
+    for (host, last_year, has_own_key, expected, code) in [
+        ("127.0.0.1", 4000, true, "good tls listener PLAINTEXT: CN=", 0),
+        ("elsewhere", 4000, true, "not valid for name 127.0.0.1", 0),
+        ("127.0.0.1", 2001, true, "the certificate expired on 2001-01-01", 1),
+        ("127.0.0.1", 4000, false, "no certificate belongs to the private key", 1),
+    ] {
+        let mut params = rcgen::CertificateParams::new([host.to_owned()]).expect("parameters");
+        params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        let own = key();
+        let certificate = params.self_signed(&own).expect("a certificate").pem();
+        let stored = if has_own_key { own } else { key() };
+        std::fs::write(&keystore, stored.serialize_pem() + &certificate).expect("a keystore");
+        let (found, exit) = look(place, &settings, None);
+        assert!(found.iter().any(|line| line.contains(expected)), "{found:?}");
+        assert_eq!(exit, Some(code), "{found:?}");
+    }
+}

@@ -1,6 +1,7 @@
 //! `ottla doctor`: finds problems in a configuration, on this machine and in a running node, and
 //! names the remedies.
 
+mod certificates;
 mod disk;
 mod limits;
 mod node;
@@ -153,6 +154,7 @@ async fn look(
         let disks = disk::look(env, configuration, cluster_id);
         runs_here = disks.node.is_some();
         findings.extend(disks.findings);
+        findings.extend(certificates::look(env, configuration).await);
         if !runs_here {
             findings.extend(ports::look(env, configuration).await);
         }
