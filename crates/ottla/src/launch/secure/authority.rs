@@ -7,7 +7,8 @@ use rcgen::{
     KeyPair, KeyUsagePurpose, date_time_ymd,
 };
 
-const DAY: Duration = Duration::from_hours(24);
+/// The clocks of clients may be this far behind.
+const CLOCK_SKEW: Duration = Duration::from_hours(24);
 /// Clients have the authority's certificate, so it lasts as long as a cluster may.
 const AUTHORITY_LIFE: Duration = Duration::from_hours(24 * 365 * 20);
 const NODE_LIFE: Duration = Duration::from_hours(24 * 365);
@@ -30,7 +31,10 @@ impl Authority {
     pub(super) fn new(now_ms: i64) -> Result<Self, Error> {
         let key = KeyPair::generate()?;
         let mut params = params(&key);
-        live(&mut params, now_ms, AUTHORITY_LIFE);
+        // It is never renewed, so a wrong clock at the first start must not make it invalid.
+        params.not_before = date_time_ymd(2000, 1, 1);
+        params.not_after = date_time_ymd(2026, 1, 1).max(date_time_ymd(1970, 1, 1) + since(now_ms));
+        params.not_after += AUTHORITY_LIFE;
         let certificate = params.self_signed(&key)?.pem();
         Ok(Self { certificate, key: key.serialize_pem() })
     }
@@ -48,7 +52,8 @@ impl Authority {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        live(&mut params, now_ms, NODE_LIFE);
+        let now = date_time_ymd(1970, 1, 1) + since(now_ms);
+        (params.not_before, params.not_after) = (now - CLOCK_SKEW, now + NODE_LIFE);
         let certificate = params.signed_by(&key, &issuer)?.pem();
         let head = head(names, now_ms);
         Ok(format!("{head}\n{}{certificate}{}", key.serialize_pem(), self.certificate))
@@ -61,7 +66,9 @@ pub(super) fn is_good(content: &str, names: &[String], now_ms: i64) -> bool {
     let Some((said_names, made_ms)) = said else { return false };
     let made_ms: Option<i64> = made_ms.parse().ok();
     let is_of = |made_ms| head(names, made_ms).rsplit_once(' ').map(|it| it.0) == Some(said_names);
-    made_ms.is_some_and(|made_ms| is_of(made_ms) && now_ms - made_ms < NODE_RENEWAL_MS)
+    // The age is negative if the clock was ahead when the certificate was issued.
+    let ages = -(CLOCK_SKEW.as_millis() as i64) / 2..NODE_RENEWAL_MS;
+    made_ms.is_some_and(|made_ms| is_of(made_ms) && ages.contains(&now_ms.saturating_sub(made_ms)))
 }
 
 fn head(names: &[String], made_ms: i64) -> String {
@@ -79,11 +86,9 @@ fn params(key: &KeyPair) -> CertificateParams {
     params
 }
 
-/// The clocks of clients may be a day behind.
-fn live(params: &mut CertificateParams, now_ms: i64, life: Duration) {
-    let now = date_time_ymd(1970, 1, 1) + Duration::from_millis(u64::try_from(now_ms).unwrap_or(0));
-    params.not_before = now - DAY;
-    params.not_after = now + life;
+/// The time since the epoch.
+fn since(now_ms: i64) -> Duration {
+    Duration::from_millis(u64::try_from(now_ms).unwrap_or(0))
 }
 
 #[cfg(test)]
@@ -102,5 +107,23 @@ mod tests {
         assert!(!is_good(&made, &kafka, now_ms + NODE_RENEWAL_MS));
         assert!(!is_good(&made, &other, now_ms));
         assert!(!is_good("", &kafka, now_ms) && !is_good("a b\nc", &kafka, now_ms));
+    }
+
+    #[test]
+    fn a_wrong_clock_at_the_first_start_does_no_lasting_harm() {
+        let (names, now_ms) = (["kafka1".to_owned()], 1_800_000_000_000);
+        for wrong_ms in [now_ms + 400 * 86_400_000, 0] {
+            let authority = Authority::new(wrong_ms).expect("an authority");
+            let first = authority.issue(&names, wrong_ms).expect("a certificate");
+            assert!(!is_good(&first, &names, now_ms));
+            let renewed = authority.issue(&names, now_ms).expect("a certificate");
+            // OpenSSL also checks the validity period of the CA, so that is inspected as a leaf.
+            for keystore in [renewed, format!("{}{}", authority.key, authority.certificate)] {
+                let get = |name: &str| (name == "ssl.keystore.key").then(|| keystore.clone());
+                let env = env::Env::sim(1);
+                let found = tls::inspect(env.files(), &tls::Settings::new(get), None, now_ms);
+                assert_eq!(found.expect("a keystore").problems, []);
+            }
+        }
     }
 }

@@ -26,8 +26,8 @@ const CLIENT_FILE: &str = "client.properties";
 
 /// The name by which nodes log in to each other.
 const NODE: &str = "node";
-/// How often the age of the certificate is looked at.
-const RENEWAL: Duration = Duration::from_hours(24);
+/// How often the age of the certificate is checked. A clock that was corrected changes it too.
+const RENEWAL: Duration = Duration::from_mins(1);
 
 /// The files of a secure node.
 #[derive(Debug)]
