@@ -76,7 +76,8 @@ struct Active {
 /// Serves Kafka Connect's REST API for a node.
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, loggers, schemas } = host;
-    let access = Access::beside_broker(config, addresses, CLIENT_ID).map_err(start_error)?;
+    let access =
+        Access::beside_broker(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
     let loggers = ConnectLoggers::new(loggers);
     let listeners: &[String] = &config.products.connect_listeners;
     let mut values: BTreeMap<String, String> =

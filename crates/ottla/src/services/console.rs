@@ -147,7 +147,8 @@ pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
 /// Starts the console of a node, on a thread of its own.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, schemas, .. } = host;
-    let access = Access::beside_broker(config, addresses, CLIENT_ID).map_err(start_error)?;
+    let access =
+        Access::beside_broker(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
     let own = env.separate("console").map_err(start_error)?;
     let connect = server(CONNECT, &config.products.console_connect_url)?;
     let open = |client: ClientConfig, login: Option<Credentials>| {

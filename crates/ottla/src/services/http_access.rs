@@ -3,8 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use client::{ClientConfig, Security, UserLogins};
-use config::endpoint::SecurityProtocol;
+use config::endpoint::{Endpoint, SecurityProtocol};
 use config::{ServerConfig, StaticConfig, Value};
+use env::Env;
 use node::settings;
 
 /// The mechanisms of logins with a name and a password, the best one first.
@@ -50,7 +51,7 @@ impl Access {
         let protocol = get("security.protocol").unwrap_or("PLAINTEXT").to_ascii_uppercase();
         if !protocol.starts_with("SASL_") {
             return Err(format!(
-                "authentication.method=BASIC needs brokers at which users log in: set \
+                "authentication.method=BASIC needs brokers with SASL authentication: set \
                  {prefix}security.protocol to SASL_SSL or SASL_PLAINTEXT"
             ));
         }
@@ -69,12 +70,20 @@ impl Access {
     ///
     /// # Errors
     /// No listener of the broker is fit for it.
-    pub(crate) fn beside_broker(
+    pub(crate) async fn beside_broker(
+        env: &Env,
         config: &ServerConfig,
         addresses: &[(String, SocketAddr)],
         client_id: &str,
     ) -> Result<Self, String> {
-        let listeners = Listeners { config, addresses };
+        let mut advertised = config.listeners.advertised.clone();
+        // The broker names the same host in its metadata.
+        for endpoint in &mut advertised {
+            if has_tls(endpoint.protocol) && endpoint.host.as_deref().is_none_or(str::is_empty) {
+                endpoint.host = Some(env.network().own_name().await);
+            }
+        }
+        let listeners = Listeners { config, addresses, advertised };
         let method = &*config.products.authentication_method;
         let plain = listeners.find(|protocol| protocol == SecurityProtocol::Plaintext);
         let with_login = listeners.find(SecurityProtocol::uses_sasl);
@@ -92,9 +101,11 @@ impl Access {
                 let users = listeners.client(&listener, client_id)?;
                 Ok(Self::Users { own, users, logins })
             }
-            (_, None) if method == BASIC => Err("authentication.method=BASIC needs a listener of \
-                                                 the broker with SASL, at which users log in"
-                .to_owned()),
+            (_, None) if method == BASIC => {
+                Err("authentication.method=BASIC needs a broker listener \
+                                                 with SASL_SSL or SASL_PLAINTEXT"
+                    .to_owned())
+            }
             (Some(listener), _) => Ok(Self::Open(listeners.client(&listener, client_id)?)),
             (None, _) => listeners.without_login(client_id),
         }
@@ -106,6 +117,10 @@ const NAME_CHECK: &str = "ssl.endpoint.identification.algorithm";
 
 fn client(servers: &str, client_id: &str) -> Result<ClientConfig, String> {
     ClientConfig::new(servers, client_id).map_err(|error| error.to_string())
+}
+
+fn has_tls(protocol: SecurityProtocol) -> bool {
+    matches!(protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
 }
 
 fn protocol(config: &ServerConfig, listener: &str) -> SecurityProtocol {
@@ -130,6 +145,8 @@ struct Listeners<'a> {
     config: &'a ServerConfig,
     /// Where they are bound.
     addresses: &'a [(String, SocketAddr)],
+    /// Those with TLS all have a host.
+    advertised: Vec<Endpoint>,
 }
 
 impl Listeners<'_> {
@@ -144,20 +161,16 @@ impl Listeners<'_> {
         names.first().map(|name| (*name).clone())
     }
 
-    /// A client of a listener. With TLS it uses the advertised name, since that is what stands in
+    /// A client of a listener. With TLS it uses the advertised name, since that is the one in
     /// the certificate.
     fn client(&self, listener: &str, client_id: &str) -> Result<ClientConfig, String> {
         let is_it = |name: &str| name.eq_ignore_ascii_case(listener);
         let bound = self.addresses.iter().find(|(name, _)| is_it(name));
-        let (_, bound) = bound.ok_or_else(|| format!("the listener {listener} is not served"))?;
-        let has_tls = matches!(
-            protocol(self.config, listener),
-            SecurityProtocol::Ssl | SecurityProtocol::SaslSsl
-        );
-        let mut advertised = self.config.listeners.advertised.iter();
-        let advertised = advertised.find(|endpoint| has_tls && is_it(&endpoint.listener));
+        let (_, bound) = bound.ok_or_else(|| format!("the listener {listener} is not bound"))?;
+        let mut advertised = self.advertised.iter();
+        let advertised = advertised.find(|it| has_tls(it.protocol) && is_it(&it.listener));
         let host = advertised.and_then(|endpoint| endpoint.host.as_deref());
-        if let (Some(host), Some(endpoint)) = (host.filter(|host| !host.is_empty()), advertised) {
+        if let (Some(host), Some(endpoint)) = (host, advertised) {
             let port = if endpoint.port == 0 { bound.port() } else { endpoint.port };
             let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
             return client(&format!("{host}:{port}"), client_id);
@@ -192,8 +205,8 @@ impl Listeners<'_> {
     /// it asks for certificates.
     fn without_login(&self, client_id: &str) -> Result<Access, String> {
         let wants_login = || {
-            "every listener of the broker wants to know who asks; authentication.method=BASIC lets \
-             users log in where a listener has SASL"
+            "every broker listener requires authentication; set authentication.method=BASIC to \
+             authenticate HTTP users at a SASL listener"
                 .to_owned()
         };
         let listener =

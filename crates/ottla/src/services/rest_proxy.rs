@@ -151,7 +151,8 @@ fn is_here(host: &str) -> bool {
 /// Starts the proxy of a node, on a thread of its own. It connects with the first request.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, schemas, .. } = host;
-    let access = Access::beside_broker(config, addresses, CLIENT_ID).map_err(start_error)?;
+    let access =
+        Access::beside_broker(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
     let own = env.separate("rest").map_err(start_error)?;
     let handler = open(&own, access, schemas_here(config, schemas), REALM);
     *running = Running::with_tls(settings::ssl_settings(config, ""));

@@ -121,7 +121,8 @@ fn announce(registry: &Registry, running: &Running) {
 /// Starts the registry of a node, on a thread of its own. It connects with the first request.
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, .. } = host;
-    let access = Access::beside_broker(config, addresses, CLIENT_ID).map_err(start_error)?;
+    let access =
+        Access::beside_broker(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
     let own = env.separate("schemas").map_err(start_error)?;
     let (defaults, _) = RegistryConfig::new(&StaticConfig::new())?;
     let mut settings = Settings::new(&defaults).map_err(start_error)?;

@@ -245,6 +245,30 @@ fn a_node_with_tls_only_serves_https() {
 }
 
 #[test]
+fn a_tls_listener_without_a_host_is_reached_by_the_name_of_the_host() {
+    // That is `localhost` in the simulator. The certificate has no IP address.
+    let params = CertificateParams::new(vec!["localhost".to_owned()]).expect("parameters");
+    let key = KeyPair::generate().expect("a key");
+    let certificate = params.self_signed(&key).expect("a certificate").pem();
+    let sim = Sim::new(1);
+    let broker = sim.node("broker");
+    sim.block_on(async {
+        let settings = [
+            ("advertised.listeners", "CLIENTS://:9092,CONTROLLER://broker:9093"),
+            ("listener.security.protocol.map", "CLIENTS:SSL,CONTROLLER:PLAINTEXT"),
+            ("ssl.keystore.key", &*key.serialize_pem()),
+            ("ssl.keystore.certificate.chain", &certificate),
+            ("ssl.truststore.certificates", &certificate),
+        ];
+        let world = start(broker.start(), &settings, None).await;
+        for (port, target) in [(8081, "/subjects"), (8082, "/topics"), (8083, "/connectors")] {
+            let (status, body) = world.ask(port, None, (Method::GET, target), "").await;
+            assert_eq!(status, 200, "{target}: {body}");
+        }
+    });
+}
+
+#[test]
 fn who_cannot_be_let_in_is_not_served() {
     let sim = Sim::new(1);
     let broker = sim.node("broker");
