@@ -124,12 +124,16 @@ mod tests {
     use super::*;
     use crate::{Env, OsOptions};
 
+    /// A test that takes longer fails instead of hanging.
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
     fn with_shell<F: Future>(work: impl FnOnce(Env, Program) -> F) -> F::Output {
         let env = Env::os(&OsOptions::default()).expect("threads start");
         env.block_on(async {
             let variables = [("LEVEL", OsString::from("7"))];
             let program = env.run_program(Path::new("/bin/sh"), &variables).expect("it starts");
-            work(env.clone(), program).await
+            let result = tokio::time::timeout(TIMEOUT, work(env.clone(), program)).await;
+            result.expect("the test finishes in time")
         })
     }
 
@@ -142,7 +146,7 @@ mod tests {
             shell.output.read_to_string(&mut output).await.expect("it writes");
             shell.errors.read_to_string(&mut errors).await.expect("it writes");
             assert_eq!((&*output, &*errors), ("7\n", "no\n"));
-            let status = shell.wait(Duration::from_secs(60)).await.expect("it ends");
+            let status = shell.wait(TIMEOUT).await.expect("it ends");
             assert_eq!(status.code(), Some(3));
         });
     }
@@ -163,13 +167,13 @@ mod tests {
     fn a_dropped_program_ends_with_all_that_it_started() {
         with_shell(|env, mut shell| async move {
             let input = shell.input.as_mut().expect("it is open");
-            input.write_all(b"sleep 4321.5 &\necho $!\nwait\n").await.expect("it reads");
+            input.write_all(b"sleep 300 &\necho $!\nwait\n").await.expect("it reads");
             let mut output = [0; 20];
             let count = shell.output.read(&mut output).await.expect("it writes");
             let sleeper = String::from_utf8_lossy(&output[..count]).trim().parse::<u32>();
             let sleeper = sleeper.expect("a process");
-            let runs = |process: crate::Process| process.id == sleeper && !process.words.is_empty();
-            // It may still be on its way to its own program.
+            let runs = |it: crate::Process| it.id == sleeper && it.words == ["sleep", "300"];
+            // The forked shell may not have called exec yet.
             while !env.processes().into_iter().any(runs) {
                 tokio::task::yield_now().await;
             }

@@ -3,6 +3,8 @@
 use std::io::{ErrorKind, IoSlice};
 use std::path::Path;
 
+use rustix::fs::{FlockOperation, fcntl_lock};
+
 use crate::{DiskFault, DiskOperation, Files, LockError, OpenOptions, Random, SimDisk, TempDir};
 
 /// Runs a check on both variants, each with an empty directory.
@@ -187,22 +189,35 @@ fn space_is_told() {
     });
 }
 
+/// Runs twice: as the test, and as its child process, which reports whether it can take the lock.
 #[test]
-fn another_process_is_refused_the_lock_and_told_the_owner() {
+fn a_lock_excludes_another_process_and_names_its_owner() {
+    const LOCK_PATH: &str = "OTTLA_TEST_LOCK_PATH";
+    if let Some(path) = std::env::var_os(LOCK_PATH) {
+        // Java's FileChannel.tryLock, which Apache Kafka uses, is this system call.
+        let file = std::fs::File::options().write(true).open(&path).unwrap();
+        let is_free = fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).is_ok();
+        drop(file);
+        let owner = match Files::os().lock(Path::new(&path)) {
+            Ok(_) => None,
+            Err(LockError::Held { pid, .. }) => pid,
+            Err(other) => panic!("{other}"),
+        };
+        eprintln!("free: {is_free}, owner: {owner:?}");
+        return;
+    }
     let dir = TempDir::new().unwrap();
     let path = dir.path().join(".lock");
-    // Python's lockf is fcntl(F_SETLK), as is Java's FileChannel.tryLock.
-    let script = "import fcntl,sys\nf=open(sys.argv[1],'r+')\n\
-                  try: fcntl.lockf(f,fcntl.LOCK_EX|fcntl.LOCK_NB)\nexcept OSError: print('refused')";
-    let try_elsewhere = || {
-        let mut python = std::process::Command::new("python3");
-        python.arg("-c").arg(script).arg(&path).output()
+    let try_in_child = || {
+        let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+        child.args(["a_lock_excludes_another_process_and_names_its_owner", "--nocapture"]);
+        let output = child.env(LOCK_PATH, &path).output().unwrap();
+        String::from_utf8_lossy(&output.stderr).trim().to_owned()
     };
-    let _lock = Files::os().lock(&path).unwrap();
-    // Without Python there is no second process to try the lock.
-    if let Ok(output) = try_elsewhere() {
-        assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), "refused");
-    }
+    let lock = Files::os().lock(&path).unwrap();
+    assert_eq!(try_in_child(), format!("free: false, owner: Some({})", std::process::id()));
+    drop(lock);
+    assert_eq!(try_in_child(), "free: true, owner: None");
 }
 
 #[test]
