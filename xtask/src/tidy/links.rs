@@ -1,5 +1,6 @@
 //! Checks that links in Markdown lead to existing files and anchors, and that an index links to
-//! every page under `docs`. An index is a `README.md` that can be reached from the one in the root.
+//! every page under `docs`. An index is a `README.md` that a page in the root, or another index,
+//! links to.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -70,12 +71,14 @@ fn resolve(page: &Path, link: &str, pages: &Pages<'_>) -> Option<PathBuf> {
 /// Returns everything that an index links to.
 fn indexed(pages: &Pages<'_>) -> BTreeSet<PathBuf> {
     let mut found = BTreeSet::new();
-    let mut pending = vec![PathBuf::from(INDEX)];
-    while let Some(index) = pending.pop() {
-        let text = pages.get(index.as_path()).copied().unwrap_or_default();
+    let in_root = pages.keys().filter(|page| page.components().count() == 1);
+    let mut pending: Vec<PathBuf> = in_root.map(|page| page.to_path_buf()).collect();
+    while let Some(page) = pending.pop() {
+        let text = pages.get(page.as_path()).copied().unwrap_or_default();
         let links = markdown::links(text).into_iter().filter(|(_, link)| is_local(link));
-        for target in links.filter_map(|(_, link)| resolve(&index, link, pages)) {
-            if found.insert(target.clone()) && target.ends_with(INDEX) {
+        for target in links.filter_map(|(_, link)| resolve(&page, link, pages)) {
+            let is_index = target.ends_with(INDEX);
+            if (is_index || page.ends_with(INDEX)) && found.insert(target.clone()) && is_index {
                 pending.push(target);
             }
         }
@@ -115,7 +118,7 @@ mod tests {
     #[test]
     fn only_links_of_a_reachable_index_count() {
         let found = complaints(&[
-            ("README.md", "[guide](docs/guide/)"),
+            ("ARCHITECTURE.md", "[guide](docs/guide/) [b](docs/guide/b.md)"),
             ("docs/guide/README.md", "[a](a.md)"),
             ("docs/guide/a.md", "[b](b.md)"),
             ("docs/guide/b.md", ""),
