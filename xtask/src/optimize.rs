@@ -87,6 +87,14 @@ const WITH_PROFILE: &[&str] = &[
 /// single record. With Cargo's own setting for this, the order of the code by use is lost.
 const ACROSS_CRATES: &[&str] = &["-Clto=thin"];
 
+/// Overrides the release profile, which is made for a short first build.
+const FOR_SPEED: [(&str, &str); 4] = [
+    ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "3"),
+    ("CARGO_PROFILE_RELEASE_LTO", "false"),
+    ("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16"),
+    ("CARGO_PROFILE_RELEASE_STRIP", "debuginfo"),
+];
+
 /// The compiler that cargo uses here.
 struct Host {
     target: String,
@@ -127,6 +135,7 @@ impl Host {
             .arg("--")
             .args(last_flags)
             .env("RUSTFLAGS", format!("{given} {flags}"))
+            .envs(FOR_SPEED)
             .status()?;
         match built.success() {
             true => Ok(folder.join(&self.target).join("release/ottla")),
