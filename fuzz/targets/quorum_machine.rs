@@ -189,6 +189,7 @@ fn request(input: &mut Input<'_>) -> Request {
             epoch: input.int(),
             log_end: input.pair(),
             pre_vote: input.flag(),
+            status: quorum::VoterStatus { is_unverified: input.flag(), is_recovering: input.flag() },
         }),
         1 => Request::BeginQuorumEpoch(BeginQuorumEpochRequest {
             voter: None,

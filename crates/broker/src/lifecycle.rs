@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Env;
+use env::{Backoff, Env, Instant};
 use log::{LogDir, LogDirs};
-use metadata::features;
+use metadata::{LogReport, features};
 use requests::{NoController, RequestContext, ToController};
 use tokio::sync::{mpsc, oneshot};
 use wire::messages::{
@@ -33,6 +33,9 @@ const ISOLATION_PAUSE: Duration = Duration::from_millis(500);
 /// fences it after a third of the session, and asks it first.
 const SUCCEEDED_AFTER: f64 = 2.0 / 3.0;
 
+/// The interval of warnings while partitions wait for an unclean recovery.
+const RECOVERY_WARNING: Duration = Duration::from_secs(15);
+
 /// What a broker tells the controller when it registers.
 #[derive(Debug, Clone)]
 pub struct Introduction {
@@ -48,7 +51,7 @@ pub struct Introduction {
 
 /// The controller refuses to register the broker.
 #[derive(Debug, thiserror::Error)]
-#[error("the controller refuses to register broker {broker_id}: {}", error.text())]
+#[error("the controller rejected the registration of broker {broker_id}: {}", error.text())]
 pub struct Refused {
     broker_id: i32,
     error: ErrorCode,
@@ -62,6 +65,8 @@ pub struct Lifecycle {
     interval: Duration,
     broker_epoch: i64,
     orders: mpsc::Receiver<oneshot::Sender<()>>,
+    /// When to warn that partitions still wait for an unclean recovery.
+    warn_at: Option<Instant>,
 }
 
 /// The way to ask a running [`Lifecycle`] for a controlled shutdown.
@@ -91,7 +96,7 @@ impl Lifecycle {
     ) -> Result<(Self, ShutdownOrder), Refused> {
         let interval = introduction.heartbeat_interval;
         let request = registration(&broker, &dirs, introduction);
-        let mut backoff = BACKOFF;
+        let mut backoff = Backoff::new(BACKOFF, BACKOFF_MAX);
         let broker_epoch = loop {
             match register_once(&*broker.controller, &request).await {
                 Ok(response) => match ErrorCode::from_code(response.error_code) {
@@ -106,15 +111,16 @@ impl Lifecycle {
                 },
                 Err(error) => tracing::debug!("not registered yet: {error}"),
             }
-            broker.env.sleep(backoff).await;
-            backoff = (backoff * 2).min(BACKOFF_MAX);
+            broker.env.sleep(backoff.next(broker.env.random())).await;
         };
         broker.replicas.registered(broker_epoch);
         let marked = Arc::clone(&dirs);
         let marking = move || {
             for dir in marked.dirs().iter().filter(|dir| !dir.is_offline()) {
                 if let Err(error) = dir.mark_running(broker_epoch) {
-                    tracing::warn!("a crash will count as a loss of records: {error}");
+                    tracing::warn!(
+                        "cannot mark the log directory as in use, so a crash will count as an unclean shutdown: {error}"
+                    );
                 }
             }
         };
@@ -122,7 +128,7 @@ impl Lifecycle {
         let env = broker.env.clone();
         drop(broker.env.spawn("mark directories", async move { env.blocking(marking).await }));
         let (order, orders) = mpsc::channel(1);
-        let lifecycle = Self { broker, dirs, interval, broker_epoch, orders };
+        let lifecycle = Self { broker, dirs, interval, broker_epoch, orders, warn_at: None };
         Ok((lifecycle, ShutdownOrder(order)))
     }
 
@@ -133,14 +139,14 @@ impl Lifecycle {
 
     /// Sends heartbeats until the broker is unfenced; then it serves.
     pub async fn until_unfenced(&mut self) {
-        let mut backoff = BACKOFF;
+        let mut backoff = Backoff::new(BACKOFF, BACKOFF_MAX);
         loop {
             match self.beat(false).await {
                 Ok(response) if response.error_code == 0 && !response.is_fenced => return,
                 Ok(_) | Err(NoController) => {}
             }
-            self.broker.env.sleep(backoff.min(self.interval)).await;
-            backoff = (backoff * 2).min(BACKOFF_MAX);
+            let env = &self.broker.env;
+            env.sleep(backoff.next(env.random()).min(self.interval)).await;
         }
     }
 
@@ -176,7 +182,7 @@ impl Lifecycle {
                     return;
                 }
                 Ok(response) => self.report(&response),
-                Err(error) => tracing::warn!("no heartbeat: {error}"),
+                Err(error) => tracing::warn!("the heartbeat to the controller failed: {error}"),
             }
         }
     }
@@ -187,7 +193,7 @@ impl Lifecycle {
                 tracing::warn!("the controller has fenced this broker");
             }
             Some(ErrorCode::None) => {}
-            error => tracing::warn!(?error, "the controller refuses a heartbeat"),
+            error => tracing::warn!(?error, "the controller rejected a heartbeat"),
         }
     }
 
@@ -197,7 +203,27 @@ impl Lifecycle {
         ids(self.dirs.dirs().iter().filter(|dir| cordoned.contains(dir)))
     }
 
-    async fn beat(&self, want_shut_down: bool) -> Result<BrokerHeartbeatResponse, NoController> {
+    fn log_reports(&mut self) -> Vec<LogReport> {
+        let (reports, now) = (self.broker.replicas.log_reports(), self.broker.env.now());
+        let due = self.warn_at.unwrap_or(now + RECOVERY_WARNING);
+        self.warn_at = (!reports.is_empty() && now < due).then_some(due);
+        if !reports.is_empty() && now >= due {
+            tracing::warn!(
+                "{} partitions have no leader: all their replicas had an unclean shutdown, and the \
+                 controller waits for the missing ones to elect the longest log \
+                 (unclean.recovery.timeout.ms). To elect the longest one that is online now, run \
+                 kafka-leader-election --election-type unclean --all-topic-partitions",
+                reports.len()
+            );
+        }
+        reports
+    }
+
+    async fn beat(
+        &mut self,
+        want_shut_down: bool,
+    ) -> Result<BrokerHeartbeatResponse, NoController> {
+        let unknown_tagged_fields = LogReport::to_tagged(&self.log_reports());
         let offline = self.dirs.dirs().iter().filter(|dir| dir.is_offline());
         let request = BrokerHeartbeatRequest {
             broker_id: self.broker.node_id,
@@ -206,6 +232,7 @@ impl Lifecycle {
             want_shut_down,
             offline_log_dirs: ids(offline),
             cordoned_log_dirs: Some(self.cordoned()),
+            unknown_tagged_fields,
             ..BrokerHeartbeatRequest::default()
         };
         let context = RequestContext::of_this_node(HEARTBEAT_VERSION);

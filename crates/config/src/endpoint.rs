@@ -209,3 +209,8 @@ fn bare_host(host: &str) -> Option<&str> {
 fn is_host_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '-' | '%' | '.' | '_')
 }
+
+/// Tells whether a host name or address means this machine only.
+pub fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}

@@ -23,6 +23,6 @@ mod timers;
 
 pub use broker_watch::{BrokerWatch, OFFSET_OF_ENDED_BROKER};
 pub use handle::{Handle, start};
-pub use listener::ControllerDoor;
+pub use listener::ControllerHandler;
 pub use publisher::{LeaderChange, Metadata, MetadataEvent, PublisherError, follow};
-pub use registration::{Introduction, keep_registered};
+pub use registration::{Displaced, Introduction, keep_registered};

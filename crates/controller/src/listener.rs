@@ -11,13 +11,13 @@ use requests::{Access, ClientConnection, Logins};
 use crate::handle::Handle;
 
 /// Answers the requests of controller listeners.
-pub struct ControllerDoor {
+pub struct ControllerHandler {
     controller: Handle,
     access: Access,
     logins: Logins,
 }
 
-impl ControllerDoor {
+impl ControllerHandler {
     /// Answers with this controller.
     pub fn new(controller: Handle) -> Self {
         let access = Access::new(&controller.settings().server, controller.metadata().cell());
@@ -30,7 +30,7 @@ impl ControllerDoor {
     }
 }
 
-impl Handler for ControllerDoor {
+impl Handler for ControllerHandler {
     fn call(&self, connection: &Arc<Connection>, frame: Bytes) -> Call {
         let Some(client) = connection.state::<ClientConnection>() else {
             return Reply::close("the connection belongs to another server").into();

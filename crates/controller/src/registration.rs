@@ -1,21 +1,20 @@
 //! Makes this node's controller known to the active one (KIP-919).
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use env::Env;
+use env::{Backoff, Env};
 use metadata::{Image, features};
 use requests::{RequestContext, ToController};
 use tracing::{debug, info};
 use wire::messages::ControllerRegistrationRequest;
 use wire::messages::controller_registration_request::{Feature, Listener};
-use wire::{ErrorCode, Response, Str, Uuid};
+use wire::{Response, Str, Uuid};
 
 use crate::publisher::Metadata;
 
 /// The version of ControllerRegistration that is sent.
 const VERSION: i16 = 0;
-/// After a failed request the next one waits this long, doubling up to [`BACKOFF_MAX`].
+/// After a request the next one waits this long, doubling up to [`BACKOFF_MAX`].
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
@@ -31,16 +30,6 @@ pub struct Introduction {
 }
 
 impl Introduction {
-    /// Whether the cluster keeps registrations but not this one.
-    fn is_missing(&self, image: &Image) -> bool {
-        let is_supported = image
-            .features
-            .metadata_version
-            .is_some_and(|v| v.is_controller_registration_supported());
-        let known = image.cluster.controllers.get(&self.node_id);
-        is_supported && known.is_none_or(|known| known.incarnation_id != self.incarnation_id)
-    }
-
     fn request(&self) -> ControllerRegistrationRequest {
         let features = features::supported().map(|(name, range)| Feature {
             name: Str::from(name),
@@ -58,36 +47,61 @@ impl Introduction {
     }
 }
 
-/// Registers this controller whenever the metadata does not show it, until the node stops.
+/// Another process has registered as this controller, after this one had.
+#[derive(Clone, Debug)]
+pub struct Displaced {
+    /// The other's first listener, as host:port.
+    pub address: String,
+}
+
+/// Registers this controller whenever the metadata does not show it. Returns `None` when the node
+/// stops.
 ///
 /// `controller` is the way to the active one.
 pub async fn keep_registered(
-    env: Env,
-    metadata: Metadata,
-    introduction: Introduction,
-    controller: Arc<dyn ToController>,
-) {
+    env: &Env,
+    metadata: &Metadata,
+    introduction: &Introduction,
+    controller: &dyn ToController,
+) -> Option<Displaced> {
     let mut reached = metadata.reached();
-    let mut backoff = BACKOFF;
-    while reached.changed().await.is_ok() {
-        while introduction.is_missing(&metadata.load()) {
-            let context = RequestContext::of_this_node(VERSION);
-            let error = match controller.send(introduction.request().into(), context).await {
-                Ok(Response::ControllerRegistration(response)) => Some(response.error_code),
-                _ => None,
-            };
-            if error == Some(ErrorCode::None.code()) {
-                info!("registered as a controller");
-                backoff = BACKOFF;
-                // The record is committed; another node's may still be on its way here.
-                break;
-            }
-            debug!(?error, "not registered as a controller yet");
-            env.sleep(backoff).await;
-            if reached.has_changed().is_err() {
-                return;
-            }
-            backoff = (backoff * 2).min(BACKOFF_MAX);
+    let mut backoff = Backoff::new(BACKOFF, BACKOFF_MAX);
+    let (mut was_registered, mut send_at) = (false, env.now());
+    loop {
+        let known = metadata.load().cluster.controllers.get(&introduction.node_id).cloned();
+        let is_own =
+            known.as_ref().is_some_and(|it| it.incarnation_id == introduction.incarnation_id);
+        if let Some(other) = known.filter(|_| was_registered && !is_own) {
+            let address = other.endpoints.first().map(|it| format!("{}:{}", it.host, it.port));
+            return Some(Displaced { address: address.unwrap_or_default() });
+        }
+        was_registered |= is_own;
+        let is_missing = !is_own && is_supported(&metadata.load());
+        if is_missing && env.now() >= send_at {
+            register(introduction, controller).await;
+            // After a success, too: the record may still be on its way here.
+            send_at = env.now() + backoff.next(env.random());
+            continue;
+        }
+        tokio::select! {
+            biased;
+            changed = reached.changed() => changed.ok()?,
+            () = env.sleep_until(send_at), if is_missing => {}
         }
     }
+}
+
+async fn register(introduction: &Introduction, controller: &dyn ToController) {
+    let context = RequestContext::of_this_node(VERSION);
+    match controller.send(introduction.request().into(), context).await {
+        Ok(Response::ControllerRegistration(response)) if response.error_code == 0 => {
+            info!("registered as a controller");
+        }
+        response => debug!(?response, "not registered as a controller yet"),
+    }
+}
+
+/// Tells whether the cluster keeps registrations of controllers.
+fn is_supported(image: &Image) -> bool {
+    image.features.metadata_version.is_some_and(|v| v.is_controller_registration_supported())
 }

@@ -228,6 +228,14 @@ impl Server {
             shard.close_all();
         }
     }
+
+    /// Closes the server, and waits until its ports are free.
+    pub async fn release(self) {
+        self.close();
+        for acceptor in self.acceptors {
+            _ = acceptor.await;
+        }
+    }
 }
 
 fn bind(env: &Env, threads: usize, spec: ListenerSpec) -> Result<Bound, StartError> {

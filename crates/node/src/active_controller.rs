@@ -1,16 +1,20 @@
 //! The way to the active controller: in this process, or on another node.
 
-use std::sync::Arc;
-
 use config::endpoint::Endpoint;
-use controller::{Handle, Introduction, Metadata};
-use env::{Env, Task};
+use controller::{Displaced, Handle, Introduction, Metadata};
+use env::Env;
 use peers::{Sender, ToActiveController};
 use quorum_node::Status;
 use requests::{Answer, NoController, Proof, RequestContext, ToController};
 use tokio::sync::watch;
 use wire::messages::controller_registration_request::Listener;
 use wire::{Request, Str, Uuid};
+
+use crate::error::StartError;
+
+/// Long enough for a duplicate to see its own registration, and short enough for it to stop before
+/// it becomes a verified voter.
+const DISPLACED_PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Sends requests to the leader of the quorum, which is the active controller.
 pub(crate) struct ActiveController {
@@ -55,14 +59,16 @@ impl std::fmt::Debug for ActiveController {
     }
 }
 
-/// Makes this node's controller known in the cluster, at `endpoints`, each with its host.
-pub(crate) fn keep_registered(
+/// Registers this node's controller at `endpoints`, each with its host. Returns only if another
+/// process has the same node id and `is_copy` says that this one is the duplicate.
+pub(crate) async fn keep_registered(
     env: &Env,
     node_id: i32,
     endpoints: &[Endpoint],
     metadata: &Metadata,
-    controller: Arc<dyn ToController>,
-) -> Task<()> {
+    controller: &dyn ToController,
+    is_copy: bool,
+) -> StartError {
     let listeners = endpoints.iter().map(|endpoint| Listener {
         name: Str::copy_from(&endpoint.listener),
         host: Str::copy_from(endpoint.host.as_deref().unwrap_or_default()),
@@ -75,7 +81,17 @@ pub(crate) fn keep_registered(
         incarnation_id: Uuid(env.random().uuid()),
         listeners: listeners.collect(),
     };
-    let registration =
-        controller::keep_registered(env.clone(), metadata.clone(), introduction, controller);
-    env.spawn("register controller", registration)
+    while let Some(Displaced { address }) =
+        controller::keep_registered(env, metadata, &introduction, controller).await
+    {
+        if is_copy {
+            return StartError::Duplicate { node_id, address };
+        }
+        tracing::error!(
+            "another process at {address} has registered as controller {node_id}; stop the one \
+             whose log directory is a copy"
+        );
+        env.sleep(DISPLACED_PAUSE).await;
+    }
+    std::future::pending().await
 }

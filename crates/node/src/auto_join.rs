@@ -63,7 +63,7 @@ impl Newcomer {
                 Ok(None) => return,
                 Ok(Some(pause)) => pause,
                 Err(error) => {
-                    tracing::debug!("this node does not vote yet: {error}");
+                    tracing::debug!("this node is not a voter yet: {error}");
                     PAUSE
                 }
             };
@@ -90,7 +90,7 @@ impl Newcomer {
         let endpoint = |e: &Endpoint| (e.name.clone(), e.host.clone(), e.port);
         let endpoints: Vec<_> = self.controllers.iter().map(endpoint).collect();
         admin.add_voter(self.node_id, self.directory_id, &endpoints).await?;
-        tracing::info!("this node votes for the leader of the quorum now");
+        tracing::info!("this node is now a voter of the metadata quorum");
         Ok(None)
     }
 }
@@ -119,7 +119,9 @@ async fn replicate(admin: &Admin, image: &Image) -> Result<(), Error> {
     if !moves.is_empty() {
         for ((topic, index), result) in admin.alter_partition_reassignments(moves, true).await? {
             if let Err(error) = result {
-                tracing::warn!("{topic}-{index} does not get three replicas: {error}");
+                tracing::warn!(
+                    "cannot raise the replication factor of {topic}-{index} to 3: {error}"
+                );
             }
         }
     }

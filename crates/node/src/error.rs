@@ -1,6 +1,7 @@
 //! Why a node does not start, or cannot go on.
 
 use std::io;
+use std::path::PathBuf;
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -16,6 +17,35 @@ pub enum StartError {
         /// What the system said.
         source: io::Error,
     },
+    #[error("cannot write {}: {source}", path.display())]
+    Write { path: PathBuf, source: io::Error },
+    #[error(
+        "the log directory {} is empty, and {} is in /etc/fstab but not mounted; mount it and start \
+         again",
+        dir.display(),
+        mount.display()
+    )]
+    NotMounted { dir: PathBuf, mount: PathBuf },
+    #[error(
+        "the log directories are empty, and cluster.bootstrap.enable=false forbids a new cluster; \
+         is the disk mounted? To replace a lost disk, start this node with --join"
+    )]
+    BootstrapDisabled,
+    /// Another cluster has a controller at this node's address.
+    #[error(
+        "{caller} expects a controller of its cluster at this address, but this node's log \
+         directory does not belong to that cluster. If the disk is not mounted, mount it and start \
+         again. If it is lost, move the directory aside, start this node with --join and another \
+         member, then run `ottla cluster drain` with its old id (docs/guide/runbooks.md). To form \
+         a new cluster here, stop the nodes of the old one first"
+    )]
+    AddressOfMember { caller: String },
+    /// The directory is a copy of that of a node that runs.
+    #[error(
+        "node {node_id} already runs at {address}, and this log directory is a copy of its \
+         directory. To add a node, start it with an empty directory"
+    )]
+    Duplicate { node_id: i32, address: String },
     /// `--log` has a word that is no level.
     #[error(
         "--log: {word} is neither a level (off, error, warn, info, debug, trace) nor MODULE=LEVEL"
@@ -25,7 +55,7 @@ pub enum StartError {
         word: String,
     },
     /// A host name in `listeners` is unknown.
-    #[error("listener {listener}: host {host} cannot be resolved: {source}; check listeners")]
+    #[error("listener {listener}: cannot resolve the host {host}: {source}; check listeners")]
     Host {
         /// The listener.
         listener: String,
@@ -35,7 +65,7 @@ pub enum StartError {
         source: io::Error,
     },
     /// The metrics of clients cannot be written.
-    #[error("telemetry.receiver.dir: {dir} cannot be written: {source}")]
+    #[error("telemetry.receiver.dir: cannot write to {dir}: {source}")]
     TelemetryReceiver {
         /// The directory.
         dir: String,

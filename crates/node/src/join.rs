@@ -1,18 +1,18 @@
 //! `ottla start --join HOST:PORT`: a new node learns what it needs from any node of a cluster.
 
-use std::path::Path;
 use std::time::Duration;
 
 use client::{Admin, ClientConfig, Cluster, FeatureChange, Quorum, Security};
+use config::endpoint::is_loopback;
 use config::{Origin, StaticConfig};
-use env::{Env, Files};
-use log::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
+use env::Env;
 use metadata::features;
-use wire::messages::BrokerRegistrationRequest;
 use wire::messages::broker_registration_request::{Feature, Listener};
+use wire::messages::{BrokerRegistrationRequest, DescribeClusterResponse};
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::error::StartError;
+use crate::member::{self, FOUNDER_ID, Identity};
 
 /// Pause before a node that does not answer is asked again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -20,15 +20,14 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 const REMINDER_TRIES: u32 = 10;
 /// Another node that chose the same id at the same time has registered by then.
 const CLAIM_PAUSE: Duration = Duration::from_millis(500);
-/// The first id that a joining node may get. The node that began the cluster has 1.
-const FIRST_ID: i32 = 2;
+const FIRST_ID: i32 = FOUNDER_ID + 1;
 
-/// Makes `settings` those of a node of the cluster that has a listener for clients at `address`.
-/// Returns the cluster's id. Waits until a node answers there, unless the log directory belongs to
-/// the cluster already.
+/// Makes `settings` those of a node of the cluster that has a client listener at `address`, and
+/// returns the cluster id. Waits until a node answers there. A node that is a member already
+/// starts with the cluster in its directory, whatever is at that address.
 ///
 /// # Errors
-/// The log directory belongs to another cluster, or the cluster cannot be joined from here.
+/// The log directory is that of a single node, or the cluster cannot be joined from here.
 pub async fn join(
     env: &Env,
     address: &str,
@@ -44,59 +43,100 @@ pub async fn join(
     if !is_local && settings.origin("listeners") == Some(&Origin::BuiltIn) {
         settings.listen_on("0.0.0.0")?;
     }
-    let stored = stored_identity(env.files(), settings);
     let admin = Admin::new(&Cluster::new(env, of_client));
-    let mut tries = 0;
-    let cluster = loop {
-        match admin.describe_cluster(true).await {
-            Ok(cluster) => break cluster,
-            Err(error) => {
-                if let Some((cluster_id, node_id)) = stored {
-                    tracing::warn!(
-                        "{address} does not answer, the node starts without it: {error}"
-                    );
-                    settings.join(node_id, &[address.to_owned()]);
-                    return Ok(cluster_id);
-                }
-                if tries % REMINDER_TRIES == 0 {
-                    tracing::warn!("waiting for {address}: {error}");
-                }
-                tries += 1;
-                env.sleep(RETRY_PAUSE).await;
-            }
-        }
-    };
-    let cluster_id = cluster.cluster_id.to_string();
-    if let Some((other, _)) = stored.as_ref().filter(|(id, _)| *id != cluster_id) {
-        return Err(unsupported(format!(
-            "the log directory belongs to cluster {other}, not to {cluster_id}; choose an empty \
-             one, as with --override log.dirs=DIR"
-        )));
+    if let Some(identity) = member::identity(env.files(), settings) {
+        return rejoin(&admin, address, identity, settings).await.map_err(unsupported);
     }
+    let (cluster, quorum) =
+        describe(env, &admin, address).await.map_err(|e| unsupported(e.to_string()))?;
+    let cluster_id = cluster.cluster_id.to_string();
     let failed = |error: client::Error| unsupported(error.to_string());
-    let quorum = with_voters_in_log(&admin).await.map_err(failed)?;
     let controllers = controllers_of(&quorum);
     if !is_local && controllers.iter().all(|(host, _)| is_loopback(host)) {
         return Err(unsupported(
-            "the controller there listens on its own machine only; start that node with --listen \
-             0.0.0.0"
+            "that cluster's controller advertises a loopback address; start that node with \
+             --listen and an address or host name that other nodes can reach"
                 .to_owned(),
         ));
     }
     let servers: Vec<String> =
         controllers.iter().map(|(host, port)| bracketed(host, *port)).collect();
-    let node_id = match stored {
-        Some((_, node_id)) => node_id,
-        None => {
-            let voters = quorum.state.current_voters.iter().chain(&quorum.state.observers);
-            let brokers = cluster.brokers.iter().map(|broker| broker.broker_id);
-            let taken = brokers.chain(voters.map(|voter| voter.replica_id)).collect();
-            claim_id(env, &admin, &cluster_id, (&servers, security), taken).await.map_err(failed)?
-        }
-    };
+    let voters = quorum.state.current_voters.iter().chain(&quorum.state.observers);
+    let brokers = cluster.brokers.iter().map(|broker| broker.broker_id);
+    let taken = brokers.chain(voters.map(|voter| voter.replica_id)).collect();
+    let claiming = claim_id(env, &admin, &cluster_id, (&servers, security), taken);
+    let node_id = claiming.await.map_err(failed)?;
+    for down in cluster.brokers.iter().filter(|it| it.is_fenced && it.host != "localhost") {
+        let (id, host) = (down.broker_id, &down.host);
+        tracing::warn!(
+            "node {id} ({host}) is down. If this new node replaces it, run `ottla cluster drain \
+             {id} --execute` to move its replicas and its vote"
+        );
+    }
     settings.join(node_id, &servers);
     tracing::info!(cluster_id, node_id, "joining the cluster of {address}");
     Ok(cluster_id)
+}
+
+/// Starts a node that has a directory, and returns the cluster id in it.
+async fn rejoin(
+    admin: &Admin,
+    address: &str,
+    identity: Identity,
+    settings: &mut StaticConfig,
+) -> Result<String, String> {
+    let Identity { cluster_id, node_id, is_member } = identity;
+    if is_member && settings.get("controller.quorum.voters").is_none() {
+        return Ok(cluster_id);
+    }
+    let mut servers = vec![address.to_owned()];
+    match admin.describe_cluster(true).await {
+        Ok(cluster) if cluster.cluster_id != *cluster_id => {
+            return Err(format!(
+                "that node belongs to cluster {}, but the log directory has cluster {cluster_id}, \
+                 and clusters cannot be merged. Start without --join to use this data, or join \
+                 with another directory (--override log.dirs=DIR)",
+                cluster.cluster_id
+            ));
+        }
+        // The first start was interrupted before the metadata log had the voters.
+        Ok(_) if node_id > FOUNDER_ID => {
+            let quorum = admin.describe_quorum().await.map_err(|error| error.to_string())?;
+            let controllers = controllers_of(&quorum);
+            servers = controllers.iter().map(|(host, port)| bracketed(host, *port)).collect();
+        }
+        Ok(_) => {}
+        Err(error) => tracing::warn!("starting without a response from {address}: {error}"),
+    }
+    settings.join(node_id, &servers);
+    Ok(cluster_id)
+}
+
+/// Waits until the node at `address` answers and its quorum has a leader.
+async fn describe(
+    env: &Env,
+    admin: &Admin,
+    address: &str,
+) -> Result<(DescribeClusterResponse, Quorum), client::Error> {
+    let mut tries = 0;
+    loop {
+        let error = match admin.describe_cluster(true).await {
+            Ok(cluster) => match with_voters_in_log(admin).await {
+                Ok(quorum) => return Ok((cluster, quorum)),
+                Err(error) if !error.is_retriable() => return Err(error),
+                Err(error) => error,
+            },
+            Err(error) => error,
+        };
+        if tries % REMINDER_TRIES == 0 {
+            tracing::warn!(
+                "waiting for {address} and its quorum: {error}. This node's log directory is \
+                 empty; if the node has run before, is its disk mounted?"
+            );
+        }
+        tries += 1;
+        env.sleep(RETRY_PAUSE).await;
+    }
 }
 
 /// How this node logs in to others of its cluster, also before it has read the metadata: not at all
@@ -113,32 +153,6 @@ pub fn login(settings: &StaticConfig) -> Result<Security, StartError> {
     let tls = tls::Settings::new(get);
     let security = Security::new("SASL_SSL", tls, "PLAIN", setting, settings.get(setting));
     security.map_err(|error| StartError::Unsupported(error.to_string()))
-}
-
-/// Takes the node id of a node that was started without a file before from its log directory.
-pub fn keep_identity(files: &Files, settings: &mut StaticConfig) {
-    if settings.origin("node.id") == Some(&Origin::BuiltIn)
-        && let Some((_, node_id)) = stored_identity(files, settings)
-        && node_id >= FIRST_ID
-    {
-        // The metadata log knows the controllers.
-        let own = settings.get("listeners").unwrap_or_default();
-        let own = own.split(',').find_map(|listener| listener.trim().strip_prefix("CONTROLLER://"));
-        let own = own.unwrap_or(":9093");
-        let host = if own.starts_with(':') { "localhost" } else { "" };
-        let own = format!("{host}{own}");
-        settings.join(node_id, &[own]);
-    }
-}
-
-/// Returns cluster id and node id from the first log directory, if it has been in use.
-fn stored_identity(files: &Files, settings: &StaticConfig) -> Option<(String, i32)> {
-    let dirs = settings.get("log.dirs").or_else(|| settings.get("log.dir")).unwrap_or_default();
-    let dir = dirs.split(',').map(str::trim).find(|dir| !dir.is_empty())?;
-    // What cannot be read is named when the directory is opened.
-    let bytes = files.read(Path::new(dir).join(META_PROPERTIES_FILE)).ok()?;
-    let found = MetaProperties::decode(&bytes).ok()?;
-    found.cluster_id.zip(found.node_id)
 }
 
 /// Describes the quorum. Where a lone voter stands in the settings only, its cluster first gets
@@ -166,10 +180,6 @@ fn controllers_of(quorum: &Quorum) -> Vec<(String, u16)> {
 
 fn bracketed(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-}
-
-fn is_loopback(host: &str) -> bool {
-    host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 /// Finds an id that no other node has. Two nodes may join at the same time, so the id is registered
@@ -233,28 +243,5 @@ fn claim(env: &Env, cluster_id: &str, broker_id: i32, mark: &Str) -> BrokerRegis
         log_dirs: vec![Uuid(env.random().uuid())],
         previous_broker_epoch: -1,
         ..BrokerRegistrationRequest::default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_node_that_has_joined_keeps_its_id_without_being_told() {
-        let env = Env::sim(1);
-        let settings = |node_id: i32| {
-            let identity = MetaProperties::new("cluster", node_id, Uuid([1; 16])).encode();
-            env.files().create_dir_all("/data").expect("a folder");
-            env.files().write_atomically("/data/meta.properties", &identity).expect("a file");
-            let mut settings = StaticConfig::without_file("/data");
-            keep_identity(env.files(), &mut settings);
-            config::ServerConfig::new(settings).expect("a configuration")
-        };
-        let joined = settings(3);
-        assert_eq!(joined.node.node_id, 3);
-        assert!(joined.quorum.voters.is_empty(), "the metadata log knows the voters");
-        let first = settings(1);
-        assert_eq!((first.node.node_id, first.quorum.voters.len()), (1, 1));
     }
 }

@@ -6,6 +6,7 @@
 mod active_controller;
 mod auto_join;
 mod backlog;
+mod bootstrap;
 mod cluster_metadata;
 mod data_dirs;
 mod error;
@@ -13,6 +14,7 @@ pub mod http_address;
 pub mod join;
 mod leader_connections;
 mod log_tasks;
+pub mod member;
 mod metadata_listener;
 mod monitoring;
 mod node;

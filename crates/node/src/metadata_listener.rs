@@ -72,6 +72,9 @@ impl MetadataListener {
             self.broker.show(Arc::clone(&update.after));
             if !update.changes.brokers.is_empty() {
                 self.replicas.brokers_changed();
+                if !self.replicas.log_reports().is_empty() {
+                    self.broker.tell_controller();
+                }
             }
             // Some quotas are about connections.
             if !update.changes.client_quotas.is_empty() {

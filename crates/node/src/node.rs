@@ -10,6 +10,7 @@ use broker::Loggers;
 use config::ServerConfig;
 use env::{Env, Executor, Task};
 use net::Server;
+use tokio::sync::oneshot;
 
 use crate::auto_join::Newcomer;
 use crate::cluster_metadata::ClusterMetadata;
@@ -36,6 +37,7 @@ pub struct NodeOptions {
 /// A node that runs.
 pub struct Node {
     env: Env,
+    node_id: i32,
     cluster_id: String,
     cluster: ClusterMetadata,
     /// None on a node that is only a controller.
@@ -44,8 +46,25 @@ pub struct Node {
     watch: Monitoring,
     /// Makes a node that has joined a voter.
     growth: Option<Task<()>>,
+    /// Gets an error if the node's identity turns out to be another's.
+    conflict: Conflict,
     /// The data threads and that of the quorum.
     pub threads: Vec<Executor>,
+}
+
+struct Conflict(Option<oneshot::Receiver<StartError>>);
+
+impl Conflict {
+    async fn found(&mut self) -> StartError {
+        if let Some(receiver) = &mut self.0 {
+            let received = receiver.await;
+            self.0 = None;
+            if let Ok(error) = received {
+                return error;
+            }
+        }
+        std::future::pending().await
+    }
 }
 
 impl Node {
@@ -67,13 +86,19 @@ impl Node {
         let dirs = DataDirs::new(env, &config, &resources.dirs);
         let is_broker = config.node.process_roles.broker;
         let config = Arc::new(ArcSwap::from_pointee(config));
+        let (report, conflict) = oneshot::channel();
+        let mut conflict = Conflict(Some(conflict));
         let mut cluster =
-            ClusterMetadata::start(env, &config, &mut resources, &quorum_thread).await?;
+            ClusterMetadata::start(env, &config, &mut resources, &quorum_thread, report).await?;
         let broker = if is_broker {
             let (ground, cluster) = (&mut resources, &mut cluster);
             let starting =
                 RunningBroker::start(env, &config, ground, cluster, &watch, data_threads, loggers);
-            Some(Box::pin(starting).await?)
+            tokio::select! {
+                biased;
+                error = conflict.found() => return Err(error),
+                broker = Box::pin(starting) => Some(broker?),
+            }
         } else {
             watch.enter(State::Running);
             None
@@ -82,19 +107,38 @@ impl Node {
             newcomer(env, &config.load(), &resources, &cluster, broker.server.addresses())
         });
         let growth = newcomer.map(|newcomer| env.spawn("become a voter", newcomer.become_voter()));
-        Ok(Self { env: env.clone(), cluster_id, cluster, broker, dirs, watch, growth, threads })
+        Ok(Self {
+            env: env.clone(),
+            node_id: config.load().node.node_id,
+            cluster_id,
+            cluster,
+            broker,
+            dirs,
+            watch,
+            growth,
+            conflict,
+            threads,
+        })
     }
 
     /// Waits until the node cannot go on, and says why: without its metadata, or without any log
     /// directory, it can do nothing, and where one of its parts has panicked nobody knows what the
     /// others still count on.
     pub async fn failed(&mut self) -> String {
+        let superseded = async {
+            match &self.broker {
+                Some(broker) => broker.superseded(&self.cluster.metadata, self.node_id).await,
+                None => std::future::pending().await,
+            }
+        };
         let ended = tokio::select! {
             biased;
             task = self.env.task_panicked() => {
                 return format!("task \"{task}\" panicked; please report this bug in Ottla");
             }
             reason = self.dirs.all_failed() => return reason,
+            error = self.conflict.found() => return error.to_string(),
+            reason = superseded => return reason,
             ended = &mut self.cluster.publisher => ended,
         };
         match (self.cluster.quorum.stopped().await, ended) {

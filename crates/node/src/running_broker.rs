@@ -138,6 +138,18 @@ impl RunningBroker {
         self.care.stop();
     }
 
+    /// Returns when another process has registered with this broker's id. Both would lead the
+    /// same partitions from then on.
+    pub(crate) async fn superseded(&self, metadata: &Metadata, node_id: i32) -> String {
+        let is_superseded = |_: &i64| {
+            metadata.load().cluster.broker(node_id).is_some_and(|it| it.epoch > self.broker_epoch)
+        };
+        if metadata.reached().wait_for(is_superseded).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+        format!("another process has registered as broker {node_id}; is a log directory a copy?")
+    }
+
     pub(crate) fn keep_replicas_in_memory(&self) {
         std::mem::forget(Arc::clone(&self.replicas));
     }

@@ -99,6 +99,12 @@ pub(crate) fn quorum(
     settings.bootstrap_servers = bootstrap_servers(config, &listener);
     settings.controller_listener = listener;
     settings.auto_join = quorum.auto_join_enable;
+    settings.is_loopback_by_default = config.static_config().origin("listeners")
+        == Some(&config::Origin::BuiltIn)
+        && crate::member::has_no_file(config)
+        && controllers
+            .iter()
+            .all(|it| it.host.as_deref().is_some_and(config::endpoint::is_loopback));
     let timeouts = &mut settings.timeouts;
     timeouts.election = non_negative(quorum.election_timeout_ms);
     timeouts.election_backoff_max = non_negative(quorum.election_backoff_max_ms);

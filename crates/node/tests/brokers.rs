@@ -297,7 +297,7 @@ fn a_node_of_another_cluster_does_not_join() {
         let mut settings = StaticConfig::without_file("/data");
         let joined = node::join(&env, "n1:9092", &mut settings).await;
         let refused = joined.expect_err("the directory has a cluster of its own").to_string();
-        assert!(refused.contains("the log directory belongs to cluster"), "{refused}");
+        assert!(refused.contains("but the log directory has cluster"), "{refused}");
     });
 }
 
@@ -330,8 +330,9 @@ fn a_node_that_waits_among_controllers_of_another_cluster_says_so() {
     let sim = Sim::new(27);
     let hosts: Vec<SimNode> = ["n1", "n2", "n3"].map(|name| sim.node(name)).into();
     sim.block_on(async {
-        let _nodes = start_all(&hosts[..2]).await;
+        let _nodes = start_all(&hosts).await;
         let env = hosts[2].start();
+        env.files().remove_dir_all("/data").expect("a directory");
         let options = NodeOptions {
             config: configuration(&[
                 ("node.id", "3"),
@@ -349,7 +350,7 @@ fn a_node_that_waits_among_controllers_of_another_cluster_says_so() {
             () = env.sleep(Duration::from_secs(30)) => {}
         }
         let lines = String::from_utf8(lines.lock().expect("the lines").clone()).expect("text");
-        let reason = "is of another cluster than the log directories here";
+        let reason = "belongs to another cluster than this node's log directories";
         assert_eq!(lines.matches(reason).count(), 1, "{lines}");
     });
 }

@@ -13,6 +13,7 @@ mod full_disk;
 mod groups;
 mod log_dirs;
 mod logins;
+mod lost_disks;
 mod metrics;
 mod power_loss;
 mod producer_expiry;

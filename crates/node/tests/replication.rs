@@ -282,7 +282,15 @@ fn with_a_follower(test: impl AsyncFnOnce(&SimNode, i32, &Cluster)) {
         let to = |servers: &str| {
             Cluster::new(&env, ClientConfig::new(servers, "test").expect("addresses"))
         };
-        create_replicated(&to(SERVERS), "2").await;
+        // The leader is also the active controller, so that its succession takes some time.
+        let admin = client::Admin::new(&to(SERVERS));
+        let first = admin.describe_quorum().await.expect("a quorum").state.leader_id;
+        let assignment = vec![vec![first, first % 3 + 1, (first + 1) % 3 + 1]];
+        let configs = vec![(Str::from("min.insync.replicas"), Str::from("2"))];
+        let topic = client::NewTopic { name: TOPIC, assignment, configs, ..Default::default() };
+        for (_, created) in admin.create_topics(vec![topic]).await.expect("a response") {
+            created.expect("a topic");
+        }
         let leader = in_sync(&to(SERVERS), 3).await;
         let other = to(&format!("n{}:9092", leader % 3 + 1));
         assert!(partition(&other).await.is_some());
@@ -487,7 +495,8 @@ fn a_planned_restart_is_hardly_noticed_and_the_node_leads_again() {
             assert!(longest < Duration::from_millis(50), "round {round}: {longest:?}");
             let (status, reason) = page(&env, other, "/ready?restart").await;
             assert_eq!(status, 503, "{reason}");
-            let expected = "t-0 would have 1 replica in sync and needs 2";
+            let expected =
+                "-0 would have 1 replica in sync and needs 2; so would 6 other partitions";
             assert!(reason.contains(expected), "{reason}");
             assert_eq!(page(&env, other, "/ready").await.0, 200, "it serves all the same");
             let again = begin(&hosts[leader - 1], leader).await.expect("it comes back");

@@ -14,6 +14,7 @@ use ottla::commands::connector::{self, ConnectorArguments};
 use ottla::commands::doctor::{self, DoctorArguments};
 use ottla::commands::install_tools::{self, InstallArguments};
 use ottla::commands::manual::{self, ManualArguments};
+use ottla::commands::recover_quorum::{self, RecoverArguments};
 use ottla::launch::container;
 use ottla::launch::server_start;
 use ottla::launch::start::{self, StartArguments};
@@ -65,6 +66,7 @@ Run `ottla --help` for all commands, or `ottla COMMAND --help` for one.
 enum Command {
     Start(StartArguments),
     Doctor(DoctorArguments),
+    RecoverQuorum(RecoverArguments),
     Registry(RegistryArguments),
     Rest(RestArguments),
     Console(ConsoleArguments),
@@ -128,6 +130,7 @@ fn main() -> ExitCode {
     match command {
         Command::Start(arguments) => ended(start::run(&arguments)),
         Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::RecoverQuorum(arguments) => ended(recover_quorum::run(&arguments)),
         Command::Registry(arguments) => ended(schema_registry::run(&arguments)),
         Command::Rest(arguments) => ended(rest_proxy::run(&arguments)),
         Command::Console(arguments) => ended(console::run(&arguments)),

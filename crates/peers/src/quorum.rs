@@ -34,8 +34,9 @@ impl QuorumPeers {
             && !self.has_complained.swap(true, Ordering::Relaxed)
         {
             tracing::error!(
-                "the controller at {from} is of another cluster than the log directories here; \
-                 check the addresses of the controllers, or choose empty log directories"
+                "the controller at {from} belongs to another cluster than this node's log \
+                 directories. Check the controller addresses, and whether that node has started \
+                 without its disk. Keep this node's directories"
             );
         }
     }

@@ -54,9 +54,29 @@ pub enum Error {
         /// What to do about it.
         remedy: String,
     },
-    /// A peer broke consensus.
-    #[error(transparent)]
-    Violation(#[from] quorum::Violation),
+    /// The leader lacks records that are committed here.
+    #[error(
+        "{violation}: this node has committed metadata that the leader lacks, and keeps it. The \
+         other voters were restored from older copies, or the quorum was recovered without this \
+         node. To keep that metadata, stop the other nodes and give them their up-to-date \
+         directories. To give it up and follow the leader, delete {} and start again",
+        voter_state.display()
+    )]
+    Violation {
+        violation: quorum::Violation,
+        /// The file with the stored high watermark.
+        voter_state: PathBuf,
+    },
+    /// The node would tell its cluster a loopback address that nobody asked for.
+    #[error(
+        "this node belongs to a cluster with a controller at {host}, but it would listen on \
+         loopback only; start it with the --listen or --join flag of its first start, such as \
+         --listen 0.0.0.0:9092"
+    )]
+    Loopback {
+        /// The host of a voter.
+        host: String,
+    },
     /// The node's task was ended from outside, or panicked.
     #[error(transparent)]
     Task(env::TaskError),

@@ -1,8 +1,10 @@
 //! Each of the machine's commands, done.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
-use quorum::message::{FetchOutcome, PieceContent, Response, Token};
-use quorum::{Command, ControlRecord, ElectionState, Event, SnapshotId};
+use quorum::message::{FetchOutcome, PieceContent, Request, RequestId, Response, Token};
+use quorum::{Command, ControlRecord, Destination, ElectionState, Event, SnapshotId};
 use records::{BatchBuilder, Compression, batches};
 use wire::Records;
 
@@ -14,6 +16,7 @@ use crate::input::{Appended, Input};
 use crate::node::Node;
 use crate::quorum_state::{self, QUORUM_STATE_FILE};
 use crate::rpc::OutgoingRequest;
+use crate::voter_state::VOTER_STATE_FILE;
 
 impl Node {
     /// Does one command to its end; what the machine has to know of the result comes back.
@@ -22,6 +25,7 @@ impl Node {
             Command::PersistElection { election, kraft_version, voters } => {
                 self.persist(election, kraft_version, voters).await?;
             }
+            Command::PersistVoterStatus { status } => self.persist_voter_status(status).await?,
             Command::AppendControl { base_offset, epoch, records } => {
                 self.append_control(base_offset, epoch, &records).await?;
             }
@@ -43,20 +47,7 @@ impl Node {
                 self.log.truncate(end_offset)?;
             }
             Command::Reply { token, response } => self.reply(token, response)?,
-            Command::Send { request_id, to, request } => {
-                let cluster_id = self.settings.cluster_id.clone();
-                let answer = self.sender.send(to, OutgoingRequest { request, cluster_id });
-                let input_sender = self.input_sender.clone();
-                let asking = async move {
-                    let outcome = answer.await.and_then(door::response_from_wire);
-                    // The node may have stopped meanwhile.
-                    let _ = input_sender.send(Input::Response { request_id, outcome }).await;
-                };
-                match &self.thread {
-                    Some(thread) => thread.spawn("quorum-request", asking),
-                    None => self.env.spawn("quorum-request", asking),
-                };
-            }
+            Command::Send { request_id, to, request } => self.send(request_id, to, request),
             Command::WriteSnapshotPiece { id, position, bytes } => {
                 self.keep_piece(id, position, &bytes)?;
             }
@@ -74,9 +65,33 @@ impl Node {
             }
             // Taken out by the caller.
             Command::ShutdownComplete => {}
-            Command::Halt(violation) => return Err(violation.into()),
+            Command::Halt(violation) => {
+                let voter_state = self.log.path().join(VOTER_STATE_FILE);
+                return Err(Error::Violation { violation, voter_state });
+            }
         }
         Ok(None)
+    }
+
+    fn send(&self, request_id: RequestId, to: Destination, request: Request) {
+        let cluster_id = self.settings.cluster_id.clone();
+        let own_log_id = Arc::clone(&self.checkpoint.log_id);
+        let log_id = own_log_id.get().copied();
+        let response = self.sender.send(to, OutgoingRequest { request, cluster_id, log_id });
+        let input_sender = self.input_sender.clone();
+        let sending = async move {
+            let response = response.await;
+            if let Some(id) = response.as_ref().ok().and_then(door::tags::log_id_of_response) {
+                _ = own_log_id.set(id);
+            }
+            let outcome = response.and_then(door::response_from_wire);
+            // The node may have stopped meanwhile.
+            let _ = input_sender.send(Input::Response { request_id, outcome }).await;
+        };
+        match &self.thread {
+            Some(thread) => thread.spawn("quorum-request", sending),
+            None => self.env.spawn("quorum-request", sending),
+        };
     }
 
     async fn persist(

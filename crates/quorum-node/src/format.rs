@@ -12,12 +12,15 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use env::{Env, Files};
 use log::ReplicaDirName;
-use quorum::{BOOTSTRAP_SNAPSHOT, Endpoint, KRaftVersions, ReplicaKey, Voter, VoterSet};
+use quorum::{
+    BOOTSTRAP_SNAPSHOT, Endpoint, KRaftVersions, ReplicaKey, Voter, VoterSet, VoterStatus,
+};
 use wire::Uuid;
 
 use crate::bootstrap::{self, BOOTSTRAP_FILE};
 use crate::error::Error;
 use crate::snapshot::{self, Head};
+use crate::voter_state::{self, VoterState};
 
 /// Name of the metadata log's replica directory.
 pub const METADATA_LOG_DIR: &str = "__cluster_metadata-0";
@@ -84,6 +87,23 @@ impl InitialVoters {
 /// [`Error::Identity`] if the metadata log is in the wrong directory, or is gone although the
 /// other directories have been in use.
 pub fn format(env: &Env, options: &FormatOptions) -> Result<Vec<PathBuf>, Error> {
+    format_as(env, options, VoterStatus::default())
+}
+
+/// Does the same as [`format`] where no operator has said that the directories are new. They may
+/// stand in for a lost disk, so the node does not vote until it has caught up.
+///
+/// # Errors
+/// Those of [`format`].
+pub fn format_unverified(env: &Env, options: &FormatOptions) -> Result<Vec<PathBuf>, Error> {
+    format_as(env, options, VoterStatus { is_unverified: true, ..VoterStatus::default() })
+}
+
+fn format_as(
+    env: &Env,
+    options: &FormatOptions,
+    status: VoterStatus,
+) -> Result<Vec<PathBuf>, Error> {
     let files = env.files();
     check_location(files, options)?;
     let metadata_dir = &options.metadata_log_dir;
@@ -92,6 +112,10 @@ pub fn format(env: &Env, options: &FormatOptions) -> Result<Vec<PathBuf>, Error>
     let is_formatted = has_log || exists(files, &metadata_dir.join(BOOTSTRAP_FILE))?;
     if !has_log {
         check_nothing_lost(files, options, is_formatted)?;
+    }
+    if !is_formatted && status.is_unverified {
+        let log = create_log_dir(files, options)?;
+        voter_state::write(files, &log, VoterState { status, ..VoterState::default() })?;
     }
     if !is_formatted {
         let voter = |node_id, directory_id, endpoints| Voter {
@@ -150,7 +174,7 @@ fn check_location(files: &Files, options: &FormatOptions) -> Result<(), Error> {
 
 /// Whether there is a metadata log, as after any start. Releases of Apache Kafka before 3.3 wrote no
 /// bootstrap records: then it alone tells that the directory was formatted.
-fn has_metadata_log(files: &Files, metadata_dir: &Path) -> Result<bool, Error> {
+pub(crate) fn has_metadata_log(files: &Files, metadata_dir: &Path) -> Result<bool, Error> {
     let log = metadata_dir.join(METADATA_LOG_DIR);
     if !exists(files, &log)? {
         return Ok(false);
@@ -179,8 +203,8 @@ fn check_nothing_lost(
             return Err(identity(
                 &options.metadata_log_dir,
                 format!("the metadata log is gone, but {} has been in use", dir.display()),
-                "put the directory back (is its disk mounted?); to start a new cluster, choose \
-                 empty directories",
+                "restore the metadata log directory (is its disk mounted?); if it is lost, move \
+                 the other directories aside to start this node as a replacement",
             ));
         }
     }
@@ -192,12 +216,17 @@ fn write_bootstrap(env: &Env, dir: &Path, options: &FormatOptions) -> Result<(),
     bootstrap::write(env.files(), dir, &options.bootstrap_records, env.clock().wall_ms())
 }
 
-/// Writes the snapshot that names the first voters.
-fn write_voters(env: &Env, options: &FormatOptions, voters: Vec<Voter>) -> Result<(), Error> {
-    let files = env.files();
+fn create_log_dir(files: &Files, options: &FormatOptions) -> Result<PathBuf, Error> {
     let log = options.metadata_log_dir.join(METADATA_LOG_DIR);
     files.create_dir_all(&log).map_err(Error::io(&log))?;
     files.sync_dir(&options.metadata_log_dir).map_err(Error::io(&log))?;
+    Ok(log)
+}
+
+/// Writes the snapshot that names the first voters.
+fn write_voters(env: &Env, options: &FormatOptions, voters: Vec<Voter>) -> Result<(), Error> {
+    let files = env.files();
+    let log = create_log_dir(files, options)?;
     let now_ms = env.clock().wall_ms();
     let head = Head {
         epoch: BOOTSTRAP_SNAPSHOT.epoch,

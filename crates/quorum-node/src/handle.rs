@@ -1,13 +1,13 @@
 //! The node's quorum as others use it.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use quorum::message::{Request, Response};
 use quorum::{Destination, QuorumDescription, Refusal};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::door::{self, Payload};
+use crate::door::{self, Caller, Payload, Refused};
 use crate::error::{AppendError, CommitError, Error};
 use crate::input::{Appended, Input};
 use crate::snapshot_source::SnapshotSource;
@@ -22,6 +22,8 @@ pub struct Handle {
     leader_address: watch::Receiver<Option<Destination>>,
     source: Arc<SubscriptionSource>,
     cluster_id: Arc<str>,
+    log_id: Arc<OnceLock<u64>>,
+    foreign_caller: watch::Sender<Option<Caller>>,
 }
 
 /// Why a request got no answer.
@@ -42,9 +44,16 @@ impl Handle {
         leader_address: watch::Receiver<Option<Destination>>,
         source: SubscriptionSource,
         cluster_id: &str,
+        log_id: Arc<OnceLock<u64>>,
     ) -> Self {
         let (source, cluster_id) = (Arc::new(source), cluster_id.into());
-        Self { input_sender, status, leader_address, source, cluster_id }
+        let foreign_caller = watch::Sender::new(None);
+        Self { input_sender, status, leader_address, source, cluster_id, log_id, foreign_caller }
+    }
+
+    /// The last node of another cluster that has sent this one a request of the quorum.
+    pub fn foreign_caller(&self) -> watch::Receiver<Option<Caller>> {
+        self.foreign_caller.subscribe()
     }
 
     /// Appends records, each framed as a metadata record, as one batch: all of them or none.
@@ -114,12 +123,26 @@ impl Handle {
         request: &wire::Request,
         version: i16,
     ) -> Result<wire::Response, RequestError> {
-        match door::request_from_wire(request, &self.cluster_id) {
+        let log_id = self.log_id.get().copied();
+        let decoded = match log_id.zip(door::tags::log_id_of_request(request)) {
+            Some((own, other)) if own != other => Err(Refused::Cluster),
+            _ => door::request_from_wire(request, &self.cluster_id),
+        };
+        match decoded {
             Ok(request) => {
                 let payload = self.ask(request).await.ok_or(RequestError::Stopped)?;
-                Ok(door::response_to_wire(payload, version))
+                let mut response = door::response_to_wire(payload, version);
+                door::tags::tag_response(&mut response, log_id);
+                Ok(response)
             }
-            Err(refused) => door::refusal(request, refused).ok_or(RequestError::NotOurs),
+            Err(refused) => {
+                if refused == Refused::Cluster
+                    && let Some(caller) = Caller::of(request)
+                {
+                    self.foreign_caller.send_replace(Some(caller));
+                }
+                door::refusal(request, refused).ok_or(RequestError::NotOurs)
+            }
         }
     }
 

@@ -25,6 +25,7 @@ mod input;
 mod metadata_log;
 mod node;
 pub mod quorum_state;
+pub mod recovery;
 mod rpc;
 mod settings;
 pub mod snapshot;
@@ -33,14 +34,18 @@ mod snapshot_source;
 mod start;
 mod status;
 mod subscription;
+mod voter_checkpoint;
+mod voter_state;
 
 pub use control::{BatchError, fetched};
-pub use door::{METADATA_PARTITION, METADATA_TOPIC, METADATA_TOPIC_ID};
+pub use door::{Caller, METADATA_PARTITION, METADATA_TOPIC, METADATA_TOPIC_ID};
 pub use error::{AppendError, CommitError, Error};
-pub use format::{FormatOptions, InitialVoters, METADATA_LOG_DIR, format};
+pub use format::{FormatOptions, InitialVoters, METADATA_LOG_DIR, format, format_unverified};
 pub use handle::{Handle, RequestError};
 pub use input::Appended;
-pub use quorum::{Destination, Endpoint, QuorumDescription, Refusal, SendFailure, SnapshotId};
+pub use quorum::{
+    Destination, Endpoint, QuorumDescription, Refusal, SendFailure, SnapshotId, VoterStatus,
+};
 pub use rpc::{BoxFuture, NoPeers, OutgoingRequest, RpcSender};
 pub use settings::{Settings, SnapshotSettings, static_voters};
 pub use snapshot_source::{SnapshotImage, SnapshotSource};

@@ -113,6 +113,20 @@ impl MetadataLog {
         Ok(scan)
     }
 
+    /// Identifies the batch at offset 0 by its time and checksum; `None` if the log starts later.
+    pub(crate) fn first_batch_id(&self) -> Result<Option<u64>, Error> {
+        if self.start_offset() > 0 {
+            return Ok(None);
+        }
+        let bound = self.end_offset();
+        let request = ReadRequest { offset: 0, bound, max_bytes: 1, at_least_one_batch: true };
+        let read = self.reader().read(request)?;
+        let bytes = read.read_bytes().map_err(|source| Error::ReadLog { from: 0, source })?;
+        let first = batches(&bytes).next().and_then(Result::ok);
+        Ok(first
+            .map(|batch| (batch.max_timestamp().cast_unsigned() << 32) | u64::from(batch.crc())))
+    }
+
     /// The batches from `offset` on as a range of a file, for a follower that asks for about
     /// `max_bytes`.
     pub(crate) fn read(&self, offset: i64, max_bytes: u32) -> Result<Records, Error> {

@@ -20,6 +20,7 @@ use crate::settings::Settings;
 use crate::snapshot::{Download, SnapshotStore};
 use crate::snapshot_cycle::SnapshotCycle;
 use crate::status::Status;
+use crate::voter_checkpoint::VoterCheckpoint;
 
 /// Inputs taken in before the log is flushed: one flush serves all of them.
 const INPUTS_PER_FLUSH_MAX: usize = 256;
@@ -39,6 +40,7 @@ pub(crate) struct Node {
     /// Where the node and its requests run; without one, on the control runtime.
     pub(crate) thread: Option<Executor>,
     pub(crate) cycle: SnapshotCycle,
+    pub(crate) checkpoint: VoterCheckpoint,
     pub(crate) started: Instant,
     pub(crate) waiting: Waiting,
     pub(crate) download: Option<Download>,
@@ -92,6 +94,7 @@ impl Node {
                 next = self.turn().await?;
             }
         }
+        self.checkpoint_voter_state(true).await?;
         let Self { env, log, .. } = self;
         env.blocking(move || log.close()).await
     }
@@ -232,6 +235,7 @@ impl Node {
             }
         }
         self.publish();
+        self.checkpoint_voter_state(false).await?;
         Ok(Next::GoOn)
     }
 
@@ -247,6 +251,8 @@ impl Node {
             leader_high_watermark: machine.leader_high_watermark(),
             log_end_offset: machine.log().end_offset(),
             kraft_version: machine.kraft_version(),
+            voters: machine.voters().len(),
+            voter_status: machine.voter_status(),
             latest_snapshot: machine.log().latest_snapshot().filter(|id| *id != BOOTSTRAP_SNAPSHOT),
         };
         // Whoever sees a new leader in the status finds its address.

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use wire::Uuid;
 
 /// Name of the file in the metadata log's directory.
-pub(crate) const QUORUM_STATE_FILE: &str = "quorum-state";
+pub const QUORUM_STATE_FILE: &str = "quorum-state";
 
 /// Why a `quorum-state` file cannot be used.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

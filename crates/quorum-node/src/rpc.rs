@@ -4,7 +4,7 @@ use std::future::Future;
 use std::pin::Pin;
 
 use quorum::message::Request;
-use quorum::{Destination, SendFailure};
+use quorum::{Destination, SendFailure, VoterStatus};
 use wire::ApiKey;
 
 use crate::door;
@@ -45,6 +45,7 @@ impl RpcSender for NoPeers {
 pub struct OutgoingRequest {
     pub(crate) request: Request,
     pub(crate) cluster_id: String,
+    pub(crate) log_id: Option<u64>,
 }
 
 impl OutgoingRequest {
@@ -69,6 +70,12 @@ impl OutgoingRequest {
     /// # Errors
     /// [`SendFailure::UnsupportedVersion`] if the version cannot say what is to be said.
     pub fn encode(&self, version: i16) -> Result<wire::Request, SendFailure> {
-        door::request_to_wire(&self.request, &self.cluster_id, version)
+        let mut message = door::request_to_wire(&self.request, &self.cluster_id, version)?;
+        let status = match &self.request {
+            Request::Vote(request) => request.status,
+            _ => VoterStatus::default(),
+        };
+        door::tags::tag_request(&mut message, version, self.log_id, status);
+        Ok(message)
     }
 }

@@ -25,6 +25,8 @@ pub struct Settings {
     pub bootstrap_servers: Vec<Endpoint>,
     /// `controller.quorum.auto.join.enable`.
     pub auto_join: bool,
+    /// True if the node listens on loopback only because no address was configured.
+    pub is_loopback_by_default: bool,
     /// The `controller.quorum.*.ms`.
     pub timeouts: Timeouts,
     /// `controller.quorum.fetch.max.bytes`.
@@ -79,6 +81,7 @@ impl Settings {
             static_voters: VoterSet::default(),
             bootstrap_servers: Vec::new(),
             auto_join: false,
+            is_loopback_by_default: false,
             timeouts: Timeouts::default(),
             fetch_max_bytes: 1 << 20,
             fetch_snapshot_max_bytes: 1 << 20,

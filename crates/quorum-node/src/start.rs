@@ -20,11 +20,14 @@ use crate::snapshot::SnapshotStore;
 use crate::snapshot_cycle::SnapshotCycle;
 use crate::status::Status;
 use crate::subscription::SubscriptionSource;
+use crate::voter_checkpoint::VoterCheckpoint;
+use crate::voter_state::{self, Found};
 
 /// A running quorum node.
 pub struct QuorumNode {
     handle: Handle,
     task: Task<Result<(), Error>>,
+    is_copy: bool,
 }
 
 impl QuorumNode {
@@ -58,7 +61,9 @@ impl QuorumNode {
     ) -> Result<Self, Error> {
         let (loading_env, dir, loading_settings) = (env.clone(), dir.clone(), settings.clone());
         let load = move || load(&loading_env, &dirs, &dir, &loading_settings);
-        let Loaded { log, store, stored, new_bytes } = env.blocking(load).await?;
+        let Loaded { log, store, stored, new_bytes, found } = env.blocking(load).await?;
+        let is_copy = found.state.status.is_unverified && found.state.committed > 0;
+        let checkpoint = VoterCheckpoint::new(found.state);
         let started = env.now();
         let now = Now { ms: 0, wall_ms: env.clock().wall_ms() };
         let config = settings.machine_config();
@@ -76,10 +81,12 @@ impl QuorumNode {
             seen_address,
             source,
             &settings.cluster_id,
+            Arc::clone(&checkpoint.log_id),
         );
         let node = Node {
             env: env.clone(),
             cycle: SnapshotCycle::new(settings.snapshots, new_bytes),
+            checkpoint,
             settings,
             machine,
             log,
@@ -99,7 +106,12 @@ impl QuorumNode {
             Some(thread) => thread.spawn("quorum", node.run()),
             None => env.spawn("quorum", node.run()),
         };
-        Ok(Self { handle, task })
+        Ok(Self { handle, task, is_copy })
+    }
+
+    /// Tells whether the directory was copied or restored, and not verified before this start.
+    pub fn is_copy(&self) -> bool {
+        self.is_copy
     }
 
     /// The node as others use it.
@@ -124,6 +136,7 @@ struct Loaded {
     store: SnapshotStore,
     stored: Stored,
     new_bytes: u64,
+    found: Found,
 }
 
 fn load(env: &Env, dirs: &LogDirs, dir: &LogDir, settings: &Settings) -> Result<Loaded, Error> {
@@ -147,7 +160,9 @@ fn load(env: &Env, dirs: &LogDirs, dir: &LogDir, settings: &Settings) -> Result<
             membership.apply(*offset, record);
         }
     }
+    check_reachable(settings, &membership)?;
     let election = load_election(env, &log)?;
+    let found = load_voter_state(env, &log)?;
     let is_new = snapshots.iter().all(|(id, _)| *id == BOOTSTRAP_SNAPSHOT) && log.end_offset() == 0;
     tracing::info!(
         log_start_offset = log.start_offset(),
@@ -158,8 +173,40 @@ fn load(env: &Env, dirs: &LogDirs, dir: &LogDir, settings: &Settings) -> Result<
         "loaded the metadata log"
     );
     let view = LogView::new(log.start_offset(), log.end_offset(), scan.epochs, snapshots);
-    let stored = Stored { election, log: view, membership };
-    Ok(Loaded { log, store, stored, new_bytes: scan.bytes_from })
+    let (status, committed) = (found.state.status, found.state.committed);
+    let stored = Stored { election, log: view, membership, status, committed };
+    Ok(Loaded { log, store, stored, new_bytes: scan.bytes_from, found })
+}
+
+fn load_voter_state(env: &Env, log: &MetadataLog) -> Result<Found, Error> {
+    let mut found = voter_state::read(env.files(), &log.path())?;
+    let lost = if found.is_copy {
+        "was copied or restored"
+    } else if log.end_offset() < found.state.committed {
+        "has lost committed records"
+    } else {
+        return Ok(found);
+    };
+    tracing::warn!(
+        "{} {lost}; this node does not vote until it has caught up with the quorum",
+        log.path().display()
+    );
+    found.state.status.is_unverified = true;
+    found.state.committed = found.state.committed.min(log.end_offset());
+    voter_state::write(env.files(), &log.path(), found.state)?;
+    Ok(found)
+}
+
+/// Rejects the default loopback address on a node whose cluster spans hosts.
+fn check_reachable(settings: &Settings, membership: &Membership) -> Result<(), Error> {
+    let is_stored = membership.voters_offset().is_some();
+    let mut endpoints = membership.voters().iter().flat_map(|voter| &voter.endpoints);
+    match endpoints.find(|endpoint| !config::endpoint::is_loopback(&endpoint.host)) {
+        Some(endpoint) if settings.is_loopback_by_default && is_stored => {
+            Err(Error::Loopback { host: endpoint.host.clone() })
+        }
+        _ => Ok(()),
+    }
 }
 
 fn load_election(env: &Env, log: &MetadataLog) -> Result<ElectionState, Error> {

@@ -1,6 +1,6 @@
 //! What everyone may know of the node at any time.
 
-use quorum::SnapshotId;
+use quorum::{SnapshotId, VoterStatus};
 
 /// A look at the quorum from this node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,6 +24,9 @@ pub struct Status {
     pub log_end_offset: i64,
     /// `kraft.version` in effect.
     pub kraft_version: i16,
+    /// The number of voters; 0 until this node knows them.
+    pub voters: usize,
+    pub voter_status: VoterStatus,
     /// The newest snapshot other than the formatter's.
     pub latest_snapshot: Option<SnapshotId>,
 }

@@ -21,6 +21,9 @@ impl Machine {
         if self.act_on_shutdown(ctx) {
             return false;
         }
+        if self.act_on_voter_status(ctx) {
+            return true;
+        }
         match &self.role {
             Role::Unattached(_) => self.act_unattached(ctx),
             Role::Prospective(_) => self.act_prospective(ctx),
@@ -153,6 +156,7 @@ impl Machine {
                 epoch: self.election.epoch,
                 log_end: self.log_end(),
                 pre_vote,
+                status: self.voter_status(),
             });
             self.send_to_voter(&voter, Sent::Vote { pre_vote }, request, ctx);
         }
@@ -306,7 +310,7 @@ impl Machine {
         position: u64,
     ) -> FetchSnapshotRequest {
         FetchSnapshotRequest {
-            replica: self.config.local,
+            replica: self.fetching_key(),
             epoch: self.election.epoch,
             snapshot,
             position: i64::try_from(position).unwrap_or(i64::MAX),
@@ -316,7 +320,7 @@ impl Machine {
 
     fn fetch_request(&self) -> FetchRequest {
         FetchRequest {
-            replica: self.config.local,
+            replica: self.fetching_key(),
             epoch: self.election.epoch,
             offset: self.log.end_offset(),
             last_fetched_epoch: self.log.last_epoch(),
@@ -341,6 +345,9 @@ impl Machine {
     }
 
     fn membership_request(&self) -> Option<Request> {
+        if self.voter_status().is_unverified {
+            return None;
+        }
         let own = self.config.as_voter();
         let entry = self.voters().get(self.config.local.id);
         if self.is_voter() {

@@ -7,6 +7,7 @@ use crate::election::ElectionState;
 use crate::error::{AppendRefusal, Refusal, Violation};
 use crate::message::{Request, RequestId, Response, Token};
 use crate::types::{Destination, LeaderEpoch, NodeId, Offset, SnapshotId};
+use crate::verification::VoterStatus;
 
 /// One action. The driver executes a list in order, and completes each command before it starts the
 /// next. So a reply or request after a [`Command::PersistElection`] is sent only when the file is
@@ -22,6 +23,8 @@ pub enum Command {
         /// The voters, which only format version 0 contains.
         voters: Vec<NodeId>,
     },
+    /// Stores the status of this replica and syncs it.
+    PersistVoterStatus { status: VoterStatus },
     /// Appends one control batch. The log ends at `base_offset`. The driver must answer with
     /// [`Event::Flushed`].
     ///

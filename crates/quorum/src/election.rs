@@ -27,12 +27,14 @@ impl ElectionState {
 #[derive(Clone, Debug)]
 pub(crate) struct Tally {
     votes: BTreeMap<NodeId, Option<bool>>,
+    needed: usize,
 }
 
 impl Tally {
     /// Starts the count: `own` votes for itself, and the others have not voted yet.
-    pub(crate) fn new(voters: &VoterSet, own: NodeId) -> Self {
-        Self { votes: voters.ids().map(|id| (id, (id == own).then_some(true))).collect() }
+    pub(crate) fn new(voters: &VoterSet, own: NodeId, needed: usize) -> Self {
+        let votes = voters.ids().map(|id| (id, (id == own).then_some(true))).collect();
+        Self { votes, needed }
     }
 
     /// Records a vote. Ignores nodes outside the voter set. A second vote replaces the first.
@@ -50,17 +52,13 @@ impl Tally {
         self.votes.iter().filter(|(_, v)| **v == Some(true)).map(|(id, _)| *id).collect()
     }
 
-    fn majority(&self) -> usize {
-        self.votes.len() / 2 + 1
-    }
-
     pub(crate) fn is_won(&self) -> bool {
-        self.granting().len() >= self.majority()
+        self.granting().len() >= self.needed
     }
 
-    /// Tells whether a majority is no longer possible.
+    /// Tells whether too many voters have rejected the candidate.
     pub(crate) fn is_lost(&self) -> bool {
         let rejected = self.votes.values().filter(|v| **v == Some(false)).count();
-        self.votes.len() - rejected < self.majority()
+        self.votes.len() - rejected < self.needed
     }
 }

@@ -54,6 +54,10 @@ impl Machine {
                 if response.granted.is_err() {
                     self.hold_off(answered, ctx);
                 }
+                if pre_vote && response.granted == Ok(false) {
+                    // That voter has a leader, or a longer log.
+                    self.cancel_recovery(ctx);
+                }
                 self.count_vote(answered.peer, pre_vote, &response);
             }
             (Sent::BeginQuorumEpoch, Response::BeginQuorumEpoch(response)) => {
@@ -207,6 +211,7 @@ impl Machine {
     fn follow_high_watermark(&mut self, leader: Option<Offset>, ctx: &mut Context<'_>) {
         if let Some(high_watermark) = leader.filter(|offset| *offset >= 0) {
             self.told_high_watermark = Some(high_watermark);
+            self.note_leader(high_watermark, ctx);
             self.set_high_watermark(high_watermark.min(self.log.end_offset()), ctx);
         }
     }
@@ -214,7 +219,7 @@ impl Machine {
     /// Removes the records that the leader does not have. These can never be committed ones.
     fn truncate_to(&mut self, divergence: OffsetAndEpoch, ctx: &mut Context<'_>) {
         let to = self.log.truncation_point(divergence).min(self.log.end_offset());
-        let high_watermark = self.high_watermark.unwrap_or(0);
+        let high_watermark = self.high_watermark.unwrap_or(0).max(self.committed_before);
         if to < high_watermark || divergence.offset < 0 || divergence.epoch < 0 {
             let violation = Violation::TruncationBelowHighWatermark {
                 leader: self.election.leader.unwrap_or(-1),

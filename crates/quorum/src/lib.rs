@@ -30,6 +30,7 @@ mod peers;
 mod roles;
 mod transitions;
 mod types;
+mod verification;
 mod vote;
 mod voters;
 
@@ -46,4 +47,5 @@ pub use types::{
     BOOTSTRAP_SNAPSHOT, Destination, Endpoint, KRaftVersions, LeaderEpoch, Millis, NodeId, Now,
     Offset, OffsetAndEpoch, Random, ReplicaKey, SnapshotId,
 };
+pub use verification::VoterStatus;
 pub use voters::{Membership, Voter, VoterSet};

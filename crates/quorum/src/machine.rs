@@ -15,6 +15,7 @@ use crate::types::{
     Destination, Endpoint, LeaderEpoch, Millis, NodeId, Now, Offset, OffsetAndEpoch, Random,
     SnapshotId,
 };
+use crate::verification::{Verification, VoterStatus};
 use crate::voters::{Membership, VoterSet};
 
 /// One replica of a KRaft quorum.
@@ -33,6 +34,9 @@ pub struct Machine {
     pub(crate) high_watermark: Option<Offset>,
     /// The high watermark that a leader told last, which may lie beyond the end of the log here.
     pub(crate) told_high_watermark: Option<Offset>,
+    /// The end of the records that were known to be committed before this start.
+    pub(crate) committed_before: Offset,
+    pub(crate) verification: Verification,
     pub(crate) peers: Peers,
     pub(crate) shutdown_deadline: Option<Millis>,
     pub(crate) is_shut_down: bool,
@@ -48,6 +52,9 @@ pub struct Stored {
     pub log: LogView,
     /// Voters and `kraft.version` from the control records of the latest snapshot and the log.
     pub membership: Membership,
+    pub status: VoterStatus,
+    /// A high watermark from before this start. The log is never truncated below it.
+    pub committed: Offset,
 }
 
 /// One call of [`Machine::handle`]: its inputs, and the commands so far.
@@ -67,6 +74,9 @@ impl Machine {
     /// Creates the machine when the replica starts. The first event must be [`Event::Tick`].
     pub fn new(config: Config, stored: Stored, now: Now, random: &mut dyn Random) -> Self {
         let snapshot = stored.log.latest_snapshot();
+        let recovery_deadline = now.ms + 3 * config.timeouts.fetch;
+        let verification =
+            Verification::new(stored.status, stored.election, stored.log.end(), recovery_deadline);
         let mut machine = Self {
             config,
             election: stored.election,
@@ -74,6 +84,8 @@ impl Machine {
             role: Role::Unattached(crate::roles::Unattached { election_deadline: None }),
             high_watermark: snapshot.map(|id| id.offset).filter(|offset| *offset > 0),
             told_high_watermark: None,
+            committed_before: stored.committed,
+            verification,
             log: stored.log,
             membership: stored.membership,
             peers: Peers::default(),
@@ -229,7 +241,7 @@ impl Machine {
         if self.is_shut_down {
             return None;
         }
-        let others = [self.peers.next_deadline(), self.shutdown_deadline];
+        let others = [self.peers.next_deadline(), self.shutdown_deadline, self.recovery_deadline()];
         self.role.next_deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
 

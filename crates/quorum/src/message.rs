@@ -9,6 +9,7 @@ use crate::error::Refusal;
 use crate::types::{
     Endpoint, KRaftVersions, LeaderEpoch, NodeId, Offset, OffsetAndEpoch, ReplicaKey, SnapshotId,
 };
+use crate::verification::VoterStatus;
 use crate::voters::Voter;
 
 /// Identifies a request that a replica or a client sent to this node. The driver chooses the
@@ -78,6 +79,8 @@ pub struct VoteRequest {
     /// True if the sender only asks whether it would get the vote. The receiver then keeps its vote
     /// and its epoch.
     pub pre_vote: bool,
+    /// The status of the sender. Apache Kafka sends none, which is the default.
+    pub status: VoterStatus,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

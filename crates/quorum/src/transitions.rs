@@ -145,7 +145,7 @@ impl Machine {
     pub(crate) fn become_prospective(&mut self, ctx: &mut Context<'_>) {
         let role = Prospective {
             election_deadline: ctx.now.ms + self.election_timeout(ctx.random),
-            tally: Tally::new(self.voters(), self.config.local.id),
+            tally: Tally::new(self.voters(), self.config.local.id, self.votes_needed()),
         };
         self.enter(Role::Prospective(role), self.election, ctx);
     }
@@ -155,10 +155,10 @@ impl Machine {
         let role = Candidate {
             election_deadline: ctx.now.ms + self.election_timeout(ctx.random),
             is_defeated: false,
-            tally: Tally::new(self.voters(), self.config.local.id),
+            tally: Tally::new(self.voters(), self.config.local.id, self.votes_needed()),
         };
         let voted = Some(self.config.local);
-        let election = ElectionState { epoch: self.election.epoch + 1, leader: None, voted };
+        let election = ElectionState { epoch: self.next_epoch(), leader: None, voted };
         self.leader_endpoints.clear();
         self.enter(Role::Candidate(role), election, ctx);
     }
@@ -176,6 +176,7 @@ impl Machine {
             ElectionState { epoch: self.election.epoch, leader: Some(local), voted: None };
         self.leader_endpoints = self.config.endpoints.clone();
         self.enter(Role::Leader(Box::new(leader)), election, ctx);
+        self.set_verified(ctx);
         let voters = self.voters().ids().collect();
         let mut records = vec![ControlRecord::LeaderChange { leader: local, voters, granting }];
         if self.kraft_version() > 0 {

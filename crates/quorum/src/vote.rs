@@ -36,6 +36,9 @@ impl Machine {
             self.become_unattached(request.epoch, ctx);
         }
         self.check_receiver(request.voter.as_ref())?;
+        if !self.may_vote_for(request, ctx) {
+            return Ok(false);
+        }
         let ballot = Ballot {
             candidate: &request.candidate,
             candidate_log: log_end,
@@ -46,6 +49,7 @@ impl Machine {
         };
         let granted = self.role.grants(&ballot);
         if granted && !request.pre_vote {
+            self.note_vote(request);
             self.promise(request.candidate, ctx);
         }
         Ok(granted)

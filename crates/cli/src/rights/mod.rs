@@ -132,13 +132,15 @@ const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 /// Says why, in words.
 fn reason(decision: &Decision<'_>) -> String {
     match decision {
-        Decision::SuperUser => "super.users names it".to_owned(),
+        Decision::SuperUser => "it is in super.users".to_owned(),
         Decision::Acl(acl) => described(acl),
         Decision::WithoutAcls { allowed: true } => {
-            "no ACL is about it, and allow.everyone.if.no.acl.found is true".to_owned()
+            "no ACL matches the resource, and allow.everyone.if.no.acl.found is true".to_owned()
         }
-        Decision::WithoutAcls { allowed: false } => "no ACL is about it".to_owned(),
-        Decision::NotAllowed => "the ACLs about it allow this to others only".to_owned(),
+        Decision::WithoutAcls { allowed: false } => "no ACL matches the resource".to_owned(),
+        Decision::NotAllowed => {
+            "the ACLs on the resource allow this only to other principals".to_owned()
+        }
     }
 }
 

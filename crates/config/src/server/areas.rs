@@ -15,6 +15,8 @@ typed! {
         broker_heartbeat_interval_ms: i32 = "broker.heartbeat.interval.ms",
         broker_rack: Option<String> = "broker.rack",
         broker_session_timeout_ms: i32 = "broker.session.timeout.ms",
+        cluster_bootstrap_delay_ms: i64 = "cluster.bootstrap.delay.ms",
+        cluster_bootstrap_enable: bool = "cluster.bootstrap.enable",
         controlled_shutdown_enable: bool = "controlled.shutdown.enable",
         coordinator_standby_enable: bool = "coordinator.standby.enable",
         default_replication_factor: i32 = "default.replication.factor",
@@ -191,6 +193,7 @@ typed! {
         replication_quota_window_num: i32 = "replication.quota.window.num",
         replication_quota_window_size_seconds: i32 = "replication.quota.window.size.seconds",
         unclean_leader_election_interval_ms: i64 = "unclean.leader.election.interval.ms",
+        unclean_recovery_timeout_ms: i64 = "unclean.recovery.timeout.ms",
     }
 }
 

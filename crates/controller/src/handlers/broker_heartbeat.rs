@@ -1,5 +1,6 @@
 //! BrokerHeartbeat: a broker that lives.
 
+use metadata::LogReport;
 use metadata::controller::BrokerHeartbeat;
 use requests::error_map;
 use wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
@@ -30,6 +31,7 @@ impl Handle {
             want_shut_down: request.want_shut_down,
             offline_log_dirs: request.offline_log_dirs,
             cordoned_log_dirs: request.cordoned_log_dirs,
+            log_reports: LogReport::from_tagged(&request.unknown_tagged_fields),
         };
         let taken = self.ask(None, move |ctx| {
             let id = request.broker_id;

@@ -115,8 +115,10 @@ impl Node {
         let introduction = introduction(env);
         let incarnation_id = introduction.incarnation_id;
         let to_controller = Arc::new(controller.clone());
-        let registration =
-            keep_registered(env.clone(), metadata.clone(), introduction, to_controller);
+        let (of_task, shown) = (env.clone(), metadata.clone());
+        let registration = async move {
+            keep_registered(&of_task, &shown, &introduction, &*to_controller).await;
+        };
         let registration = env.spawn("registration", registration);
         Self { quorum, metadata, controller, cluster_id, incarnation_id, task, registration }
     }

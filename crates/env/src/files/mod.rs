@@ -5,6 +5,7 @@
 
 mod file;
 mod lock;
+mod mounts;
 mod options;
 mod os;
 mod sim;
@@ -37,6 +38,9 @@ pub struct Metadata {
     pub is_dir: bool,
     /// The time of the last change of the content, in ms since 1970.
     pub modified_ms: i64,
+    /// The birth time of a file, in ns since 1970, if its file system has one. A copy of the file
+    /// has another, whatever tool made it; a rename keeps it.
+    pub created_ns: Option<i64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -256,6 +260,14 @@ impl Files {
         match &self.0 {
             Kind::Os => os::lifetime(folder.as_ref()),
             Kind::Sim(sim) => Some(sim.lifetime()),
+        }
+    }
+
+    /// Returns the mount point above `path` that `/etc/fstab` lists and that is not mounted.
+    pub fn missing_mount(&self, path: impl AsRef<Path>) -> Option<PathBuf> {
+        match &self.0 {
+            Kind::Os => mounts::missing(path.as_ref()),
+            Kind::Sim(_) => None,
         }
     }
 

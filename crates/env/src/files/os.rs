@@ -105,6 +105,7 @@ pub(super) fn metadata(path: &Path) -> io::Result<Metadata> {
         len: metadata.len(),
         is_dir: metadata.is_dir(),
         modified_ms: metadata.modified().map_or(0, ms_since_epoch),
+        created_ns: metadata.created().ok().and_then(ns_since_epoch),
     })
 }
 
@@ -121,6 +122,10 @@ pub(super) fn lifetime(folder: &Path) -> Option<String> {
     let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
     let stat = rustix::fs::stat(folder).ok()?;
     Some(format!("{}/{}/{}", boot.trim(), stat.st_dev, stat.st_ino))
+}
+
+fn ns_since_epoch(time: SystemTime) -> Option<i64> {
+    i64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_nanos()).ok()
 }
 
 fn ms_since_epoch(time: SystemTime) -> i64 {

@@ -262,17 +262,35 @@ pub(super) fn is_own_to_others(address: SocketAddr) -> bool {
 /// is sent: connecting a datagram socket only selects the route. The target addresses are reserved
 /// for documentation (RFC 5737, RFC 3849).
 pub(super) fn own_address() -> Option<IpAddr> {
-    let others = [("0.0.0.0:0", "198.51.100.1:9"), ("[::]:0", "[2001:db8::1]:9")];
-    others.into_iter().find_map(|(any, other)| {
-        let socket = UdpSocket::bind(any).ok()?;
-        socket.connect(other).ok()?;
+    let beyond = ["198.51.100.1", "2001:db8::1"].into_iter().filter_map(|ip| ip.parse().ok());
+    // Without a default route, the networks that the machine is attached to remain.
+    let routes = std::fs::read_to_string("/proc/net/route").unwrap_or_default();
+    beyond.chain(attached_networks(&routes)).find_map(|other: IpAddr| {
+        let socket = UdpSocket::bind(if other.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).ok()?;
+        socket.connect((other, 9)).ok()?;
         Some(socket.local_addr().ok()?.ip()).filter(|address| !address.is_loopback())
+    })
+}
+
+/// Returns the first host address of each network in the kernel's IPv4 routing table.
+fn attached_networks(routes: &str) -> impl Iterator<Item = IpAddr> {
+    routes.lines().filter_map(|line| {
+        let network = u32::from_str_radix(line.split_whitespace().nth(1)?, 16).ok()?;
+        let network = u32::from_be_bytes(network.to_ne_bytes());
+        (network != 0).then(|| IpAddr::from((network | 1).to_be_bytes()))
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn routes_name_the_attached_networks() {
+        let network = u32::from_ne_bytes([192, 0, 2, 0]);
+        let routes = format!("Iface\tDestination\neth0\t00000000\neth1\t{network:08X}\n");
+        assert_eq!(attached_networks(&routes).collect::<Vec<_>>(), [IpAddr::from([192, 0, 2, 1])]);
+    }
 
     #[test]
     fn all_interfaces_are_those_of_ipv4_where_there_is_no_ipv6() {

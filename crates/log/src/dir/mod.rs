@@ -444,7 +444,10 @@ impl LogDir {
         self.check_online()?;
         let path = self.path().join(CLEAN_SHUTDOWN_FILE);
         let bytes = clean_shutdown::encode(broker_epoch);
-        self.written(&path, self.files().write_atomically(&path, &bytes))
+        self.written(&path, self.files().write_atomically(&path, &bytes))?;
+        // From here on that file alone vouches for the directory, as in Apache Kafka.
+        _ = self.files().remove_file(self.path().join(RUNNING_FILE));
+        Ok(())
     }
 
     /// Notes that the broker of this epoch uses the directory, so that the next process knows what
@@ -454,7 +457,7 @@ impl LogDir {
     /// The file cannot be written; then records may count as lost.
     pub fn mark_running(&self, broker_epoch: i64) -> Result<(), Error> {
         self.check_online()?;
-        let Some(lifetime) = self.files().lifetime(self.path()) else { return Ok(()) };
+        let Some(lifetime) = running::lifetime(self.files(), self.path()) else { return Ok(()) };
         let path = self.path().join(RUNNING_FILE);
         let bytes = running::encode(broker_epoch, &lifetime);
         self.written(&path, self.files().write_atomically(&path, &bytes))

@@ -235,7 +235,7 @@ fn check_unique<'a>(
 /// had written is still there.
 pub(crate) fn epoch_of_killed(files: &Files, dir: &Path) -> Option<i64> {
     let bytes = files.read(dir.join(RUNNING_FILE)).ok()?;
-    running::decode(&bytes, &files.lifetime(dir)?)
+    running::decode(&bytes, &running::lifetime(files, dir)?)
 }
 
 /// Reads and removes the mark of a clean stop: `None` if there is none, otherwise the broker

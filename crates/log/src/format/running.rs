@@ -5,15 +5,26 @@
 //! one knows that, unless the machine went down as well, and tells the controller that no record is
 //! lost: otherwise replicas that were killed together would all count as incomplete.
 
+use std::path::Path;
+
+use env::Files;
 use serde_json::{Value, json};
+
+use super::meta_properties::META_PROPERTIES_FILE;
 
 /// Name of the file in its log directory.
 pub(crate) const RUNNING_FILE: &str = ".ottla_running";
 
 const VERSION: i64 = 1;
 
-/// Writes the file: the epoch that the broker has, and what [`env::Files::lifetime`] says of the
-/// directory.
+/// Returns a name that changes when the host restarts, and when the content of the directory is
+/// replaced by a copy.
+pub(crate) fn lifetime(files: &Files, dir: &Path) -> Option<String> {
+    let created = files.metadata(dir.join(META_PROPERTIES_FILE)).ok()?.created_ns;
+    Some(format!("{}/{}", files.lifetime(dir)?, created.unwrap_or(0)))
+}
+
+/// Writes the file: the epoch that the broker has, and the [`lifetime`] of the directory.
 pub(crate) fn encode(broker_epoch: i64, lifetime: &str) -> Vec<u8> {
     let value = json!({"version": VERSION, "brokerEpoch": broker_epoch, "lifetime": lifetime});
     value.to_string().into_bytes()

@@ -97,7 +97,7 @@ impl Controller {
             .ok_or_else(|| Error::standard(unavailable))
     }
 
-    fn election_record(
+    pub(super) fn election_record(
         &self,
         topic: &Topic,
         index: i32,

@@ -10,6 +10,7 @@ use super::heartbeats::BrokerState;
 use super::leadership::{BrokerChange, registration_change};
 use super::placement::UsableBroker;
 use super::{Controller, Decision, Millis};
+use crate::LogReport;
 use crate::image::{BrokerRegistration, Partition, Topic};
 
 #[derive(Clone, Debug)]
@@ -26,6 +27,8 @@ pub struct BrokerHeartbeat {
     pub offline_log_dirs: Vec<Uuid>,
     /// The log directories that take no new replicas; `None` until the broker knows them.
     pub cordoned_log_dirs: Option<Vec<Uuid>>,
+    /// The logs that need an unclean recovery; `None` from a broker that does not report them.
+    pub log_reports: Option<Vec<LogReport>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,6 +85,8 @@ impl Controller {
     ) -> Result<Decision<HeartbeatReply>> {
         let id = request.broker_id;
         let broker = Arc::clone(self.check_broker_epoch(id, request.broker_epoch)?);
+        let now = self.heartbeats.last_contact(id, broker.epoch).unwrap_or(0);
+        let is_first = self.log_reports.note(id, request.log_reports.as_deref(), now);
         let state = self.heartbeats.broker(id);
         let current = state.map_or(BrokerControlState::Fenced, BrokerControlState::of);
         let next = self.next_control_state(request, &broker, current);
@@ -108,6 +113,10 @@ impl Controller {
             && let Some(cordoned) = &request.cordoned_log_dirs
         {
             records.extend(cordon_record(&broker, cordoned));
+        }
+        // Other records may change the same partitions, and the image does not have them yet.
+        if records.is_empty() {
+            records = self.unclean_recovery_records(&broker, is_first, now);
         }
         let reply = HeartbeatReply {
             is_caught_up: request.current_metadata_offset >= broker.registered_at,

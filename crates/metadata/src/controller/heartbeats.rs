@@ -121,6 +121,11 @@ impl Heartbeats {
         self.contacts.get(&(id, epoch)).map(|contact| now.saturating_sub(*contact))
     }
 
+    /// Returns the time of the last heartbeat of a broker that has a session.
+    pub(super) fn last_contact(&self, id: i32, epoch: i64) -> Option<Millis> {
+        self.contacts.get(&(id, epoch)).copied()
+    }
+
     /// Records the time of a heartbeat.
     pub(super) fn contact(&mut self, id: i32, epoch: i64, now: Millis) {
         // A heartbeat may have waited in the queue for longer than the extension.

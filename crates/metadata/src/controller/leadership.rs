@@ -78,6 +78,8 @@ impl Controller {
             leader_recovery_state: partition.leader_recovery_state,
             unclean_shutdown: None,
             directory: None,
+            awaits_log_reports: self.awaits_log_reports(partition),
+            longest_log: self.longest_log(topic, index, partition),
         }
     }
 

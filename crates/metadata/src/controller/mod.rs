@@ -30,6 +30,7 @@ mod reassignment;
 mod registration;
 mod scram;
 mod settings;
+mod unclean_recovery;
 mod update_features;
 
 use wire::Uuid;
@@ -71,6 +72,7 @@ use crate::MetadataVersion;
 use crate::error::ReplayError;
 use crate::image::{Image, Replayed};
 use heartbeats::Heartbeats;
+use unclean_recovery::LogReports;
 use wire::stored::metadata::MetadataRecord;
 
 /// Milliseconds of the monotonic clock: a point in time or a duration.
@@ -105,6 +107,7 @@ pub struct Controller {
     settings: Settings,
     image: Image,
     heartbeats: Heartbeats,
+    log_reports: LogReports,
 }
 
 impl Controller {
@@ -122,7 +125,7 @@ impl Controller {
                 heartbeats.assume_contact(broker.id, broker.epoch, now);
             }
         }
-        Self { settings, image, heartbeats }
+        Self { settings, image, heartbeats, log_reports: LogReports::default() }
     }
 
     /// Returns the image with all appended records, committed or not.
@@ -138,6 +141,7 @@ impl Controller {
         if let Replayed::Broker(id) = self.image.replay(offset, record)? {
             if matches!(record, MetadataRecord::RegisterBroker(_)) {
                 self.heartbeats.remove(id);
+                self.log_reports.forget(id);
             }
             match self.image.cluster.broker(id) {
                 Some(broker) => self.heartbeats.register(id, broker.fenced),

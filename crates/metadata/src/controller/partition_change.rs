@@ -43,6 +43,10 @@ pub(super) struct PartitionChange<'a> {
     pub(super) unclean_shutdown: Option<i32>,
     /// The log directory that a broker reports for its replica.
     pub(super) directory: Option<(i32, Uuid)>,
+    /// True if the last leader gets no precedence over logs that may be longer.
+    pub(super) awaits_log_reports: bool,
+    /// The best choice for an unclean election, if brokers have reported their logs.
+    pub(super) longest_log: Option<i32>,
 }
 
 struct Elected {
@@ -147,12 +151,15 @@ impl PartitionChange<'_> {
         if let Some(id) = self.replicas.iter().copied().find(|id| is_valid(*id)) {
             return clean(id);
         }
-        if let Some(leader) = self.last_known_leader(elr) {
+        let is_unclean = self.election == Election::Unclean;
+        let longest = self.longest_log.filter(|id| is_unclean && (self.is_acceptable_leader)(*id));
+        let last = self.last_known_leader(elr).filter(|_| is_unclean || !self.awaits_log_reports);
+        if let Some(leader) = longest.or(last) {
             return Elected { leader, unclean: true };
         }
         let is_alive = |id: &i32| (self.is_acceptable_leader)(*id);
         match self.replicas.iter().copied().find(is_alive) {
-            Some(leader) if self.election == Election::Unclean => Elected { leader, unclean: true },
+            Some(leader) if is_unclean => Elected { leader, unclean: true },
             _ => clean(NO_LEADER),
         }
     }

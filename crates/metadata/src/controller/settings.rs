@@ -26,6 +26,10 @@ impl Settings {
         Millis::try_from(self.server.node.broker_session_timeout_ms).unwrap_or(0)
     }
 
+    pub(super) fn unclean_recovery_timeout_ms(&self) -> Millis {
+        Millis::try_from(self.server.replication.unclean_recovery_timeout_ms).unwrap_or(0)
+    }
+
     /// Returns how often a broker sends a heartbeat.
     pub(super) fn broker_heartbeat_interval_ms(&self) -> Millis {
         Millis::try_from(self.server.node.broker_heartbeat_interval_ms).unwrap_or(0)

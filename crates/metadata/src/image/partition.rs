@@ -161,6 +161,14 @@ impl Partition {
         }
     }
 
+    /// Tells whether the partition has several replicas, and none is known to have all records.
+    pub fn needs_unclean_recovery(&self) -> bool {
+        !self.has_leader()
+            && self.replicas.len() > 1
+            && self.isr.is_empty()
+            && self.eligible_leader_replicas.is_empty()
+    }
+
     pub fn has_leader(&self) -> bool {
         self.leader != NO_LEADER
     }

@@ -180,6 +180,19 @@ fn register(world: &mut World, words: &Words<'_>) -> Vec<String> {
     world.decide(decision, |epoch| vec![format!("epoch={epoch}")])
 }
 
+/// Reads `logs=a:0:END@EPOCH,...`; `logs=` is an empty report.
+fn log_reports(world: &World, logs: &str) -> Vec<metadata::LogReport> {
+    let report = |text: &str| {
+        let parts: Vec<&str> = text.split([':', '@']).collect();
+        let topic = world.controller.image().topics.by_name(parts[0]).expect("a topic");
+        let index = parse(parts[1]);
+        let leader_epoch = topic.partition(index).expect("a partition").leader_epoch;
+        let end = metadata::LogEnd { epoch: parse(parts[3]), offset: parse(parts[2]) };
+        metadata::LogReport { topic_id: topic.id, index, leader_epoch, end }
+    };
+    logs.split(',').filter(|text| !text.is_empty()).map(report).collect()
+}
+
 fn heartbeat(world: &mut World, words: &Words<'_>) -> Vec<String> {
     let id: i32 = parse(words.plain[0]);
     let request = BrokerHeartbeat {
@@ -190,6 +203,7 @@ fn heartbeat(world: &mut World, words: &Words<'_>) -> Vec<String> {
         want_shut_down: words.has("shutdown"),
         offline_log_dirs: directories(words.get("offline").unwrap_or_default()),
         cordoned_log_dirs: words.get("cordoned").map(directories),
+        log_reports: words.get("logs").map(|logs| log_reports(world, logs)),
     };
     world.controller.note_contact(id, request.broker_epoch, world.now);
     let decision = world.controller.broker_heartbeat(&request);

@@ -13,6 +13,8 @@ metrics! {
     HIGH_WATERMARK: Gauge "kafka_server_raftmetrics_high_watermark" in "offset" [];
     /// Log end offset of the metadata log.
     LOG_END_OFFSET: Gauge "kafka_server_raftmetrics_log_end_offset" in "offset" [];
+    /// 1 while this node does not vote because it started with an empty or copied directory.
+    VOTER_UNVERIFIED: Gauge "ottla_quorum_voter_unverified" in "1" [];
     /// Records appended to the metadata log per second, since the last scrape.
     APPEND_RATE: Gauge "kafka_server_raftmetrics_append_records_rate" in "records/s" [];
 }

@@ -17,6 +17,7 @@ pub(crate) fn write(sources: &Sources, text: &mut Text) {
     text.one(&table::CURRENT_EPOCH, [], status.epoch);
     text.one(&table::HIGH_WATERMARK, [], status.high_watermark);
     text.one(&table::LOG_END_OFFSET, [], status.log_end_offset);
+    text.one(&table::VOTER_UNVERIFIED, [], i32::from(status.voter_status.is_unverified));
     let now = sources.env.now();
     let end = status.log_end_offset;
     let (before, elapsed) = sources.earlier().metadata_end.compare(now, &end);

@@ -5,3 +5,4 @@ pub mod connector;
 pub mod doctor;
 pub mod install_tools;
 pub mod manual;
+pub mod recover_quorum;

@@ -10,9 +10,9 @@ use config::{Mapping, ServerConfig, Sources, StaticConfig};
 use env::{Env, Files, OsOptions, Task};
 use node::Life;
 use node::StartError;
-use node::join;
 use node::refusals;
 use node::{Node, NodeOptions};
+use node::{join, member};
 
 use crate::launch::container;
 use crate::launch::free_memory;
@@ -152,6 +152,7 @@ fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
     let Beginning { log, log_format, mut cluster_id, join, security, mut settings } = beginning;
     let loggers = logging::start(log.as_deref(), log_format)?;
     let env = Env::os(&OsOptions::default()).map_err(StartError::Thread)?;
+    member::check_mounted(env.files(), &settings)?;
     let preparing = env.clone();
     let prepared = env.block_on(async move {
         let secure = match security {
@@ -260,7 +261,7 @@ pub(crate) fn begin(arguments: &StartArguments) -> Result<Beginning, StartError>
     let security = secure::choose(arguments, &plain, &mut join)?;
     let mut settings = if security.is_some() { settings(true)? } else { plain };
     if arguments.file.is_none() {
-        join::keep_identity(&Files::os(), &mut settings);
+        member::recall(&Files::os(), &mut settings)?;
     }
     let log_format = match arguments.log_format {
         Some(format) => format,

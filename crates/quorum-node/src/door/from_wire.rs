@@ -116,6 +116,7 @@ fn vote(request: &messages::VoteRequest) -> Result<Request, Refused> {
         epoch: partition.replica_epoch,
         log_end: OffsetAndEpoch::new(partition.last_offset, partition.last_offset_epoch),
         pre_vote: partition.pre_vote,
+        status: super::tags::voter_status(&request.unknown_tagged_fields),
     }))
 }
 

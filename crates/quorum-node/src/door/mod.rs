@@ -1,11 +1,16 @@
 //! The door between the quorum's terms and Kafka's messages. Nothing else in this crate knows
 //! the fields of requests and responses.
 
+mod caller;
 mod errors;
 mod from_wire;
+pub(crate) mod tags;
 mod to_wire;
 
-pub(crate) use from_wire::{refusal, request as request_from_wire, response as response_from_wire};
+pub use caller::Caller;
+pub(crate) use from_wire::{
+    Refused, refusal, request as request_from_wire, response as response_from_wire,
+};
 pub(crate) use to_wire::{Payload, request as request_to_wire, response as response_to_wire};
 
 use wire::Uuid;

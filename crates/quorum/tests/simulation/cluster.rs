@@ -496,6 +496,7 @@ impl Cluster {
                 let epoch = replica.machine.as_ref()?.election().epoch;
                 self.invariants.committed(id, epoch, high_watermark, &replica.disk);
             }
+            Command::PersistVoterStatus { .. } => panic!("every replica here keeps its disk"),
             Command::Halt(violation) => panic!("seed {}: node {id}: {violation}", self.seed),
             Command::LeaderChanged { leader: None, .. } => {
                 let machine = self.replicas[&id].machine.as_ref()?;

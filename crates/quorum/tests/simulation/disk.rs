@@ -131,6 +131,6 @@ impl Disk {
         }
         let snapshots = self.snapshots.keys().map(|id| (*id, SNAPSHOT_BYTES));
         let log = LogView::new(self.start_offset, self.end_offset(), epochs, snapshots);
-        Stored { election: self.election, log, membership }
+        Stored { election: self.election, log, membership, ..Stored::default() }
     }
 }

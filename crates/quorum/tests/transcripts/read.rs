@@ -9,7 +9,7 @@ use quorum::message::{
 use quorum::{
     BOOTSTRAP_SNAPSHOT, Config, ControlRecord, ElectionState, Endpoint, EpochStart, Event,
     KRaftVersions, LogView, Machine, Membership, NodeId, Offset, OffsetAndEpoch, Refusal,
-    ReplicaKey, SendFailure, SnapshotId, Stored, Timeouts, Voter, VoterSet,
+    ReplicaKey, SendFailure, SnapshotId, Stored, Timeouts, Voter, VoterSet, VoterStatus,
 };
 use wire::{Bytes, Uuid};
 
@@ -79,7 +79,8 @@ fn voter(key: ReplicaKey) -> Voter {
 
 /// Reads `machine 1 static 1,2,3`, or `dynamic 1,2,3` (from a bootstrap snapshot). Optional parts:
 /// `epoch E leader L voted V`, `log START..END epochs E@OFFSET,...`, `snapshot OFFSET@EPOCH`,
-/// `bootstrap ID` (a server to ask), `observer`, `auto-join`.
+/// `bootstrap ID` (a server to ask), `observer`, `auto-join`, `unverified`, `recovering`,
+/// `committed OFFSET`.
 pub(crate) fn setup(line: &str) -> (Config, Stored) {
     let words = Words::of(line);
     let id: NodeId = number(words.0[0]);
@@ -124,7 +125,12 @@ pub(crate) fn setup(line: &str) -> (Config, Stored) {
         leader: words.get("leader").map(number),
         voted: words.get("voted").map(|id| key(number(id))),
     };
-    (config, Stored { election, log, membership })
+    let (status, committed) = (status(&words), words.number_or("committed", 0));
+    (config, Stored { election, log, membership, status, committed })
+}
+
+fn status(words: &Words<'_>) -> VoterStatus {
+    VoterStatus { is_unverified: words.has("unverified"), is_recovering: words.has("recovering") }
 }
 
 pub(crate) fn event(line: &str, machine: &Machine) -> Event {
@@ -201,6 +207,7 @@ fn request(words: &Words<'_>, machine: &Machine) -> Request {
             epoch,
             log_end: words.pair("log"),
             pre_vote: kind == "pre-vote",
+            status: status(words),
         }),
         "begin" => Request::BeginQuorumEpoch(BeginQuorumEpochRequest {
             voter: words.get("meant-for").map(|id| key(number(id))),

@@ -4,7 +4,7 @@ use quorum::message::{
     ChangeResponse, FetchOutcome, FetchResponse, KnownHighWatermark, LeaderHint, PieceContent,
     Request, Response,
 };
-use quorum::{Command, ControlRecord, NodeId, QuorumDescription, Voter, VoterSet};
+use quorum::{Command, ControlRecord, NodeId, QuorumDescription, Voter, VoterSet, VoterStatus};
 
 pub(crate) fn command(command: &Command) -> String {
     match command {
@@ -14,6 +14,10 @@ pub(crate) fn command(command: &Command) -> String {
             let epoch = election.epoch;
             format!("persist epoch {epoch} leader {leader} voted {voted} version {kraft_version}")
         }
+        Command::PersistVoterStatus { status } if *status == VoterStatus::default() => {
+            "persist verified".to_owned()
+        }
+        Command::PersistVoterStatus { status } => format!("persist{}", flags(*status)),
         Command::AppendControl { base_offset, epoch, records } => {
             let records: Vec<String> = records.iter().map(control).collect();
             format!("append at {base_offset} epoch {epoch}: {}", records.join(", "))
@@ -47,6 +51,11 @@ pub(crate) fn command(command: &Command) -> String {
     }
 }
 
+fn flags(status: VoterStatus) -> String {
+    let flags = [(status.is_unverified, " unverified"), (status.is_recovering, " recovering")];
+    flags.iter().filter(|(is_set, _)| *is_set).map(|(_, name)| *name).collect()
+}
+
 fn or_nobody(id: Option<NodeId>) -> String {
     id.map_or("nobody".to_owned(), |id| id.to_string())
 }
@@ -78,7 +87,7 @@ fn request(request: &Request) -> String {
     match request {
         Request::Vote(vote) => {
             let kind = if vote.pre_vote { "pre-vote" } else { "vote" };
-            format!("{kind} epoch {} log {}", vote.epoch, vote.log_end)
+            format!("{kind} epoch {} log {}{}", vote.epoch, vote.log_end, flags(vote.status))
         }
         Request::BeginQuorumEpoch(begin) => format!("begin epoch {}", begin.epoch),
         Request::EndQuorumEpoch(end) => {
@@ -92,7 +101,8 @@ fn request(request: &Request) -> String {
                 KnownHighWatermark::At(offset) => offset.to_string(),
             };
             let at = format!("{}@{}", fetch.offset, fetch.last_fetched_epoch);
-            format!("fetch epoch {} at {at} high watermark {known}", fetch.epoch)
+            let anonymous = if fetch.replica.id < 0 { " anonymously" } else { "" };
+            format!("fetch epoch {} at {at} high watermark {known}{anonymous}", fetch.epoch)
         }
         Request::FetchSnapshot(fetch) => {
             format!("fetch snapshot {} from byte {}", fetch.snapshot, fetch.position)

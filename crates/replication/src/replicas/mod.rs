@@ -1,6 +1,7 @@
 //! The table of this broker's replicas, kept in step with the cluster image.
 
 mod duplicates;
+mod leaderless;
 mod placement;
 mod start;
 mod strays;
@@ -27,6 +28,7 @@ use crate::partition::{Partition, Retired, State, committable_offset};
 use crate::settings::TopicSettings;
 use crate::throttles::{ThrottleSettingsOf, Throttles};
 
+use leaderless::Leaderless;
 use placement::Placement;
 
 /// Tells the settings of a topic, as they are in an image.
@@ -80,6 +82,7 @@ pub struct Replicas {
     directory_settings: Arc<DirectorySettingsOf>,
     pub(crate) moves: Moves,
     pub(crate) placement: Placement,
+    leaderless: Leaderless,
     /// Held by whoever makes, removes or moves replicas.
     change: Mutex<()>,
     pub(crate) written: Mutex<Written>,
@@ -142,6 +145,7 @@ impl Replicas {
             directory_settings: options.directory_settings,
             moves: Moves::default(),
             placement: Placement::default(),
+            leaderless: Leaderless::default(),
             change: Mutex::default(),
             written: Mutex::default(),
             losses: Arc::default(),
@@ -340,6 +344,7 @@ impl Replicas {
         {
             self.remove(&replica);
         }
+        self.stop_waiting_for_directory(topic, index, partition);
         if matches!(self.slot(&topic.name, index), Slot::Elsewhere) {
             self.create(image, topic, index);
         }
@@ -353,6 +358,7 @@ impl Replicas {
                 isr: partition.isr.to_vec(),
             };
             replica.assign(&assignment, &partition.copying_replicas());
+            self.leaderless.note(topic, index, partition);
         }
     }
 
@@ -386,6 +392,7 @@ impl Replicas {
 
     pub(crate) fn remove(&self, replica: &Partition) {
         self.set(replica.topic(), replica.index(), Slot::Elsewhere);
+        self.leaderless.remove(replica.topic_id(), replica.index());
         self.context.leader_changed(replica, None);
         // The copy first: one that is found without its log is taken for what is left of it.
         self.retire(|| self.end_move(replica));

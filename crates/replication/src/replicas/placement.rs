@@ -61,7 +61,7 @@ impl Replicas {
         let name = TopicPartition { topic: topic.name.to_string().into(), partition: index };
         let Some(dir) = self.place_new(&name, partition.directory(self.node_id)) else {
             tracing::error!(
-                "{name} is offline: its log directory is, or none can take new replicas"
+                "{name} is offline: its log directory is offline, or none accepts new replicas"
             );
             self.set(&topic.name, index, Slot::Offline);
             return;
@@ -77,14 +77,36 @@ impl Replicas {
             Err(error) => {
                 self.set(&topic.name, index, Slot::Offline);
                 if !error.is_for_want_of_space() {
-                    tracing::error!("cannot make the log of {name} before the next start: {error}");
+                    tracing::error!(
+                        "cannot create the log of {name}; it stays offline until a restart: {error}"
+                    );
                     return;
                 }
                 let key = (topic.name.clone(), index);
                 if self.placement.unmade().insert(key, Unmade::NoRoom) != Some(Unmade::NoRoom) {
-                    tracing::warn!("{name} is offline until there is room for its log: {error}");
+                    tracing::warn!(
+                        "{name} is offline until there is disk space for its log: {error}"
+                    );
                 }
             }
+        }
+    }
+
+    /// Lets a replica whose directory is missing get a new log, once another replica can fill it.
+    pub(crate) fn stop_waiting_for_directory(
+        &self,
+        topic: &Topic,
+        index: i32,
+        partition: &metadata::Partition,
+    ) {
+        if !matches!(self.slot(&topic.name, index), Slot::Offline) {
+            return;
+        }
+        let key = (topic.name.clone(), index);
+        let waits = self.placement.unmade().get(&key) == Some(&Unmade::DirectoryMissing);
+        if waits && !self.is_away(partition) {
+            self.placement.unmade().remove(&key);
+            self.set(&topic.name, index, Slot::Elsewhere);
         }
     }
 
@@ -156,10 +178,10 @@ impl Replicas {
             let lost = self.directory_settings().lost;
             let lost: Vec<String> = lost.iter().chain([id]).map(Uuid::to_string).collect();
             tracing::error!(
-                "the log directory with directory.id={id} is not in log.dirs, and {count} \
-                 partitions are in it: they are offline until it is back. Is its disk mounted? If \
-                 it is lost for good, this starts them anew, empty: ottla config set broker {} \
-                 lost.log.dirs={}",
+                "the log directory with directory.id={id}, which has {count} partitions, is not in \
+                 log.dirs; is its disk mounted? Replicas are copied again from brokers that are in \
+                 sync; the others are offline until the directory is back. If it is lost for good, \
+                 this recreates them empty: ottla config set broker {} lost.log.dirs={}",
                 self.node_id,
                 lost.join(",")
             );

@@ -23,11 +23,12 @@ pub(super) struct Content {
     /// The pages that a sync would write.
     dirty: BTreeSet<u64>,
     pub(super) modified_ms: i64,
+    pub(super) created_ms: i64,
 }
 
 impl Content {
     pub(super) fn new(modified_ms: i64) -> Self {
-        Self { modified_ms, ..Self::default() }
+        Self { modified_ms, created_ms: modified_ms, ..Self::default() }
     }
 
     pub(super) fn len(&self) -> u64 {

@@ -312,10 +312,15 @@ impl SimFiles {
     pub(super) fn metadata(&self, path: &Path) -> io::Result<Metadata> {
         let state = self.enter(DiskOperation::List, path)?;
         Ok(match state.root.find(path)? {
-            Node::Dir(_) => Metadata { len: 0, is_dir: true, modified_ms: 0 },
+            Node::Dir(_) => Metadata { len: 0, is_dir: true, modified_ms: 0, created_ns: None },
             Node::File(content) => {
                 let content = content.lock();
-                Metadata { len: content.len(), is_dir: false, modified_ms: content.modified_ms }
+                Metadata {
+                    len: content.len(),
+                    is_dir: false,
+                    modified_ms: content.modified_ms,
+                    created_ns: content.created_ms.checked_mul(1_000_000),
+                }
             }
         })
     }

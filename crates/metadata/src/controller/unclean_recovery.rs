@@ -1,0 +1,139 @@
+//! Elects the longest log when all replicas of a partition may have lost records.
+//!
+//! After a power loss, or a restore of a directory, the ISR and the ELR can both be empty. Apache
+//! Kafka then elects the last leader, even if its log is now the shortest, and the other replicas
+//! truncate what it lacks. Here brokers report the ends of such logs (the idea of KIP-966's unclean
+//! recovery). Where the last leader is a broker of Apache Kafka, which does not, its rule stays.
+
+use std::collections::BTreeMap;
+
+use wire::Uuid;
+use wire::stored::metadata::MetadataRecord;
+
+use super::leadership::BrokerChange;
+use super::partition_change::Election;
+use super::{Controller, Millis};
+use crate::image::{BrokerRegistration, Partition, Topic};
+use crate::{LogEnd, LogReport};
+
+/// The last reports of each broker, in memory only; `None` for a broker that does not report.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LogReports(BTreeMap<i32, Option<Reports>>);
+
+type Reports = BTreeMap<(Uuid, i32), Reported>;
+
+#[derive(Clone, Copy, Debug)]
+struct Reported {
+    leader_epoch: i32,
+    end: LogEnd,
+    since: Millis,
+}
+
+impl LogReports {
+    /// Drops the reports of a broker that has restarted or left.
+    pub(super) fn forget(&mut self, broker_id: i32) {
+        self.0.remove(&broker_id);
+    }
+
+    /// Replaces the reports of a broker. Returns whether these are its first.
+    pub(super) fn note(&mut self, id: i32, reports: Option<&[LogReport]>, now: Millis) -> bool {
+        let before = self.0.remove(&id);
+        let entry = |report: &LogReport| {
+            let (key, leader_epoch) = ((report.topic_id, report.index), report.leader_epoch);
+            let known = before.as_ref().and_then(|before| before.as_ref()?.get(&key));
+            let same = known.filter(|known| known.leader_epoch == leader_epoch);
+            let since = same.map_or(now, |same| same.since);
+            (key, Reported { leader_epoch, end: report.end, since })
+        };
+        let reports = reports.map(|reports| reports.iter().map(entry).collect());
+        self.0.insert(id, reports);
+        before.is_none()
+    }
+
+    fn never_reports(&self, id: i32) -> bool {
+        matches!(self.0.get(&id), Some(None))
+    }
+
+    fn of(&self, id: i32, topic: &Topic, index: i32, partition: &Partition) -> Option<Reported> {
+        let reported = self.0.get(&id)?.as_ref()?.get(&(topic.id, index))?;
+        (reported.leader_epoch == partition.leader_epoch).then_some(*reported)
+    }
+}
+
+impl Controller {
+    /// Tells whether the last leader of a partition must wait for the reports of the others.
+    pub(super) fn awaits_log_reports(&self, partition: &Partition) -> bool {
+        partition.replicas.len() > 1
+            && partition.last_known_elr.iter().all(|id| !self.log_reports.never_reports(*id))
+    }
+
+    /// Returns the replica with the longest reported log among those that can lead.
+    pub(super) fn longest_log(
+        &self,
+        topic: &Topic,
+        index: i32,
+        partition: &Partition,
+    ) -> Option<i32> {
+        if !partition.needs_unclean_recovery() {
+            return None;
+        }
+        // Of equal logs the last one wins, which is the preferred replica.
+        let online = partition.replicas.iter().rev().filter(|id| self.may_lead(partition, **id));
+        let end = |id: &i32| Some((*id, self.log_reports.of(*id, topic, index, partition)?.end));
+        online.filter_map(end).max_by_key(|(_, end)| *end).map(|(id, _)| id)
+    }
+
+    /// Elects leaders for the partitions that this broker's heartbeat has made ready.
+    pub(super) fn unclean_recovery_records(
+        &self,
+        broker: &BrokerRegistration,
+        is_first_heartbeat: bool,
+        now: Millis,
+    ) -> Vec<MetadataRecord> {
+        let Some(Some(reports)) = self.log_reports.0.get(&broker.id) else {
+            // Until now this controller expected reports of it.
+            let mut records = Vec::new();
+            if is_first_heartbeat && !broker.fenced {
+                let was_leader = |_: &Topic, _, partition: &Partition| {
+                    partition.needs_unclean_recovery()
+                        && partition.last_known_elr.contains(&broker.id)
+                };
+                self.leader_and_isr_updates(BrokerChange::default(), was_leader, &mut records);
+            }
+            return records;
+        };
+        let elect = |(topic_id, index): &(Uuid, i32)| {
+            let topic = self.image.topics.by_id(*topic_id)?;
+            let partition = topic.partition(*index)?;
+            self.is_ready_to_recover(topic, *index, partition, now)
+                .then(|| self.election_record(topic, *index, partition, Election::Unclean))?
+        };
+        reports.keys().filter_map(elect).collect()
+    }
+
+    fn is_ready_to_recover(
+        &self,
+        topic: &Topic,
+        index: i32,
+        partition: &Partition,
+        now: Millis,
+    ) -> bool {
+        let Some(longest) = self.longest_log(topic, index, partition) else { return false };
+        let report = |id: i32| self.log_reports.of(id, topic, index, partition);
+        let best = report(longest).map(|report| report.end);
+        let is_not_longer = |id: &i32| report(*id).is_some_and(|report| Some(report.end) <= best);
+        let cannot_report = |id: &i32| {
+            self.log_reports.never_reports(*id) || self.image.cluster.broker(*id).is_none()
+        };
+        if partition.replicas.iter().all(|id| is_not_longer(id) || cannot_report(id)) {
+            return self.awaits_log_reports(partition);
+        }
+        let since = partition.replicas.iter().filter_map(|id| Some(report(*id)?.since)).min();
+        let timeout = self.settings.unclean_recovery_timeout_ms();
+        // An acknowledged record was on min.insync.replicas logs, so it was on one of these.
+        let compared = partition.replicas.iter().filter(|id| is_not_longer(id)).count();
+        let are_enough = compared + self.effective_min_isr(&topic.name) > partition.replicas.len()
+            || partition.last_known_elr.iter().any(is_not_longer);
+        are_enough && since.is_some_and(|since| now.saturating_sub(since) >= timeout)
+    }
+}

@@ -1,0 +1,78 @@
+//! Keeps `voter-state` up to date while the node runs.
+
+use std::sync::{Arc, OnceLock};
+
+use quorum::{Millis, VoterStatus};
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::voter_state::{self, VoterState};
+
+/// The high watermark is stored at most this often.
+const INTERVAL: Millis = 5_000;
+
+#[derive(Debug)]
+pub(crate) struct VoterCheckpoint {
+    stored: VoterState,
+    due: Millis,
+    /// Shared with the handle, which checks requests against it.
+    pub(crate) log_id: Arc<OnceLock<u64>>,
+}
+
+impl VoterCheckpoint {
+    pub(crate) fn new(stored: VoterState) -> Self {
+        let log_id = Arc::new(stored.log_id.map_or_else(OnceLock::new, OnceLock::from));
+        Self { stored, due: 0, log_id }
+    }
+}
+
+impl Node {
+    pub(crate) async fn persist_voter_status(&mut self, status: VoterStatus) -> Result<(), Error> {
+        let before = self.checkpoint.stored.status;
+        if before.is_recovering && !status.is_recovering {
+            match self.machine.is_leader() {
+                true => tracing::warn!("the quorum was recovered from this node's metadata log"),
+                false => tracing::warn!(
+                    "quorum recovery is cancelled: another voter has a leader or a longer \
+                     metadata log. If the quorum stays down, run `ottla recover-quorum` there"
+                ),
+            }
+        }
+        self.write_voter_state(VoterState { status, ..self.checkpoint.stored }).await
+    }
+
+    /// Stores the high watermark when that is due, or at once when the node stops. A node that has
+    /// no peers stores nothing: no leader can ask it to truncate.
+    pub(crate) async fn checkpoint_voter_state(&mut self, is_stopping: bool) -> Result<(), Error> {
+        let durable = self.machine.log().durable_end_offset();
+        let committed = self.machine.high_watermark().unwrap_or(0).min(durable);
+        if committed > 0
+            && self.checkpoint.log_id.get().is_none()
+            && let Some(id) = self.log.first_batch_id()?
+        {
+            _ = self.checkpoint.log_id.set(id);
+        }
+        let (stored, now) = (self.checkpoint.stored, self.now().ms);
+        let has_peers =
+            stored.committed > 0 || self.machine.leader().is_some() && !self.machine.is_alone();
+        let is_due = is_stopping || now >= self.checkpoint.due;
+        if !has_peers || !is_due || committed <= stored.committed {
+            return Ok(());
+        }
+        self.checkpoint.due = now + INTERVAL;
+        let log_id = self.checkpoint.log_id.get().copied();
+        // The checkpoint is a safeguard: the node goes on without it, as on a full disk.
+        if let Err(error) = self.write_voter_state(VoterState { committed, log_id, ..stored }).await
+        {
+            tracing::warn!("cannot store the high watermark of the metadata log: {error}");
+        }
+        Ok(())
+    }
+
+    async fn write_voter_state(&mut self, state: VoterState) -> Result<(), Error> {
+        let (files, dir) = (self.env.files().clone(), self.log.path());
+        self.env.blocking(move || voter_state::write(&files, &dir, state)).await?;
+        self.checkpoint.stored = state;
+        Ok(())
+    }
+}

@@ -1,0 +1,53 @@
+//! The replicas whose partitions have no leader, for the controller's unclean recovery.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use metadata::{LOG_REPORTS_MAX, LogEnd, LogReport, Topic};
+use wire::Uuid;
+
+use super::Replicas;
+
+/// The leader epoch that each of them was last given, by topic id and index.
+#[derive(Debug, Default)]
+pub(crate) struct Leaderless(Mutex<BTreeMap<(Uuid, i32), i32>>);
+
+impl Leaderless {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<(Uuid, i32), i32>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records the state that a replica has just been given.
+    pub(crate) fn note(&self, topic: &Topic, index: i32, partition: &metadata::Partition) {
+        if partition.has_leader() || partition.replicas.len() == 1 {
+            self.remove(topic.id, index);
+        } else {
+            self.lock().insert((topic.id, index), partition.leader_epoch);
+        }
+    }
+
+    pub(crate) fn remove(&self, topic_id: Uuid, index: i32) {
+        self.lock().remove(&(topic_id, index));
+    }
+}
+
+impl Replicas {
+    /// Returns the ends of the logs whose partitions need an unclean recovery.
+    pub fn log_reports(&self) -> Vec<LogReport> {
+        let (image, leaderless) = (self.image(), self.leaderless.lock().clone());
+        let report = |((topic_id, index), leader_epoch)| {
+            let topic = image.topics.by_id(topic_id)?;
+            topic.partition(index).filter(|partition| partition.needs_unclean_recovery())?;
+            let replica = self.get(&topic.name, index).ok()?;
+            let state = replica.lock();
+            let offset = state.log.log_end_offset();
+            // A log that retention has emptied still ends where its last epoch did.
+            let epochs = state.log.leader_epochs();
+            let epoch =
+                epochs.epoch_for_offset(offset - 1).or_else(|| Some(epochs.earliest()?.epoch));
+            let end = LogEnd { epoch: epoch.filter(|_| offset > 0).unwrap_or(-1), offset };
+            Some(LogReport { topic_id, index, leader_epoch, end })
+        };
+        leaderless.into_iter().filter_map(report).take(LOG_REPORTS_MAX).collect()
+    }
+}
