@@ -1,12 +1,13 @@
 //! `sim [--cluster] [--seeds N] [--from S] [--seed S] [--twice] [--log FILTER] [--events TEXT]
 //! [--dev]`: runs N seeds of the simulation (1,000 by default) on all cores, starting with S; with
-//! `--cluster` those of three nodes that replicate.
+//! `--cluster` those of three nodes that replicate, with `--disks` those in which they start with
+//! the wrong directories.
 //!
 //! `sim --size NODES,PARTITIONS,REPLICAS`: prints what a cluster of that size costs.
 //!
 //! `sim --canaries`: proves that the simulation can find bugs. Each patch in `crates/sim/canaries`
 //! adds a bug to a copy of the source tree, and seeds run until one fails. Those whose names begin
-//! with `cluster-` are for runs with `--cluster`.
+//! with `cluster-` or `disks-` are for runs with that flag.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -48,7 +49,7 @@ impl Arguments {
                 "--size" => parsed.size = Some(value()?.clone()),
                 "--canaries" => parsed.canaries = true,
                 "--dev" => parsed.dev = true,
-                "--twice" | "--cluster" => parsed.rest.push(argument.clone()),
+                "--twice" | "--cluster" | "--disks" => parsed.rest.push(argument.clone()),
                 "--log" | "--events" => parsed.rest.extend([argument.clone(), value()?.clone()]),
                 other => return Err(format!("unexpected argument {other}")),
             }
@@ -185,7 +186,7 @@ fn canaries(root: &Path, dev: bool) -> Outcome {
             return Err(format!("{name} no longer applies; update the patch").into());
         }
         let program = build(&tree, &target, dev)?;
-        let found = find(&program, name.starts_with("cluster-"))?;
+        let found = find(&program, &name)?;
         let said = match found {
             Some(seed) => format!("found by seed {seed}"),
             None => "not found".to_owned(),
@@ -214,11 +215,11 @@ fn patches(root: &Path) -> std::io::Result<Vec<PathBuf>> {
 }
 
 /// Returns the first seed that fails, if there is one among the first [`CANARY_SEEDS`].
-fn find(program: &Path, is_cluster: bool) -> Result<Option<u64>, Box<dyn std::error::Error>> {
+fn find(program: &Path, canary: &str) -> Result<Option<u64>, Box<dyn std::error::Error>> {
     let seeds = CANARY_SEEDS.to_string();
     let output = Command::new(program)
         .args(["--seeds", &seeds, "--until-failed"])
-        .args(is_cluster.then_some("--cluster"))
+        .args(["--cluster", "--disks"].iter().filter(|flag| canary.starts_with(&flag[2..])))
         .stderr(Stdio::inherit())
         .output()?;
     let mut total = Total::default();

@@ -1,11 +1,12 @@
 //! Starts, kills, stops and restarts the node's process.
 
 use std::cell::RefCell;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, SimNode, Task, TaskError};
-use node::{Loggers, Node, NodeOptions};
+use node::{Loggers, Node, NodeOptions, StartError};
 
 use crate::faults::{self, ProcessFault};
 use crate::history::{Event, History};
@@ -45,11 +46,32 @@ pub(crate) const SETTINGS: &[(&str, &str)] = &[
     ("share.coordinator.state.topic.num.partitions", "3"),
 ];
 
+/// What a process is started with.
+#[derive(Clone)]
+pub(crate) struct Command {
+    pub(crate) settings: StaticConfig,
+    /// `CLUSTER_ID`. Without it a new cluster gets its own.
+    pub(crate) cluster_id: Option<&'static str>,
+    /// `--join`.
+    pub(crate) join: Option<&'static str>,
+    /// True if the node has the wrong directory, so that it is right to stop.
+    pub(crate) may_refuse: bool,
+}
+
+impl Command {
+    pub(crate) fn of(settings: StaticConfig, cluster_id: Option<&'static str>) -> Self {
+        Self { settings, cluster_id, join: None, may_refuse: false }
+    }
+}
+
+/// The id of the first cluster that a node of this run has served.
+pub(crate) type FirstCluster = Arc<OnceLock<String>>;
+
 /// The process on the broker's host.
 pub(crate) struct Host<'a> {
     node: &'a SimNode,
-    config: ServerConfig,
-    cluster_id: Option<&'static str>,
+    command: RefCell<Command>,
+    first_cluster: FirstCluster,
     history: &'a History,
     process: RefCell<Option<Task<String>>>,
 }
@@ -66,21 +88,16 @@ impl<'a> Host<'a> {
         for (name, value) in &plan.server {
             settings.set(*name, value.as_str(), Origin::CommandLine);
         }
-        let config = match ServerConfig::new(settings) {
-            Ok(config) => config,
-            Err(error) => panic!("the plan's settings are refused: {error}"),
-        };
-        Self::new(node, config, None, history)
+        Self::new(node, Command::of(settings, None), FirstCluster::default(), history)
     }
 
-    /// Without a cluster id a new directory gets its own.
     pub(crate) fn new(
         node: &'a SimNode,
-        config: ServerConfig,
-        cluster_id: Option<&'static str>,
+        command: Command,
+        first_cluster: FirstCluster,
         history: &'a History,
     ) -> Self {
-        Self { node, config, cluster_id, history, process: RefCell::default() }
+        Self { node, command: command.into(), first_cluster, history, process: RefCell::default() }
     }
 
     fn add(&self, event: Event) {
@@ -88,49 +105,56 @@ impl<'a> Host<'a> {
     }
 
     pub(crate) fn start(&self) {
-        let env = self.node.start();
-        let options = NodeOptions {
-            config: self.config.clone(),
-            cluster_id: self.cluster_id.map(str::to_owned),
-            data_threads: 1,
-            loggers: Loggers::none(),
-        };
-        let life = Box::pin(live(env.clone(), options, self.history.clone()));
+        let (env, command) = (self.node.start(), self.command.borrow().clone());
+        let first_cluster = Arc::clone(&self.first_cluster);
+        let life = Box::pin(live(env.clone(), command, first_cluster, self.history.clone()));
         *self.process.borrow_mut() = Some(env.spawn("node", life));
+    }
+
+    /// Starts the process with another command, which later starts use, too.
+    pub(crate) fn start_as(&self, command: Command) {
+        *self.command.borrow_mut() = command;
+        self.start();
+    }
+
+    pub(crate) fn kill(&self) {
+        self.node.kill();
+        self.process.borrow_mut().take();
+        self.add(Event::Down("killed".to_owned()));
+    }
+
+    pub(crate) fn lose_power(&self) {
+        self.node.power_loss();
+        self.process.borrow_mut().take();
+        self.add(Event::PowerLoss);
+    }
+
+    pub(crate) async fn stop(&self) {
+        self.node.terminate();
+        let process = self.process.borrow_mut().take();
+        if let Some(process) = process {
+            tokio::select! {
+                biased;
+                ended = process => self.add(Event::Down(reason(ended))),
+                () = tokio::time::sleep(STOP_MAX) => {
+                    let what = "it did not stop when asked to".to_owned();
+                    self.add(Event::Wrong { invariant: "the node gets on", what });
+                }
+            }
+        }
+        self.node.kill();
     }
 
     /// Carries out the effect of a fault on the process.
     pub(crate) async fn apply(&self, order: ProcessFault) {
-        let env = self.history.clone();
-        let pause = match order {
-            ProcessFault::Kill { pause } => {
-                self.node.kill();
-                env.add(None, Event::Down("killed".to_owned()));
-                pause
-            }
-            ProcessFault::PowerLoss { pause } => {
-                self.node.power_loss();
-                env.add(None, Event::PowerLoss);
-                pause
-            }
-            ProcessFault::Stop { pause } => {
-                self.node.terminate();
-                let process = self.process.borrow_mut().take();
-                if let Some(process) = process {
-                    tokio::select! {
-                        biased;
-                        ended = process => self.add(Event::Down(reason(ended))),
-                        () = tokio::time::sleep(STOP_MAX) => {
-                            let what = "it did not stop when asked to".to_owned();
-                            self.add(Event::Wrong { invariant: "the node gets on", what });
-                        }
-                    }
-                }
-                self.node.kill();
-                pause
-            }
-        };
-        self.process.borrow_mut().take();
+        let (ProcessFault::Kill { pause }
+        | ProcessFault::PowerLoss { pause }
+        | ProcessFault::Stop { pause }) = order;
+        match order {
+            ProcessFault::Kill { .. } => self.kill(),
+            ProcessFault::PowerLoss { .. } => self.lose_power(),
+            ProcessFault::Stop { .. } => self.stop().await,
+        }
         tokio::time::sleep(pause).await;
         self.start();
     }
@@ -142,7 +166,9 @@ impl<'a> Host<'a> {
             let ended = self.process.borrow().as_ref().is_some_and(Task::is_finished);
             let process = if ended { self.process.borrow_mut().take() } else { None };
             if let Some(process) = process {
-                self.add(Event::Down(reason(process.await)));
+                let reason = reason(process.await);
+                let may_refuse = self.command.borrow().may_refuse;
+                self.add(if may_refuse { Event::Fault(reason) } else { Event::Down(reason) });
                 self.start();
             }
         }
@@ -153,11 +179,22 @@ fn reason(ended: Result<String, TaskError>) -> String {
     ended.unwrap_or_else(|error| error.to_string())
 }
 
+async fn start(env: &Env, command: Command) -> Result<Node, StartError> {
+    let Command { mut settings, cluster_id, join, .. } = command;
+    node::member::recall(env.files(), &mut settings)?;
+    let cluster_id = match join {
+        Some(address) => Some(node::join(env, address, &mut settings).await?),
+        None => cluster_id.map(str::to_owned),
+    };
+    let (config, loggers) = (ServerConfig::new(settings)?, Loggers::none());
+    Node::start(env, NodeOptions { config, cluster_id, data_threads: 1, loggers }).await
+}
+
 /// Runs the process from start to end, like `ottla start`. Returns the reason of its end.
-async fn live(env: Env, options: NodeOptions, history: History) -> String {
+async fn live(env: Env, command: Command, first_cluster: FirstCluster, history: History) -> String {
     let started = tokio::select! {
         biased;
-        started = Node::start(&env, options) => started,
+        started = Box::pin(start(&env, command)) => started,
         _ = env.termination() => return "asked to stop before it served".to_owned(),
     };
     let mut node = match started {
@@ -165,6 +202,11 @@ async fn live(env: Env, options: NodeOptions, history: History) -> String {
         Err(error) => return format!("it did not start: {error}"),
     };
     history.add(None, Event::Up);
+    let first = first_cluster.get_or_init(|| node.cluster_id().to_owned());
+    if first != node.cluster_id() {
+        let what = format!("a node serves clients as cluster {}, not {first}", node.cluster_id());
+        history.add(None, Event::Wrong { invariant: "there is no second cluster", what });
+    }
     tokio::select! {
         biased;
         _ = env.termination() => {}

@@ -6,7 +6,8 @@
 //! the [`invariants`] are checked on the [`history`].
 //!
 //! [`run_cluster()`] does the same with three nodes that replicate, and with faults of each node and
-//! of the network between them. [`cost_of()`] tells what many nodes with many partitions cost.
+//! of the network between them. In [`run_disks()`] they start with empty, restored or each other's
+//! directories. [`cost_of()`] tells what many nodes with many partitions cost.
 
 mod audit;
 mod cluster;
@@ -24,7 +25,7 @@ mod value;
 mod workload;
 
 pub use audit::StoredPartition;
-pub use cluster::{NodeFault, run_cluster};
+pub use cluster::{DiskPlan, NodeFault, run_cluster, run_disks};
 pub use faults::Fault;
 pub use plan::{Cleanup, ClientPlan, GroupProtocol, Plan, TopicPlan};
 pub use rot::Rotten;

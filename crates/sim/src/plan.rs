@@ -33,6 +33,8 @@ pub struct Plan {
     pub node_faults: Vec<Vec<(Duration, NodeFault)>>,
     /// The length of the time in which faults happen.
     pub faults_for: Duration,
+    /// What happens to the directories of a cluster's nodes, in a run about that.
+    pub disks: Option<crate::DiskPlan>,
 }
 
 #[derive(Debug)]
@@ -177,7 +179,18 @@ impl Plan {
         }
         let disk_ms = one_of(&random, &[0, 2, 20, 60]);
         let node_faults = Vec::new();
-        Self { seed, dirs, disk_ms, server, topics, clients, faults, node_faults, faults_for }
+        Self {
+            seed,
+            dirs,
+            disk_ms,
+            server,
+            topics,
+            clients,
+            faults,
+            node_faults,
+            faults_for,
+            disks: None,
+        }
     }
 
     /// Whether several nodes run.
@@ -404,6 +417,10 @@ impl fmt::Display for Plan {
         }
         for (at, fault) in &self.faults {
             writeln!(f, "  {:>6} ms: {fault:?}", at.as_millis())?;
+        }
+        if let Some(disks) = &self.disks {
+            writeln!(f, "{:?}", disks.formation)?;
+            disks.incidents.iter().try_for_each(|incident| writeln!(f, "{incident:?}"))?;
         }
         for (nth, faults) in self.node_faults.iter().enumerate() {
             for (at, fault) in faults {

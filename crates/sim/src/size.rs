@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use client::{Admin, ClientConfig, Cluster, NewTopic};
-use config::{Origin, ServerConfig, StaticConfig};
+use config::{Origin, StaticConfig};
 use env::{Sim, SimNode};
 use tokio::time::Instant;
 use wire::Str;
 
 use crate::history::History;
-use crate::host::Host;
+use crate::host::{Command, FirstCluster, Host};
 use crate::run;
 
 /// The number of nodes that are controllers, too.
@@ -68,7 +68,10 @@ pub fn cost_of(size: Size, mut ended: impl FnMut(Phase)) {
     sim.block_on(async {
         let processes: Vec<Host<'_>> = (1..)
             .zip(&machines)
-            .map(|(id, machine)| Host::new(machine, configuration(id), Some("cluster"), &history))
+            .map(|(id, machine)| {
+                let command = Command::of(settings(id), Some("cluster"));
+                Host::new(machine, command, FirstCluster::default(), &history)
+            })
             .collect();
         let mut began = Instant::now();
         let mut phase = |name| {
@@ -98,7 +101,7 @@ pub fn cost_of(size: Size, mut ended: impl FnMut(Phase)) {
     });
 }
 
-fn configuration(id: usize) -> ServerConfig {
+fn settings(id: usize) -> StaticConfig {
     let is_controller = id <= CONTROLLERS;
     let roles = if is_controller { "broker,controller" } else { "broker" };
     let mut listeners = "PLAINTEXT://:9092".to_owned();
@@ -120,10 +123,7 @@ fn configuration(id: usize) -> ServerConfig {
     ] {
         settings.set(name, value, Origin::CommandLine);
     }
-    match ServerConfig::new(settings) {
-        Ok(config) => config,
-        Err(error) => panic!("the settings are refused: {error}"),
-    }
+    settings
 }
 
 fn connect(operator: &SimNode) -> Cluster {

@@ -6,6 +6,8 @@ use std::process::{Child, Command, Stdio};
 const SEEDS: u64 = 200;
 /// The number of seeds with three nodes.
 const CLUSTER_SEEDS: u64 = 200;
+/// The number of seeds with the wrong directories.
+const DISK_SEEDS: u64 = 100;
 
 fn sim(arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
@@ -38,13 +40,23 @@ fn no_seed_of_a_cluster_breaks_an_invariant() {
 }
 
 #[test]
+fn no_seed_with_the_wrong_directories_breaks_an_invariant() {
+    no_seed_fails(DISK_SEEDS, &["--disks"]);
+}
+
+#[test]
 fn a_seed_gives_the_same_history_in_every_process() {
     let digest = |seed: &[&str]| {
         let output = sim(seed).wait_with_output().expect("the program ends");
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         text.lines().find(|line| line.starts_with("digest ")).map(str::to_owned)
     };
-    for seed in [&["--seed", "1000"][..], &["--seed", "1001"], &["--cluster", "--seed", "1002"]] {
+    for seed in [
+        &["--seed", "1000"][..],
+        &["--seed", "1001"],
+        &["--cluster", "--seed", "1002"],
+        &["--disks", "--seed", "1003"],
+    ] {
         let first = digest(seed);
         assert!(first.is_some());
         assert_eq!(first, digest(seed), "{seed:?}");

@@ -1,6 +1,7 @@
 //! Runs seeds: `sim [--from S] [--seeds N] [--step K] [--twice] [--until-failed] [--log FILTER]`.
 //! With `--seed S` it runs only that seed, and `--events TEXT` lists its events that contain the
-//! text. With `--cluster` each run has three nodes. `--size NODES,PARTITIONS,REPLICAS` runs no
+//! text. With `--cluster` each run has three nodes; with `--disks` they also start with the
+//! wrong directories. `--size NODES,PARTITIONS,REPLICAS` runs no
 //! seed, but tells what a cluster of that size costs. `cargo xtask sim` builds this program and runs it
 //! on all cores.
 //!
@@ -28,7 +29,8 @@ struct Arguments {
     step: u64,
     twice: bool,
     until_failed: bool,
-    cluster: bool,
+    /// The flag that chooses the kind of run; none for a single node.
+    kind: Option<String>,
     log: Option<String>,
     events: Option<String>,
     size: Option<Size>,
@@ -47,7 +49,7 @@ fn parse() -> Result<Arguments, String> {
             "--seed" => (parsed.from, parsed.seeds) = (number(value()?)?, 1),
             "--twice" => parsed.twice = true,
             "--until-failed" => parsed.until_failed = true,
-            "--cluster" => parsed.cluster = true,
+            flag @ ("--cluster" | "--disks") => parsed.kind = Some(flag.to_owned()),
             "--events" => parsed.events = Some(value()?),
             "--size" => {
                 let text = value()?;
@@ -122,11 +124,11 @@ fn run_all(arguments: &Arguments) -> ExitCode {
     for nth in 0..arguments.seeds {
         let seed = arguments.from + nth * arguments.step;
         seeds += 1;
-        if let Some(outcome) = run(seed, arguments.cluster, &mut failed) {
+        if let Some(outcome) = run(seed, arguments.kind.as_deref(), &mut failed) {
             records += outcome.history.sent.len();
             events += outcome.history.entries.len();
             if arguments.twice {
-                compare(seed, arguments.cluster, outcome.digest, &mut failed);
+                compare(seed, arguments.kind.as_deref(), outcome.digest, &mut failed);
             }
             if let Some(text) = &arguments.events {
                 print!("{}", outcome.events_with(text));
@@ -147,18 +149,22 @@ fn run_all(arguments: &Arguments) -> ExitCode {
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn simulate(seed: u64, cluster: bool) -> sim::Outcome {
-    if cluster { sim::run_cluster(seed) } else { sim::run(seed) }
+fn simulate(seed: u64, kind: Option<&str>) -> sim::Outcome {
+    match kind {
+        Some("--disks") => sim::run_disks(seed),
+        Some(_) => sim::run_cluster(seed),
+        None => sim::run(seed),
+    }
 }
 
-fn run(seed: u64, cluster: bool, failed: &mut Vec<u64>) -> Option<sim::Outcome> {
-    let outcome = std::panic::catch_unwind(|| simulate(seed, cluster)).ok();
+fn run(seed: u64, kind: Option<&str>, failed: &mut Vec<u64>) -> Option<sim::Outcome> {
+    let outcome = std::panic::catch_unwind(|| simulate(seed, kind)).ok();
     let panics = panics();
     let broken = outcome.as_ref().is_none_or(|outcome| !outcome.violations.is_empty());
     if broken || !panics.is_empty() {
         if failed.len() < SHOWN_MAX {
-            let cluster = if cluster { " --cluster" } else { "" };
-            println!("==== seed {seed} failed; again: cargo xtask sim{cluster} --seed {seed}");
+            let kind = kind.map(|flag| format!(" {flag}")).unwrap_or_default();
+            println!("==== seed {seed} failed; again: cargo xtask sim{kind} --seed {seed}");
             panics.iter().for_each(|panic| println!("PANIC {panic}"));
             if let Some(outcome) = &outcome {
                 println!("{outcome}");
@@ -169,8 +175,8 @@ fn run(seed: u64, cluster: bool, failed: &mut Vec<u64>) -> Option<sim::Outcome> 
     outcome
 }
 
-fn compare(seed: u64, cluster: bool, digest: u64, failed: &mut Vec<u64>) {
-    let again = simulate(seed, cluster).digest;
+fn compare(seed: u64, kind: Option<&str>, digest: u64, failed: &mut Vec<u64>) {
+    let again = simulate(seed, kind).digest;
     panics();
     if again != digest {
         println!("seed {seed}: a history of digest {digest:016x}, then one of {again:016x}");

@@ -1,6 +1,8 @@
 //! Runs of a whole cluster: three nodes, each broker and voter, with faults of each node and of the
 //! network between them.
 
+mod disk_plan;
+mod disks;
 mod faults;
 mod plan;
 mod replicas;
@@ -11,16 +13,19 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use config::{Origin, ServerConfig, StaticConfig};
+use config::{Origin, StaticConfig};
 use env::{Env, Sim, SimNode};
 use tokio::sync::watch;
 
+pub use self::disk_plan::DiskPlan;
+use self::disk_plan::Formation;
+use self::disks::Incidents;
 use self::faults::Harm;
 pub use self::faults::NodeFault;
 use self::replicas::Replicas;
 use crate::audit;
 use crate::history::{Event, History};
-use crate::host::{self, Host};
+use crate::host::{self, FirstCluster, Host};
 use crate::invariants;
 use crate::plan::Plan;
 use crate::run::{self, Outcome};
@@ -51,6 +56,10 @@ const SETTINGS: &[(&str, &str)] = &[
     ("transaction.state.log.min.isr", "2"),
     ("share.coordinator.state.topic.replication.factor", "3"),
     ("share.coordinator.state.topic.min.isr", "2"),
+];
+
+/// Shorter timeouts than the defaults, so that a run has many of them.
+const TIMING: &[(&str, &str)] = &[
     ("broker.heartbeat.interval.ms", "500"),
     ("broker.session.timeout.ms", "3000"),
     ("replica.lag.time.max.ms", "4000"),
@@ -59,8 +68,20 @@ const SETTINGS: &[(&str, &str)] = &[
 /// Runs a seed with a cluster.
 #[must_use]
 pub fn run_cluster(seed: u64) -> Outcome {
-    let plan = Arc::new(Plan::of_cluster(seed));
-    let sim = Sim::new(seed ^ 0x5eed_0000_0000_0000);
+    run_plan(Plan::of_cluster(seed))
+}
+
+/// Runs a seed in which nodes of a cluster start with the wrong directories.
+#[must_use]
+pub fn run_disks(seed: u64) -> Outcome {
+    run_plan(Plan::of_disks(seed))
+}
+
+fn run_plan(plan: Plan) -> Outcome {
+    let plan = Arc::new(plan);
+    let formation = plan.disks.as_ref().map_or(Formation::VoterListWithId, |disks| disks.formation);
+    let first_cluster = FirstCluster::default();
+    let sim = Sim::new(plan.seed ^ 0x5eed_0000_0000_0000);
     let nodes: Vec<SimNode> = (1..=NODES).map(|id| sim.node(&format!("n{id}"))).collect();
     let hosts: Vec<SimNode> =
         (0..plan.clients.len()).map(|nth| sim.node(&format!("client{nth}"))).collect();
@@ -72,11 +93,11 @@ pub fn run_cluster(seed: u64) -> Outcome {
     let history = History::new(sim.clock());
     let replicas = Replicas::new(&plan, &nodes, &hosts, &history);
     let kept = sim.block_on(async {
-        let processes: Vec<Host<'_>> = (1..)
-            .zip(&nodes)
-            .map(|(id, node)| Host::new(node, configuration(&plan, id), Some("cluster"), &history))
-            .collect();
-        processes.iter().for_each(Host::start);
+        let host = |(nth, node)| {
+            let command = disks::command(&plan, formation, nth);
+            Host::new(node, command, Arc::clone(&first_cluster), &history)
+        };
+        let processes: Vec<Host<'_>> = nodes.iter().enumerate().map(host).collect();
         let stage = Stage { plan: &plan, sim: &sim, nodes: &nodes, hosts: &hosts };
         let auditor = auditor.start();
         let played = stage.play(&processes, &auditor, &history, &replicas);
@@ -96,11 +117,11 @@ pub fn run_cluster(seed: u64) -> Outcome {
     Outcome { plan, history, kept, violations, digest }
 }
 
-fn configuration(plan: &Plan, id: usize) -> ServerConfig {
+fn settings(plan: &Plan, id: usize) -> StaticConfig {
     let mut settings = StaticConfig::new();
     let alone = ["controller.quorum.bootstrap.servers"];
     let common = host::SETTINGS.iter().filter(|(name, _)| !alone.contains(name));
-    for (name, value) in common.chain(SETTINGS) {
+    for (name, value) in common.chain(SETTINGS).chain(TIMING) {
         settings.set(*name, *value, Origin::CommandLine);
     }
     let addresses = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
@@ -109,10 +130,7 @@ fn configuration(plan: &Plan, id: usize) -> ServerConfig {
     for (name, value) in &plan.server {
         settings.set(*name, value.as_str(), Origin::CommandLine);
     }
-    match ServerConfig::new(settings) {
-        Ok(config) => config,
-        Err(error) => panic!("the plan's settings are refused: {error}"),
-    }
+    settings
 }
 
 fn wrong(history: &History, what: String) {
@@ -135,6 +153,12 @@ impl Stage<'_> {
         replicas: &Replicas<'_>,
     ) -> Vec<audit::StoredPartition> {
         let cluster = workload::cluster(self.plan, auditor, "auditor");
+        match &self.plan.disks {
+            Some(DiskPlan { formation: Formation::Join, .. }) => {
+                disks::grow(processes, &cluster).await
+            }
+            _ => processes.iter().for_each(Host::start),
+        }
         let is_whole = replicas.until_whole(&cluster, START_MAX).await;
         if !is_whole || !run::create_topics(self.plan, &cluster).await {
             wrong(history, "the topics are not created".to_owned());
@@ -148,6 +172,10 @@ impl Stage<'_> {
         let lives = (0..).zip(processes).map(|(nth, process)| boxed(harm.life(nth, process)));
         all(lives).await;
         harm.heal();
+        if let Some(disks) = &self.plan.disks {
+            let (plan, nodes, cluster) = (self.plan, self.nodes, &cluster);
+            Incidents { plan, nodes, processes, cluster, history, replicas }.play(disks).await;
+        }
         run::calm_down(self.plan, history, &phase, QUIET_MAX).await;
         let ended = async {
             for client in clients {

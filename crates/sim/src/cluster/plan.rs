@@ -31,7 +31,18 @@ impl Plan {
         let server = server(&random.fork());
         let disk_ms = one_of(&random, &[0, 2, 20]);
         let faults = Vec::new();
-        Self { seed, dirs: 1, disk_ms, server, topics, clients, faults, node_faults, faults_for }
+        Self {
+            seed,
+            dirs: 1,
+            disk_ms,
+            server,
+            topics,
+            clients,
+            faults,
+            node_faults,
+            faults_for,
+            disks: None,
+        }
     }
 }
 
