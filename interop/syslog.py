@@ -98,7 +98,7 @@ def burst(broker, one, ports, folder, count):
         for number in range(count):
             sender.sendto(b"<13>Jul  1 02:04:05 box app: %d" % number + b"x" * 150, ("127.0.0.1", ports["UDP"]))
         took = time.monotonic() - begun
-    lost = lambda: sum(map(int, re.findall(r"syslog: (\d+) messages were lost", (folder / "worker" / "log").read_text())))  # noqa: E731
+    lost = lambda: sum(map(int, re.findall(r"syslog: dropped (\d+) UDP messages", (folder / "worker" / "log").read_text())))  # noqa: E731
     arrived = lambda: len(records(broker)) - before  # noqa: E731
     one.until(lambda: arrived() + lost() >= count, 60)
     print(f"{count} messages sent in {took:.1f} s: {arrived()} arrived, {lost()} are said to be lost")

@@ -1,28 +1,29 @@
 //! The test of a connection, step by step.
 
 use connector::Report;
+use connector_io::Error as RemoteError;
 use env::Env;
 
-use crate::session::{Session, Trouble, Writer};
-use crate::settings::{Plan, Table};
-use crate::wire::{Bound, Reply, Requests};
+use crate::session::{Session, Writer, server_error};
+use crate::settings::{Config, Table};
+use crate::wire::{Bound, Requests, Response};
 
 /// Looks whether a task could write with these settings. It changes nothing.
-pub(crate) async fn check(env: &Env, plan: &Plan) -> Report {
+pub(crate) async fn check(env: &Env, config: &Config) -> Report {
     let mut report = Report::default();
-    let address = plan.address.impatient();
-    let place = format!("{}, port {}, answers", address.hosts.join(" or "), address.port);
-    let mut steps = vec![("address", place), ("login", "Cassandra takes it".to_owned())];
-    steps.push(("data center", "it is the right one".to_owned()));
+    let address = config.address.with_short_timeouts();
+    let place = format!("connected to {} on port {}", address.hosts.join(" or "), address.port);
+    let mut steps = vec![("address", place), ("login", "authentication succeeded".to_owned())];
+    steps.push(("data center", "the data center matches loadBalancing.localDc".to_owned()));
     if address.tls().is_some() {
         steps.insert(1, ("TLS", "the node's certificate is trusted".to_owned()));
     }
     let opened = Session::open(env, &address).await;
-    let bad = opened.as_ref().err().map(|trouble| match trouble {
-        Trouble::Away(_) => "address",
-        Trouble::Tls(_) => "TLS",
-        Trouble::Login(_) | Trouble::Forbidden(_) => "login",
-        Trouble::Invalid(_) => "data center",
+    let bad = opened.as_ref().err().map(|error| match error {
+        RemoteError::Retriable(_) => "address",
+        RemoteError::Tls(_) => "TLS",
+        RemoteError::Auth(_) => "login",
+        RemoteError::Rejected(_) | RemoteError::Fatal(_) => "data center",
     });
     let count = steps.iter().position(|(name, _)| Some(*name) == bad).unwrap_or(steps.len());
     for (name, detail) in &steps[..count] {
@@ -30,8 +31,8 @@ pub(crate) async fn check(env: &Env, plan: &Plan) -> Report {
     }
     let mut session = match opened {
         Ok(session) => session,
-        Err(trouble) => {
-            report.bad(bad.unwrap_or("address"), trouble.to_string());
+        Err(error) => {
+            report.bad(bad.unwrap_or("address"), error.to_string());
             let later: Vec<&'static str> =
                 steps.iter().skip(count + 1).map(|(name, _)| *name).collect();
             report.skipped(&later);
@@ -40,33 +41,37 @@ pub(crate) async fn check(env: &Env, plan: &Plan) -> Report {
         }
     };
     let mut writers = Vec::new();
-    for table in &plan.tables {
+    for table in &config.tables {
         match session.writer(table).await {
             Ok(writer) => writers.push(writer),
-            Err(trouble) => {
-                report.bad("tables", trouble.to_string());
+            Err(error) => {
+                report.bad("tables", error.to_string());
                 report.skipped(&["rights"]);
                 return report;
             }
         }
     }
-    report.good("tables", "all columns are there");
-    for (table, writer) in plan.tables.iter().zip(&writers) {
+    report.good("tables", "all mapped columns exist");
+    for (table, writer) in config.tables.iter().zip(&writers) {
         match may_write(&mut session, table, writer).await {
             Ok(()) => {}
-            Err(trouble) => {
-                report.bad("rights", trouble.to_string());
+            Err(error) => {
+                report.bad("rights", error.to_string());
                 return report;
             }
         }
     }
-    report.good("rights", "the user may write");
+    report.good("rights", "the user has write permission");
     report
 }
 
 /// Writes a row whose key is null: Cassandra looks at the rights first and then refuses, so that the
 /// table stays as it is.
-async fn may_write(session: &mut Session, table: &Table, writer: &Writer) -> Result<(), Trouble> {
+async fn may_write(
+    session: &mut Session,
+    table: &Table,
+    writer: &Writer,
+) -> Result<(), RemoteError> {
     if writer.key.is_empty() {
         // Nobody knows what a statement of the user's own does with nulls.
         return Ok(());
@@ -75,9 +80,9 @@ async fn may_write(session: &mut Session, table: &Table, writer: &Writer) -> Res
     let nulls = vec![Bound::Null; writer.insert.variables.len()];
     requests.execute(&writer.insert.id, table.consistency, &nulls);
     match session.write(&requests).await?.pop() {
-        Some(Reply::Error { code, text }) => match Trouble::of(code, &text) {
-            Trouble::Invalid(_) => Ok(()),
-            trouble => Err(trouble),
+        Some(Response::Error { code, text }) => match server_error(code, &text) {
+            RemoteError::Rejected(_) => Ok(()),
+            error => Err(error),
         },
         _ => Ok(()),
     }

@@ -19,11 +19,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink, SinkTask,
+    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
-use crate::settings::{ALL, Plan};
+use crate::settings::{ALL, Config};
 use crate::task::Task;
 
 const DESCRIPTION: Description = Description {
@@ -31,7 +32,7 @@ const DESCRIPTION: Description = Description {
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
     title: "Cassandra",
-    summary: "Writes records as rows into tables of Cassandra.",
+    summary: "Writes records as rows to Cassandra tables.",
     example: &[
         ("topics", "orders"),
         ("contactPoints", "localhost"),
@@ -50,9 +51,9 @@ struct Cassandra {
     env: Env,
 }
 
-/// Returns the sinks of this crate.
-pub fn sinks(env: &Env) -> Vec<Box<dyn Sink>> {
-    vec![Box::new(Cassandra { env: env.clone() })]
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    vec![Plugin::Sink(Box::new(Cassandra { env: env.clone() }))]
 }
 
 #[async_trait]
@@ -66,12 +67,12 @@ impl Connector for Cassandra {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plan::read(settings).err().into_iter().collect()
+        Config::read(settings).err().into_iter().collect()
     }
 
     async fn test(&self, settings: &Settings) -> Report {
-        match Plan::read(settings) {
-            Ok(plan) => check::check(&self.env, &plan).await,
+        match Config::read(settings) {
+            Ok(config) => check::check(&self.env, &config).await,
             Err(error) => {
                 let mut report = Report::default();
                 report.bad("settings", error.to_string());
@@ -88,7 +89,7 @@ impl Sink for Cassandra {
         settings: Settings,
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, Plan::read(&settings)?, errors)))
+        Ok(Box::new(Task::new(&self.env, Config::read(&settings)?, errors)))
     }
 }
 

@@ -25,10 +25,10 @@ pub(crate) fn read(text: &str) -> Result<Vec<Mapped>, String> {
     loop {
         let (column, after) = name(rest)?;
         let after = after.strip_prefix('=');
-        let after = after.ok_or_else(|| format!("has no = after column {column:?}"))?;
+        let after = after.ok_or_else(|| format!("is missing '=' after column {column:?}"))?;
         let (field, after) = name(after)?;
         if all.iter().any(|known| known.column == column) {
-            return Err(format!("has column {column:?} twice"));
+            return Err(format!("maps column {column:?} twice"));
         }
         all.push(Mapped { column, origin: origin(&field)? });
         rest = match after.strip_prefix(',') {
@@ -45,13 +45,13 @@ fn name(text: &str) -> Result<(String, &str), String> {
     let Some(mut rest) = text.strip_prefix('"') else {
         let (name, rest) = text.split_at(text.find([',', '=']).unwrap_or(text.len()));
         return match name.trim_end() {
-            "" => Err("has an empty name".to_owned()),
+            "" => Err("contains an empty name".to_owned()),
             name => Ok((name.to_owned(), rest)),
         };
     };
     let mut name = String::new();
     loop {
-        let (part, after) = rest.split_once('"').ok_or("has a quote that does not end")?;
+        let (part, after) = rest.split_once('"').ok_or("contains an unterminated quote")?;
         name.push_str(part);
         // Two quotes are one.
         match after.strip_prefix('"') {
@@ -74,8 +74,8 @@ fn origin(field: &str) -> Result<Origin, String> {
         None if field == "now()" => Origin::Now,
         _ => {
             return Err(format!(
-                "has {field:?}, which is neither key nor value, begins with none of key., value. \
-                 and header., and is not now()"
+                "has the invalid field {field:?}; use key, value, key.NAME, value.NAME, \
+                 header.NAME or now()"
             ));
         }
     })
@@ -89,7 +89,7 @@ mod tests {
     fn mappings_are_read_or_refused() {
         let read_all = read(r#"id = key, "Full ""Name""=value.name,by=header.who ,at=now()"#);
         let error = read_all.expect_err("a quote is open");
-        assert_eq!(error, "has a quote that does not end");
+        assert_eq!(error, "contains an unterminated quote");
         let found = read(r#"id = key, "Full ""Name"""=value.a.b,by=header.who ,at=now()"#);
         let wanted = [
             ("id", Origin::Key(None)),

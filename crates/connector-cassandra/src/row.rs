@@ -40,7 +40,7 @@ pub(crate) fn bind<'a>(
             _ => {
                 let origin = origin(table, name);
                 let origin =
-                    origin.ok_or_else(|| wrong("the mapping has no value for it".to_owned()))?;
+                    origin.ok_or_else(|| wrong("the mapping gives it no value".to_owned()))?;
                 let encoded = match origin {
                     Origin::Now => Some(new_uuid(env)),
                     origin => {
@@ -51,7 +51,7 @@ pub(crate) fn bind<'a>(
                 match encoded {
                     Some(bytes) => Bound::Value(bytes),
                     None if writer.key.contains(name) => {
-                        return Err(wrong("it is part of the table's key, and null".to_owned()));
+                        return Err(wrong("a primary key column cannot be null".to_owned()));
                     }
                     None if table.null_is_unset => Bound::Unset,
                     None => Bound::Null,
@@ -80,8 +80,8 @@ fn value<'a>(
                 Err(format!("the record's {part} has no field {name}"))
             }
             _ => Err(format!(
-                "the record's {part} has no fields: set {part}.converter to a JsonConverter, or to \
-                 that of its format"
+                "the record {part} is not a struct or map; set {part}.converter to JsonConverter \
+                 or another converter that matches its format"
             )),
         },
     };
@@ -107,7 +107,7 @@ fn written_at(table: &Table, record: &SinkRecord, at: i64) -> Result<i64, String
         Some(number) => Ok(table.timestamp_micros(number)),
         // A tombstone has no fields.
         None if value.is_null() => Ok(at),
-        None => Err("__timestamp has to be a whole number".to_owned()),
+        None => Err("__timestamp must be an integer".to_owned()),
     }
 }
 
@@ -117,7 +117,7 @@ fn lifetime(table: &Table, record: &SinkRecord) -> Result<Bound, String> {
             (Value::Null, _) => return Ok(Bound::Unset),
             (value, _) => match value.as_integer() {
                 Some(number) => table.ttl_seconds(number),
-                None => return Err("__ttl has to be a whole number".to_owned()),
+                None => return Err("__ttl must be an integer".to_owned()),
             },
         },
         None => table.ttl.unwrap_or_default(),

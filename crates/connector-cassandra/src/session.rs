@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use connector_io::Trust;
+use connector_io::{Error as RemoteError, Trust};
 use env::Env;
 
 use crate::mapping::Origin;
 use crate::settings::{Address, Table};
 use crate::wire::{
-    Bound, Column, Input, Malformed, Reply, Requests, Wire, opcode, put_long, put_short, put_values,
+    Bound, Column, Connection, Input, Malformed, Requests, Response, opcode, put_long, put_short,
+    put_values,
 };
 
 /// The names of variables that are no columns, as Cassandra gives them.
@@ -24,45 +25,28 @@ const INVALID: i32 = 0x2200;
 const UNPREPARED: i32 = 0x2500;
 const LOCAL_ONE: u16 = 10;
 
-/// Why Cassandra did not do something.
-#[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum Trouble {
-    /// It is away or busy, or too few replicas are there.
-    #[error("{0}")]
-    Away(String),
-    #[error("{0}")]
-    Tls(String),
-    #[error("{0}")]
-    Login(String),
-    /// The user may not do this.
-    #[error("{0}")]
-    Forbidden(String),
-    /// The statement or one of its values is wrong.
-    #[error("{0}")]
-    Invalid(String),
-}
-
-impl Trouble {
-    pub(crate) fn of(code: i32, text: &str) -> Self {
-        let text = format!("Cassandra says: {text}");
-        match code {
-            BAD_CREDENTIALS => {
-                Trouble::Login(format!("{text}. Look at auth.username and auth.password"))
-            }
-            UNAUTHORIZED => {
-                Trouble::Forbidden(format!("{text}. Give the user the right with GRANT"))
-            }
-            // A statement that a node has forgotten is prepared again on the next connection.
-            UNPREPARED => Trouble::Away(text),
-            INVALID.. => Trouble::Invalid(text),
-            _ => Trouble::Away(text),
+/// Classifies an error response by its code.
+pub(crate) fn server_error(code: i32, text: &str) -> RemoteError {
+    let text = format!("Cassandra error: {text}");
+    match code {
+        BAD_CREDENTIALS => {
+            RemoteError::Auth(format!("{text}. Check auth.username and auth.password"))
         }
+        UNAUTHORIZED => RemoteError::Auth(format!("{text}. GRANT the permission to the user")),
+        // A statement that a node has forgotten is prepared again on the next connection.
+        UNPREPARED => RemoteError::Retriable(text),
+        INVALID.. => RemoteError::Rejected(text),
+        _ => RemoteError::Retriable(text),
     }
 }
 
-impl From<Malformed> for Trouble {
+impl From<Malformed> for RemoteError {
     fn from(_: Malformed) -> Self {
-        Trouble::Away("what answers does not speak Cassandra's protocol".to_owned())
+        RemoteError::Retriable(
+            "the server's response is not valid in Cassandra's native protocol; check the host \
+             and port"
+                .to_owned(),
+        )
     }
 }
 
@@ -85,93 +69,106 @@ pub(crate) struct Writer {
 
 #[derive(Debug)]
 pub(crate) struct Session {
-    wire: Wire,
+    wire: Connection,
 }
 
 impl Session {
     /// Connects to the first node of the data center that is there, and logs in.
-    pub(crate) async fn open(env: &Env, address: &Address) -> Result<Self, Trouble> {
-        let mut failed = Trouble::Away("contactPoints names no node".to_owned());
+    pub(crate) async fn open(env: &Env, address: &Address) -> Result<Self, RemoteError> {
+        let mut failed = RemoteError::Retriable("contactPoints lists no hosts".to_owned());
         for host in &address.hosts {
             match Self::open_at(env, address, host).await {
                 Ok(session) => return Ok(session),
-                Err(trouble) => failed = trouble,
+                Err(error) => failed = error,
             }
         }
         Err(failed)
     }
 
-    async fn open_at(env: &Env, address: &Address, host: &str) -> Result<Self, Trouble> {
-        let away = |error: connector_io::Unreachable| Trouble::Away(error.to_string());
-        let connected = connector_io::connect(env, host, address.port, address.limit).await;
-        let mut stream = connected.map_err(away)?;
+    async fn open_at(env: &Env, address: &Address, host: &str) -> Result<Self, RemoteError> {
+        let unavailable =
+            |error: connector_io::Unreachable| RemoteError::Retriable(error.to_string());
+        let connected = connector_io::connect(env, host, address.port, address.timeout).await;
+        let mut stream = connected.map_err(unavailable)?;
         if let Some(get) = address.tls() {
             let trust = Trust::settings(env.files(), get);
-            let trust = trust.map_err(|error| Trouble::Tls(error.to_string()))?;
-            let secured = stream.secure(&trust, host, address.limit).await;
-            stream = secured.map_err(|error| Trouble::Tls(error.to_string()))?;
+            let trust = trust.map_err(|error| RemoteError::Tls(error.to_string()))?;
+            let secured = stream.secure(&trust, host, address.timeout).await;
+            stream = secured.map_err(|error| RemoteError::Tls(error.to_string()))?;
         }
-        let mut session = Session { wire: Wire::new(stream, address.limit) };
+        let mut session = Session { wire: Connection::new(stream, address.timeout) };
         let mut options = vec![0, 1];
         put_short(&mut options, b"CQL_VERSION");
         put_short(&mut options, b"3.0.0");
-        let (answer, _) = session.ask(opcode::STARTUP, &options).await?;
-        if answer == opcode::AUTHENTICATE {
-            let mut response = Vec::new();
+        let (response, _) = session.request(opcode::STARTUP, &options).await?;
+        if response == opcode::AUTHENTICATE {
+            let mut auth_response = Vec::new();
             put_long(
-                &mut response,
+                &mut auth_response,
                 format!("\0{}\0{}", address.username, address.password).as_bytes(),
             );
-            let (answer, _) = session.ask(opcode::AUTH_RESPONSE, &response).await?;
-            if answer != opcode::AUTH_SUCCESS {
-                let text = "Cassandra wants another login than user and password";
-                return Err(Trouble::Login(text.to_owned()));
+            let (response, _) = session.request(opcode::AUTH_RESPONSE, &auth_response).await?;
+            if response != opcode::AUTH_SUCCESS {
+                let text = "Cassandra requires an authenticator other than user name and \
+                            password, which is not supported";
+                return Err(RemoteError::Auth(text.to_owned()));
             }
-        } else if answer != opcode::READY {
+        } else if response != opcode::READY {
             return Err(Malformed.into());
         }
         session.check_datacenter(address, host).await?;
         Ok(session)
     }
 
-    async fn check_datacenter(&mut self, address: &Address, host: &str) -> Result<(), Trouble> {
+    async fn check_datacenter(&mut self, address: &Address, host: &str) -> Result<(), RemoteError> {
         let rows = self.query("SELECT data_center FROM system.local", &[]).await?;
         let found = rows.first().and_then(|row| row.first()).cloned().unwrap_or_default();
         match found == address.datacenter || address.datacenter.is_empty() {
             true => Ok(()),
-            false => Err(Trouble::Invalid(format!(
-                "{host} is in the data center {found}, not {}: change loadBalancing.localDc",
+            false => Err(RemoteError::Rejected(format!(
+                "{host} is in data center {found}, not {}; correct loadBalancing.localDc",
                 address.datacenter
             ))),
         }
     }
 
-    async fn ask(&mut self, opcode: u8, body: &[u8]) -> Result<(u8, bytes::Bytes), Trouble> {
+    async fn request(
+        &mut self,
+        opcode: u8,
+        body: &[u8],
+    ) -> Result<(u8, bytes::Bytes), RemoteError> {
         let mut requests = Requests::default();
         requests.add(opcode, body);
         match self.write(&requests).await?.pop() {
-            Some(Reply::Done(opcode, body)) => Ok((opcode, body)),
-            Some(Reply::Error { code, text }) => Err(Trouble::of(code, &text)),
+            Some(Response::Done(opcode, body)) => Ok((opcode, body)),
+            Some(Response::Error { code, text }) => Err(server_error(code, &text)),
             None => Err(Malformed.into()),
         }
     }
 
     /// Sends requests, and returns the answer to each.
-    pub(crate) async fn write(&mut self, requests: &Requests) -> Result<Vec<Reply>, Trouble> {
+    pub(crate) async fn write(
+        &mut self,
+        requests: &Requests,
+    ) -> Result<Vec<Response>, RemoteError> {
         self.wire
-            .ask(requests)
+            .request(requests)
             .await
-            .map_err(|reason| Trouble::Away(format!("Cassandra: {reason}")))
+            .map_err(|reason| RemoteError::Retriable(format!("Cassandra: {reason}")))
     }
 
     /// Returns rows of texts.
-    async fn query(&mut self, text: &str, values: &[&str]) -> Result<Vec<Vec<String>>, Trouble> {
+    async fn query(
+        &mut self,
+        text: &str,
+        values: &[&str],
+    ) -> Result<Vec<Vec<String>>, RemoteError> {
         let values: Vec<Bound> = values.iter().map(|value| Bound::Value((*value).into())).collect();
         let mut body = Vec::new();
         put_long(&mut body, text.as_bytes());
         put_values(&mut body, LOCAL_ONE, &values);
-        let (_, answer) = self.ask(opcode::QUERY, &body).await?;
-        let mut input = Input(&answer);
+        let (_, response) = self.request(opcode::QUERY, &body).await?;
+        let mut input = Input(&response);
         // Rows have the number 2. There are no further pages, since none were asked for.
         let (2, flags, count) = (input.i32()?, input.i32()?, input.i32()?) else {
             return Err(Malformed.into());
@@ -185,11 +182,11 @@ impl Session {
         Ok((0..rows).map(|_| read()).collect::<Result<_, _>>()?)
     }
 
-    async fn prepare(&mut self, text: &str) -> Result<Statement, Trouble> {
+    async fn prepare(&mut self, text: &str) -> Result<Statement, RemoteError> {
         let mut body = Vec::new();
         put_long(&mut body, text.as_bytes());
-        let (_, answer) = self.ask(opcode::PREPARE, &body).await?;
-        let mut input = Input(&answer);
+        let (_, response) = self.request(opcode::PREPARE, &body).await?;
+        let mut input = Input(&response);
         let (4, id) = (input.i32()?, input.short()?.to_vec()) else {
             return Err(Malformed.into());
         };
@@ -201,7 +198,7 @@ impl Session {
     }
 
     /// Compares a mapping with its table, and prepares the statements.
-    pub(crate) async fn writer(&mut self, table: &Table) -> Result<Writer, Trouble> {
+    pub(crate) async fn writer(&mut self, table: &Table) -> Result<Writer, RemoteError> {
         if let Some(query) = &table.query {
             let insert = self.prepare(query).await?;
             return Ok(Writer { insert, delete: None, key: BTreeSet::new() });
@@ -211,18 +208,17 @@ impl Session {
         let rows = self.query(text, &[&table.keyspace, &table.name]).await?;
         let wrong = |reason: String| {
             let Table { keyspace, name, setting, .. } = table;
-            Trouble::Invalid(format!("table {keyspace}.{name} {reason}: look at {setting}"))
+            RemoteError::Rejected(format!("table {keyspace}.{name} {reason}; check {setting}"))
         };
         if rows.is_empty() {
-            let text =
-                "is not there, or is written in other letters (without quotes they are small)";
+            let text = "does not exist (unquoted names are converted to lower case)";
             return Err(wrong(text.to_owned()));
         }
         let (mut all, mut key) = (BTreeSet::new(), BTreeSet::new());
         for row in rows {
             if let [name, kind, of] = &*row {
                 if of == "counter" {
-                    return Err(wrong("has counters, which are not supported".to_owned()));
+                    return Err(wrong("has counter columns, which are not supported".to_owned()));
                 }
                 if matches!(&**kind, "partition_key" | "clustering") {
                     key.insert(name.clone());
@@ -239,7 +235,10 @@ impl Session {
         }
         let missing: Vec<&String> = key.difference(&mapped).collect();
         if !missing.is_empty() {
-            return Err(wrong(format!("has {} in its key, which get no value", joined(missing))));
+            return Err(wrong(format!(
+                "has primary key columns that are not mapped: {}",
+                joined(missing)
+            )));
         }
         let insert = self.prepare(&insert(table)).await?;
         let delete = match table.deletes && mapped == all && mapped != key {

@@ -8,69 +8,67 @@ use crate::mapping::{self, Mapped};
 
 const HOSTS: Setting = Setting::list(
     "contactPoints",
-    "Nodes of the cluster; the first that is there takes the writes.",
+    "Hosts of the cluster. The first reachable one coordinates all writes.",
 )
 .default("")
 .importance(Importance::High)
 .group("Connection");
-const PORT: Setting = Setting::int("port", "The port for clients of all nodes.")
+const PORT: Setting = Setting::int("port", "Native protocol port of all nodes.")
     .default("9042")
     .between(1, 65_535)
     .group("Connection");
 const DATACENTER: Setting = Setting::string(
     "loadBalancing.localDc",
-    "The data center whose nodes are used. `SELECT data_center FROM system.local` tells it.",
+    "Local data center, as shown by `SELECT data_center FROM system.local`.",
 )
 .default("")
 .importance(Importance::High)
 .group("Connection");
-const USERNAME: Setting =
-    Setting::string("auth.username", "The user who logs in, if there is one.")
-        .default("")
-        .importance(Importance::High)
-        .group("Connection");
-const PASSWORD: Setting = Setting::password("auth.password", "The user's password.")
+const USERNAME: Setting = Setting::string("auth.username", "User name for authentication.")
     .default("")
     .importance(Importance::High)
     .group("Connection");
-const TLS: Setting = Setting::string("ssl.provider", "Whether the connection has TLS.")
-    .default("None")
-    .one_of(&["None", "JDK", "OpenSSL"])
+const PASSWORD: Setting = Setting::password("auth.password", "Password for authentication.")
+    .default("")
+    .importance(Importance::High)
     .group("Connection");
+const TLS: Setting =
+    Setting::string("ssl.provider", "TLS provider. Any value other than None enables TLS.")
+        .default("None")
+        .one_of(&["None", "JDK", "OpenSSL"])
+        .group("Connection");
 const TRUSTSTORE: Setting = Setting::string(
     "ssl.truststore.path",
-    "A file with the certificates that are trusted, PEM, PKCS#12 or JKS; without it, those that \
-     this machine trusts.",
+    "Truststore file (PEM, PKCS#12 or JKS). Defaults to the system's CA certificates.",
 )
 .or_nothing()
 .group("Connection");
 const TRUSTSTORE_PASSWORD: Setting =
-    Setting::password("ssl.truststore.password", "The password of that file, if it has one.")
+    Setting::password("ssl.truststore.password", "Password of the store, if it has one.")
         .or_nothing()
         .group("Connection");
 const KEYSTORE: Setting = Setting::string(
     "ssl.keystore.path",
-    "A file with a key and its certificate, if the server asks for one.",
+    "Keystore file with the client key and certificate, for mTLS.",
 )
 .or_nothing()
 .group("Connection");
 const KEYSTORE_PASSWORD: Setting =
-    Setting::password("ssl.keystore.password", "The password of that file, if it has one.")
+    Setting::password("ssl.keystore.password", "Password of the store, if it has one.")
         .or_nothing()
         .group("Connection");
 const NAMES: Setting = Setting::boolean(
     "ssl.hostnameValidation",
-    "Whether a node's name has to be in its certificate.",
+    "Whether to verify that a node's certificate matches its host name.",
 )
 .default("true")
 .group("Connection");
-const LIMIT: Setting =
-    Setting::int("queryExecutionTimeout", "How many seconds Cassandra may take for an answer.")
-        .default("30")
-        .between(1, 3_600)
-        .group("Writing");
+const TIMEOUT: Setting = Setting::int("queryExecutionTimeout", "Request timeout, in seconds.")
+    .default("30")
+    .between(1, 3_600)
+    .group("Writing");
 const REQUESTS: Setting =
-    Setting::int("maxConcurrentRequests", "How many writes may be on their way at a time.")
+    Setting::int("maxConcurrentRequests", "Maximum number of writes in flight.")
         .default("500")
         .between(1, 32_000)
         .group("Writing");
@@ -87,19 +85,23 @@ pub(crate) const ALL: &[Setting] = &[
     KEYSTORE,
     KEYSTORE_PASSWORD,
     NAMES,
-    LIMIT,
+    TIMEOUT,
     REQUESTS,
 ];
 
 /// Settings of the connector for Java that have only these values here, and what to do instead.
 const FIXED: [(&str, &[&str], &str); 4] = [
-    ("auth.provider", &["None", "PLAIN"], "is supported only as None and PLAIN"),
-    ("ignoreErrors", &["none", "false"], "is not supported: set errors.tolerance=all"),
-    ("cloud.secureConnectBundle", &[""], "is not supported: name the nodes in contactPoints"),
+    ("auth.provider", &["None", "PLAIN"], "supports only None and PLAIN"),
+    ("ignoreErrors", &["none", "false"], "is not supported; set errors.tolerance=all instead"),
+    (
+        "cloud.secureConnectBundle",
+        &[""],
+        "is not supported; list the nodes in contactPoints instead",
+    ),
     (
         "ssl.openssl.keyCertChain",
         &[""],
-        "is not supported: use ssl.keystore.path, which may be PEM",
+        "is not supported; use ssl.keystore.path, which accepts PEM",
     ),
 ];
 
@@ -146,7 +148,7 @@ pub(crate) struct Address {
     pub(crate) password: String,
     /// The settings, if there is TLS.
     secure: Option<Settings>,
-    pub(crate) limit: Duration,
+    pub(crate) timeout: Duration,
 }
 
 /// What becomes of the records of a topic in one table.
@@ -170,13 +172,13 @@ pub(crate) struct Table {
 }
 
 #[derive(Clone)]
-pub(crate) struct Plan {
+pub(crate) struct Config {
     pub(crate) address: Address,
     pub(crate) tables: Vec<Table>,
     pub(crate) requests_max: usize,
 }
 
-impl Plan {
+impl Config {
     /// Reads the settings.
     ///
     /// # Errors
@@ -192,14 +194,13 @@ impl Plan {
         let tables = tables(settings)?;
         for topic in settings.given("topics").unwrap_or_default().split(',').map(str::trim) {
             if !topic.is_empty() && !tables.iter().any(|table| table.topic == topic) {
-                let reason = format!(
-                    "has {topic}, for which there is no topic.{topic}.KEYSPACE.TABLE.mapping"
-                );
+                let reason =
+                    format!("lists {topic}, but topic.{topic}.KEYSPACE.TABLE.mapping is not set");
                 return Err(SettingError::new("topics", reason));
             }
         }
         let requests_max = usize::try_from(settings.integer(&REQUESTS)?).unwrap_or(1);
-        Ok(Plan { address: Address::read(settings)?, tables, requests_max })
+        Ok(Config { address: Address::read(settings)?, tables, requests_max })
     }
 }
 
@@ -215,7 +216,7 @@ impl Address {
             username: settings.required(&USERNAME)?.to_owned(),
             password: settings.required(&PASSWORD)?.to_owned(),
             secure: has_tls.then(|| settings.clone()),
-            limit: Duration::from_secs(settings.integer(&LIMIT)?.unsigned_abs()),
+            timeout: Duration::from_secs(settings.integer(&TIMEOUT)?.unsigned_abs()),
         })
     }
 
@@ -238,8 +239,8 @@ impl Address {
     }
 
     /// The same with the patience of somebody who looks at a form.
-    pub(crate) fn impatient(&self) -> Self {
-        Address { limit: self.limit.min(Duration::from_secs(3)), ..self.clone() }
+    pub(crate) fn with_short_timeouts(&self) -> Self {
+        Address { timeout: self.timeout.min(Duration::from_secs(3)), ..self.clone() }
     }
 }
 
@@ -253,7 +254,7 @@ fn tables(settings: &Settings) -> Result<Vec<Table>, SettingError> {
         let codec = CODECS.iter().find(|(known, _)| parts.starts_with(&[known, "codec"]));
         match (codec, &*parts) {
             (Some((_, only)), _) if *only == value.trim() => {}
-            (Some((_, only)), _) => return wrong(name, format!("is supported only as {only}")),
+            (Some((_, only)), _) => return wrong(name, format!("supports only the value {only}")),
             (None, ["mapping", table, keyspace, topic]) => {
                 tables.push(Table::read(settings, [topic, keyspace, table])?);
             }
@@ -261,14 +262,15 @@ fn tables(settings: &Settings) -> Result<Vec<Table>, SettingError> {
             _ => {
                 let known = OF_TABLES.join(", ");
                 let reason = format!(
-                    "has another form than topic.TOPIC.KEYSPACE.TABLE. and one of mapping, {known}"
+                    "must have the form topic.TOPIC.KEYSPACE.TABLE.SETTING, where SETTING is one \
+                     of mapping, {known}"
                 );
                 return wrong(name, reason);
             }
         }
     }
     if tables.is_empty() {
-        let reason = "is missing; it says what columns get, such as id=key, name=value.name";
+        let reason = "is required; it maps fields to columns, such as id=key, name=value.name";
         return wrong("topic.TOPIC.KEYSPACE.TABLE.mapping", reason.to_owned());
     }
     Ok(tables)
@@ -294,13 +296,13 @@ impl Table {
         let flag = |part: &str| match given(part).unwrap_or("true") {
             value if value.eq_ignore_ascii_case("true") => Ok(true),
             value if value.eq_ignore_ascii_case("false") => Ok(false),
-            value => Err(wrong(part, format!("is {value:?}, not true or false"))),
+            value => Err(wrong(part, format!("must be true or false, not {value:?}"))),
         };
         let unit = |part: &str, usual: &str| {
             one_of(&UNITS, given(part).unwrap_or(usual)).map_err(|reason| wrong(part, reason))
         };
         let ttl = given("ttl").unwrap_or("-1").parse::<i64>();
-        let ttl = ttl.map_err(|_| wrong("ttl", "is no whole number".to_owned()))?;
+        let ttl = ttl.map_err(|_| wrong("ttl", "must be an integer".to_owned()))?;
         let ttl_unit = unit("ttlTimeUnit", "SECONDS")?;
         let consistency = one_of(&CONSISTENCY, given("consistencyLevel").unwrap_or("LOCAL_ONE"));
         let mapping = mapping::read(given("mapping").unwrap_or_default());
@@ -342,7 +344,7 @@ fn one_of<T: Copy>(known: &[(&str, T)], value: &str) -> Result<T, String> {
     let found = known.iter().find(|(name, _)| name.eq_ignore_ascii_case(value));
     found.map(|(_, value)| *value).ok_or_else(|| {
         let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-        format!("is {value:?}; it has to be one of {}", names.join(", "))
+        format!("is {value:?}, but must be one of {}", names.join(", "))
     })
 }
 
@@ -361,7 +363,7 @@ mod tests {
     fn read(given: &[(&str, &str)]) -> Result<Vec<Table>, String> {
         let given = given.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         let settings = Settings::from(given.collect::<BTreeMap<_, _>>());
-        Plan::read(&settings).map(|plan| plan.tables).map_err(|error| error.to_string())
+        Config::read(&settings).map(|config| config.tables).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -387,15 +389,15 @@ mod tests {
         let error = |more| read(&[("topics", "shop.public.orders"), mapping, more]).unwrap_err();
         assert_eq!(
             error(("ignoreErrors", "all")),
-            "ignoreErrors: is not supported: set errors.tolerance=all"
+            "ignoreErrors: is not supported; set errors.tolerance=all instead"
         );
         assert_eq!(
             error(("topic.t.codec.date", "yyyy")),
-            "topic.t.codec.date: is supported only as ISO_LOCAL_DATE"
+            "topic.t.codec.date: supports only the value ISO_LOCAL_DATE"
         );
-        assert!(error(("topic.t.ks.t.maping", "a=key")).contains("has another form"));
+        assert!(error(("topic.t.ks.t.maping", "a=key")).contains("must have the form"));
         assert!(
-            read(&[("topics", "orders"), mapping]).unwrap_err().starts_with("topics: has orders")
+            read(&[("topics", "orders"), mapping]).unwrap_err().starts_with("topics: lists orders")
         );
     }
 }

@@ -5,49 +5,41 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{Error, Errors, Progress, Refused, SinkRecord, SinkTask, TopicPartition};
+use connector_io::Error as RemoteError;
 use env::Env;
 
 use crate::row::bind;
-use crate::session::{Session, Trouble, Writer};
-use crate::settings::Plan;
-use crate::times::Times;
-use crate::wire::{Reply, Requests};
+use crate::session::{Session, Writer, server_error};
+use crate::settings::Config;
+use crate::times::TimestampGenerator;
+use crate::wire::{Requests, Response};
 
 /// No more writes are sent together once they have so many bytes.
 const BYTES_MAX: usize = 4 << 20;
 
 pub(crate) struct Task {
     env: Env,
-    plan: Plan,
+    config: Config,
     errors: Arc<dyn Errors>,
     session: Option<(Session, Vec<Writer>)>,
     progress: Progress,
-    times: Times,
-}
-
-impl From<Trouble> for Error {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Away(reason) => Error::Retry(reason),
-            lasting => Error::Failed(lasting.to_string()),
-        }
-    }
+    times: TimestampGenerator,
 }
 
 impl Task {
-    pub(crate) fn new(env: &Env, plan: Plan, errors: Arc<dyn Errors>) -> Self {
-        let (progress, times) = (Progress::default(), Times::default());
-        Task { env: env.clone(), plan, errors, session: None, progress, times }
+    pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Self {
+        let (progress, times) = (Progress::default(), TimestampGenerator::default());
+        Task { env: env.clone(), config, errors, session: None, progress, times }
     }
 
     /// Returns the connection, and a writer for each table.
-    async fn connect(&mut self) -> Result<(Session, Vec<Writer>), Trouble> {
+    async fn connect(&mut self) -> Result<(Session, Vec<Writer>), RemoteError> {
         if let Some(session) = self.session.take() {
             return Ok(session);
         }
-        let mut session = Session::open(&self.env, &self.plan.address).await?;
-        let mut writers = Vec::with_capacity(self.plan.tables.len());
-        for table in &self.plan.tables {
+        let mut session = Session::open(&self.env, &self.config.address).await?;
+        let mut writers = Vec::with_capacity(self.config.tables.len());
+        for table in &self.config.tables {
             writers.push(session.writer(table).await?);
         }
         Ok((session, writers))
@@ -62,7 +54,8 @@ impl Task {
     ) -> Result<usize, Error> {
         let at = self.times.next(record, self.env.clock().wall_ms());
         let topic = &*record.record.topic;
-        let tables = self.plan.tables.iter().zip(writers).filter(|(table, _)| table.topic == topic);
+        let tables =
+            self.config.tables.iter().zip(writers).filter(|(table, _)| table.topic == topic);
         let mut count = 0;
         let mut is_known = false;
         for (table, writer) in tables {
@@ -76,7 +69,9 @@ impl Task {
             }
         }
         if !is_known {
-            let reason = format!("there is no topic.{topic}.KEYSPACE.TABLE.mapping");
+            let reason = format!(
+                "topic {topic} has no table mapping; set topic.{topic}.KEYSPACE.TABLE.mapping"
+            );
             self.errors.report(record, Refused(reason)).await?;
         }
         Ok(count)
@@ -91,7 +86,7 @@ impl Task {
         while next < records.len() {
             let (mut requests, mut sent) = (Requests::default(), Vec::new());
             while next < records.len()
-                && sent.len() < self.plan.requests_max
+                && sent.len() < self.config.requests_max
                 && requests.len() < BYTES_MAX
             {
                 let count = self.add(&mut requests, writers, &records[next]).await?;
@@ -99,12 +94,12 @@ impl Task {
                 next += 1;
             }
             for (at, reply) in sent.into_iter().zip(session.write(&requests).await?) {
-                let Reply::Error { code, text } = reply else { continue };
-                match Trouble::of(code, &text) {
-                    Trouble::Invalid(reason) => {
+                let Response::Error { code, text } = reply else { continue };
+                match server_error(code, &text) {
+                    RemoteError::Rejected(reason) => {
                         self.errors.report(&records[at], Refused(reason)).await?;
                     }
-                    trouble => return Err(trouble.into()),
+                    error => return Err(error.into()),
                 }
             }
             self.progress.reached(next);

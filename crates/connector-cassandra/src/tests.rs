@@ -45,7 +45,7 @@ fn rows(names: &[(&str, u16)], rows: &[&[&str]]) -> Vec<u8> {
 
 impl Node {
     /// Returns the answer to a request; `None` if the node dies.
-    fn answer(&mut self, code: u8, body: &[u8]) -> Option<(u8, Vec<u8>)> {
+    fn response(&mut self, code: u8, body: &[u8]) -> Option<(u8, Vec<u8>)> {
         const RESULT: u8 = 8;
         let mut input = Input(body);
         Some(match code {
@@ -112,8 +112,8 @@ async fn serve(socket: env::Socket, node: Arc<Mutex<Node>>) {
                 break;
             }
             let request = input.split_to(9 + length);
-            let answer = node.lock().expect("not poisoned").answer(request[4], &request[9..]);
-            let Some((code, body)) = answer else { return };
+            let response = node.lock().expect("not poisoned").response(request[4], &request[9..]);
+            let Some((code, body)) = response else { return };
             let mut out = vec![0x84, 0, request[2], request[3], code];
             put_long(&mut out, &body);
             if writer.write_all(&out).await.is_err() {
@@ -169,7 +169,7 @@ fn run(test: impl AsyncFnOnce(Box<dyn Sink>, Arc<Mutex<Node>>)) {
                 drop(inner.spawn("connection", serve(socket, Arc::clone(&state))));
             }
         });
-        test(crate::sinks(&client.start()).pop().expect("a sink"), node).await;
+        test(crate::plugins(&client.start()).remove(0).into_sink().expect("a sink"), node).await;
         drop(serving);
     });
 }
@@ -198,7 +198,7 @@ fn rows_are_written_and_deleted_in_the_order_of_their_records() {
 
         *node.lock().expect("not poisoned") = Node::default();
         task.put(&records).await.expect("it is back");
-        assert_eq!(*errors.0.lock().expect("not poisoned"), ["Cassandra says: no such thing"]);
+        assert_eq!(*errors.0.lock().expect("not poisoned"), ["Cassandra error: no such thing"]);
         let node = node.lock().expect("not poisoned");
         let statements = [
             r#"INSERT INTO "shop"."orders" ("id", "v") VALUES (?, ?) USING TIMESTAMP ?"#,
@@ -216,7 +216,7 @@ fn rows_are_written_and_deleted_in_the_order_of_their_records() {
 fn a_column_that_is_not_there_is_told() {
     run(async |sink, _| {
         let report = format!("{:?}", sink.test(&settings("id=key, w=value.v")).await);
-        let text = "table shop.orders has no column w: look at topic.orders.shop.orders.mapping";
+        let text = "table shop.orders has no column w; check topic.orders.shop.orders.mapping";
         assert!(report.contains(text), "{report}");
     });
 }

@@ -7,11 +7,11 @@ use connector::{SinkRecord, TopicPartition};
 /// Gives each record its own time in microseconds, later than those before it in its partition:
 /// Cassandra would take the larger of two values with the same time.
 #[derive(Debug, Default)]
-pub(crate) struct Times {
+pub(crate) struct TimestampGenerator {
     last: BTreeMap<TopicPartition, i64>,
 }
 
-impl Times {
+impl TimestampGenerator {
     pub(crate) fn next(&mut self, record: &SinkRecord, now_ms: i64) -> i64 {
         // A time in the future would hide all that comes until then.
         let at = record.record.timestamp.unwrap_or(now_ms).min(now_ms).saturating_mul(1_000);
@@ -41,7 +41,7 @@ mod tests {
 
     #[test]
     fn later_records_have_later_times() {
-        let mut times = Times::default();
+        let mut times = TimestampGenerator::default();
         let mut next = |partition, timestamp| {
             let record = Record {
                 topic: "t".into(),

@@ -38,17 +38,17 @@ pub(crate) fn encode(
         }
         (Kind::Varint, _) => {
             let number = number(value, schema)?.with_scale(0);
-            number.ok_or("it has digits after the point")?.to_bytes()
+            number.ok_or("the value has a fractional part")?.to_bytes()
         }
         (Kind::Double, _) => float(value, schema)?.to_be_bytes().to_vec(),
         // The nearest number is meant.
         (Kind::Float, _) => (float(value, schema)? as f32).to_be_bytes().to_vec(),
         (Kind::Uuid, Value::Bytes(bytes)) if bytes.len() == 16 => bytes.to_vec(),
-        (Kind::Uuid, _) => text.and_then(uuid).ok_or("it is no UUID")?,
+        (Kind::Uuid, _) => text.and_then(uuid).ok_or("the value is not a valid UUID")?,
         (Kind::Address, _) => match text.and_then(|text| IpAddr::from_str(text).ok()) {
             Some(IpAddr::V4(address)) => address.octets().to_vec(),
             Some(IpAddr::V6(address)) => address.octets().to_vec(),
-            None => return unfit("an address", value),
+            None => return unfit("an IP address", value),
         },
         (Kind::Timestamp, _) => timestamp(value)?.to_be_bytes().to_vec(),
         (Kind::Date, _) => date(value)?.to_be_bytes().to_vec(),
@@ -60,13 +60,15 @@ pub(crate) fn encode(
 
 fn unfit<T>(wanted: &str, value: &Value) -> Result<T, String> {
     let found = match value {
-        Value::String(text) => format!("the text {:?}", text.chars().take(50).collect::<String>()),
+        Value::String(text) => {
+            format!("the string {:?}", text.chars().take(50).collect::<String>())
+        }
         Value::Array(_) => "a list".to_owned(),
         Value::Map(_) | Value::Struct(_) => "an object".to_owned(),
         Value::Bytes(_) => "bytes".to_owned(),
         other => format!("{other:?}"),
     };
-    Err(format!("it is {found}, not {wanted}"))
+    Err(format!("expected {wanted}, found {found}"))
 }
 
 /// The text of a single value.
@@ -76,9 +78,9 @@ fn plain(value: &Value, schema: Option<&Schema>) -> Result<String, String> {
         Value::Boolean(value) => Ok(value.to_string()),
         Value::Bytes(bytes) if !is(schema, logical::DECIMAL) => {
             let text = String::from_utf8(bytes.to_vec());
-            text.map_err(|_| "it is bytes that are no text".to_owned())
+            text.map_err(|_| "the bytes are not valid UTF-8".to_owned())
         }
-        Value::Array(_) | Value::Map(_) | Value::Struct(_) => unfit("a text", value),
+        Value::Array(_) | Value::Map(_) | Value::Struct(_) => unfit("a string", value),
         _ => number(value, schema).map(|number| number.plain()),
     }
 }
@@ -96,7 +98,7 @@ fn number(value: &Value, schema: Option<&Schema>) -> Result<Decimal, String> {
         Value::Bytes(bytes) if is(schema, logical::DECIMAL) => {
             let scale = schema.and_then(|schema| schema.parameters.get("scale")?.parse().ok());
             let number = Decimal::from_bytes(bytes, scale.unwrap_or_default());
-            return number.ok_or_else(|| "it has too many digits".to_owned());
+            return number.ok_or_else(|| "the value has too many digits".to_owned());
         }
         _ => match value.as_integer() {
             Some(number) => number.to_string(),
@@ -115,7 +117,7 @@ fn whole(size: usize, value: &Value, schema: Option<&Schema>) -> Result<Vec<u8>,
     let most = i64::MAX >> (64 - bits);
     match found.filter(|number| (-most - 1..=most).contains(number)) {
         Some(number) => Ok(number.to_be_bytes()[8 - size..].to_vec()),
-        None => Err(format!("it is no whole number of {bits} bits")),
+        None => Err(format!("the value is not a {bits}-bit integer")),
     }
 }
 
@@ -130,7 +132,7 @@ fn float(value: &Value, schema: Option<&Schema>) -> Result<f64, String> {
 /// Milliseconds since 1970. A text without a time zone is in UTC, as the connector for Java has it.
 fn timestamp(value: &Value) -> Result<i64, String> {
     let Some(text) = value.as_text().map(str::trim) else {
-        return value.as_integer().map_or_else(|| unfit("a time", value), Ok);
+        return value.as_integer().map_or_else(|| unfit("a timestamp", value), Ok);
     };
     if let Ok(ms) = text.parse() {
         return Ok(ms);
@@ -140,7 +142,7 @@ fn timestamp(value: &Value) -> Result<i64, String> {
     }
     let local = text.parse::<civil::DateTime>().ok();
     let at = local.and_then(|at| at.to_zoned(jiff::tz::TimeZone::UTC).ok());
-    at.map_or_else(|| unfit("a time", value), |at| Ok(at.timestamp().as_millisecond()))
+    at.map_or_else(|| unfit("a timestamp", value), |at| Ok(at.timestamp().as_millisecond()))
 }
 
 fn date(value: &Value) -> Result<u32, String> {
@@ -192,14 +194,14 @@ fn compound(kind: &Kind, value: &Value, schema: Option<&Schema>) -> Result<Vec<u
         (Kind::List(kind), Value::Array(values)) => {
             out.put_u32(count(values.len())?);
             for value in values {
-                put(&mut out, encode(kind, value, inner)?.ok_or("a list has no nulls")?);
+                put(&mut out, encode(kind, value, inner)?.ok_or("a list cannot contain null")?);
             }
         }
         (Kind::Map(keys, kind), Value::Map(pairs)) => {
             out.put_u32(count(pairs.len())?);
             for (key, value) in pairs {
-                put(&mut out, encode(keys, key, None)?.ok_or("a map has no nulls")?);
-                put(&mut out, encode(kind, value, inner)?.ok_or("a map has no nulls")?);
+                put(&mut out, encode(keys, key, None)?.ok_or("a map cannot contain null")?);
+                put(&mut out, encode(kind, value, inner)?.ok_or("a map cannot contain null")?);
             }
         }
         (Kind::Map(keys, kind), Value::Struct(values)) => {
@@ -207,9 +209,9 @@ fn compound(kind: &Kind, value: &Value, schema: Option<&Schema>) -> Result<Vec<u
             out.put_u32(count(values.len())?);
             for (field, value) in fields.iter().zip(values) {
                 let key = encode(keys, &Value::String(field.name.clone()), None)?;
-                put(&mut out, key.ok_or("a map has no nulls")?);
+                put(&mut out, key.ok_or("a map cannot contain null")?);
                 let value = encode(kind, value, Some(&field.schema))?;
-                put(&mut out, value.ok_or("a map has no nulls")?);
+                put(&mut out, value.ok_or("a map cannot contain null")?);
             }
         }
         (Kind::Tuple(kinds), Value::Array(values)) if kinds.len() == values.len() => {
@@ -225,7 +227,9 @@ fn compound(kind: &Kind, value: &Value, schema: Option<&Schema>) -> Result<Vec<u
             }
         }
         (Kind::Other(name), _) => return Err(format!("columns of type {name} are not supported")),
-        (Kind::List(_) | Kind::Tuple(_), _) => return unfit("a list of the right length", value),
+        (Kind::List(_) | Kind::Tuple(_), _) => {
+            return unfit("a list of the column's length", value);
+        }
         (Kind::Blob, _) => return unfit("bytes", value),
         _ => return unfit("an object", value),
     }
@@ -252,7 +256,7 @@ fn part<'a>(
 }
 
 fn count(count: usize) -> Result<u32, String> {
-    u32::try_from(count).map_err(|_| "it has too many parts".to_owned())
+    u32::try_from(count).map_err(|_| "the value has too many elements".to_owned())
 }
 
 fn put(out: &mut Vec<u8>, bytes: Vec<u8>) {
@@ -304,11 +308,15 @@ mod tests {
     #[test]
     fn what_does_not_fit_says_why() {
         let cases = [
-            (Kind::Whole(4), Value::Int64(1 << 40), "it is no whole number of 32 bits"),
-            (Kind::Whole(8), Value::text("seven"), "it is the text \"seven\", not a number"),
-            (Kind::Boolean, Value::Int8(1), "it is Int8(1), not a boolean"),
-            (Kind::Uuid, Value::text("ä0112233-4455-6677-8899-aabbccddee"), "it is no UUID"),
-            (Kind::Blob, Value::text("x"), "it is the text \"x\", not bytes"),
+            (Kind::Whole(4), Value::Int64(1 << 40), "the value is not a 32-bit integer"),
+            (Kind::Whole(8), Value::text("seven"), "expected a number, found the string \"seven\""),
+            (Kind::Boolean, Value::Int8(1), "expected a boolean, found Int8(1)"),
+            (
+                Kind::Uuid,
+                Value::text("ä0112233-4455-6677-8899-aabbccddee"),
+                "the value is not a valid UUID",
+            ),
+            (Kind::Blob, Value::text("x"), "expected bytes, found the string \"x\""),
             (
                 Kind::Other("duration".to_owned()),
                 Value::Int8(1),

@@ -10,7 +10,7 @@ const VERSION: u8 = 4;
 /// The bytes of a frame before its body.
 const HEADER: usize = 9;
 /// Answers are rows of the schema, or nothing.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
 /// A type in a type counts as one level.
 const DEPTH_MAX: usize = 16;
 
@@ -32,7 +32,7 @@ pub(crate) struct Malformed;
 
 /// An answer to a request, or an error with its code.
 #[derive(Clone, Debug)]
-pub(crate) enum Reply {
+pub(crate) enum Response {
     Done(u8, Bytes),
     Error { code: i32, text: String },
 }
@@ -105,25 +105,25 @@ pub(crate) fn put_values(out: &mut Vec<u8>, consistency: u16, values: &[Bound]) 
 }
 
 #[derive(Debug)]
-pub(crate) struct Wire {
+pub(crate) struct Connection {
     stream: Stream,
-    limit: Duration,
+    timeout: Duration,
 }
 
-impl Wire {
-    pub(crate) fn new(stream: Stream, limit: Duration) -> Self {
-        Wire { stream, limit }
+impl Connection {
+    pub(crate) fn new(stream: Stream, timeout: Duration) -> Self {
+        Connection { stream, timeout }
     }
 
     /// Sends requests, and returns the answers in their order. `Err` says why there are none;
     /// the connection is then of no use.
-    pub(crate) async fn ask(&mut self, requests: &Requests) -> Result<Vec<Reply>, String> {
-        let exchange = tokio::time::timeout(self.limit, self.exchange(requests)).await;
-        exchange.unwrap_or_else(|_| Err(format!("no answer within {} s", self.limit.as_secs())))
+    pub(crate) async fn request(&mut self, requests: &Requests) -> Result<Vec<Response>, String> {
+        let exchange = tokio::time::timeout(self.timeout, self.exchange(requests)).await;
+        exchange.unwrap_or_else(|_| Err(format!("no response within {} s", self.timeout.as_secs())))
     }
 
-    async fn exchange(&mut self, requests: &Requests) -> Result<Vec<Reply>, String> {
-        let broken = |error: std::io::Error| format!("the connection broke: {error}");
+    async fn exchange(&mut self, requests: &Requests) -> Result<Vec<Response>, String> {
+        let broken = |error: std::io::Error| format!("connection lost: {error}");
         // Answers to writes are a few bytes each, so nobody waits for the other here.
         self.stream.write_all(&requests.bytes).await.map_err(broken)?;
         self.stream.flush().await.map_err(broken)?;
@@ -134,8 +134,12 @@ impl Wire {
             let (version, flags, opcode) = (header[0], header[1], header[4]);
             let length = u32::from_be_bytes([header[5], header[6], header[7], header[8]]);
             let length = usize::try_from(length).unwrap_or(usize::MAX);
-            let strange = || "what answers does not speak Cassandra's protocol".to_owned();
-            if version & 0x80 == 0 || length > ANSWER_BYTES_MAX {
+            let strange = || {
+                "the server's response is not valid in Cassandra's native protocol; check the \
+                 host and port"
+                    .to_owned()
+            };
+            if version & 0x80 == 0 || length > RESPONSE_BYTES_MAX {
                 return Err(strange());
             }
             let mut body = vec![0; length];
@@ -149,7 +153,7 @@ impl Wire {
     }
 }
 
-pub(crate) fn read(opcode: u8, flags: u8, body: Bytes) -> Result<Reply, Malformed> {
+pub(crate) fn read(opcode: u8, flags: u8, body: Bytes) -> Result<Response, Malformed> {
     let mut input = Input(&body);
     if flags & 0x08 != 0 {
         // Warnings, such as of large batches, come first.
@@ -158,10 +162,10 @@ pub(crate) fn read(opcode: u8, flags: u8, body: Bytes) -> Result<Reply, Malforme
         }
     }
     if opcode == opcode::ERROR {
-        return Ok(Reply::Error { code: input.i32()?, text: input.text()? });
+        return Ok(Response::Error { code: input.i32()?, text: input.text()? });
     }
     let begin = body.len() - input.0.len();
-    Ok(Reply::Done(opcode, body.slice(begin..)))
+    Ok(Response::Done(opcode, body.slice(begin..)))
 }
 
 /// What is left of an answer.

@@ -7,9 +7,9 @@ use env::Env;
 use tokio::time::error::Elapsed;
 
 /// A whole test ends within this time.
-pub(crate) const LIMIT: Duration = Duration::from_secs(9);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(9);
 /// How long a host may take to accept a connection.
-const REACH_LIMIT: Duration = Duration::from_secs(5);
+const REACH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many tables are named.
 const NAMES_MAX: usize = 10;
 /// How many rows are shown.
@@ -25,7 +25,7 @@ pub(crate) fn complete(
     tested: Result<Result<(), String>, Elapsed>,
 ) -> Report {
     let at = |report: &Report| report.steps.len().min(names.len());
-    if let Err(reason) = tested.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
+    if let Err(reason) = tested.unwrap_or_else(|_| Err("timed out".to_owned())) {
         let name = names.get(at(&report)).or_else(|| names.last()).copied().unwrap_or_default();
         report.bad(name, reason);
     }
@@ -40,7 +40,7 @@ pub(crate) async fn address(
     (host, port): (&str, u16),
     report: &mut Report,
 ) -> Result<(), String> {
-    let reached = connector_io::connect(env, host, port, REACH_LIMIT).await;
+    let reached = connector_io::connect(env, host, port, REACH_TIMEOUT).await;
     drop(reached.map_err(|error| error.to_string())?);
     report.good("address", format!("{host}:{port} accepts connections"));
     Ok(())
@@ -49,7 +49,7 @@ pub(crate) async fn address(
 /// Notes the tables that would be followed; their names have this form.
 pub(crate) fn tables(names: &[String], form: &str, report: &mut Report) -> Result<(), String> {
     if names.is_empty() {
-        return Err(format!("no table fits; is table.include.list written as {form}?"));
+        return Err(format!("no table matches; check that table.include.list has the form {form}"));
     }
     let shown = names.iter().take(NAMES_MAX).cloned().collect::<Vec<_>>().join(", ");
     let more = if names.len() > NAMES_MAX { ", …" } else { "" };
@@ -61,7 +61,7 @@ pub(crate) fn tables(names: &[String], form: &str, report: &mut Report) -> Resul
 pub(crate) fn samples(records: Vec<Record>, report: &mut Report) {
     match records.len() {
         0 => report.good("samples", "the tables have no rows yet"),
-        count => report.good("samples", format!("{count} rows were read")),
+        count => report.good("samples", format!("read {count} sample rows")),
     }
     report.samples = records;
 }

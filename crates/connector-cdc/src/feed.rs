@@ -12,7 +12,7 @@ use connector::{Error, JsonObject, Record, SourceRecord};
 use tokio::sync::mpsc;
 
 /// Where a reader stands.
-pub(crate) trait Place: Clone + Send + Sync + 'static {
+pub(crate) trait SourcePosition: Clone + Send + Sync + 'static {
     /// As Debezium stores it.
     fn offset(&self) -> JsonObject;
 }
@@ -22,7 +22,7 @@ pub(crate) trait Place: Clone + Send + Sync + 'static {
 pub(crate) struct Event<P> {
     pub(crate) record: Record,
     /// Where to go on after this record; `None` if more records of the same change follow.
-    pub(crate) place: Option<P>,
+    pub(crate) position: Option<P>,
     pub(crate) happened_at: i64,
 }
 
@@ -60,20 +60,20 @@ impl<P> Outbox<P> {
     pub(crate) async fn push(
         &mut self,
         records: impl IntoIterator<Item = Record>,
-        place: P,
+        position: P,
         happened_at: i64,
         bytes: usize,
     ) {
         let start = self.chunk.len();
         self.chunk.extend(records.into_iter().map(|record| Event {
             record,
-            place: None,
+            position: None,
             happened_at,
         }));
         if self.chunk.len() > start
             && let Some(last) = self.chunk.last_mut()
         {
-            last.place = Some(place);
+            last.position = Some(position);
         }
         self.bytes += bytes;
         if self.chunk.len() >= self.limits.records || self.bytes >= self.limits.bytes {
@@ -102,7 +102,7 @@ pub(crate) struct Feed<P> {
     limits: Limits,
     running: Option<Running<P>>,
     is_done: bool,
-    place: Option<P>,
+    position: Option<P>,
     partition: Arc<JsonObject>,
     offset: Arc<JsonObject>,
 }
@@ -134,20 +134,20 @@ impl<P> Running<P> {
     }
 }
 
-impl<P: Place> Feed<P> {
+impl<P: SourcePosition> Feed<P> {
     pub(crate) fn new(
         partition: JsonObject,
-        place: Option<P>,
+        position: Option<P>,
         limits: Limits,
         start: Start<P>,
     ) -> Self {
-        let offset = place.as_ref().map(Place::offset).unwrap_or_default();
+        let offset = position.as_ref().map(SourcePosition::offset).unwrap_or_default();
         Feed {
             start,
             limits,
             running: None,
             is_done: false,
-            place,
+            position,
             partition: Arc::new(partition),
             offset: Arc::new(offset),
         }
@@ -163,7 +163,7 @@ impl<P: Place> Feed<P> {
             let (sender, chunks) = mpsc::channel(self.limits.chunks);
             let (chunk, limits) = (Vec::new(), self.limits);
             let outbox = Outbox { chunks: sender, chunk, bytes: 0, limits };
-            Running { reader: Ok((self.start)(self.place.clone(), outbox)), chunks }
+            Running { reader: Ok((self.start)(self.position.clone(), outbox)), chunks }
         });
         match poll_fn(|cx| running.poll(cx)).await {
             Ok(chunk) => Ok(self.hand_over(chunk)),
@@ -179,14 +179,14 @@ impl<P: Place> Feed<P> {
     /// Only the last complete change of a chunk gets an offset of its own; to make one for each
     /// record costs more than to read a few records again.
     fn hand_over(&mut self, chunk: Chunk<P>) -> Vec<SourceRecord> {
-        let last = chunk.iter().rposition(|event| event.place.is_some());
+        let last = chunk.iter().rposition(|event| event.position.is_some());
         let mut records = Vec::with_capacity(chunk.len());
         for (at, event) in chunk.into_iter().enumerate() {
             if Some(at) == last
-                && let Some(place) = event.place
+                && let Some(position) = event.position
             {
-                self.offset = Arc::new(place.offset());
-                self.place = Some(place);
+                self.offset = Arc::new(position.offset());
+                self.position = Some(position);
             }
             records.push(SourceRecord {
                 record: event.record,
@@ -200,7 +200,7 @@ impl<P: Place> Feed<P> {
 
     /// Returns the place of the last record that was returned, if this is its offset.
     pub(crate) fn place_of(&self, offset: &JsonObject) -> Option<&P> {
-        self.place.as_ref().filter(|_| *self.offset == *offset)
+        self.position.as_ref().filter(|_| *self.offset == *offset)
     }
 
     /// Ends the reader.
@@ -218,7 +218,7 @@ mod tests {
     #[derive(Clone, Debug)]
     struct Number(u64);
 
-    impl Place for Number {
+    impl SourcePosition for Number {
         fn offset(&self) -> JsonObject {
             JsonObject::from_iter([("n".to_owned(), self.0.into())])
         }
@@ -239,8 +239,8 @@ mod tests {
     /// A reader of three changes with two records each, which fails after them.
     fn feed() -> Feed<Number> {
         let limits = Limits { records: 4, bytes: 1 << 20, chunks: 1 };
-        let start: Start<Number> = Box::new(|place, mut out| {
-            let first = place.map_or(0, |place| place.0) + 1;
+        let start: Start<Number> = Box::new(|position, mut out| {
+            let first = position.map_or(0, |position| position.0) + 1;
             Box::pin(async move {
                 for number in first..first + 3 {
                     out.push([record(), record()], Number(number), 0, 10).await;

@@ -43,7 +43,7 @@ impl Names {
         compiled.map(Names).map_err(|error| {
             let source = std::error::Error::source(&error);
             let reason = source.map_or_else(|| error.to_string(), ToString::to_string);
-            format!("has an expression that cannot be read: {reason}")
+            format!("contains an invalid regular expression: {reason}")
         })
     }
 
@@ -60,23 +60,23 @@ impl Names {
 
 /// A list of what is wanted, or of what is not.
 #[derive(Clone, Debug)]
-pub(crate) struct Choice {
+pub(crate) struct IncludeExclude {
     include: Option<Names>,
     exclude: Option<Names>,
 }
 
-impl Choice {
+impl IncludeExclude {
     pub(crate) fn read(
         settings: &Settings,
         include: &Setting,
         exclude: &Setting,
     ) -> Result<Self, SettingError> {
-        let choice = Choice {
+        let choice = IncludeExclude {
             include: Names::read(settings, include)?,
             exclude: Names::read(settings, exclude)?,
         };
         if choice.include.is_some() && choice.exclude.is_some() {
-            let reason = format!("cannot be given together with {}", include.name);
+            let reason = format!("cannot be used together with {}", include.name);
             return Err(SettingError::new(exclude.name, reason));
         }
         Ok(choice)
@@ -108,6 +108,6 @@ mod tests {
             [Some(1), Some(0), None]
         );
         let error = Names::new(&["a("]).expect_err("not closed");
-        assert!(error.starts_with("has an expression that cannot be read: "), "{error}");
+        assert!(error.starts_with("contains an invalid regular expression: "), "{error}");
     }
 }

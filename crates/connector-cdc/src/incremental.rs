@@ -29,9 +29,9 @@ pub(crate) const OFFSET: &str = "incremental_snapshot";
 /// describes it.
 #[derive(Debug)]
 pub(crate) struct Incremental<M> {
-    jobs: VecDeque<Job>,
+    jobs: VecDeque<PendingTable>,
     /// Tables that are read as a whole, before changes are followed again.
-    blocking: Vec<Job>,
+    blocking: Vec<PendingTable>,
     window: Option<Window<M>>,
     is_paused: bool,
     notices: Vec<Notice>,
@@ -39,7 +39,7 @@ pub(crate) struct Incremental<M> {
 
 /// A table that has to be read.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Job {
+pub(crate) struct PendingTable {
     /// The id of the signal that asks for it.
     pub(crate) signal: String,
     /// The table with what stands before it: its schema or database.
@@ -95,7 +95,7 @@ pub(crate) struct Signal {
 }
 
 /// Finds the tables whose names, such as `schema.table`, fit.
-pub(crate) type Find<'a> = &'a (dyn Fn(&Names) -> Vec<[String; 2]> + Sync);
+pub(crate) type FindTables<'a> = &'a (dyn Fn(&Names) -> Vec<[String; 2]> + Sync);
 
 impl<M: AsRef<Table>> Window<M> {
     /// A window without rows, under a name that no other has.
@@ -141,7 +141,7 @@ impl<M: AsRef<Table>> Incremental<M> {
             state.and_then(|state| serde_json::from_str(state).ok()).unwrap_or_default();
         let text = |json: &Json| json.as_str().map(str::to_owned);
         let job = |json: &Json| {
-            Some(Job {
+            Some(PendingTable {
                 signal: text(&json["signal"]).unwrap_or_default(),
                 path: [text(&json["schema"])?, text(&json["table"])?],
                 condition: text(&json["condition"]),
@@ -163,8 +163,8 @@ impl<M: AsRef<Table>> Incremental<M> {
 
     /// What a new start has to know; nothing when all is read.
     pub(crate) fn state(&self) -> Option<Arc<str>> {
-        let job = |job: &Job, is_blocking: bool| {
-            let Job { signal, path: [schema, table], condition, after, rows, .. } = job;
+        let job = |job: &PendingTable, is_blocking: bool| {
+            let PendingTable { signal, path: [schema, table], condition, after, rows, .. } = job;
             let mut json = json!({"signal": signal, "schema": schema, "table": table,
                 "condition": condition, "after": after, "rows": rows});
             if is_blocking {
@@ -187,7 +187,7 @@ impl<M: AsRef<Table>> Incremental<M> {
     }
 
     /// Takes the tables of a blocking snapshot.
-    pub(crate) fn take_blocking(&mut self) -> Vec<Job> {
+    pub(crate) fn take_blocking(&mut self) -> Vec<PendingTable> {
         std::mem::take(&mut self.blocking)
     }
 
@@ -197,14 +197,14 @@ impl<M: AsRef<Table>> Incremental<M> {
     }
 
     /// The table whose next chunk has to be read; `None` if there is none, or one is on its way.
-    pub(crate) fn due(&self) -> Option<&Job> {
+    pub(crate) fn due(&self) -> Option<&PendingTable> {
         self.jobs.front().filter(|_| self.window.is_none() && !self.is_paused)
     }
 
     /// Gives up the table that is due.
     pub(crate) fn give_up(&mut self, outcome: Outcome, reason: &str) {
-        if let Some(Job { path: [schema, table], .. }) = self.jobs.front() {
-            tracing::warn!("{schema}.{table} is not read again: {reason}");
+        if let Some(PendingTable { path: [schema, table], .. }) = self.jobs.front() {
+            tracing::warn!("skipping the incremental snapshot of {schema}.{table}: {reason}");
         }
         self.finish(outcome);
     }
@@ -242,7 +242,7 @@ impl<M: AsRef<Table>> Incremental<M> {
     }
 
     /// Takes a signal. Returns the chunk that it completes.
-    pub(crate) fn signal(&mut self, signal: &Signal, find: Find<'_>) -> Option<Chunk<M>> {
+    pub(crate) fn signal(&mut self, signal: &Signal, find: FindTables<'_>) -> Option<Chunk<M>> {
         let is = |own: [String; 2]| own[0] == signal.id;
         match signal.kind.as_str() {
             "snapshot-window-open" => {
@@ -262,33 +262,41 @@ impl<M: AsRef<Table>> Incremental<M> {
                 let data: Json = serde_json::from_str(&signal.data).unwrap_or_default();
                 tracing::info!("signal {}: {}", signal.id, data["message"]);
             }
-            other => tracing::warn!("the signal {other:?} is not known"),
+            other => tracing::warn!("ignoring a signal of the unknown type {other:?}"),
         }
         None
     }
 
-    fn execute(&mut self, signal: &Signal, find: Find<'_>) {
+    fn execute(&mut self, signal: &Signal, find: FindTables<'_>) {
         let data: Json = serde_json::from_str(&signal.data).unwrap_or_default();
         let kind = data["type"].as_str().unwrap_or("incremental").to_ascii_lowercase();
         if !["incremental", "blocking"].contains(&kind.as_str()) {
-            tracing::warn!("signal {}: there is no snapshot of type {kind:?}", signal.id);
+            tracing::warn!("signal {}: snapshot type {kind:?} is not supported", signal.id);
             return;
         }
         let (had_jobs, is_blocking) = (!self.jobs.is_empty(), kind == "blocking");
         let wanted = data["data-collections"].as_array().into_iter().flatten();
         for pattern in wanted.filter_map(Json::as_str) {
             let Ok(names) = Names::new(&[&plain(pattern)]) else {
-                tracing::warn!("signal {}: {pattern:?} is no expression", signal.id);
+                tracing::warn!(
+                    "signal {}: {pattern:?} is not a valid regular expression",
+                    signal.id
+                );
                 continue;
             };
             let tables = find(&names);
             if tables.is_empty() {
-                tracing::warn!("signal {}: no table that is followed fits {pattern:?}", signal.id);
+                tracing::warn!("signal {}: no captured table matches {pattern:?}", signal.id);
             }
             for path in tables {
                 let condition = condition(&data, &path.join("."));
-                let job = Job { signal: signal.id.clone(), path, condition, ..Job::default() };
-                let is_same = |known: &Job| known.path == job.path;
+                let job = PendingTable {
+                    signal: signal.id.clone(),
+                    path,
+                    condition,
+                    ..PendingTable::default()
+                };
+                let is_same = |known: &PendingTable| known.path == job.path;
                 match is_blocking {
                     true if !self.blocking.iter().any(is_same) => self.blocking.push(job),
                     false if !self.jobs.iter().any(is_same) => self.jobs.push_back(job),
@@ -309,12 +317,13 @@ impl<M: AsRef<Table>> Incremental<M> {
         let names: Vec<String> = list.iter().filter_map(Json::as_str).map(plain).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let names = Names::new(&names).ok().filter(|_| !names.is_empty());
-        let is_named =
-            |job: &Job| names.as_ref().is_none_or(|names| names.matches(&job.path.join(".")));
+        let is_named = |job: &PendingTable| {
+            names.as_ref().is_none_or(|names| names.matches(&job.path.join(".")))
+        };
         if self.jobs.front().is_some_and(is_named) {
             self.window = None;
         }
-        let (stopped, left): (VecDeque<Job>, _) = self.jobs.drain(..).partition(is_named);
+        let (stopped, left): (VecDeque<PendingTable>, _) = self.jobs.drain(..).partition(is_named);
         self.jobs = left;
         if !stopped.is_empty() {
             let stopped: Vec<String> = stopped.iter().map(|job| job.path.join(".")).collect();

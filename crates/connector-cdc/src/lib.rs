@@ -5,13 +5,13 @@
 //! a record looks like is the same for all, and lies beside the folders.
 
 mod check;
-mod civil;
 mod decimal;
 mod feed;
 mod filter;
-pub mod foreign;
 mod incremental;
 mod modes;
+#[cfg(test)]
+mod mutations;
 pub mod mysql;
 mod names;
 mod notifications;

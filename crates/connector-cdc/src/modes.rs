@@ -7,7 +7,6 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use bytes::Bytes;
 use connector::{Kind, Schema, Setting, SettingError, Settings, Value, logical};
 
-use crate::civil;
 use crate::settings as s;
 
 const DAY_MICROS: i64 = 86_400_000_000;
@@ -22,7 +21,7 @@ pub(crate) enum Decimals {
 
 /// `time.precision.mode`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Times {
+pub(crate) enum TimePrecision {
     Adaptive,
     AdaptiveTimeMicroseconds,
     Connect,
@@ -44,7 +43,7 @@ pub(crate) enum Binary {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Modes {
     pub(crate) decimals: Decimals,
-    pub(crate) times: Times,
+    pub(crate) times: TimePrecision,
     pub(crate) binary: Binary,
 }
 
@@ -58,12 +57,12 @@ impl Modes {
                 _ => Decimals::Precise,
             },
             times: match settings.required(times)?.to_ascii_lowercase().as_str() {
-                "adaptive_time_microseconds" => Times::AdaptiveTimeMicroseconds,
-                "connect" => Times::Connect,
-                "isostring" => Times::IsoString,
-                "microseconds" => Times::Microseconds,
-                "nanoseconds" => Times::Nanoseconds,
-                _ => Times::Adaptive,
+                "adaptive_time_microseconds" => TimePrecision::AdaptiveTimeMicroseconds,
+                "connect" => TimePrecision::Connect,
+                "isostring" => TimePrecision::IsoString,
+                "microseconds" => TimePrecision::Microseconds,
+                "nanoseconds" => TimePrecision::Nanoseconds,
+                _ => TimePrecision::Adaptive,
             },
             binary: match settings.required(&s::BINARY)?.to_ascii_lowercase().as_str() {
                 "base64" => Binary::Base64,
@@ -79,11 +78,11 @@ fn named(kind: Kind, name: &str) -> Schema {
     Schema::new(kind).named(name).version(1)
 }
 
-impl Times {
+impl TimePrecision {
     pub(crate) fn date_schema(self) -> Schema {
         match self {
-            Times::Connect => named(Kind::Int32, logical::DATE),
-            Times::IsoString => named(Kind::String, "io.debezium.time.IsoDate"),
+            TimePrecision::Connect => named(Kind::Int32, logical::DATE),
+            TimePrecision::IsoString => named(Kind::String, "io.debezium.time.IsoDate"),
             _ => named(Kind::Int32, "io.debezium.time.Date"),
         }
     }
@@ -91,7 +90,7 @@ impl Times {
     /// Makes a value of days since 1970.
     pub(crate) fn date(self, days: i64) -> Value {
         match self {
-            Times::IsoString => Value::text(format!("{}Z", civil::iso_date(days))),
+            TimePrecision::IsoString => Value::text(format!("{}Z", iso_date(days))),
             _ => Value::Int32(days as i32),
         }
     }
@@ -99,10 +98,12 @@ impl Times {
     /// The schema of times with so many digits of a second.
     pub(crate) fn time_schema(self, precision: u32) -> Schema {
         match self {
-            Times::Connect => named(Kind::Int32, logical::TIME),
-            Times::IsoString => named(Kind::String, "io.debezium.time.IsoTime"),
-            Times::Nanoseconds => named(Kind::Int64, "io.debezium.time.NanoTime"),
-            Times::Adaptive if precision <= 3 => named(Kind::Int32, "io.debezium.time.Time"),
+            TimePrecision::Connect => named(Kind::Int32, logical::TIME),
+            TimePrecision::IsoString => named(Kind::String, "io.debezium.time.IsoTime"),
+            TimePrecision::Nanoseconds => named(Kind::Int64, "io.debezium.time.NanoTime"),
+            TimePrecision::Adaptive if precision <= 3 => {
+                named(Kind::Int32, "io.debezium.time.Time")
+            }
             _ => named(Kind::Int64, "io.debezium.time.MicroTime"),
         }
     }
@@ -110,10 +111,10 @@ impl Times {
     /// Makes a value of microseconds since midnight.
     pub(crate) fn time(self, precision: u32, micros: i64) -> Value {
         match self {
-            Times::Connect => Value::Int32((micros / 1000) as i32),
-            Times::IsoString => Value::text(format!("{}Z", iso_time(micros, None))),
-            Times::Nanoseconds => Value::Int64(micros.saturating_mul(1000)),
-            Times::Adaptive if precision <= 3 => Value::Int32((micros / 1000) as i32),
+            TimePrecision::Connect => Value::Int32((micros / 1000) as i32),
+            TimePrecision::IsoString => Value::text(format!("{}Z", iso_time(micros, None))),
+            TimePrecision::Nanoseconds => Value::Int64(micros.saturating_mul(1000)),
+            TimePrecision::Adaptive if precision <= 3 => Value::Int32((micros / 1000) as i32),
             _ => Value::Int64(micros),
         }
     }
@@ -121,10 +122,10 @@ impl Times {
     /// The schema of timestamps without a zone, with so many digits of a second.
     pub(crate) fn timestamp_schema(self, precision: u32) -> Schema {
         match self {
-            Times::Connect => named(Kind::Int64, logical::TIMESTAMP),
-            Times::IsoString => named(Kind::String, "io.debezium.time.IsoTimestamp"),
-            Times::Nanoseconds => named(Kind::Int64, "io.debezium.time.NanoTimestamp"),
-            Times::Adaptive | Times::AdaptiveTimeMicroseconds if precision <= 3 => {
+            TimePrecision::Connect => named(Kind::Int64, logical::TIMESTAMP),
+            TimePrecision::IsoString => named(Kind::String, "io.debezium.time.IsoTimestamp"),
+            TimePrecision::Nanoseconds => named(Kind::Int64, "io.debezium.time.NanoTimestamp"),
+            TimePrecision::Adaptive | TimePrecision::AdaptiveTimeMicroseconds if precision <= 3 => {
                 named(Kind::Int64, "io.debezium.time.Timestamp")
             }
             _ => named(Kind::Int64, "io.debezium.time.MicroTimestamp"),
@@ -134,10 +135,12 @@ impl Times {
     /// Makes a value of microseconds since 1970; null if there are too many nanoseconds.
     pub(crate) fn timestamp(self, precision: u32, micros: i64) -> Value {
         match self {
-            Times::Connect => Value::Int64(micros.div_euclid(1000)),
-            Times::IsoString => Value::text(iso_timestamp(micros, None)),
-            Times::Nanoseconds => micros.checked_mul(1000).map_or(Value::Null, Value::Int64),
-            Times::Adaptive | Times::AdaptiveTimeMicroseconds if precision <= 3 => {
+            TimePrecision::Connect => Value::Int64(micros.div_euclid(1000)),
+            TimePrecision::IsoString => Value::text(iso_timestamp(micros, None)),
+            TimePrecision::Nanoseconds => {
+                micros.checked_mul(1000).map_or(Value::Null, Value::Int64)
+            }
+            TimePrecision::Adaptive | TimePrecision::AdaptiveTimeMicroseconds if precision <= 3 => {
                 Value::Int64(micros.div_euclid(1000))
             }
             _ => Value::Int64(micros),
@@ -164,7 +167,7 @@ pub(crate) fn iso_time(micros: i64, digits: Option<u32>) -> String {
 
 /// Writes microseconds since 1970 as date and time in UTC.
 pub(crate) fn iso_timestamp(micros: i64, digits: Option<u32>) -> String {
-    let date = civil::iso_date(micros.div_euclid(DAY_MICROS));
+    let date = iso_date(micros.div_euclid(DAY_MICROS));
     format!("{date}T{}Z", iso_time(micros.rem_euclid(DAY_MICROS), digits))
 }
 
@@ -221,5 +224,26 @@ pub(crate) fn zero(schema: &Schema) -> Value {
         Kind::Struct(fields) => {
             Value::Struct(fields.iter().map(|field| zero(&field.schema)).collect())
         }
+    }
+}
+
+/// Writes a date as ISO 8601 does; years beyond four digits have a sign.
+fn iso_date(days: i64) -> String {
+    let (year, month, day) = calendar::date(days);
+    match year {
+        0..=9999 => format!("{year:04}-{month:02}-{day:02}"),
+        10_000.. => format!("+{year}-{month:02}-{day:02}"),
+        _ => format!("-{:04}-{month:02}-{day:02}", -year),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn years_beyond_four_digits_have_a_sign() {
+        assert_eq!(iso_date(calendar::days(-43, 3, 15)), "-0043-03-15");
+        assert_eq!(iso_date(calendar::days(20_000, 1, 1)), "+20000-01-01");
     }
 }

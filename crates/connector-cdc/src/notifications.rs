@@ -43,7 +43,7 @@ impl Notifications {
                 // There is no JMX; the same notices are in the other two.
                 "jmx" => {}
                 other => {
-                    let reason = format!("has {other:?}; it may have log and sink");
+                    let reason = format!("contains {other:?}; valid channels are log and sink");
                     return Err(SettingError::new(s::NOTIFICATIONS.name, reason));
                 }
             }
@@ -51,7 +51,7 @@ impl Notifications {
         let topic = settings.text(&s::NOTIFICATION_TOPIC)?.map(str::trim);
         let topic = topic.filter(|topic| !topic.is_empty());
         if to_topic && topic.is_none() {
-            let reason = "is needed, since notification.enabled.channels has sink";
+            let reason = "is required when notification.enabled.channels contains sink";
             return Err(SettingError::new(s::NOTIFICATION_TOPIC.name, reason));
         }
         let topic = topic.filter(|_| to_topic).map(Arc::from);

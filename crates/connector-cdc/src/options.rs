@@ -5,7 +5,7 @@ use std::sync::Arc;
 use connector::{Data, Header, Kind, Schema, SettingError, Settings, Value};
 use env::Env;
 
-use crate::filter::{Choice, Names};
+use crate::filter::{IncludeExclude, Names};
 use crate::modes::hex;
 use crate::names::{self, Adjustment};
 use crate::notifications::Notifications;
@@ -42,8 +42,8 @@ impl SnapshotMode {
 pub(crate) struct Options {
     pub(crate) prefix: Arc<str>,
     pub(crate) delimiter: String,
-    pub(crate) tables: Choice,
-    pub(crate) columns: Choice,
+    pub(crate) tables: IncludeExclude,
+    pub(crate) columns: IncludeExclude,
     pub(crate) snapshot: SnapshotMode,
     pub(crate) snapshot_tables: Option<Names>,
     /// Tables as `schema.table`, with the statements that read their rows.
@@ -97,7 +97,7 @@ impl Options {
     pub(crate) fn read(env: &Env, settings: &Settings, kind: &str) -> Result<Self, SettingError> {
         let prefix = settings.required(&s::TOPIC_PREFIX)?.trim().to_owned();
         if names::topic(&[&prefix], ".") != prefix {
-            let reason = "may have letters, digits, dots, hyphens and underscores only";
+            let reason = "may contain only letters, digits, dots, hyphens and underscores";
             return Err(SettingError::new(s::TOPIC_PREFIX.name, reason));
         }
         let delimiter = settings.required(&s::TOPIC_DELIMITER)?.to_owned();
@@ -114,8 +114,8 @@ impl Options {
             false => Vec::new(),
         };
         Ok(Options {
-            tables: Choice::read(settings, &s::TABLE_INCLUDE, &s::TABLE_EXCLUDE)?,
-            columns: Choice::read(settings, &s::COLUMN_INCLUDE, &s::COLUMN_EXCLUDE)?,
+            tables: IncludeExclude::read(settings, &s::TABLE_INCLUDE, &s::TABLE_EXCLUDE)?,
+            columns: IncludeExclude::read(settings, &s::COLUMN_INCLUDE, &s::COLUMN_EXCLUDE)?,
             snapshot: SnapshotMode::read(settings)?,
             snapshot_tables: Names::read(settings, &s::SNAPSHOT_TABLES)?,
             statements: statements(settings)?,
@@ -150,7 +150,7 @@ fn skipped(settings: &Settings) -> Result<Skipped, SettingError> {
             "t" => skipped.truncates = true,
             "none" => {}
             other => {
-                let reason = format!("has {other:?}; it may have c, u, d, t, or none");
+                let reason = format!("contains {other:?}; valid values are c, u, d, t and none");
                 return Err(SettingError::new(s::SKIPPED.name, reason));
             }
         }
@@ -181,7 +181,8 @@ fn key_rules(settings: &Settings) -> Result<Vec<KeyRule>, SettingError> {
     let rules = text.split(';').filter(|rule| !rule.trim().is_empty());
     let rule = |rule: &str| {
         let parts = rule.rsplit_once(':');
-        let (table, columns) = parts.ok_or_else(|| wrong(format!("has no columns in {rule:?}")))?;
+        let (table, columns) =
+            parts.ok_or_else(|| wrong(format!("lists no columns in {rule:?}")))?;
         let columns = columns.split(',').map(|column| column.trim().to_owned());
         Ok(KeyRule {
             table: Names::new(&[table.trim()]).map_err(wrong)?,
@@ -198,7 +199,10 @@ fn statements(settings: &Settings) -> Result<Vec<(String, String)>, SettingError
         let own = format!("{name}.{table}");
         match settings.given(&own) {
             Some(statement) => Ok((table.to_owned(), statement.to_owned())),
-            None => Err(SettingError::new(own, "is missing; it has the statement for that table")),
+            None => Err(SettingError::new(
+                own,
+                "is required; set it to the SELECT statement for that table",
+            )),
         }
     };
     settings.list(&s::SNAPSHOT_STATEMENTS)?.into_iter().map(statement).collect()

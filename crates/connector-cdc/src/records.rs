@@ -116,7 +116,7 @@ impl Recorder {
     ) -> Data {
         let row = |row: Option<RowValues>| row.map_or(Value::Null, Value::Struct);
         let place = match &self.transaction {
-            Some(_) => self.place(&table.name(), transaction),
+            Some(_) => self.position(&table.name(), transaction),
             None => Value::Null,
         };
         let now = self.env.clock().wall_ms();
@@ -134,7 +134,7 @@ impl Recorder {
     }
 
     /// Counts a change, and returns its place in the transaction.
-    pub(crate) fn place(&mut self, table: &str, id: &str) -> Value {
+    pub(crate) fn position(&mut self, table: &str, id: &str) -> Value {
         let Some(transaction) = &mut self.transaction else { return Value::Null };
         transaction.changes += 1;
         let of_table = match transaction.by_table.get_mut(table) {
@@ -313,7 +313,7 @@ mod tests {
             let operation = record
                 .value
                 .field("op")
-                .map_or("tombstone", |(value, _)| value.as_text().expect("a text"));
+                .map_or("tombstone", |(value, _)| value.as_text().expect("a string"));
             let header = record.headers.first().map_or("", |header| &*header.name);
             format!("{key} {operation} {header}").trim_end().to_owned()
         };

@@ -5,12 +5,12 @@ use connector_io::Unreachable;
 use env::Env;
 
 use crate::server::Server;
-use crate::settings::Plan;
+use crate::settings::Config;
 
 /// Looks whether a task could write with these settings. It changes nothing.
-pub(crate) async fn check(env: &Env, plan: &Plan, settings: &Settings) -> Report {
+pub(crate) async fn check(env: &Env, config: &Config, settings: &Settings) -> Report {
     let mut report = Report::default();
-    let mut server = match Server::new(env, plan) {
+    let mut server = match Server::new(env, config) {
         Ok(server) => server,
         Err(error) => {
             report.bad("TLS", error);
@@ -23,7 +23,7 @@ pub(crate) async fn check(env: &Env, plan: &Plan, settings: &Settings) -> Report
         report.skipped(&["login", "tables"]);
         return report;
     }
-    report.good("address", format!("{}:{} answers", plan.host, plan.port));
+    report.good("address", format!("connected to {}:{}", config.host, config.port));
     match server.rows("SELECT version() AS version", &[]).await {
         Ok(rows) => {
             let version = rows.first().and_then(|row| row.get("version")?.as_str());
@@ -35,10 +35,10 @@ pub(crate) async fn check(env: &Env, plan: &Plan, settings: &Settings) -> Report
             return report;
         }
     }
-    if plan.exactly_once {
+    if config.exactly_once {
         check_keeper(&mut server, &mut report).await;
     }
-    check_tables(&mut server, plan, settings, &mut report).await;
+    check_tables(&mut server, config, settings, &mut report).await;
     report
 }
 
@@ -50,26 +50,33 @@ async fn check_keeper(server: &mut Server, report: &mut Report) {
             match prefix.unwrap_or_default() {
                 "" => report.warning(
                     "Keeper",
-                    "exactlyOnce needs keeper_map_path_prefix in the server's configuration",
+                    "exactlyOnce requires keeper_map_path_prefix in the server configuration",
                 ),
-                prefix => report.good("Keeper", format!("KeeperMap tables below {prefix}")),
+                prefix => {
+                    report.good("Keeper", format!("KeeperMap tables are stored under {prefix}"))
+                }
             }
         }
         Err(error) => report.warning("Keeper", error.to_string()),
     }
 }
 
-async fn check_tables(server: &mut Server, plan: &Plan, settings: &Settings, report: &mut Report) {
+async fn check_tables(
+    server: &mut Server,
+    config: &Config,
+    settings: &Settings,
+    report: &mut Report,
+) {
     let topics = settings.given("topics").unwrap_or_default();
     let topics = topics.split(',').map(str::trim).filter(|topic| !topic.is_empty());
     let mut count = 0;
     for topic in topics.take(20) {
         count += 1;
-        let (database, table) = plan.table(topic);
+        let (database, table) = config.table(topic);
         match server.columns(&database, &table).await {
             Ok(columns) if columns.is_empty() => report.bad(
                 "tables",
-                format!("there is no table {database}.{table} for the topic {topic}: create it"),
+                format!("table {database}.{table} for topic {topic} does not exist; create it"),
             ),
             Ok(columns) => {
                 report.good("tables", format!("{database}.{table} has {} columns", columns.len()));
@@ -78,6 +85,6 @@ async fn check_tables(server: &mut Server, plan: &Plan, settings: &Settings, rep
         }
     }
     if count == 0 {
-        report.warning("tables", "the tables are known only when records come");
+        report.warning("tables", "the tables cannot be checked until records arrive");
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn value(
         && let Some(micros) = micros(name, number)
     {
         let at = jiff::Timestamp::from_microsecond(micros);
-        let at = at.map_err(|_| "a time beyond the year 9999".to_owned())?;
+        let at = at.map_err(|_| "a timestamp after the year 9999".to_owned())?;
         let pattern = match column {
             _ if !column.starts_with("DateTime") => "\"%Y-%m-%d\"",
             _ if column.starts_with("DateTime64") => "\"%Y-%m-%dT%H:%M:%S.%6fZ\"",
@@ -51,7 +51,7 @@ pub(crate) fn value(
         Value::Bytes(bytes) if name == logical::DECIMAL => {
             let scale = schema.and_then(|schema| schema.parameters.get("scale")?.parse().ok());
             let number = connector::Decimal::from_bytes(bytes, scale.unwrap_or(0));
-            let number = number.ok_or("a decimal number with too many digits")?;
+            let number = number.ok_or("a decimal with too many digits")?;
             text(out, number.plain().as_bytes());
         }
         Value::Bytes(bytes) => text(out, bytes),
@@ -96,7 +96,7 @@ fn nested(
                 match (key.as_text(), key.as_integer()) {
                     (Some(key), _) => text(out, key.as_bytes()),
                     (_, Some(key)) => text(out, key.to_string().as_bytes()),
-                    _ => return Err("a map whose keys are neither texts nor numbers".to_owned()),
+                    _ => return Err("a map whose keys are not strings or numbers".to_owned()),
                 }
                 out.push(b':');
                 self::value(out, entry, element, "")?;
@@ -114,7 +114,7 @@ fn nested(
             }
             out.push(b'}');
         }
-        _ => return Err("no array, map or struct".to_owned()),
+        _ => return Err("not an array, map or struct".to_owned()),
     }
     Ok(())
 }

@@ -15,11 +15,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink, SinkTask,
+    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
-use crate::settings::{ALL, Plan};
+use crate::settings::{ALL, Config};
 use crate::task::Task;
 
 const DESCRIPTION: Description = Description {
@@ -27,7 +28,7 @@ const DESCRIPTION: Description = Description {
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
     title: "ClickHouse",
-    summary: "Writes records into tables of ClickHouse, each exactly once if exactlyOnce is true.",
+    summary: "Writes records to ClickHouse tables, exactly once if exactlyOnce is true.",
     example: &[
         ("topics", "orders"),
         ("hostname", "localhost"),
@@ -46,9 +47,9 @@ struct ClickHouse {
     env: Env,
 }
 
-/// Returns the sinks of this crate.
-pub fn sinks(env: &Env) -> Vec<Box<dyn Sink>> {
-    vec![Box::new(ClickHouse { env: env.clone() })]
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    vec![Plugin::Sink(Box::new(ClickHouse { env: env.clone() }))]
 }
 
 #[async_trait]
@@ -62,12 +63,12 @@ impl Connector for ClickHouse {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plan::read(settings).err().into_iter().collect()
+        Config::read(settings).err().into_iter().collect()
     }
 
     async fn test(&self, settings: &Settings) -> Report {
-        match Plan::read(settings) {
-            Ok(plan) => check::check(&self.env, &plan, settings).await,
+        match Config::read(settings) {
+            Ok(config) => check::check(&self.env, &config, settings).await,
             Err(error) => {
                 let mut report = Report::default();
                 report.bad("settings", error.to_string());
@@ -84,6 +85,6 @@ impl Sink for ClickHouse {
         settings: Settings,
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, Plan::read(&settings)?, errors)?))
+        Ok(Box::new(Task::new(&self.env, Config::read(&settings)?, errors)?))
     }
 }

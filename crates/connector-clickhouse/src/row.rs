@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use connector::debezium::{Envelope, Operation};
 use connector::{Data, Refused, Schema, SinkRecord, Value};
 
 use crate::json;
-use crate::settings::Plan;
+use crate::settings::Config;
 
 /// Columns of a table: names and types.
 pub(crate) type Columns = Arc<[(String, String)]>;
@@ -15,27 +16,21 @@ type Row = (Data, Option<(i64, bool)>);
 
 /// Finds the row of a record, with Debezium's version and mark of deletion. `None` if there is
 /// nothing to write.
-pub(crate) fn row(plan: &Plan, record: &SinkRecord) -> Result<Option<Row>, Refused> {
+pub(crate) fn row(config: &Config, record: &SinkRecord) -> Result<Option<Row>, Refused> {
     let value = &record.record.value;
     if value.value.is_null() {
         return Ok(None);
     }
-    let is_event = value.field("op").is_some() && value.field("source").is_some();
-    if !(plan.changes && is_event) {
+    let Some(event) = Envelope::by_fields(value).filter(|_| config.changes) else {
         return Ok(Some((value.clone(), None)));
-    }
-    let part = |name: &str| {
-        let (part, schema) = value.field(name)?;
-        Some(Data { schema: schema.cloned(), value: part.clone() })
     };
-    let (name, deleted) = match value.field("op").and_then(|(op, _)| op.as_text()) {
-        Some("d") => ("before", true),
-        Some("t" | "m") | None => return Ok(None),
-        Some(_) => ("after", false),
+    let (name, row, deleted) = match event.operation() {
+        Some(Operation::Delete) => ("before", event.before(), true),
+        Some(Operation::Truncate | Operation::Message) | None => return Ok(None),
+        Some(_) => ("after", event.after(), false),
     };
-    let row = part(name).filter(|row| !row.value.is_null());
-    let row = row.ok_or_else(|| Refused(format!("the event has no row in `{name}`")))?;
-    let version = part("source").map_or(0, |source| version(&source));
+    let row = row.ok_or_else(|| Refused(format!("the change event has no row in `{name}`")))?;
+    let version = event.source().map_or(0, |source| version(&source));
     Ok(Some((row, Some((version, deleted)))))
 }
 
@@ -81,7 +76,7 @@ fn fields(
         json::text(out, name.as_bytes());
         out.push(b':');
         json::value(out, value, schema, type_name)
-            .map_err(|reason| Refused(format!("the field {name} is {reason}")))
+            .map_err(|reason| Refused(format!("field {name} is {reason}")))
     };
     match &row.value {
         Value::Struct(values) => {
@@ -95,14 +90,20 @@ fn fields(
                 field(name.as_text().unwrap_or_default(), value, None)?;
             }
         }
-        _ => return Err(Refused("the value has no fields to write into columns".to_owned())),
+        _ => {
+            return Err(Refused(
+                "the record value has no fields to map to columns; it must be a struct".to_owned(),
+            ));
+        }
     }
     if let Some((version, deleted)) = change {
         field("_version", &Value::Int64(version), None)?;
         field("is_deleted", &Value::Int8(deleted.into()), None)?;
     }
     if count == 0 {
-        return Err(Refused("no field of the value has a column in the table".to_owned()));
+        return Err(Refused(
+            "no field of the record value matches a column of the table".to_owned(),
+        ));
     }
     out.extend_from_slice(b"}\n");
     Ok(())

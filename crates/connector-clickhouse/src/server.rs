@@ -1,24 +1,10 @@
 //! ClickHouse's HTTP interface.
 
 use bytes::Bytes;
-use connector_io::{Http, Method, Request, encode};
+use connector_io::{Error as RemoteError, Http, Method, Request, encode};
 use env::Env;
 
-use crate::settings::Plan;
-
-/// Why ClickHouse did not do something.
-#[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum Trouble {
-    /// It is away or busy.
-    #[error("{0}")]
-    Away(String),
-    /// It does not take these rows.
-    #[error("{0}")]
-    Refused(String),
-    /// Only a person can help.
-    #[error("{0}")]
-    Hopeless(String),
-}
+use crate::settings::Config;
 
 /// A connection.
 pub(crate) struct Server {
@@ -29,10 +15,10 @@ pub(crate) struct Server {
 
 /// Codes of ClickHouse for what passes: too many parts or queries, timeouts, memory, read-only
 /// tables, no Keeper, a shutdown.
-const PASSING: &[u32] =
+const TRANSIENT_CODES: &[u32] =
     &[159, 160, 164, 173, 202, 203, 209, 210, 225, 241, 242, 252, 236, 319, 425, 999];
 /// Codes for login, rights, and what does not exist.
-const HOPELESS: &[u32] = &[60, 81, 192, 193, 194, 195, 291, 497, 516];
+const FATAL_CODES: &[u32] = &[60, 81, 192, 193, 194, 195, 291, 497, 516];
 
 /// Quotes a name.
 pub(crate) fn quote(name: &str) -> String {
@@ -40,12 +26,12 @@ pub(crate) fn quote(name: &str) -> String {
 }
 
 impl Server {
-    pub(crate) fn new(env: &Env, plan: &Plan) -> Result<Self, String> {
-        let http = Http::new(env, (&plan.host, plan.port), plan.tls.as_ref(), plan.limit);
+    pub(crate) fn new(env: &Env, config: &Config) -> Result<Self, String> {
+        let http = Http::new(env, (&config.host, config.port), config.tls.as_ref(), config.timeout);
         Ok(Server {
             http: http.map_err(|error| error.to_string())?,
-            user: plan.user.clone(),
-            password: plan.password.clone(),
+            user: config.user.clone(),
+            password: config.password.clone(),
         })
     }
 
@@ -59,7 +45,7 @@ impl Server {
         statement: &str,
         parameters: &[(&str, &str)],
         body: Bytes,
-    ) -> Result<Bytes, Trouble> {
+    ) -> Result<Bytes, RemoteError> {
         let mut target = format!("/?query={}", encode(statement, b""));
         for (name, value) in parameters {
             target.push_str(&format!("&{}={}", encode(name, b""), encode(value, b"")));
@@ -69,19 +55,20 @@ impl Server {
             ("x-clickhouse-key".to_owned(), self.password.clone()),
         ];
         let request = Request { method: Method::POST, target, headers, body };
-        let answer = self.http.send(&request).await;
-        let answer = answer.map_err(|error| Trouble::Away(error.to_string()))?;
-        let code = answer.header("x-clickhouse-exception-code").and_then(|code| code.parse().ok());
-        if answer.is_success() && code.is_none() {
-            return Ok(answer.body);
+        let response = self.http.send(&request).await;
+        let response = response.map_err(|error| RemoteError::Retriable(error.to_string()))?;
+        let code =
+            response.header("x-clickhouse-exception-code").and_then(|code| code.parse().ok());
+        if response.is_success() && code.is_none() {
+            return Ok(response.body);
         }
-        let text = format!("ClickHouse says: {}", answer.summary());
-        Err(match (code, answer.status) {
-            (Some(code), _) if PASSING.contains(&code) => Trouble::Away(text),
-            (Some(code), _) if HOPELESS.contains(&code) => Trouble::Hopeless(text),
-            (Some(_), _) => Trouble::Refused(text),
-            (None, 401 | 403 | 404) => Trouble::Hopeless(text),
-            (None, _) => Trouble::Away(text),
+        let text = format!("ClickHouse error: {}", response.summary());
+        Err(match (code, response.status) {
+            (Some(code), _) if TRANSIENT_CODES.contains(&code) => RemoteError::Retriable(text),
+            (Some(code), _) if FATAL_CODES.contains(&code) => RemoteError::Fatal(text),
+            (Some(_), _) => RemoteError::Rejected(text),
+            (None, 401 | 403 | 404) => RemoteError::Fatal(text),
+            (None, _) => RemoteError::Retriable(text),
         })
     }
 
@@ -90,12 +77,14 @@ impl Server {
         &mut self,
         query: &str,
         parameters: &[(&str, &str)],
-    ) -> Result<Vec<serde_json::Value>, Trouble> {
+    ) -> Result<Vec<serde_json::Value>, RemoteError> {
         let query = format!("{query} FORMAT JSONEachRow");
-        let answer = self.run(&query, parameters, Bytes::new()).await?;
-        let lines = answer.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
+        let response = self.run(&query, parameters, Bytes::new()).await?;
+        let lines = response.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
         let rows: Result<_, _> = lines.map(serde_json::from_slice).collect();
-        rows.map_err(|error| Trouble::Hopeless(format!("ClickHouse sends no JSON: {error}")))
+        rows.map_err(|error| {
+            RemoteError::Fatal(format!("ClickHouse returned invalid JSON: {error}"))
+        })
     }
 
     /// Returns names and types of the columns that can be written; none if there is no table.
@@ -103,7 +92,7 @@ impl Server {
         &mut self,
         database: &str,
         table: &str,
-    ) -> Result<Vec<(String, String)>, Trouble> {
+    ) -> Result<Vec<(String, String)>, RemoteError> {
         let query = "SELECT name, type FROM system.columns WHERE database = {d:String} \
                      AND table = {t:String} AND default_kind NOT IN ('MATERIALIZED', 'ALIAS') \
                      ORDER BY position";

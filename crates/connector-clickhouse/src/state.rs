@@ -11,7 +11,7 @@ pub(crate) struct State {
 
 /// What to do next with the records that wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Next {
+pub(crate) enum NextStep {
     /// These records are in the table: forget those up to this offset.
     Forget(i64),
     /// Insert the records of an unfinished insert again, exactly those, so that ClickHouse finds
@@ -24,13 +24,13 @@ pub(crate) enum Next {
 }
 
 /// Decides about records that wait, given their first and last offset.
-pub(crate) fn next(state: Option<State>, first: i64, last: i64) -> Next {
-    let Some(state) = state else { return Next::Insert };
+pub(crate) fn next(state: Option<State>, first: i64, last: i64) -> NextStep {
+    let Some(state) = state else { return NextStep::Insert };
     match state {
-        State { last: before, .. } if first > before => Next::Insert,
-        State { done: true, last, .. } => Next::Forget(last),
-        State { last: before, .. } if last < before => Next::Wait,
-        unfinished => Next::Repeat(unfinished),
+        State { last: before, .. } if first > before => NextStep::Insert,
+        State { done: true, last, .. } => NextStep::Forget(last),
+        State { last: before, .. } if last < before => NextStep::Wait,
+        unfinished => NextStep::Repeat(unfinished),
     }
 }
 
@@ -41,16 +41,16 @@ mod tests {
     #[test]
     fn records_are_inserted_once() {
         let state = |done| Some(State { first: 10, last: 19, done });
-        assert_eq!(next(None, 0, 5), Next::Insert);
-        assert_eq!(next(state(true), 20, 30), Next::Insert);
-        assert_eq!(next(state(true), 10, 19), Next::Forget(19));
-        assert_eq!(next(state(true), 15, 30), Next::Forget(19));
-        assert_eq!(next(state(false), 20, 30), Next::Insert);
+        assert_eq!(next(None, 0, 5), NextStep::Insert);
+        assert_eq!(next(state(true), 20, 30), NextStep::Insert);
+        assert_eq!(next(state(true), 10, 19), NextStep::Forget(19));
+        assert_eq!(next(state(true), 15, 30), NextStep::Forget(19));
+        assert_eq!(next(state(false), 20, 30), NextStep::Insert);
         assert_eq!(
             next(state(false), 10, 30),
-            Next::Repeat(State { first: 10, last: 19, done: false })
+            NextStep::Repeat(State { first: 10, last: 19, done: false })
         );
-        assert_eq!(next(state(false), 10, 15), Next::Wait);
-        assert_eq!(next(state(true), 0, 5), Next::Forget(19));
+        assert_eq!(next(state(false), 10, 15), NextStep::Wait);
+        assert_eq!(next(state(true), 0, 5), NextStep::Forget(19));
     }
 }

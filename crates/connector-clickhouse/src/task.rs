@@ -8,15 +8,16 @@ use bytes::Bytes;
 use connector::{
     Assigned, Data, Error, Errors, Refused, Schema, SinkRecord, SinkTask, TopicPartition,
 };
+use connector_io::Error as RemoteError;
 use env::Env;
 
 use crate::row::{Columns, row, write};
-use crate::server::{Server, Trouble, quote};
-use crate::settings::Plan;
-use crate::state::{Next, State, next};
+use crate::server::{Server, quote};
+use crate::settings::Config;
+use crate::state::{NextStep, State, next};
 
 pub(crate) struct Task {
-    plan: Arc<Plan>,
+    config: Arc<Config>,
     errors: Arc<dyn Errors>,
     server: Server,
     columns: HashMap<(String, String), Columns>,
@@ -48,13 +49,13 @@ impl Partition {
 
 /// Why an insert failed.
 enum Failed {
-    Trouble(Trouble),
+    Remote(RemoteError),
     Reported(Error),
 }
 
-impl From<Trouble> for Failed {
-    fn from(trouble: Trouble) -> Self {
-        Failed::Trouble(trouble)
+impl From<RemoteError> for Failed {
+    fn from(error: RemoteError) -> Self {
+        Failed::Remote(error)
     }
 }
 
@@ -68,17 +69,17 @@ impl From<Failed> for Error {
     fn from(failed: Failed) -> Self {
         match failed {
             Failed::Reported(error) => error,
-            Failed::Trouble(Trouble::Away(reason)) => Error::Retry(reason),
-            Failed::Trouble(other) => Error::Failed(other.to_string()),
+            Failed::Remote(RemoteError::Retriable(reason)) => Error::Retry(reason),
+            Failed::Remote(other) => Error::Failed(other.to_string()),
         }
     }
 }
 
 impl Task {
-    pub(crate) fn new(env: &Env, plan: Plan, errors: Arc<dyn Errors>) -> Result<Self, Error> {
-        let server = Server::new(env, &plan).map_err(Error::Failed)?;
+    pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Result<Self, Error> {
+        let server = Server::new(env, &config).map_err(Error::Failed)?;
         Ok(Task {
-            plan: Arc::new(plan),
+            config: Arc::new(config),
             errors,
             server,
             columns: HashMap::new(),
@@ -106,19 +107,22 @@ impl Task {
             missing.cloned().collect::<Vec<_>>()
         };
         if let Some(known) = self.columns.get(table)
-            && (!self.plan.evolve || missing(known).is_empty())
+            && (!self.config.evolve || missing(known).is_empty())
         {
             return Ok(Arc::clone(known));
         }
         let (database, name) = table;
         let mut columns = self.server.columns(database, name).await?;
         if columns.is_empty() {
-            let text = format!("there is no table {database}.{name}: create it, or map the topic");
-            return Err(Trouble::Hopeless(text).into());
+            let text = format!(
+                "table {database}.{name} does not exist; create it, or map the topic with \
+                 topic2TableMap"
+            );
+            return Err(RemoteError::Fatal(text).into());
         }
-        if self.plan.evolve {
+        if self.config.evolve {
             for field in missing(&columns) {
-                let type_name = type_for(&field.schema).map_err(Trouble::Refused)?;
+                let type_name = type_for(&field.schema).map_err(RemoteError::Rejected)?;
                 let statement = format!(
                     "ALTER TABLE {}.{} ADD COLUMN IF NOT EXISTS {} {type_name}",
                     quote(database),
@@ -140,10 +144,10 @@ impl Task {
         type Rows<'a> = (Vec<&'a SinkRecord>, Vec<Vec<u8>>);
         let mut tables: BTreeMap<(String, String), Rows<'_>> = BTreeMap::new();
         for record in records {
-            let written = match row(&self.plan, record) {
+            let written = match row(&self.config, record) {
                 Ok(None) => continue,
                 Ok(Some((row, change))) => {
-                    let table = self.plan.table(&record.record.topic);
+                    let table = self.config.table(&record.record.topic);
                     let columns = self.columns(&table, &row).await?;
                     let mut line = Vec::new();
                     write(&mut line, &row, change, &columns).map(|()| (table, line))
@@ -183,10 +187,10 @@ impl Task {
             });
             match self.insert_body(table, body, token.as_deref()).await {
                 Ok(()) => {}
-                Err(Trouble::Refused(reason)) if to - from == 1 => {
+                Err(RemoteError::Rejected(reason)) if to - from == 1 => {
                     self.report(records[from], Refused(reason)).await?;
                 }
-                Err(Trouble::Refused(_)) => {
+                Err(RemoteError::Rejected(_)) => {
                     let middle = from + (to - from) / 2;
                     waiting.extend([(middle, to), (from, middle)]);
                 }
@@ -201,10 +205,10 @@ impl Task {
         (database, table): &(String, String),
         body: Bytes,
         token: Option<&str>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), RemoteError> {
         let statement =
             format!("INSERT INTO {}.{} FORMAT JSONEachRow", quote(database), quote(table));
-        let plan = Arc::clone(&self.plan);
+        let config = Arc::clone(&self.config);
         let mut parameters = vec![("date_time_input_format", "best_effort")];
         if let Some(token) = token {
             // One block, whatever its size, so that it is there as a whole or not at all.
@@ -215,37 +219,37 @@ impl Task {
             ]);
         }
         parameters
-            .extend(plan.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+            .extend(config.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         self.server.run(&statement, &parameters, body).await.map(drop)
     }
 
     /// Creates the table of states if it is not there.
-    async fn prepare_states(&mut self) -> Result<(), Trouble> {
+    async fn prepare_states(&mut self) -> Result<(), RemoteError> {
         if self.has_states {
             return Ok(());
         }
-        let cluster = match self.plan.keeper_cluster.as_str() {
+        let cluster = match self.config.keeper_cluster.as_str() {
             "" => String::new(),
             cluster => format!(" ON CLUSTER {}", quote(cluster)),
         };
-        let path = self.plan.keeper_path.replace('\\', "\\\\").replace('\'', "\\'");
+        let path = self.config.keeper_path.replace('\\', "\\\\").replace('\'', "\\'");
         let statement = format!(
             "CREATE TABLE IF NOT EXISTS {}.{}{cluster} (`key` String, minOffset BIGINT, maxOffset \
              BIGINT, state String) ENGINE = KeeperMap('{path}') PRIMARY KEY `key`",
-            quote(&self.plan.database),
-            quote(&self.plan.keeper_table)
+            quote(&self.config.database),
+            quote(&self.config.keeper_table)
         );
         self.server.run(&statement, &[], Bytes::new()).await?;
         self.has_states = true;
         Ok(())
     }
 
-    async fn read_state(&mut self, place: &TopicPartition) -> Result<Option<State>, Trouble> {
+    async fn read_state(&mut self, place: &TopicPartition) -> Result<Option<State>, RemoteError> {
         let query = format!(
             "SELECT toString(minOffset) AS first, toString(maxOffset) AS last, state FROM {}.{} \
              WHERE `key` = {{k:String}}",
-            quote(&self.plan.database),
-            quote(&self.plan.keeper_table)
+            quote(&self.config.database),
+            quote(&self.config.keeper_table)
         );
         let rows = self.server.rows(&query, &[("param_k", &key(place))]).await?;
         let Some(row) = rows.first() else { return Ok(None) };
@@ -255,11 +259,15 @@ impl Task {
         Ok(state.map(|(first, last)| State { first, last, done }))
     }
 
-    async fn write_state(&mut self, place: &TopicPartition, state: State) -> Result<(), Trouble> {
+    async fn write_state(
+        &mut self,
+        place: &TopicPartition,
+        state: State,
+    ) -> Result<(), RemoteError> {
         let statement = format!(
             "INSERT INTO {}.{} FORMAT JSONEachRow",
-            quote(&self.plan.database),
-            quote(&self.plan.keeper_table)
+            quote(&self.config.database),
+            quote(&self.config.keeper_table)
         );
         let row = serde_json::json!({
             "key": key(place),
@@ -283,13 +291,13 @@ impl Task {
                 return Ok(());
             };
             let range = match next(partition.state, first, last) {
-                Next::Wait => return Ok(()),
-                Next::Forget(last) => {
+                NextStep::Wait => return Ok(()),
+                NextStep::Forget(last) => {
                     partition.waiting.retain(|record| record.offset > last);
                     continue;
                 }
-                Next::Repeat(state) => state,
-                Next::Insert => State { first, last, done: false },
+                NextStep::Repeat(state) => state,
+                NextStep::Insert => State { first, last, done: false },
             };
             // They stay until the insert is known to be done.
             let count = partition.waiting.iter().take_while(|r| r.offset <= range.last).count();
@@ -366,7 +374,9 @@ fn type_for(schema: &Schema) -> Result<String, String> {
         (Kind::Map(key, value), _) => {
             return Ok(format!("Map({}, {})", type_for(key)?, type_for(value)?));
         }
-        (Kind::Struct(_), _) => return Err("a struct, for which no column is added".to_owned()),
+        (Kind::Struct(_), _) => {
+            return Err("a struct, for which no column can be added automatically".to_owned());
+        }
     };
     Ok(optional(schema, name))
 }
@@ -378,10 +388,10 @@ fn optional(schema: &Schema, name: &str) -> String {
 #[async_trait]
 impl SinkTask for Task {
     async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {
-        if !self.plan.exactly_once {
+        if !self.config.exactly_once {
             return Ok(());
         }
-        let failed = |trouble: Trouble| Error::from(Failed::Trouble(trouble));
+        let failed = |error: RemoteError| Error::from(Failed::Remote(error));
         self.prepare_states().await.map_err(failed)?;
         for (place, offset) in partitions {
             let state = self.read_state(place).await.map_err(failed)?;
@@ -394,7 +404,7 @@ impl SinkTask for Task {
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
-        let done = match self.plan.exactly_once {
+        let done = match self.config.exactly_once {
             true => self.put_once(records).await,
             false => self.insert(&records.iter().collect::<Vec<_>>(), None).await,
         };

@@ -16,12 +16,13 @@ use crate::source::ProgramSource;
 use crate::supervised::beginning;
 
 /// How long a program may take to describe itself.
-const DESCRIBE_MAX: Duration = Duration::from_secs(5);
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long an answer of a sink may take.
-pub(crate) const ANSWER: Setting = Setting::int(
+pub(crate) const RESPONSE_TIMEOUT: Setting = Setting::int(
     "program.answer.timeout.ms",
-    "How long the program may take for an answer before it is started anew.",
+    "How long to wait for a response from the external connector before restarting it, in \
+     milliseconds.",
 )
 .default("60000")
 .between(1, 86_400_000);
@@ -98,8 +99,8 @@ impl DescribedSetting {
             "password" => Setting::password,
             other => {
                 return Err(format!(
-                    "its setting {} has the type {other:?}; there are string, boolean, int, long, \
-                     double, list and password",
+                    "its setting {} has the unknown type {other:?}; valid types are string, \
+                     boolean, int, long, double, list and password",
                     self.name
                 ));
             }
@@ -118,16 +119,19 @@ impl DescribedSetting {
 async fn described(env: &Env, path: &Path) -> Result<Described, String> {
     let mut process = Process::start(env, path).map_err(|error| error.to_string())?;
     process.tell(&json!({"do": "describe"}));
-    let answer = async {
-        match process.lines().await.map_err(|reason| format!("it {reason}"))? {
-            None => Err(format!("it {}", process.end().await.reason)),
+    let response = async {
+        match process.lines().await.map_err(|reason| format!("the process {reason}"))? {
+            None => Err(format!("the process {}", process.end().await.reason)),
             Some(line) => serde_json::from_slice(&line).map_err(|error| {
-                format!("it does not describe itself: {error}: {}", beginning(&line))
+                format!(
+                    "the process did not print a valid description: {error}: {}",
+                    beginning(&line)
+                )
             }),
         }
     };
-    let late = |_| format!("it has said nothing for {} s", DESCRIBE_MAX.as_secs());
-    tokio::time::timeout(DESCRIBE_MAX, answer).await.map_err(late)?
+    let late = |_| format!("the process printed nothing within {} s", DESCRIBE_TIMEOUT.as_secs());
+    tokio::time::timeout(DESCRIBE_TIMEOUT, response).await.map_err(late)?
 }
 
 impl Program {
@@ -137,7 +141,7 @@ impl Program {
         let settings = described.settings.into_iter().map(DescribedSetting::setting);
         let mut settings = settings.collect::<Result<Vec<_>, _>>()?;
         if described.r#type == Role::Sink {
-            settings.push(ANSWER);
+            settings.push(RESPONSE_TIMEOUT);
         }
         let example = described.example.into_iter().map(|(name, value)| (kept(name), kept(value)));
         let example: Box<[(&'static str, &'static str)]> = example.collect();
@@ -206,7 +210,7 @@ impl Program {
             Err(error) => report.bad("program", format!("{}: {error}", self.path.display())),
         }
         match self.values(settings) {
-            Ok(_) => report.good("settings", "all that the program needs"),
+            Ok(_) => report.good("settings", "all required settings are present"),
             Err(error) => report.bad("settings", error.to_string()),
         }
         report

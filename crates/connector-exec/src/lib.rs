@@ -6,12 +6,12 @@
 //! with `write` and answers each.
 
 mod description;
-mod json;
 mod process;
 mod sink;
 mod source;
 mod supervised;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -54,17 +54,28 @@ impl Programs {
         let asked: Vec<_> =
             asked.into_iter().map(|asked| env.spawn("describe a program", asked)).collect();
         let mut programs: Vec<Arc<Program>> = Vec::new();
-        for answer in asked {
-            let Ok((described, path)) = answer.await else { continue };
+        for response in asked {
+            let Ok((described, path)) = response.await else { continue };
             match described {
                 Ok(program) if programs.iter().any(|other| other.class() == program.class()) => {
-                    tracing::error!("{} has the name of another connector", path.display());
+                    tracing::error!(
+                        "ignoring {}: another external connector has the same name",
+                        path.display()
+                    );
                 }
                 Ok(program) => programs.push(program.into()),
-                Err(error) => tracing::error!("{} is no connector: {error}", path.display()),
+                Err(error) => tracing::error!(
+                    "ignoring {}, which is not a valid external connector: {error}",
+                    path.display()
+                ),
             }
         }
         Programs(programs)
+    }
+
+    /// Finds the programs in the directories that the worker's [`PATH`] setting lists.
+    pub async fn for_worker(env: &Env, settings: &BTreeMap<String, String>) -> Self {
+        Self::find(env, settings.get(PATH).map(String::as_str)).await
     }
 
     /// All of them as connectors.

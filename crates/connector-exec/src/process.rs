@@ -13,13 +13,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 /// A longer line ends the program.
 pub(crate) const LINE_BYTES_MAX: usize = 8 << 20;
 /// Bytes for which there is room when the program is read.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 /// How much of what a program says on its stream for errors is kept: the end.
-const WORDS_BYTES_MAX: usize = 2_000;
+const STDERR_BYTES_MAX: usize = 2_000;
 /// How long a program may take to end after its output has.
-const END_MAX: Duration = Duration::from_secs(2);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long its last words are waited for: what it has started may hold that stream open.
-const WORDS_MAX: Duration = Duration::from_millis(100);
+const STDERR_TIMEOUT: Duration = Duration::from_millis(100);
 /// What a program gets of this process's environment, where secrets may be.
 const VARIABLES: [&str; 7] = ["PATH", "HOME", "LANG", "LC_ALL", "TMPDIR", "TZ", "SSL_CERT_FILE"];
 
@@ -87,7 +87,7 @@ impl Process {
             }
             self.searched = self.incoming.len();
             if self.searched > LINE_BYTES_MAX {
-                return Err(format!("wrote a line of more than {LINE_BYTES_MAX} bytes"));
+                return Err(format!("wrote a line longer than {LINE_BYTES_MAX} bytes"));
             }
             if !self.exchange().await.unwrap_or(false) {
                 return Ok(None);
@@ -99,7 +99,7 @@ impl Process {
     /// is random, so that a flood on one stream holds up no other.
     async fn exchange(&mut self) -> io::Result<bool> {
         let env::Program { input, output, errors, .. } = &mut self.program;
-        self.incoming.reserve(PIECE_BYTES);
+        self.incoming.reserve(CHUNK_BYTES);
         tokio::select! {
             read = output.read_buf(&mut self.incoming) => return read.map(|count| count > 0),
             count = write(input, &self.outgoing), if !self.outgoing.is_empty() => {
@@ -107,7 +107,7 @@ impl Process {
             }
             read = errors.read_buf(&mut self.words), if self.has_errors => {
                 self.has_errors = read.is_ok_and(|count| count > 0);
-                let extra = self.words.len().saturating_sub(WORDS_BYTES_MAX);
+                let extra = self.words.len().saturating_sub(STDERR_BYTES_MAX);
                 self.words.drain(..extra);
             }
         }
@@ -122,17 +122,17 @@ impl Process {
                 self.has_errors = read.is_ok_and(|count| count > 0);
             }
         };
-        _ = tokio::time::timeout(WORDS_MAX, words).await;
-        let status = self.program.wait(END_MAX).await;
+        _ = tokio::time::timeout(STDERR_TIMEOUT, words).await;
+        let status = self.program.wait(EXIT_TIMEOUT).await;
         let how = match &status {
             Ok(status) => format!("ended with {status}"),
             Err(error) => error.to_string(),
         };
-        let from = self.words.len().saturating_sub(WORDS_BYTES_MAX);
+        let from = self.words.len().saturating_sub(STDERR_BYTES_MAX);
         let words = String::from_utf8_lossy(&self.words[from..]);
         let reason = match words.trim() {
             "" => how,
-            words => format!("{how}; it said: {words}"),
+            words => format!("{how}; stderr: {words}"),
         };
         End { is_good: status.is_ok_and(|status| status.success()), reason }
     }
@@ -142,11 +142,11 @@ impl Process {
     pub(crate) async fn stop(mut self, listens: bool) {
         match &mut self.program.input {
             Some(input) if listens => {
-                _ = tokio::time::timeout(END_MAX, input.write_all(&self.outgoing)).await;
+                _ = tokio::time::timeout(EXIT_TIMEOUT, input.write_all(&self.outgoing)).await;
             }
             _ => self.program.terminate(),
         }
-        _ = self.program.wait(END_MAX).await;
+        _ = self.program.wait(EXIT_TIMEOUT).await;
     }
 }
 

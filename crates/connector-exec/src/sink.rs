@@ -10,11 +10,11 @@ use connector::{
     Connector, Description, Error, Errors, Refused, Report, Setting, Settings, Sink, SinkRecord,
     SinkTask, TopicPartition,
 };
+use convert::JsonCodec;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::description::{ANSWER, Program};
-use crate::json::Json;
+use crate::description::{Program, RESPONSE_TIMEOUT};
 use crate::supervised::{Supervised, beginning};
 
 /// How much a program may keep back before it has to make it safe.
@@ -47,8 +47,8 @@ impl Sink for ProgramSink {
     ) -> Result<Box<dyn SinkTask>, Error> {
         Ok(Box::new(Task {
             supervised: Supervised::new(&self.0, &settings)?,
-            json: Json::new(self.0.has_schemas)?,
-            answer_max: Duration::from_millis(settings.integer(&ANSWER)?.unsigned_abs()),
+            json: JsonCodec::new(self.0.has_schemas),
+            answer_max: Duration::from_millis(settings.integer(&RESPONSE_TIMEOUT)?.unsigned_abs()),
             errors,
             kept: Vec::new(),
             kept_bytes: 0,
@@ -58,7 +58,7 @@ impl Sink for ProgramSink {
 
 struct Task {
     supervised: Supervised,
-    json: Json,
+    json: JsonCodec,
     answer_max: Duration,
     errors: Arc<dyn Errors>,
     /// Records that the program has and has not made safe. The next one gets them if it ends.
@@ -68,7 +68,7 @@ struct Task {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Answer {
+struct Response {
     /// Whether all records so far are safe.
     safe: bool,
     #[serde(default)]
@@ -85,27 +85,27 @@ struct RefusedRecord {
 
 impl Task {
     /// Tells the program a line, and waits for its answer.
-    async fn ask(&mut self, line: &[u8]) -> Result<Answer, Error> {
+    async fn ask(&mut self, line: &[u8]) -> Result<Response, Error> {
         let process = self.supervised.running(|| json!({}))?;
         process.tell_line(line);
         let said = match tokio::time::timeout(self.answer_max, process.lines()).await {
             Ok(said) => said.map_err(|reason| self.supervised.fault(&reason))?,
             Err(_) => {
-                let text = format!("has not answered for {} ms", self.answer_max.as_millis());
-                return Err(self.supervised.trouble(&text));
+                let text = format!("did not respond within {} ms", self.answer_max.as_millis());
+                return Err(self.supervised.error(&text));
             }
         };
         let Some(said) = said else {
             let error = self.supervised.ended().await;
-            return Err(error.unwrap_or_else(|| self.supervised.trouble("ended without an answer")));
+            return Err(error.unwrap_or_else(|| self.supervised.error("exited without a response")));
         };
         match serde_json::from_slice(&said) {
-            Ok(answer) => {
+            Ok(response) => {
                 self.supervised.works();
-                Ok(answer)
+                Ok(response)
             }
             Err(error) => {
-                let text = format!("gave no answer: {error}: {}", beginning(&said));
+                let text = format!("sent an invalid response: {error}: {}", beginning(&said));
                 Err(self.supervised.fault(&text))
             }
         }
@@ -130,7 +130,7 @@ impl Task {
         // The comma after the last record.
         line.pop();
         line.extend_from_slice(b"]}");
-        let Answer { safe, refused } = self.ask(&line).await?;
+        let Response { safe, refused } = self.ask(&line).await?;
         report(&*self.errors, &told, refused).await?;
         match safe {
             true => self.forget(),
@@ -166,13 +166,11 @@ impl Task {
         if self.kept.is_empty() {
             return Ok(());
         }
-        let Answer { safe, refused } = self.ask(FLUSH).await?;
+        let Response { safe, refused } = self.ask(FLUSH).await?;
         let kept: Vec<&SinkRecord> = self.kept.iter().collect();
         report(&*self.errors, &kept, refused).await?;
         if !safe {
-            return Err(self
-                .supervised
-                .trouble("has not made its records safe when it was told to"));
+            return Err(self.supervised.error("did not confirm the flush of its records"));
         }
         self.forget();
         Ok(())
@@ -187,14 +185,22 @@ async fn report(
 ) -> Result<(), Error> {
     for RefusedRecord { record, reason } in refused {
         let count = told.len();
-        let missing = || Error::Failed(format!("the program refuses record {record} of {count}"));
+        let missing = || {
+            Error::Failed(format!(
+                "the external connector rejected record {record}, but the batch has only {count}"
+            ))
+        };
         errors.report(told.get(record).ok_or_else(missing)?, Refused(reason)).await?;
     }
     Ok(())
 }
 
 /// Adds a record and a comma to a line.
-fn record_as_json(json: &mut Json, line: &mut Vec<u8>, record: &SinkRecord) -> Result<(), String> {
+fn record_as_json(
+    json: &mut JsonCodec,
+    line: &mut Vec<u8>,
+    record: &SinkRecord,
+) -> Result<(), String> {
     let SinkRecord { record, origin, offset, .. } = record;
     let (topic, timestamp) = (Value::from(&*record.topic), Value::from(record.timestamp));
     let partition = origin.partition;
@@ -204,14 +210,14 @@ fn record_as_json(json: &mut Json, line: &mut Vec<u8>, record: &SinkRecord) -> R
         "{{\"topic\":{topic},\"partition\":{partition},\"offset\":{offset},\
          \"timestamp\":{timestamp},\"key\":"
     );
-    json.write(line, &record.key)?;
+    line.extend_from_slice(&json.write(&record.key)?);
     line.extend_from_slice(b",\"value\":");
-    json.write(line, &record.value)?;
+    line.extend_from_slice(&json.write(&record.value)?);
     line.extend_from_slice(b",\"headers\":[");
     for (at, header) in record.headers.iter().enumerate() {
         let comma = if at == 0 { "" } else { "," };
         _ = write!(line, "{comma}[{},", Value::from(&*header.name));
-        json.write(line, &header.data)?;
+        line.extend_from_slice(&json.write(&header.data)?);
         line.push(b']');
     }
     line.extend_from_slice(b"]},");

@@ -8,13 +8,13 @@ use connector::{
     Connector, Data, Description, Error, Header, JsonObject, Record, Report, Setting, SettingError,
     Settings, Source, SourceOffsets, SourceRecord, SourceTask,
 };
+use convert::JsonCodec;
 use env::Instant;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 
 use crate::description::Program;
-use crate::json::Json;
 use crate::supervised::{Supervised, beginning};
 
 /// A program that wants to hear which offsets are safe may lag by so many bytes.
@@ -54,7 +54,7 @@ impl Source for ProgramSource {
             .map(|(partition, offset)| (Arc::new(partition.clone()), Arc::new(offset.clone())));
         Ok(Box::new(Task {
             supervised: Supervised::new(&self.0, &settings)?,
-            json: Json::new(self.0.has_schemas)?,
+            json: JsonCodec::new(self.0.has_schemas),
             program: Arc::clone(&self.0),
             offsets: known.collect(),
             topic: "".into(),
@@ -66,7 +66,7 @@ impl Source for ProgramSource {
 struct Task {
     program: Arc<Program>,
     supervised: Supervised,
-    json: Json,
+    json: JsonCodec,
     /// Where the program goes on if it is started again, by source partition.
     offsets: Vec<(Arc<JsonObject>, Arc<JsonObject>)>,
     /// The last record's topic, which most often is the next one's, too.
@@ -102,7 +102,7 @@ impl Task {
                 Ok(record) => records.push(record),
                 Err(error) => {
                     let line = beginning(line);
-                    let text = format!("wrote a line that is no record: {error}: {line}");
+                    let text = format!("wrote a line that is not a valid record: {error}: {line}");
                     return Err(self.supervised.fault(&text));
                 }
             }
@@ -113,8 +113,9 @@ impl Task {
     fn record(&mut self, lines: &Bytes, line: &[u8]) -> Result<SourceRecord, String> {
         let Line { topic, key, value, headers, timestamp, partition, offset } =
             serde_json::from_slice(line).map_err(|error| error.to_string())?;
-        let mut read = |json: Option<&RawValue>| {
-            json.map_or(Ok(Data::NULL), |json| self.json.read(lines, json.get()))
+        let mut read = |json: Option<&RawValue>| match json.map(RawValue::get) {
+            None | Some("null") => Ok(Data::NULL),
+            Some(json) => self.json.read(&lines.slice_ref(json.as_bytes())),
         };
         let (key, value) = (read(key)?, read(value)?);
         let headers = headers
@@ -193,7 +194,9 @@ impl SourceTask for Task {
         let process = self.supervised.running(|| json!({}))?;
         process.tell(&message);
         if process.unread() > UNREAD_BYTES_MAX {
-            return Err(self.supervised.fault("does not read which offsets are safe"));
+            return Err(self
+                .supervised
+                .fault("does not read the committed offsets from its stdin"));
         }
         Ok(())
     }

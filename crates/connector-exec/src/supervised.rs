@@ -10,7 +10,7 @@ use crate::process::{End, Process};
 
 /// So many times in a row a program may end without having done anything. With the pauses of the
 /// runtime these are about three minutes, in which a server that it needs may come back.
-const FRUITLESS_STARTS_MAX: u32 = 10;
+const FAILED_STARTS_MAX: u32 = 10;
 
 pub(crate) struct Supervised {
     program: Arc<Program>,
@@ -69,16 +69,16 @@ impl Supervised {
         let End { is_good, reason } = self.process.take()?.end().await;
         match is_good {
             true => None,
-            false => Some(self.trouble(&reason)),
+            false => Some(self.error(&reason)),
         }
     }
 
     /// Kills the program, which does not do what it should, and tells what comes next.
-    pub(crate) fn trouble(&mut self, reason: &str) -> Error {
+    pub(crate) fn error(&mut self, reason: &str) -> Error {
         self.process = None;
         let reason = self.tell(reason);
         match self.fruitless {
-            FRUITLESS_STARTS_MAX.. => Error::Failed(reason),
+            FAILED_STARTS_MAX.. => Error::Failed(reason),
             _ => Error::Retry(reason),
         }
     }

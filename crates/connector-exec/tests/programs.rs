@@ -150,10 +150,13 @@ fn a_program_that_misbehaves_is_named_with_what_it_said() {
     for (does, expected) in [
         (
             "echo no such table >&2; exit 3",
-            "bad.sh ended with exit status: 3; it said: no such table",
+            "bad.sh ended with exit status: 3; stderr: no such table",
         ),
-        ("echo hello; sleep 4321", "bad.sh wrote a line that is no record: expected value"),
-        ("yes | tr -d '\\n'", "bad.sh wrote a line of more than"),
+        (
+            "echo hello; sleep 4321",
+            "bad.sh wrote a line that is not a valid record: expected value",
+        ),
+        ("yes | tr -d '\\n'", "bad.sh wrote a line longer than"),
         ("echo \"$line\" >&2; kill -9 $$", "bad.sh ended with signal: 9 (SIGKILL)"),
     ] {
         let error = first_poll(does).expect_err("it is no good").to_string();
@@ -216,11 +219,11 @@ fn a_source_that_only_ends_fails_at_last() {
 }
 
 /// A sink that answers the lines that it gets with these, and writes down what it got.
-fn sink_that(answers: &[&str]) -> String {
+fn sink_that(responses: &[&str]) -> String {
     let mut text = format!("{BEGIN}'{{\"type\": \"sink\", \"title\": \"x\"}}'; exit;; esac\n");
-    for answer in answers {
+    for response in responses {
         text.push_str("read line; echo \"$line\" >> \"${0%/*}/.log\"\n");
-        text.push_str(answer);
+        text.push_str(response);
         text.push('\n');
     }
     text
@@ -229,11 +232,11 @@ fn sink_that(answers: &[&str]) -> String {
 #[test]
 fn what_a_sink_kept_back_is_given_to_the_next_one() {
     let (_alone, env, folder) = begin();
-    let answers = ["echo '{\"safe\": false}'", "echo '{\"safe\": true}'"];
+    let responses = ["echo '{\"safe\": false}'", "echo '{\"safe\": true}'"];
     // The first one dies with a record, and so does the second one: the third makes it safe.
-    let text = sink_that(&answers)
+    let text = sink_that(&responses)
         .replace("read line; echo", "[ -e \"${0%/*}/.log\" ] || dies=1; read line; echo");
-    let text = text.replace(answers[0], &format!("{}; [ -z \"$dies\" ] || exit 1", answers[0]));
+    let text = text.replace(responses[0], &format!("{}; [ -z \"$dies\" ] || exit 1", responses[0]));
     program(folder.path(), "keeps.sh", &text);
     let sink = sink(&env, folder.path());
     env.block_on(async {
@@ -262,7 +265,7 @@ fn a_sink_that_hangs_is_started_anew() {
         let mut task = sink.start(given, Arc::new(Letters::default())).await.expect("it starts");
         task.put(&[record(7, Data::NULL)]).await.expect_err("it hangs")
     });
-    assert_eq!(error.to_string(), "hangs.sh has not answered for 100 ms");
+    assert_eq!(error.to_string(), "hangs.sh did not respond within 100 ms");
 }
 
 #[test]

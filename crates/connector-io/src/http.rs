@@ -28,7 +28,7 @@ pub struct Http {
 
 impl Http {
     /// Talks to `host:port`, with TLS if there are settings for it. No answer may take longer than
-    /// `limit`.
+    /// `timeout`.
     ///
     /// # Errors
     /// The settings of TLS cannot be used; the text names the one.
@@ -36,10 +36,10 @@ impl Http {
         env: &Env,
         (host, port): (&str, u16),
         tls: Option<&tls::Settings>,
-        limit: Duration,
+        timeout: Duration,
     ) -> Result<Self, TlsError> {
         let tls = tls.map(|settings| Connector::checked(env.files(), settings.clone()));
-        let client = Client::new(env.clone(), host, port, tls.transpose()?, limit);
+        let client = Client::new(env.clone(), host, port, tls.transpose()?, timeout);
         Ok(Http { client, host: host.to_owned() })
     }
 
@@ -59,14 +59,14 @@ impl Http {
     pub async fn send(&mut self, request: &Request) -> Result<Reply, Unreachable> {
         let wrong = |what: String| Unreachable::Broken {
             host: self.host.clone(),
-            reason: format!("{what} cannot be sent"),
+            reason: format!("{what} is not valid in HTTP"),
         };
         let mut headers = HeaderMap::with_capacity(request.headers.len());
         for (name, value) in &request.headers {
             let value = HeaderValue::from_str(value);
-            let value = value.map_err(|_| wrong(format!("the header {name}")))?;
+            let value = value.map_err(|_| wrong(format!("the value of header {name}")))?;
             let name = HeaderName::from_bytes(name.as_bytes());
-            headers.insert(name.map_err(|_| wrong("a header's name".to_owned()))?, value);
+            headers.insert(name.map_err(|_| wrong("a header name".to_owned()))?, value);
         }
         let Request { method, target, body, .. } = request.clone();
         self.client.send(&Question { method, target, headers, body }).await

@@ -1,11 +1,20 @@
-//! Connections from connectors to the systems of others: addresses, TLS, HTTP requests.
+//! What connectors share to reach external systems: URLs, TLS, HTTP, authentication, errors and
+//! retries.
 
+mod auth;
+mod endpoint;
+mod error;
 mod http;
+mod retries;
 mod stream;
 mod trust;
 mod url;
 
+pub use auth::{Auth, Authenticator, token_target};
+pub use endpoint::Endpoint;
+pub use error::Error;
 pub use http::{Http, Request};
+pub use retries::{Retries, RetryPolicy};
 pub use stream::{Stream, connect};
 pub use tls::Settings as TlsSettings;
 pub use trust::{TRUSTSTORE, TRUSTSTORE_PASSWORD, Trust, tls_settings};

@@ -35,14 +35,14 @@ pub struct Plain {
 /// Connects to the first address of a host that accepts.
 ///
 /// # Errors
-/// The name is unknown, or nothing accepts within `limit`.
+/// The name is unknown, or nothing accepts within `timeout`.
 pub async fn connect(
     env: &Env,
     host: &str,
     port: u16,
-    limit: Duration,
+    timeout: Duration,
 ) -> Result<Stream, Unreachable> {
-    let (reader, writer) = web::client::reach(env, host, port, limit).await?.split();
+    let (reader, writer) = web::client::reach(env, host, port, timeout).await?.split();
     Ok(Stream::Plain(Plain { reader, writer, input: BytesMut::new() }))
 }
 
@@ -55,15 +55,15 @@ impl Stream {
         self,
         trust: &Trust,
         host: &str,
-        limit: Duration,
+        timeout: Duration,
     ) -> Result<Self, Unreachable> {
         let failed = |reason: String| Unreachable::Tls { host: host.to_owned(), reason };
         let Stream::Plain(plain) = self else { return Ok(self) };
         let bare = host.trim_start_matches('[').trim_end_matches(']').to_owned();
         let name = ServerName::try_from(bare).map_err(|error| failed(error.to_string()))?;
         let connector = TlsConnector::from(std::sync::Arc::clone(&trust.0));
-        let secured = tokio::time::timeout(limit, connector.connect(name, plain)).await;
-        let late = || failed(format!("no answer within {} s", limit.as_secs()));
+        let secured = tokio::time::timeout(timeout, connector.connect(name, plain)).await;
+        let late = || failed(format!("no response within {} s", timeout.as_secs()));
         let secured = secured.map_err(|_| late())?.map_err(|error| failed(error.to_string()))?;
         Ok(Stream::Secure(Box::new(secured)))
     }

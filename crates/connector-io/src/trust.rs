@@ -13,13 +13,12 @@ use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 /// The settings of connectors that say whom to trust. All others of `ssl.*` work as well.
 pub const TRUSTSTORE: Setting = Setting::string(
     "ssl.truststore.location",
-    "A file with the certificates that are trusted, PEM, PKCS#12 or JKS; without it, those that \
-     this machine trusts.",
+    "Truststore file (PEM, PKCS#12 or JKS). Defaults to the system's CA certificates.",
 )
 .or_nothing()
 .group("Connection");
 pub const TRUSTSTORE_PASSWORD: Setting =
-    Setting::password("ssl.truststore.password", "The password of that file, if it has one.")
+    Setting::password("ssl.truststore.password", "Password of the store, if it has one.")
         .or_nothing()
         .group("Connection");
 
@@ -53,16 +52,16 @@ impl Trust {
         let builder = builder
             .with_safe_default_protocol_versions()
             .unwrap_or_else(|_| unreachable!("the provider supports the default TLS versions"));
-        let verifier = Arc::new(Anyone(provider));
+        let verifier = Arc::new(AcceptAnyCertificate(provider));
         let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
         Self(Arc::new(builder.with_no_client_auth()))
     }
 }
 
 #[derive(Debug)]
-struct Anyone(Arc<CryptoProvider>);
+struct AcceptAnyCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for Anyone {
+impl ServerCertVerifier for AcceptAnyCertificate {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

@@ -28,11 +28,14 @@ impl std::fmt::Debug for Url {
 pub enum UrlError {
     #[error("has no scheme, such as http://")]
     Scheme,
-    #[error("names no host")]
+    #[error("has no host")]
     Host,
-    #[error("has a port that is no number from 1 to 65535")]
+    #[error("has an invalid port; use a number from 1 to 65535")]
     Port,
-    #[error("has a % that two hexadecimal digits do not follow, or that makes no UTF-8")]
+    #[error(
+        "has invalid percent-encoding: % must be followed by two hexadecimal digits, and the \
+         result must be UTF-8"
+    )]
     Encoding,
 }
 

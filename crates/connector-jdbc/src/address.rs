@@ -84,7 +84,7 @@ impl Address {
             let path = rest.strip_prefix("file:").unwrap_or(rest);
             let path = path.split('?').next().unwrap_or_default();
             return match path {
-                "" | ":memory:" => Err(wrong("names no file".to_owned())),
+                "" | ":memory:" => Err(wrong("has no file path".to_owned())),
                 path => Ok(Address::Sqlite(path.to_owned())),
             };
         }
@@ -92,8 +92,8 @@ impl Address {
             "postgresql" | "postgres" => 5432,
             "mysql" | "mariadb" => 3306,
             _ => {
-                let reason = "is for a database that this connector does not write to; it knows \
-                              jdbc:postgresql:, jdbc:mysql:, jdbc:mariadb: and jdbc:sqlite:";
+                let reason = "is for an unsupported database; use jdbc:postgresql:, jdbc:mysql:, \
+                              jdbc:mariadb: or jdbc:sqlite:";
                 return Err(wrong(reason.to_owned()));
             }
         };
@@ -134,7 +134,7 @@ fn hosts(url: &Url, port: u16) -> Result<Vec<(String, u16)>, String> {
     }
     let each = url.host.split(',').map(|host| match host.rsplit_once(':') {
         Some((name, digits)) if !name.contains(':') => {
-            let port = digits.parse().map_err(|_| format!("has a wrong port for {name}"))?;
+            let port = digits.parse().map_err(|_| format!("has an invalid port for {name}"))?;
             Ok((name.to_owned(), port))
         }
         _ => Ok((host.to_owned(), port)),
@@ -152,7 +152,7 @@ fn postgres_tls(url: &Url) -> Result<Tls, String> {
         "require" => Ok(Tls::Require),
         "verify-ca" => Ok(Tls::Authority(root)),
         "verify-full" => Ok(Tls::Full(root)),
-        other => Err(format!("has sslmode={other}, which PostgreSQL does not know")),
+        other => Err(format!("has sslmode={other}, which is not a valid PostgreSQL mode")),
     }
 }
 
@@ -173,7 +173,7 @@ fn mysql_tls(url: &Url) -> Result<Tls, String> {
         "REQUIRED" | "TRUST" => Ok(Tls::Require),
         "VERIFY_CA" => Ok(Tls::Authority(root)),
         "VERIFY_IDENTITY" | "VERIFY_FULL" => Ok(Tls::Full(root)),
-        other => Err(format!("has sslMode={other}, which MySQL does not know")),
+        other => Err(format!("has sslMode={other}, which is not a valid MySQL mode")),
     }
 }
 

@@ -3,14 +3,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use connector::debezium::{Envelope, Operation};
 use connector::{Data, Field, Kind, Refused, Schema, SinkRecord, Value};
 
-use crate::meaning::{Cell, Meaning, cell};
-use crate::settings::{InsertMode, KeyMode, Plan};
+use crate::logical_type::{Cell, LogicalType, cell};
+use crate::settings::{Config, InsertMode, KeyMode};
 use crate::table::{Column, TableName};
 
 /// What a value asks for, the row, and Debezium's block about the source.
-type Asked = (Action, Option<Data>, Option<Data>);
+type RequestedChange = (Action, Option<Data>, Option<Data>);
 
 /// One record's effect.
 #[derive(Clone, Debug)]
@@ -56,7 +57,7 @@ enum Origin {
 /// Turns records into changes. It remembers the shapes of schemas, since most records share one.
 #[derive(Debug)]
 pub(crate) struct Reader {
-    plan: Arc<Plan>,
+    config: Arc<Config>,
     shapes: HashMap<ShapeKey, Result<Arc<Shape>, Refused>>,
 }
 
@@ -85,8 +86,8 @@ impl std::hash::Hash for SchemaRef {
 const SHAPES_MAX: usize = 1000;
 
 impl Reader {
-    pub(crate) fn new(plan: Arc<Plan>) -> Self {
-        Reader { plan, shapes: HashMap::new() }
+    pub(crate) fn new(config: Arc<Config>) -> Self {
+        Reader { config, shapes: HashMap::new() }
     }
 
     /// Reads one record; `None` if it asks for nothing.
@@ -101,8 +102,8 @@ impl Reader {
         let Some((action, row, source)) = self.action(&record.record.value)? else {
             return Ok(None);
         };
-        if action == Action::Delete && !self.plan.delete
-            || action == Action::Truncate && !self.plan.truncate
+        if action == Action::Delete && !self.config.delete
+            || action == Action::Truncate && !self.config.truncate
         {
             return Ok(None);
         }
@@ -119,48 +120,43 @@ impl Reader {
                 (Value::Null, Some(default)) if !column.optional => default,
                 _ => &value,
             };
-            cell(value, &column.meaning, &self.plan.zone)
-                .map_err(|reason| Refused(format!("the field {} has {reason}", column.name)))
+            cell(value, &column.logical_type, &self.config.zone)
+                .map_err(|reason| Refused(format!("field {} has {reason}", column.name)))
         });
         let cells = cells.collect::<Result<Vec<_>, _>>()?;
         if let Some(at) = cells.iter().take(shape.keys).position(|cell| *cell == Cell::Null) {
             let name = &shape.columns[at].name;
-            return Err(Refused(format!("the field {name} of the primary key is null")));
+            return Err(Refused(format!("primary key field {name} is null")));
         }
         Ok(Some(Change { shape, action, cells, record: at }))
     }
 
     /// Finds out what a value asks for.
-    fn action(&self, value: &Data) -> Result<Option<Asked>, Refused> {
+    fn action(&self, value: &Data) -> Result<Option<RequestedChange>, Refused> {
         if value.value.is_null() {
             return Ok(Some((Action::Delete, None, None)));
         }
         let Some(schema) = &value.schema else {
-            let reason = "the value has no schema, and columns need types: use a converter with \
-                          schemas, such as Avro, or JSON with schemas.enable=true";
+            let reason = "the record value has no schema to derive column types from; use a \
+                          converter with schemas, such as Avro, or JSON with schemas.enable=true";
             return Err(Refused(reason.to_owned()));
         };
         if !matches!(schema.kind, Kind::Struct(_)) {
-            return Err(Refused("the value has no fields to write into columns".to_owned()));
+            return Err(Refused(
+                "the record value has no fields to map to columns; it must be a struct".to_owned(),
+            ));
         }
-        let is_envelope = schema.name.as_deref().is_some_and(|name| name.ends_with("Envelope"))
-            && schema.field("op").is_some();
-        if !is_envelope {
+        let Some(event) = Envelope::by_schema(value) else {
             return Ok(Some((Action::Write, Some(value.clone()), None)));
-        }
-        let part = |name: &str| {
-            let (part, schema) = value.field(name)?;
-            let data = Data { schema: schema.cloned(), value: part.clone() };
-            Some(data).filter(|data| !data.value.is_null())
         };
-        let source = part("source");
-        match value.field("op").and_then(|(op, _)| op.as_text()) {
-            Some("d") => Ok(Some((Action::Delete, None, source))),
-            Some("t") => Ok(Some((Action::Truncate, None, source))),
-            Some("m") => Ok(None),
-            _ => match part("after") {
+        let source = event.source();
+        match event.operation() {
+            Some(Operation::Delete) => Ok(Some((Action::Delete, None, source))),
+            Some(Operation::Truncate) => Ok(Some((Action::Truncate, None, source))),
+            Some(Operation::Message) => Ok(None),
+            _ => match event.after() {
                 Some(after) => Ok(Some((Action::Write, Some(after), source))),
-                None => Err(Refused("the event has no row in `after`".to_owned())),
+                None => Err(Refused("the change event has no row in `after`".to_owned())),
             },
         }
     }
@@ -172,7 +168,7 @@ impl Reader {
         row: Option<&Data>,
         source: Option<&Data>,
     ) -> Result<Arc<Shape>, Refused> {
-        let by_source = self.plan.table.contains("${source");
+        let by_source = self.config.table.contains("${source");
         let reference = |data: &Data| data.schema.clone().map(SchemaRef);
         let key = (
             Arc::clone(&record.record.topic),
@@ -200,7 +196,7 @@ impl Reader {
         row: Option<&Data>,
         source: Option<&Data>,
     ) -> Result<Shape, Refused> {
-        let table = TableName::of(&self.plan, &record.record.topic, source)?;
+        let table = TableName::of(&self.config, &record.record.topic, source)?;
         let mut made = Shape { table, columns: Vec::new(), keys: 0, origins: Vec::new() };
         if action == Action::Truncate {
             return Ok(made);
@@ -216,10 +212,10 @@ impl Reader {
             }
         }
         if action == Action::Write && made.columns.is_empty() {
-            return Err(Refused("no field is left to write".to_owned()));
+            return Err(Refused("no fields are left to write; check the field filters".to_owned()));
         }
-        if self.plan.insert == InsertMode::Update && made.columns.len() == made.keys {
-            return Err(Refused("there is no field beside the key to update".to_owned()));
+        if self.config.insert == InsertMode::Update && made.columns.len() == made.keys {
+            return Err(Refused("there are no non-key fields to update".to_owned()));
         }
         Ok(made)
     }
@@ -230,8 +226,8 @@ impl Reader {
         record: &SinkRecord,
         row: &[Field],
     ) -> Result<(), Refused> {
-        let wanted = &self.plan.key_fields;
-        match self.plan.key {
+        let wanted = &self.config.key_fields;
+        match self.config.key {
             KeyMode::None => Ok(()),
             KeyMode::Kafka => {
                 let names = ["__connect_topic", "__connect_partition", "__connect_offset"];
@@ -250,7 +246,7 @@ impl Reader {
                 for name in names {
                     let found = row.iter().position(|field| **name == *field.name);
                     let at = found.ok_or_else(|| {
-                        Refused(format!("the value has no field {name} for the primary key"))
+                        Refused(format!("the record value has no field {name} for the primary key"))
                     })?;
                     self.add(made, name, &row[at].schema, Origin::Value(at))?;
                 }
@@ -265,7 +261,7 @@ impl Reader {
                     }
                 }
                 match made.columns.is_empty() {
-                    true => Err(Refused("no header has the primary key".to_owned())),
+                    true => Err(Refused("the record has no header for the primary key".to_owned())),
                     false => Ok(()),
                 }
             }
@@ -273,15 +269,16 @@ impl Reader {
     }
 
     fn add_record_key(&self, made: &mut Shape, key: &Data) -> Result<(), Refused> {
-        let wanted = &self.plan.key_fields;
+        let wanted = &self.config.key_fields;
         let Some(schema) = key.schema.as_ref().filter(|_| !key.value.is_null()) else {
-            let reason = "the record has no key with a schema, and the primary key comes from it";
+            let reason =
+                "the primary key comes from the record key, which is null or has no schema";
             return Err(Refused(reason.to_owned()));
         };
         if !matches!(schema.kind, Kind::Struct(_)) {
             let [name] = wanted.as_slice() else {
-                let reason = "the record's key has no fields: name the one column that it fills in \
-                              the setting with the fields of the primary key";
+                let reason = "the record key is a primitive; name exactly one column for it in \
+                              primary.key.fields (or pk.fields)";
                 return Err(Refused(reason.to_owned()));
             };
             return self.add(made, name, schema, Origin::WholeKey);
@@ -290,7 +287,7 @@ impl Reader {
         let names: &Vec<String> = if wanted.is_empty() { &all } else { wanted };
         for name in names {
             let (at, field) = schema.field(name).ok_or_else(|| {
-                Refused(format!("the record's key has no field {name} for the primary key"))
+                Refused(format!("the record key has no field {name} for the primary key"))
             })?;
             self.add(made, name, &field.schema, Origin::Key(at))?;
         }
@@ -304,11 +301,12 @@ impl Reader {
         schema: &Arc<Schema>,
         origin: Origin,
     ) -> Result<(), Refused> {
-        let meaning = Meaning::of(schema)
-            .map_err(|what| Refused(format!("the field {name} is {what}; no column holds it")))?;
+        let logical_type = LogicalType::of(schema).map_err(|what| {
+            Refused(format!("field {name} is {what}, which no column type can store"))
+        })?;
         made.columns.push(Column {
             name: self.column(name),
-            meaning,
+            logical_type,
             optional: schema.optional,
             default: schema.default.clone(),
         });
@@ -317,7 +315,7 @@ impl Reader {
     }
 
     fn column(&self, field: &str) -> String {
-        self.plan.fold(field)
+        self.config.fold(field)
     }
 
     fn is_written(&self, field: &str, topic: &str) -> bool {
@@ -325,9 +323,9 @@ impl Reader {
             Some((of, name)) => of == topic && name == field,
             None => entry == field,
         };
-        match self.plan.include.is_empty() {
-            false => self.plan.include.iter().any(names),
-            true => !self.plan.exclude.iter().any(names),
+        match self.config.include.is_empty() {
+            false => self.config.include.iter().any(names),
+            true => !self.config.exclude.iter().any(names),
         }
     }
 }
@@ -338,7 +336,7 @@ impl Shape {
     pub(crate) fn for_tests(table: &str, columns: &[&str], keys: usize) -> Self {
         let column = |name: &&str| Column {
             name: (*name).to_owned(),
-            meaning: Meaning::Int64,
+            logical_type: LogicalType::Int64,
             optional: false,
             default: None,
         };

@@ -4,19 +4,20 @@ use std::path::Path;
 use std::time::Duration;
 
 use connector::{Report, Settings};
+use connector_io::Error as RemoteError;
 use env::Env;
 
 use crate::address::{Address, Server, Tls};
-use crate::database::{Database, Trouble, connect};
-use crate::settings::Plan;
+use crate::database::{Database, connect};
+use crate::settings::Config;
 use crate::table::TableName;
 use crate::zone::Zone;
 
 /// Looks whether a task could write with these settings. It changes nothing.
-pub(crate) async fn check(env: &Env, plan: &Plan, settings: &Settings) -> Report {
+pub(crate) async fn check(env: &Env, config: &Config, settings: &Settings) -> Report {
     let mut report = Report::default();
-    let later = match &plan.address {
-        Address::Sqlite(path) => check_file(env, plan, path, &mut report),
+    let later = match &config.address {
+        Address::Sqlite(path) => check_file(env, config, path, &mut report),
         Address::Postgres(server) | Address::Mysql(server) => {
             check_address(env, server, &mut report).await
         }
@@ -24,10 +25,10 @@ pub(crate) async fn check(env: &Env, plan: &Plan, settings: &Settings) -> Report
     if !later {
         return report;
     }
-    let Some(mut database) = login(env, &plan.address, &plan.zone, &mut report).await else {
+    let Some(mut database) = login(env, &config.address, &config.zone, &mut report).await else {
         return report;
     };
-    check_tables(database.as_mut(), plan, settings, &mut report).await;
+    check_tables(database.as_mut(), config, settings, &mut report).await;
     database.close().await;
     report
 }
@@ -44,7 +45,7 @@ pub(crate) async fn check_server(
             let is_there = env.files().exists(path).unwrap_or(false);
             match is_there {
                 true => report.good("file", path),
-                false => report.bad("file", format!("there is no {path}")),
+                false => report.bad("file", format!("{path} does not exist")),
             }
             is_there
         }
@@ -74,19 +75,21 @@ async fn login(
     let mut database = match connect(env, address, zone).await {
         Ok(database) => database,
         Err(error) => {
-            let step = if matches!(error, Trouble::Tls(_)) { "TLS" } else { "login" };
+            let step = if matches!(error, RemoteError::Tls(_)) { "TLS" } else { "login" };
             report.bad(step, error.to_string());
             report.skipped(&["tables"]);
             return None;
         }
     };
     match tls {
-        Some(Tls::Never) => report.good("TLS", "off, as the URL says"),
+        Some(Tls::Never) => report.good("TLS", "disabled in the URL"),
         Some(Tls::Prefer) => {
-            report.good("TLS", "used if the server has it; nobody checks who it is")
+            report.good("TLS", "used if the server offers it; the certificate is not verified")
         }
-        Some(Tls::Require) => report.good("TLS", "encrypted; nobody checks who the server is"),
-        Some(Tls::Authority(_) | Tls::Full(_)) => report.good("TLS", "encrypted and trusted"),
+        Some(Tls::Require) => report.good("TLS", "encrypted; the certificate is not verified"),
+        Some(Tls::Authority(_) | Tls::Full(_)) => {
+            report.good("TLS", "encrypted; the certificate is verified")
+        }
         None => {}
     }
     match database.version().await {
@@ -97,7 +100,7 @@ async fn login(
 }
 
 /// Returns whether there is a file to look into. One that is missing is not created here.
-fn check_file(env: &Env, plan: &Plan, path: &str, report: &mut Report) -> bool {
+fn check_file(env: &Env, config: &Config, path: &str, report: &mut Report) -> bool {
     let files = env.files();
     if files.exists(path).unwrap_or(false) {
         report.good("file", path);
@@ -105,14 +108,14 @@ fn check_file(env: &Env, plan: &Plan, path: &str, report: &mut Report) -> bool {
     }
     let folder = Path::new(path).parent().filter(|folder| !folder.as_os_str().is_empty());
     if !folder.is_none_or(|folder| files.exists(folder).unwrap_or(false)) {
-        report.bad("file", format!("there is no folder for {path}: create it"));
+        report.bad("file", format!("the directory of {path} does not exist; create it"));
         report.skipped(&["tables"]);
         return false;
     }
     report.good("file", format!("{path} will be created"));
-    match plan.create {
-        true => report.good("tables", "they will be created"),
-        false => report.bad("tables", "a new file has none: set auto.create=true"),
+    match config.create {
+        true => report.good("tables", "the tables will be created"),
+        false => report.bad("tables", "a new database file has no tables; set auto.create=true"),
     }
     false
 }
@@ -135,7 +138,7 @@ async fn check_address(env: &Env, server: &Server, report: &mut Report) -> bool 
 
 async fn check_tables(
     database: &mut dyn Database,
-    plan: &Plan,
+    config: &Config,
     settings: &Settings,
     report: &mut Report,
 ) {
@@ -144,28 +147,28 @@ async fn check_tables(
     let mut count = 0;
     for topic in topics.take(20) {
         // Names that depend on a record's source are known only with the record.
-        let Ok(table) = TableName::of(plan, topic, None) else { continue };
+        let Ok(table) = TableName::of(config, topic, None) else { continue };
         count += 1;
         let columns = match database.columns(&table).await {
             Ok(columns) => columns.len(),
             Err(error) => return report.bad("tables", error.to_string()),
         };
-        if columns == 0 && !plan.create {
+        if columns == 0 && !config.create {
             let text = format!(
-                "there is no table {table} for the topic {topic}: create it, or set \
+                "table {table} for topic {topic} does not exist; create it, or set \
                  auto.create=true (schema.evolution=basic)"
             );
             report.bad("tables", text);
             continue;
         }
-        match database.missing_rights(&table, columns > 0).await {
-            Ok(None) if columns > 0 => report.good("tables", format!("{table} is there")),
+        match database.missing_privileges(&table, columns > 0).await {
+            Ok(None) if columns > 0 => report.good("tables", format!("{table} exists")),
             Ok(None) => report.good("tables", format!("{table} will be created")),
             Ok(Some(missing)) => report.bad("rights", missing),
             Err(error) => report.warning("rights", error.to_string()),
         }
     }
     if count == 0 {
-        report.warning("tables", "the tables are known only when records come");
+        report.warning("tables", "the tables cannot be checked until records arrive");
     }
 }

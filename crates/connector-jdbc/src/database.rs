@@ -3,38 +3,22 @@
 use std::collections::HashSet;
 
 use async_trait::async_trait;
+use connector_io::Error as RemoteError;
 use env::Env;
 
 use crate::address::Address;
 use crate::dialect::Dialect;
-use crate::meaning::Cell;
+use crate::logical_type::Cell;
 use crate::mysql::Mysql;
 use crate::postgres::Postgres;
 use crate::source::{PartSender, Query};
 use crate::sqlite::Sqlite;
-use crate::table::{Existing, TableName};
+use crate::table::{ExistingColumn, TableName};
 use crate::zone::Zone;
-
-/// Why a statement failed, named by what comes next.
-#[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum Trouble {
-    /// The database is away or busy: everything is tried again later, on a new connection.
-    #[error("{0}")]
-    Away(String),
-    /// The database does not take these values, or not into this table.
-    #[error("{0}")]
-    Refused(String),
-    /// The server does not speak TLS, or is not trusted.
-    #[error("{0}")]
-    Tls(String),
-    /// Nobody but a person can help: a wrong password, missing rights.
-    #[error("{0}")]
-    Hopeless(String),
-}
 
 /// What happens to rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Verb {
+pub(crate) enum Operation {
     Insert,
     Upsert,
     Update,
@@ -44,9 +28,9 @@ pub(crate) enum Verb {
 /// Rows for one statement.
 #[derive(Debug)]
 pub(crate) struct Rows<'a> {
-    pub(crate) verb: Verb,
+    pub(crate) verb: Operation,
     pub(crate) table: &'a TableName,
-    pub(crate) columns: &'a [&'a Existing],
+    pub(crate) columns: &'a [&'a ExistingColumn],
     /// The first columns are the primary key.
     pub(crate) keys: usize,
     pub(crate) cells: &'a [&'a [Cell]],
@@ -56,26 +40,26 @@ pub(crate) struct Rows<'a> {
 #[async_trait]
 pub(crate) trait Database: Send {
     /// Returns the columns of a table; none if there is no such table.
-    async fn columns(&mut self, table: &TableName) -> Result<Vec<Existing>, Trouble>;
+    async fn columns(&mut self, table: &TableName) -> Result<Vec<ExistingColumn>, RemoteError>;
 
     /// Runs a statement without values.
-    async fn execute(&mut self, statement: &str) -> Result<(), Trouble>;
+    async fn execute(&mut self, statement: &str) -> Result<(), RemoteError>;
 
     /// Writes rows.
-    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), Trouble>;
+    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), RemoteError>;
 
     /// Sends the columns of a query's result, and then its rows.
-    async fn read(&mut self, query: &Query, result: PartSender) -> Result<(), Trouble>;
+    async fn read(&mut self, query: &Query, result: PartSender) -> Result<(), RemoteError>;
 
     /// The version, for people.
-    async fn version(&mut self) -> Result<String, Trouble>;
+    async fn version(&mut self) -> Result<String, RemoteError>;
 
     /// Returns what the user may not do with a table that is there, or with a new one.
-    async fn missing_rights(
+    async fn missing_privileges(
         &mut self,
         table: &TableName,
         exists: bool,
-    ) -> Result<Option<String>, Trouble>;
+    ) -> Result<Option<String>, RemoteError>;
 
     async fn close(&mut self);
 }
@@ -85,7 +69,7 @@ pub(crate) async fn connect(
     env: &Env,
     address: &Address,
     zone: &Zone,
-) -> Result<Box<dyn Database>, Trouble> {
+) -> Result<Box<dyn Database>, RemoteError> {
     Ok(match address {
         Address::Postgres(server) => Box::new(Postgres::connect(env, server, zone).await?),
         Address::Mysql(server) => Box::new(Mysql::connect(server, zone).await?),

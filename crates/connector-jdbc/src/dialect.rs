@@ -2,8 +2,8 @@
 
 use connector::Value;
 
-use crate::meaning::{Cell, Meaning, cell};
-use crate::settings::{Flavour, Plan};
+use crate::logical_type::{Cell, LogicalType, cell};
+use crate::settings::{Config, Flavor};
 use crate::table::{Column, TableName};
 use crate::written::{date, time, timestamp};
 
@@ -39,7 +39,7 @@ impl Dialect {
     /// The statement that creates a table.
     pub(crate) fn create(
         self,
-        plan: &Plan,
+        config: &Config,
         table: &TableName,
         columns: &[Column],
         keys: usize,
@@ -47,7 +47,7 @@ impl Dialect {
         let mut parts: Vec<String> = columns
             .iter()
             .enumerate()
-            .map(|(at, column)| self.define(plan, column, at < keys))
+            .map(|(at, column)| self.define(config, column, at < keys))
             .collect();
         if keys > 0 {
             let names = self.list(columns[..keys].iter().map(|column| column.name.as_str()));
@@ -57,14 +57,14 @@ impl Dialect {
     }
 
     /// The statement that adds a column.
-    pub(crate) fn add(self, plan: &Plan, table: &TableName, column: &Column) -> String {
-        let definition = self.define(plan, column, false);
+    pub(crate) fn add(self, config: &Config, table: &TableName, column: &Column) -> String {
+        let definition = self.define(config, column, false);
         format!("ALTER TABLE {} ADD COLUMN {definition}", self.table(table))
     }
 
-    fn define(self, plan: &Plan, column: &Column, is_key: bool) -> String {
-        let type_name = self.type_name(plan.flavour, &column.meaning, is_key);
-        let literal = column.default.as_ref().and_then(|value| self.literal(plan, column, value));
+    fn define(self, config: &Config, column: &Column, is_key: bool) -> String {
+        let type_name = self.type_name(config.flavor, &column.logical_type, is_key);
+        let literal = column.default.as_ref().and_then(|value| self.literal(config, column, value));
         // MySQL allows no defaults for its long types.
         let literal = literal.filter(|_| {
             self != Dialect::Mysql || !type_name.contains("text") && !type_name.contains("blob")
@@ -74,8 +74,8 @@ impl Dialect {
         format!("{} {type_name}{default} {null}", self.quote(&column.name))
     }
 
-    fn literal(self, plan: &Plan, column: &Column, value: &Value) -> Option<String> {
-        let text = match cell(value, &column.meaning, &plan.zone).ok()? {
+    fn literal(self, config: &Config, column: &Column, value: &Value) -> Option<String> {
+        let text = match cell(value, &column.logical_type, &config.zone).ok()? {
             Cell::Null | Cell::Array(_) | Cell::Bytes(_) => return None,
             Cell::Boolean(value) if self == Dialect::Postgres => return Some(value.to_string()),
             Cell::Boolean(value) => return Some(u8::from(value).to_string()),
@@ -103,100 +103,104 @@ impl Dialect {
         Some(format!("'{text}'"))
     }
 
-    fn type_name(self, flavour: Flavour, meaning: &Meaning, is_key: bool) -> String {
+    fn type_name(self, flavor: Flavor, logical_type: &LogicalType, is_key: bool) -> String {
         match self {
-            Dialect::Postgres => postgres_type(flavour, meaning),
-            Dialect::Mysql => mysql_type(flavour, meaning, is_key),
-            Dialect::Sqlite => sqlite_type(meaning).to_owned(),
+            Dialect::Postgres => postgres_type(flavor, logical_type),
+            Dialect::Mysql => mysql_type(flavor, logical_type, is_key),
+            Dialect::Sqlite => sqlite_type(logical_type).to_owned(),
         }
     }
 }
 
-fn postgres_type(flavour: Flavour, meaning: &Meaning) -> String {
-    let debezium = flavour == Flavour::Debezium;
-    let name = match meaning {
-        Meaning::Boolean => "boolean",
-        Meaning::Int8 | Meaning::Int16 => "smallint",
-        Meaning::Int32 => "integer",
-        Meaning::Int64 => "bigint",
-        Meaning::Float32 => "real",
-        Meaning::Float64 => "double precision",
-        Meaning::Text => "text",
-        Meaning::Bytes => "bytea",
-        Meaning::Decimal { scale, precision } if debezium && (0..=38).contains(scale) => {
+fn postgres_type(flavor: Flavor, logical_type: &LogicalType) -> String {
+    let debezium = flavor == Flavor::Debezium;
+    let name = match logical_type {
+        LogicalType::Boolean => "boolean",
+        LogicalType::Int8 | LogicalType::Int16 => "smallint",
+        LogicalType::Int32 => "integer",
+        LogicalType::Int64 => "bigint",
+        LogicalType::Float32 => "real",
+        LogicalType::Float64 => "double precision",
+        LogicalType::Text => "text",
+        LogicalType::Bytes => "bytea",
+        LogicalType::Decimal { scale, precision } if debezium && (0..=38).contains(scale) => {
             return format!("decimal({},{scale})", precision.unwrap_or(38));
         }
-        Meaning::Decimal { .. } | Meaning::AnyDecimal => "decimal",
-        Meaning::Date => "date",
-        Meaning::Time(_) if debezium => "time(6)",
-        Meaning::Time(_) => "time",
-        Meaning::Timestamp(_) if debezium => "timestamp(6)",
-        Meaning::Timestamp(_) => "timestamp",
-        Meaning::ZonedTimestamp if debezium => "timestamp(6) with time zone",
-        Meaning::ZonedTimestamp => "timestamp with time zone",
-        Meaning::ZonedTime => "time with time zone",
-        Meaning::Json => "json",
-        Meaning::Uuid => "uuid",
-        Meaning::Xml => "xml",
-        Meaning::Array(element) => return format!("{}[]", postgres_type(flavour, element)),
+        LogicalType::Decimal { .. } | LogicalType::AnyDecimal => "decimal",
+        LogicalType::Date => "date",
+        LogicalType::Time(_) if debezium => "time(6)",
+        LogicalType::Time(_) => "time",
+        LogicalType::Timestamp(_) if debezium => "timestamp(6)",
+        LogicalType::Timestamp(_) => "timestamp",
+        LogicalType::ZonedTimestamp if debezium => "timestamp(6) with time zone",
+        LogicalType::ZonedTimestamp => "timestamp with time zone",
+        LogicalType::ZonedTime => "time with time zone",
+        LogicalType::Json => "json",
+        LogicalType::Uuid => "uuid",
+        LogicalType::Xml => "xml",
+        LogicalType::Array(element) => return format!("{}[]", postgres_type(flavor, element)),
     };
     name.to_owned()
 }
 
-fn mysql_type(flavour: Flavour, meaning: &Meaning, is_key: bool) -> String {
-    let debezium = flavour == Flavour::Debezium;
-    let name = match meaning {
-        Meaning::Boolean if debezium => "bit",
-        Meaning::Boolean | Meaning::Int8 => "tinyint",
-        Meaning::Int16 => "smallint",
-        Meaning::Int32 => "integer",
-        Meaning::Int64 => "bigint",
-        Meaning::Float32 => "float",
-        Meaning::Float64 => "double",
-        Meaning::Text | Meaning::Xml | Meaning::ZonedTime if is_key => match debezium {
+fn mysql_type(flavor: Flavor, logical_type: &LogicalType, is_key: bool) -> String {
+    let debezium = flavor == Flavor::Debezium;
+    let name = match logical_type {
+        LogicalType::Boolean if debezium => "bit",
+        LogicalType::Boolean | LogicalType::Int8 => "tinyint",
+        LogicalType::Int16 => "smallint",
+        LogicalType::Int32 => "integer",
+        LogicalType::Int64 => "bigint",
+        LogicalType::Float32 => "float",
+        LogicalType::Float64 => "double",
+        LogicalType::Text | LogicalType::Xml | LogicalType::ZonedTime if is_key => match debezium {
             true => "varchar(255)",
             false => "varchar(256)",
         },
-        Meaning::Text | Meaning::Xml | Meaning::Array(_) | Meaning::ZonedTime => match debezium {
-            true => "longtext",
-            false => "text",
-        },
-        Meaning::Bytes if debezium && !is_key => "longblob",
-        Meaning::Bytes if debezium => "varbinary(255)",
-        Meaning::Bytes => "varbinary(1024)",
-        Meaning::Decimal { scale, precision } if (0..=30).contains(scale) => {
+        LogicalType::Text | LogicalType::Xml | LogicalType::Array(_) | LogicalType::ZonedTime => {
+            match debezium {
+                true => "longtext",
+                false => "text",
+            }
+        }
+        LogicalType::Bytes if debezium && !is_key => "longblob",
+        LogicalType::Bytes if debezium => "varbinary(255)",
+        LogicalType::Bytes => "varbinary(1024)",
+        LogicalType::Decimal { scale, precision } if (0..=30).contains(scale) => {
             return format!("decimal({},{scale})", precision.unwrap_or(65).min(65));
         }
-        Meaning::Decimal { .. } | Meaning::AnyDecimal => "decimal(65,30)",
-        Meaning::Date => "date",
-        Meaning::Time(_) if debezium => "time(6)",
-        Meaning::Time(_) => "time(3)",
-        Meaning::Timestamp(_) | Meaning::ZonedTimestamp if debezium => "datetime(6)",
-        Meaning::Timestamp(_) | Meaning::ZonedTimestamp => "datetime(3)",
-        Meaning::Json => "json",
-        Meaning::Uuid => "char(36)",
+        LogicalType::Decimal { .. } | LogicalType::AnyDecimal => "decimal(65,30)",
+        LogicalType::Date => "date",
+        LogicalType::Time(_) if debezium => "time(6)",
+        LogicalType::Time(_) => "time(3)",
+        LogicalType::Timestamp(_) | LogicalType::ZonedTimestamp if debezium => "datetime(6)",
+        LogicalType::Timestamp(_) | LogicalType::ZonedTimestamp => "datetime(3)",
+        LogicalType::Json => "json",
+        LogicalType::Uuid => "char(36)",
     };
     name.to_owned()
 }
 
-fn sqlite_type(meaning: &Meaning) -> &'static str {
-    match meaning {
-        Meaning::Boolean | Meaning::Int8 | Meaning::Int16 | Meaning::Int32 | Meaning::Int64 => {
-            "INTEGER"
-        }
-        Meaning::Float32 | Meaning::Float64 => "REAL",
-        Meaning::Bytes => "BLOB",
-        Meaning::Decimal { .. }
-        | Meaning::AnyDecimal
-        | Meaning::Date
-        | Meaning::Time(_)
-        | Meaning::Timestamp(_)
-        | Meaning::ZonedTimestamp => "NUMERIC",
-        Meaning::Text
-        | Meaning::ZonedTime
-        | Meaning::Json
-        | Meaning::Uuid
-        | Meaning::Xml
-        | Meaning::Array(_) => "TEXT",
+fn sqlite_type(logical_type: &LogicalType) -> &'static str {
+    match logical_type {
+        LogicalType::Boolean
+        | LogicalType::Int8
+        | LogicalType::Int16
+        | LogicalType::Int32
+        | LogicalType::Int64 => "INTEGER",
+        LogicalType::Float32 | LogicalType::Float64 => "REAL",
+        LogicalType::Bytes => "BLOB",
+        LogicalType::Decimal { .. }
+        | LogicalType::AnyDecimal
+        | LogicalType::Date
+        | LogicalType::Time(_)
+        | LogicalType::Timestamp(_)
+        | LogicalType::ZonedTimestamp => "NUMERIC",
+        LogicalType::Text
+        | LogicalType::ZonedTime
+        | LogicalType::Json
+        | LogicalType::Uuid
+        | LogicalType::Xml
+        | LogicalType::Array(_) => "TEXT",
     }
 }

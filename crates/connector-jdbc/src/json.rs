@@ -1,6 +1,6 @@
 //! Arrays as text, for databases without them.
 
-use crate::meaning::Cell;
+use crate::logical_type::Cell;
 use crate::written::{date, time, timestamp};
 
 /// Writes a cell as JSON.

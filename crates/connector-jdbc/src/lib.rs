@@ -10,7 +10,7 @@ mod check;
 mod database;
 mod dialect;
 mod json;
-mod meaning;
+mod logical_type;
 mod mysql;
 mod postgres;
 mod settings;
@@ -26,12 +26,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink, SinkTask,
-    Source,
+    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
-use crate::settings::{CONFLUENT, DEBEZIUM, Flavour, Plan};
+use crate::settings::{CONFLUENT, Config, DEBEZIUM, Flavor};
 use crate::task::Task;
 
 const TESTED_WITH: &str = "PostgreSQL 15, MariaDB 10.11, SQLite 3";
@@ -40,9 +40,8 @@ const OF_DEBEZIUM: Description = Description {
     class: "io.debezium.connector.jdbc.JdbcSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Tables by JDBC URL (Debezium's settings)",
-    summary: "Writes change events and flat records into tables of PostgreSQL, MySQL, MariaDB or \
-              SQLite.",
+    title: "JDBC sink (Debezium settings)",
+    summary: "Writes change events and flat records to PostgreSQL, MySQL, MariaDB or SQLite.",
     example: &[
         ("topics", "shop.public.orders"),
         ("connection.url", "jdbc:postgresql://localhost:5432/reports"),
@@ -60,8 +59,8 @@ const OF_CONFLUENT: Description = Description {
     class: "io.confluent.connect.jdbc.JdbcSinkConnector",
     aliases: &["io.aiven.connect.jdbc.JdbcSinkConnector"],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Tables by JDBC URL (Confluent's and Aiven's settings)",
-    summary: "Writes records into tables of PostgreSQL, MySQL, MariaDB or SQLite.",
+    title: "JDBC sink (Confluent and Aiven settings)",
+    summary: "Writes records to PostgreSQL, MySQL, MariaDB or SQLite tables.",
     example: &[
         ("topics", "orders"),
         ("connection.url", "jdbc:postgresql://localhost:5432/reports"),
@@ -79,43 +78,42 @@ const OF_CONFLUENT: Description = Description {
 #[derive(Debug)]
 struct Jdbc {
     env: Env,
-    flavour: Flavour,
+    flavor: Flavor,
 }
 
-/// Returns the sinks of this crate.
-pub fn sinks(env: &Env) -> Vec<Box<dyn Sink>> {
-    let sink = |flavour| Box::new(Jdbc { env: env.clone(), flavour }) as Box<dyn Sink>;
-    vec![sink(Flavour::Debezium), sink(Flavour::Confluent)]
-}
-
-/// Returns the source of this crate.
-pub fn source(env: &Env) -> Box<dyn Source> {
-    Box::new(source::JdbcSource { env: env.clone() })
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    let sink = |flavor| Plugin::Sink(Box::new(Jdbc { env: env.clone(), flavor }));
+    vec![
+        Plugin::Source(Box::new(source::JdbcSource { env: env.clone() })),
+        sink(Flavor::Debezium),
+        sink(Flavor::Confluent),
+    ]
 }
 
 #[async_trait]
 impl Connector for Jdbc {
     fn description(&self) -> &Description {
-        match self.flavour {
-            Flavour::Debezium => &OF_DEBEZIUM,
-            Flavour::Confluent => &OF_CONFLUENT,
+        match self.flavor {
+            Flavor::Debezium => &OF_DEBEZIUM,
+            Flavor::Confluent => &OF_CONFLUENT,
         }
     }
 
     fn settings(&self) -> &'static [Setting] {
-        match self.flavour {
-            Flavour::Debezium => DEBEZIUM,
-            Flavour::Confluent => CONFLUENT,
+        match self.flavor {
+            Flavor::Debezium => DEBEZIUM,
+            Flavor::Confluent => CONFLUENT,
         }
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plan::read(self.flavour, settings).err().into_iter().collect()
+        Config::read(self.flavor, settings).err().into_iter().collect()
     }
 
     async fn test(&self, settings: &Settings) -> Report {
-        match Plan::read(self.flavour, settings) {
-            Ok(plan) => check::check(&self.env, &plan, settings).await,
+        match Config::read(self.flavor, settings) {
+            Ok(config) => check::check(&self.env, &config, settings).await,
             Err(error) => {
                 let mut report = Report::default();
                 report.bad("settings", error.to_string());
@@ -132,7 +130,7 @@ impl Sink for Jdbc {
         settings: Settings,
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
-        let plan = Plan::read(self.flavour, &settings)?;
-        Ok(Box::new(Task::new(self.env.clone(), plan, errors)))
+        let config = Config::read(self.flavor, &settings)?;
+        Ok(Box::new(Task::new(self.env.clone(), config, errors)))
     }
 }

@@ -3,20 +3,21 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use connector_io::Error as RemoteError;
 use mysql_async::consts::{ColumnFlags, ColumnType};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Column, Conn, DriverError, Error, IoError, OptsBuilder, Params, SslOpts, Value};
 
 use crate::address::{Server, Tls};
-use crate::database::{Database, Rows, Trouble, Verb};
+use crate::database::{Database, Operation, Rows};
 use crate::dialect::Dialect;
-use crate::meaning::Cell;
-use crate::source::{Form, PartSender, Query, ResultColumn};
-use crate::table::{Existing, TableName};
-use crate::written::{civil, clock, date, days_and_rest};
+use crate::logical_type::Cell;
+use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
+use crate::table::{ExistingColumn, TableName};
+use crate::written::{clock, date, days_and_rest};
 use crate::zone::Zone;
 
-const LIMIT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const SQL: Dialect = Dialect::Mysql;
 /// Placeholders in one statement.
 const VALUES_MAX: usize = 65_535;
@@ -28,11 +29,11 @@ pub(crate) struct Mysql {
 }
 
 impl Mysql {
-    pub(crate) async fn connect(server: &Server, zone: &Zone) -> Result<Self, Trouble> {
-        let mut failed = Trouble::Away("no host is named".to_owned());
+    pub(crate) async fn connect(server: &Server, zone: &Zone) -> Result<Self, RemoteError> {
+        let mut failed = RemoteError::Retriable("the URL has no host".to_owned());
         for (host, port) in &server.hosts {
             let mut opened = open(server, host, *port, &server.tls).await;
-            if server.tls == Tls::Prefer && matches!(opened, Err(Trouble::Tls(_))) {
+            if server.tls == Tls::Prefer && matches!(opened, Err(RemoteError::Tls(_))) {
                 opened = open(server, host, *port, &Tls::Never).await;
             }
             match opened {
@@ -43,22 +44,22 @@ impl Mysql {
         Err(failed)
     }
 
-    async fn prepared(mut connection: Conn, zone: &Zone) -> Result<Self, Trouble> {
+    async fn prepared(mut connection: Conn, zone: &Zone) -> Result<Self, RemoteError> {
         // Without this mode, MySQL cuts what is too long and says nothing.
         let strict = "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_TRANS_TABLES')";
-        connection.query_drop(strict).await.map_err(trouble)?;
+        connection.query_drop(strict).await.map_err(classify)?;
         let name = if zone.is_utc() { "+00:00" } else { zone.name.as_str() };
-        connection.exec_drop("SET time_zone = ?", (name,)).await.map_err(trouble)?;
+        connection.exec_drop("SET time_zone = ?", (name,)).await.map_err(classify)?;
         Ok(Mysql { connection: Some(connection) })
     }
 
-    fn connection(&mut self) -> Result<&mut Conn, Trouble> {
-        let closed = || Trouble::Away("the connection was closed".to_owned());
+    fn connection(&mut self) -> Result<&mut Conn, RemoteError> {
+        let closed = || RemoteError::Retriable("the connection was closed".to_owned());
         self.connection.as_mut().ok_or_else(closed)
     }
 }
 
-async fn open(server: &Server, host: &str, port: u16, tls: &Tls) -> Result<Conn, Trouble> {
+async fn open(server: &Server, host: &str, port: u16, tls: &Tls) -> Result<Conn, RemoteError> {
     let options = OptsBuilder::default()
         .ip_or_hostname(host)
         .tcp_port(port)
@@ -68,15 +69,19 @@ async fn open(server: &Server, host: &str, port: u16, tls: &Tls) -> Result<Conn,
         .prefer_socket(false)
         .stmt_cache_size(64)
         .ssl_opts(ssl(tls));
-    let connecting = tokio::time::timeout(LIMIT, Conn::new(options)).await;
-    let late = || Trouble::Away(format!("{host}:{port} cannot be reached within 10 s"));
+    let connecting = tokio::time::timeout(CONNECT_TIMEOUT, Conn::new(options)).await;
+    let late = || RemoteError::Retriable(format!("cannot connect to {host}:{port} within 10 s"));
     connecting.map_err(|_| late())?.map_err(|error| match error {
-        Error::Io(IoError::Tls(error)) => Trouble::Tls(format!("{host} and TLS: {error}")),
-        Error::Io(error) => Trouble::Away(format!("{host}:{port} cannot be reached: {error}")),
-        Error::Driver(DriverError::NoClientSslFlagFromServer) => {
-            Trouble::Tls(format!("{host} does not speak TLS"))
+        Error::Io(IoError::Tls(error)) => {
+            RemoteError::Tls(format!("TLS handshake with {host} failed: {error}"))
         }
-        other => trouble(other),
+        Error::Io(error) => {
+            RemoteError::Retriable(format!("cannot connect to {host}:{port}: {error}"))
+        }
+        Error::Driver(DriverError::NoClientSslFlagFromServer) => {
+            RemoteError::Tls(format!("{host} does not support TLS"))
+        }
+        other => classify(other),
     })
 }
 
@@ -101,64 +106,64 @@ fn ssl(tls: &Tls) -> Option<SslOpts> {
     }
 }
 
-fn trouble(error: Error) -> Trouble {
-    let answer = match error {
-        Error::Server(answer) => answer,
+fn classify(error: Error) -> RemoteError {
+    let response = match error {
+        Error::Server(response) => response,
         Error::Driver(error @ DriverError::PacketTooLarge) => {
-            return Trouble::Refused(format!(
-                "{error}: max_allowed_packet of the server is smaller"
+            return RemoteError::Rejected(format!(
+                "{error}; raise max_allowed_packet on the server"
             ));
         }
         Error::Driver(
             error @ (DriverError::UnknownAuthPlugin { .. } | DriverError::MysqlOldPasswordDisabled),
-        ) => return Trouble::Hopeless(error.to_string()),
-        other => return Trouble::Away(other.to_string()),
+        ) => return RemoteError::Fatal(error.to_string()),
+        other => return RemoteError::Retriable(other.to_string()),
     };
-    let text = format!("MySQL says: {}", answer.message);
-    match answer.code {
+    let text = format!("MySQL error: {}", response.message);
+    match response.code {
         // Too many connections, shutdown, network, lock wait, deadlock, interrupted, read-only.
         1040 | 1053 | 1158..=1161 | 1203 | 1205 | 1213 | 1290 | 1317 | 1836 | 1927 => {
-            Trouble::Away(text)
+            RemoteError::Retriable(text)
         }
         // Disk full; the table is full.
-        1021 | 1114 => Trouble::Away(text),
+        1021 | 1114 => RemoteError::Retriable(text),
         // Login and rights; unknown database.
-        1044 | 1045 | 1049 | 1142 | 1143 | 1227 | 1298 | 1370 | 1698 => Trouble::Hopeless(text),
-        _ => Trouble::Refused(text),
+        1044 | 1045 | 1049 | 1142 | 1143 | 1227 | 1298 | 1370 | 1698 => RemoteError::Fatal(text),
+        _ => RemoteError::Rejected(text),
     }
 }
 
 /// What is in a column of a result.
-fn form(column: &Column) -> Form {
+fn form(column: &Column) -> ColumnFormat {
     const BINARY: u16 = 63;
     let is_unsigned = column.flags().contains(ColumnFlags::UNSIGNED_FLAG);
     match column.column_type() {
-        ColumnType::MYSQL_TYPE_TINY if is_unsigned => Form::Int16,
-        ColumnType::MYSQL_TYPE_TINY => Form::Int8,
-        ColumnType::MYSQL_TYPE_SHORT if is_unsigned => Form::Int32,
-        ColumnType::MYSQL_TYPE_SHORT | ColumnType::MYSQL_TYPE_YEAR => Form::Int16,
-        ColumnType::MYSQL_TYPE_LONG if is_unsigned => Form::Int64,
-        ColumnType::MYSQL_TYPE_LONG | ColumnType::MYSQL_TYPE_INT24 => Form::Int32,
-        ColumnType::MYSQL_TYPE_LONGLONG => Form::Int64,
-        ColumnType::MYSQL_TYPE_FLOAT => Form::Float32,
-        ColumnType::MYSQL_TYPE_DOUBLE => Form::Float64,
+        ColumnType::MYSQL_TYPE_TINY if is_unsigned => ColumnFormat::Int16,
+        ColumnType::MYSQL_TYPE_TINY => ColumnFormat::Int8,
+        ColumnType::MYSQL_TYPE_SHORT if is_unsigned => ColumnFormat::Int32,
+        ColumnType::MYSQL_TYPE_SHORT | ColumnType::MYSQL_TYPE_YEAR => ColumnFormat::Int16,
+        ColumnType::MYSQL_TYPE_LONG if is_unsigned => ColumnFormat::Int64,
+        ColumnType::MYSQL_TYPE_LONG | ColumnType::MYSQL_TYPE_INT24 => ColumnFormat::Int32,
+        ColumnType::MYSQL_TYPE_LONGLONG => ColumnFormat::Int64,
+        ColumnType::MYSQL_TYPE_FLOAT => ColumnFormat::Float32,
+        ColumnType::MYSQL_TYPE_DOUBLE => ColumnFormat::Float64,
         ColumnType::MYSQL_TYPE_DECIMAL | ColumnType::MYSQL_TYPE_NEWDECIMAL => {
             // The length counts the sign and the point.
             let scale = column.decimals();
             let signs = u32::from(scale > 0) + u32::from(!is_unsigned);
             let precision = column.column_length().saturating_sub(signs);
-            Form::Number { precision, scale: Some(scale.into()) }
+            ColumnFormat::Number { precision, scale: Some(scale.into()) }
         }
-        ColumnType::MYSQL_TYPE_DATE | ColumnType::MYSQL_TYPE_NEWDATE => Form::Date,
-        ColumnType::MYSQL_TYPE_TIME | ColumnType::MYSQL_TYPE_TIME2 => Form::Time,
+        ColumnType::MYSQL_TYPE_DATE | ColumnType::MYSQL_TYPE_NEWDATE => ColumnFormat::Date,
+        ColumnType::MYSQL_TYPE_TIME | ColumnType::MYSQL_TYPE_TIME2 => ColumnFormat::Time,
         ColumnType::MYSQL_TYPE_DATETIME
         | ColumnType::MYSQL_TYPE_DATETIME2
         | ColumnType::MYSQL_TYPE_TIMESTAMP
-        | ColumnType::MYSQL_TYPE_TIMESTAMP2 => Form::Timestamp,
-        ColumnType::MYSQL_TYPE_BIT | ColumnType::MYSQL_TYPE_GEOMETRY => Form::Bytes,
-        ColumnType::MYSQL_TYPE_JSON => Form::Text,
-        _ if column.character_set() == BINARY => Form::Bytes,
-        _ => Form::Text,
+        | ColumnType::MYSQL_TYPE_TIMESTAMP2 => ColumnFormat::Timestamp,
+        ColumnType::MYSQL_TYPE_BIT | ColumnType::MYSQL_TYPE_GEOMETRY => ColumnFormat::Bytes,
+        ColumnType::MYSQL_TYPE_JSON => ColumnFormat::Text,
+        _ if column.character_set() == BINARY => ColumnFormat::Bytes,
+        _ => ColumnFormat::Text,
     }
 }
 
@@ -169,20 +174,20 @@ fn statement(rows: &Rows<'_>, count: usize) -> String {
     let group = |width: usize| format!("({})", vec!["?"; width].join(","));
     let groups = |width: usize| vec![group(width); count].join(",");
     match rows.verb {
-        Verb::Delete => {
+        Operation::Delete => {
             format!("DELETE FROM {table} WHERE ({}) IN ({})", key.join(","), groups(key.len()))
         }
-        Verb::Update => {
+        Operation::Update => {
             let equal = |names: &[String], by: &str| {
                 let pairs = names.iter().map(|name| format!("{name} = ?"));
                 pairs.collect::<Vec<_>>().join(by)
             };
             format!("UPDATE {table} SET {} WHERE {}", equal(rest, ", "), equal(key, " AND "))
         }
-        Verb::Insert | Verb::Upsert => {
+        Operation::Insert | Operation::Upsert => {
             let names = quoted.join(",");
             let insert = format!("INSERT INTO {table} ({names}) VALUES {}", groups(quoted.len()));
-            if rows.verb == Verb::Insert {
+            if rows.verb == Operation::Insert {
                 return insert;
             }
             let changed = if rest.is_empty() { key } else { rest };
@@ -217,7 +222,8 @@ fn value(cell: &Cell) -> Value {
 }
 
 fn moment(days: i64, micros: i64) -> Value {
-    let (year, month, day) = civil(days);
+    let (year, month, day) = calendar::date(days);
+    let (month, day) = (month as u8, day as u8);
     let (hour, minute, second, micros) = clock(micros);
     match u16::try_from(year) {
         Ok(year) => Value::Date(year, month, day, hour as u8, minute, second, micros),
@@ -228,24 +234,24 @@ fn moment(days: i64, micros: i64) -> Value {
 
 #[async_trait]
 impl Database for Mysql {
-    async fn columns(&mut self, table: &TableName) -> Result<Vec<Existing>, Trouble> {
+    async fn columns(&mut self, table: &TableName) -> Result<Vec<ExistingColumn>, RemoteError> {
         let query = "SELECT COLUMN_NAME, COLUMN_TYPE FROM information_schema.COLUMNS
              WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?
              ORDER BY ORDINAL_POSITION";
         let values = (table.schema.as_deref(), table.name.as_str());
         let rows: Vec<(String, String)> =
-            self.connection()?.exec(query, values).await.map_err(trouble)?;
-        Ok(rows.into_iter().map(|(name, type_name)| Existing { name, type_name }).collect())
+            self.connection()?.exec(query, values).await.map_err(classify)?;
+        Ok(rows.into_iter().map(|(name, type_name)| ExistingColumn { name, type_name }).collect())
     }
 
-    async fn execute(&mut self, statement: &str) -> Result<(), Trouble> {
-        self.connection()?.query_drop(statement).await.map_err(trouble)
+    async fn execute(&mut self, statement: &str) -> Result<(), RemoteError> {
+        self.connection()?.query_drop(statement).await.map_err(classify)
     }
 
-    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), Trouble> {
-        let width = if rows.verb == Verb::Delete { rows.keys } else { rows.columns.len() };
+    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), RemoteError> {
+        let width = if rows.verb == Operation::Delete { rows.keys } else { rows.columns.len() };
         let most = match rows.verb {
-            Verb::Update => 1,
+            Operation::Update => 1,
             _ => VALUES_MAX / width.max(1),
         };
         let mut rest = rows.cells;
@@ -255,18 +261,18 @@ impl Database for Mysql {
             rest = later;
             let cells = now.iter().flat_map(|row| match rows.verb {
                 // The key stands at the end of an update.
-                Verb::Update => row[rows.keys..].iter().chain(&row[..rows.keys]),
+                Operation::Update => row[rows.keys..].iter().chain(&row[..rows.keys]),
                 _ => row[..width].iter().chain(&[]),
             });
             let values = Params::Positional(cells.map(value).collect());
             let statement = statement(rows, count);
-            self.connection()?.exec_drop(statement, values).await.map_err(trouble)?;
+            self.connection()?.exec_drop(statement, values).await.map_err(classify)?;
         }
         Ok(())
     }
 
-    async fn read(&mut self, query: &Query, mut result: PartSender) -> Result<(), Trouble> {
-        let mut rows = self.connection()?.query_iter(&*query.text).await.map_err(trouble)?;
+    async fn read(&mut self, query: &Query, mut result: PartSender) -> Result<(), RemoteError> {
+        let mut rows = self.connection()?.query_iter(&*query.text).await.map_err(classify)?;
         let columns = rows.columns_ref().iter().map(|column| ResultColumn {
             name: column.name_str().into_owned(),
             form: form(column),
@@ -275,38 +281,39 @@ impl Database for Mysql {
         });
         let columns = columns.collect();
         result.columns(columns).await?;
-        while let Some(row) = rows.next().await.map_err(trouble)? {
+        while let Some(row) = rows.next().await.map_err(classify)? {
             let texts = row.unwrap_raw().into_iter().map(|value| match value {
                 Some(Value::Bytes(bytes)) => Some(bytes),
                 _ => None,
             });
             result.row(texts.collect()).await?;
         }
-        rows.drop_result().await.map_err(trouble)?;
+        rows.drop_result().await.map_err(classify)?;
         result.end().await
     }
 
-    async fn version(&mut self) -> Result<String, Trouble> {
+    async fn version(&mut self) -> Result<String, RemoteError> {
         let version: Option<String> =
-            self.connection()?.query_first("SELECT VERSION()").await.map_err(trouble)?;
+            self.connection()?.query_first("SELECT VERSION()").await.map_err(classify)?;
         let version = version.unwrap_or_default();
         let name = if version.contains("MariaDB") { "" } else { "MySQL " };
         Ok(format!("{name}{version}"))
     }
 
-    async fn missing_rights(
+    async fn missing_privileges(
         &mut self,
         table: &TableName,
         exists: bool,
-    ) -> Result<Option<String>, Trouble> {
+    ) -> Result<Option<String>, RemoteError> {
         let wanted = if exists { "INSERT" } else { "CREATE" };
-        let grants: Vec<String> = self.connection()?.query("SHOW GRANTS").await.map_err(trouble)?;
+        let grants: Vec<String> =
+            self.connection()?.query("SHOW GRANTS").await.map_err(classify)?;
         // Grants by role or column are beyond this look: only a plain absence is told.
         let has = |grant: &String| {
             let rights = grant.split(" ON ").next().unwrap_or_default();
             rights.contains("ALL PRIVILEGES") || rights.contains(wanted) || !grant.contains(" ON ")
         };
-        let missing = || format!("no grant has {wanted}, which {table} needs");
+        let missing = || format!("the user lacks the {wanted} privilege on {table}");
         Ok((!grants.iter().any(has)).then(missing))
     }
 
@@ -324,17 +331,18 @@ mod tests {
     #[test]
     fn names_and_values_stay_what_they_are() {
         let table = TableName { schema: None, name: "a`b".to_owned() };
-        let existing = |name: &str| Existing { name: name.to_owned(), type_name: String::new() };
+        let existing =
+            |name: &str| ExistingColumn { name: name.to_owned(), type_name: String::new() };
         let columns = [existing("id"), existing("x`")];
-        let columns: Vec<&Existing> = columns.iter().collect();
+        let columns: Vec<&ExistingColumn> = columns.iter().collect();
         let rows = |verb| Rows { verb, table: &table, columns: &columns, keys: 1, cells: &[] };
         assert_eq!(
-            statement(&rows(Verb::Upsert), 2),
+            statement(&rows(Operation::Upsert), 2),
             "INSERT INTO `a``b` (`id`,`x```) VALUES (?,?),(?,?) \
              ON DUPLICATE KEY UPDATE `x``` = VALUES(`x```)"
         );
         assert_eq!(
-            statement(&rows(Verb::Delete), 2),
+            statement(&rows(Operation::Delete), 2),
             "DELETE FROM `a``b` WHERE (`id`) IN ((?),(?))"
         );
         let at = value(&Cell::Timestamp(1_577_836_800_000_001));

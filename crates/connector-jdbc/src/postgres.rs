@@ -10,23 +10,25 @@ use std::pin::pin;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use connector_io::{Stream, Trust, Unreachable};
+use connector_io::{Error as RemoteError, Stream, Trust, Unreachable};
 use env::Env;
 use futures_core::Stream as _;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_postgres::types::{ToSql, Type};
-use tokio_postgres::{Client, Column, Config, Error, NoTls, SimpleQueryMessage, Statement};
+use tokio_postgres::{
+    Client, Column, Config as PgConfig, Error, NoTls, SimpleQueryMessage, Statement,
+};
 
 use crate::address::{Server, Tls};
-use crate::database::{Database, Rows, Trouble, Verb};
+use crate::database::{Database, Operation, Rows};
 use crate::dialect::Dialect;
-use crate::meaning::Cell;
-use crate::source::{Form, PartSender, Query, ResultColumn};
-use crate::table::{Existing, TableName};
+use crate::logical_type::Cell;
+use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
+use crate::table::{ExistingColumn, TableName};
 use crate::written::{date, time, timestamp};
 use crate::zone::Zone;
 
-const LIMIT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Prepared statements are forgotten when there are more.
 const STATEMENTS_MAX: usize = 200;
 const SQL: Dialect = Dialect::Postgres;
@@ -37,8 +39,12 @@ pub(crate) struct Postgres {
 }
 
 impl Postgres {
-    pub(crate) async fn connect(env: &Env, server: &Server, zone: &Zone) -> Result<Self, Trouble> {
-        let mut failed = Trouble::Away("no host is named".to_owned());
+    pub(crate) async fn connect(
+        env: &Env,
+        server: &Server,
+        zone: &Zone,
+    ) -> Result<Self, RemoteError> {
+        let mut failed = RemoteError::Retriable("the URL has no host".to_owned());
         for (host, port) in &server.hosts {
             match Self::connect_to(env, server, host, *port, zone).await {
                 Ok(connected) => return Ok(connected),
@@ -54,10 +60,11 @@ impl Postgres {
         host: &str,
         port: u16,
         zone: &Zone,
-    ) -> Result<Self, Trouble> {
-        let stream = connector_io::connect(env, host, port, LIMIT).await.map_err(away)?;
+    ) -> Result<Self, RemoteError> {
+        let stream =
+            connector_io::connect(env, host, port, CONNECT_TIMEOUT).await.map_err(unavailable)?;
         let stream = secure(env, stream, &server.tls, host).await?;
-        let mut config = Config::new();
+        let mut config = PgConfig::new();
         config.user(&server.user).application_name("ottla");
         if let Some(password) = &server.password {
             config.password(password);
@@ -65,9 +72,10 @@ impl Postgres {
         if let Some(database) = &server.database {
             config.dbname(database);
         }
-        let login = tokio::time::timeout(LIMIT, config.connect_raw(stream, NoTls)).await;
-        let late = || Trouble::Away(format!("{host}:{port} does not answer a login"));
-        let (client, connection) = login.map_err(|_| late())?.map_err(|error| trouble(&error))?;
+        let login = tokio::time::timeout(CONNECT_TIMEOUT, config.connect_raw(stream, NoTls)).await;
+        let late =
+            || RemoteError::Retriable(format!("authentication with {host}:{port} timed out"));
+        let (client, connection) = login.map_err(|_| late())?.map_err(|error| classify(&error))?;
         // It ends with the client. Failures reach whoever waits for an answer.
         drop(env.spawn("postgres connection", async { drop(connection.await) }));
         let mut connected = Postgres { client, statements: HashMap::new() };
@@ -84,7 +92,7 @@ impl Postgres {
     async fn result_columns(
         &mut self,
         statement: &Statement,
-    ) -> Result<Vec<ResultColumn>, Trouble> {
+    ) -> Result<Vec<ResultColumn>, RemoteError> {
         let facts = "SELECT coalesce(attnotnull, false), coalesce(attidentity <> '' OR
                  pg_get_expr(d.adbin, d.adrelid) LIKE 'nextval(%', false)
              FROM unnest($1::oid[], $2::int2[]) WITH ORDINALITY AS c(relation, number, place)
@@ -95,7 +103,7 @@ impl Postgres {
         let tables: Vec<u32> = columns.iter().map(|at| at.table_oid().unwrap_or(0)).collect();
         let numbers: Vec<i16> = columns.iter().map(|at| at.column_id().unwrap_or(0)).collect();
         let found = self.client.query(&facts, &[&tables, &numbers]).await;
-        let found = found.map_err(|error| trouble(&error))?;
+        let found = found.map_err(|error| classify(&error))?;
         let described = columns.iter().zip(&found).map(|(column, row)| {
             Ok(ResultColumn {
                 name: column.name().to_owned(),
@@ -104,65 +112,77 @@ impl Postgres {
                 counts: row.try_get(1)?,
             })
         });
-        described.collect::<Result<_, Error>>().map_err(|error| trouble(&error))
+        described.collect::<Result<_, Error>>().map_err(|error| classify(&error))
     }
 
-    async fn prepare(&mut self, text: String) -> Result<Statement, Trouble> {
+    async fn prepare(&mut self, text: String) -> Result<Statement, RemoteError> {
         if let Some(known) = self.statements.get(&text) {
             return Ok(known.clone());
         }
         if self.statements.len() >= STATEMENTS_MAX {
             self.statements.clear();
         }
-        let statement = self.client.prepare(&text).await.map_err(|error| trouble(&error))?;
+        let statement = self.client.prepare(&text).await.map_err(|error| classify(&error))?;
         self.statements.insert(text, statement.clone());
         Ok(statement)
     }
 }
 
 /// What is in a column of a result.
-fn form(column: &Column) -> Form {
+fn form(column: &Column) -> ColumnFormat {
     match *column.type_() {
-        Type::BOOL => Form::Boolean,
-        Type::INT2 => Form::Int16,
-        Type::INT4 => Form::Int32,
-        Type::INT8 | Type::OID => Form::Int64,
-        Type::FLOAT4 => Form::Float32,
-        Type::FLOAT8 => Form::Float64,
+        Type::BOOL => ColumnFormat::Boolean,
+        Type::INT2 => ColumnFormat::Int16,
+        Type::INT4 => ColumnFormat::Int32,
+        Type::INT8 | Type::OID => ColumnFormat::Int64,
+        Type::FLOAT4 => ColumnFormat::Float32,
+        Type::FLOAT8 => ColumnFormat::Float64,
         Type::NUMERIC => match column.type_modifier() - 4 {
-            ..0 => Form::Number { precision: 0, scale: None },
-            size => Form::Number {
+            ..0 => ColumnFormat::Number { precision: 0, scale: None },
+            size => ColumnFormat::Number {
                 precision: (size >> 16).unsigned_abs(),
                 // Eleven bits with a sign.
                 scale: Some(((size & 0x7ff) ^ 0x400) - 0x400),
             },
         },
-        Type::DATE => Form::Date,
-        Type::TIME => Form::Time,
-        Type::TIMESTAMP | Type::TIMESTAMPTZ => Form::Timestamp,
-        Type::BYTEA => Form::Hex,
-        _ => Form::Text,
+        Type::DATE => ColumnFormat::Date,
+        Type::TIME => ColumnFormat::Time,
+        Type::TIMESTAMP | Type::TIMESTAMPTZ => ColumnFormat::Timestamp,
+        Type::BYTEA => ColumnFormat::Hex,
+        _ => ColumnFormat::Text,
     }
 }
 
 /// Asks the server for TLS as the settings want it.
-async fn secure(env: &Env, mut stream: Stream, tls: &Tls, host: &str) -> Result<Stream, Trouble> {
+async fn secure(
+    env: &Env,
+    mut stream: Stream,
+    tls: &Tls,
+    host: &str,
+) -> Result<Stream, RemoteError> {
     const REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
     if *tls == Tls::Never {
         return Ok(stream);
     }
-    let broken = |error: std::io::Error| Trouble::Away(format!("{host}: {error}"));
+    let broken = |error: std::io::Error| RemoteError::Retriable(format!("{host}: {error}"));
     stream.write_all(&REQUEST).await.map_err(broken)?;
-    let answer = tokio::time::timeout(LIMIT, stream.read_u8()).await;
-    let late = || Trouble::Away(format!("{host} does not answer; is it PostgreSQL?"));
-    match answer.map_err(|_| late())?.map_err(broken)? {
+    let response = tokio::time::timeout(CONNECT_TIMEOUT, stream.read_u8()).await;
+    let late = || {
+        RemoteError::Retriable(format!(
+            "{host} does not respond; check that it is a PostgreSQL server"
+        ))
+    };
+    match response.map_err(|_| late())?.map_err(broken)? {
         b'S' => {}
         b'N' if *tls == Tls::Prefer => return Ok(stream),
-        b'N' => return Err(Trouble::Tls(format!("{host} does not speak TLS"))),
-        _ => return Err(Trouble::Hopeless(format!("{host} is no PostgreSQL server"))),
+        b'N' => return Err(RemoteError::Tls(format!("{host} does not support TLS"))),
+        _ => return Err(RemoteError::Fatal(format!("{host} is not a PostgreSQL server"))),
     }
-    let trust = trust(env, tls).map_err(Trouble::Tls)?;
-    stream.secure(&trust, host, LIMIT).await.map_err(|error| Trouble::Tls(error.to_string()))
+    let trust = trust(env, tls).map_err(RemoteError::Tls)?;
+    stream
+        .secure(&trust, host, CONNECT_TIMEOUT)
+        .await
+        .map_err(|error| RemoteError::Tls(error.to_string()))
 }
 
 fn trust(env: &Env, tls: &Tls) -> Result<Trust, String> {
@@ -179,24 +199,24 @@ fn trust(env: &Env, tls: &Tls) -> Result<Trust, String> {
     Trust::settings(env.files(), get).map_err(|error| error.to_string())
 }
 
-fn away(error: Unreachable) -> Trouble {
-    Trouble::Away(error.to_string())
+fn unavailable(error: Unreachable) -> RemoteError {
+    RemoteError::Retriable(error.to_string())
 }
 
-fn trouble(error: &Error) -> Trouble {
-    let Some(answer) = error.as_db_error() else {
+fn classify(error: &Error) -> RemoteError {
+    let Some(response) = error.as_db_error() else {
         let source = std::error::Error::source(error).map(|source| format!(": {source}"));
-        return Trouble::Away(format!("{error}{}", source.unwrap_or_default()));
+        return RemoteError::Retriable(format!("{error}{}", source.unwrap_or_default()));
     };
-    let detail = answer.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
-    let text = format!("PostgreSQL says: {}{detail}", answer.message());
-    let code = answer.code().code();
+    let detail = response.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
+    let text = format!("PostgreSQL error: {}{detail}", response.message());
+    let code = response.code().code();
     match &code[..2] {
         // Connections, rolled back, resources, intervention, system; and a replica that took over.
-        "08" | "40" | "53" | "55" | "57" | "58" | "XX" => Trouble::Away(text),
-        _ if code == "25006" => Trouble::Away(text),
-        "21" | "22" | "23" | "42" if code != "42501" => Trouble::Refused(text),
-        _ => Trouble::Hopeless(text),
+        "08" | "40" | "53" | "55" | "57" | "58" | "XX" => RemoteError::Retriable(text),
+        _ if code == "25006" => RemoteError::Retriable(text),
+        "21" | "22" | "23" | "42" if code != "42501" => RemoteError::Rejected(text),
+        _ => RemoteError::Fatal(text),
     }
 }
 
@@ -213,17 +233,17 @@ fn statement(rows: &Rows<'_>) -> String {
         pairs.collect::<Vec<_>>().join(" AND ")
     };
     match verb {
-        Verb::Delete => format!("DELETE FROM {table} AS t USING {from} WHERE {}", matching()),
-        Verb::Update => {
+        Operation::Delete => format!("DELETE FROM {table} AS t USING {from} WHERE {}", matching()),
+        Operation::Update => {
             let set = (*keys..columns.len()).map(|at| format!("{} = {}", quoted[at], read(at)));
             let set = set.collect::<Vec<_>>().join(", ");
             format!("UPDATE {table} AS t SET {set} FROM {from} WHERE {}", matching())
         }
-        Verb::Insert | Verb::Upsert => {
+        Operation::Insert | Operation::Upsert => {
             let values = (0..columns.len()).map(read).collect::<Vec<_>>().join(", ");
             let insert =
                 format!("INSERT INTO {table} ({}) SELECT {values} FROM {from}", quoted.join(", "));
-            if *verb == Verb::Insert {
+            if *verb == Operation::Insert {
                 return insert;
             }
             let key = quoted[..*keys].join(", ");
@@ -281,7 +301,7 @@ fn hex(bytes: &[u8]) -> String {
 
 #[async_trait]
 impl Database for Postgres {
-    async fn columns(&mut self, table: &TableName) -> Result<Vec<Existing>, Trouble> {
+    async fn columns(&mut self, table: &TableName) -> Result<Vec<ExistingColumn>, RemoteError> {
         let query =
             "SELECT a.attname::text, quote_ident(n.nspname) || '.' || quote_ident(t.typname)
              FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
@@ -290,32 +310,32 @@ impl Database for Postgres {
              ORDER BY a.attnum";
         let statement = self.prepare(query.to_owned()).await?;
         let rows = self.client.query(&statement, &[&SQL.table(table)]).await;
-        let rows = rows.map_err(|error| trouble(&error))?;
+        let rows = rows.map_err(|error| classify(&error))?;
         let read = |row: &tokio_postgres::Row| {
-            Ok(Existing { name: row.try_get(0)?, type_name: row.try_get(1)? })
+            Ok(ExistingColumn { name: row.try_get(0)?, type_name: row.try_get(1)? })
         };
         let columns: Result<_, Error> = rows.iter().map(read).collect();
-        columns.map_err(|error| trouble(&error))
+        columns.map_err(|error| classify(&error))
     }
 
-    async fn execute(&mut self, statement: &str) -> Result<(), Trouble> {
-        self.client.batch_execute(statement).await.map_err(|error| trouble(&error))
+    async fn execute(&mut self, statement: &str) -> Result<(), RemoteError> {
+        self.client.batch_execute(statement).await.map_err(|error| classify(&error))
     }
 
-    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), Trouble> {
+    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), RemoteError> {
         let statement = self.prepare(statement(rows)).await?;
         let columns: Vec<Vec<Option<String>>> = (0..rows.columns.len())
             .map(|at| rows.cells.iter().map(|row| text(&row[at])).collect())
             .collect();
         let values: Vec<&(dyn ToSql + Sync)> =
             columns.iter().map(|column| column as &(dyn ToSql + Sync)).collect();
-        self.client.execute(&statement, &values).await.map_err(|error| trouble(&error))?;
+        self.client.execute(&statement, &values).await.map_err(|error| classify(&error))?;
         Ok(())
     }
 
     /// The simple protocol gives texts, also of types that only extensions know.
-    async fn read(&mut self, query: &Query, mut result: PartSender) -> Result<(), Trouble> {
-        let wrong = |error: Error| trouble(&error);
+    async fn read(&mut self, query: &Query, mut result: PartSender) -> Result<(), RemoteError> {
+        let wrong = |error: Error| classify(&error);
         let statement = self.client.prepare(&query.text).await.map_err(wrong)?;
         let columns = self.result_columns(&statement).await?;
         let count = columns.len();
@@ -330,17 +350,17 @@ impl Database for Postgres {
         result.end().await
     }
 
-    async fn version(&mut self) -> Result<String, Trouble> {
+    async fn version(&mut self) -> Result<String, RemoteError> {
         let row = self.client.query_one("SELECT current_setting('server_version')", &[]).await;
         let version = row.and_then(|row| row.try_get::<_, String>(0));
-        version.map(|v| format!("PostgreSQL {v}")).map_err(|error| trouble(&error))
+        version.map(|v| format!("PostgreSQL {v}")).map_err(|error| classify(&error))
     }
 
-    async fn missing_rights(
+    async fn missing_privileges(
         &mut self,
         table: &TableName,
         exists: bool,
-    ) -> Result<Option<String>, Trouble> {
+    ) -> Result<Option<String>, RemoteError> {
         let (query, name) = match (exists, &table.schema) {
             (true, _) => (
                 "SELECT has_table_privilege($1, 'INSERT') AND has_table_privilege($1, 'SELECT')",
@@ -355,12 +375,12 @@ impl Database for Postgres {
         };
         let row = self.client.query_one(query, &[&name]).await;
         let allowed: Result<bool, Error> = row.and_then(|row| row.try_get(0));
-        Ok(match (allowed.map_err(|error| trouble(&error))?, exists) {
+        Ok(match (allowed.map_err(|error| classify(&error))?, exists) {
             (true, _) => None,
             (false, true) => {
-                Some(format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {name} is missing"))
+                Some(format!("missing privileges; GRANT SELECT, INSERT, UPDATE, DELETE ON {name}"))
             }
-            (false, false) => Some("GRANT CREATE ON the schema is missing".to_owned()),
+            (false, false) => Some("the user lacks the CREATE privilege on the schema".to_owned()),
         })
     }
 
@@ -378,15 +398,15 @@ mod tests {
     #[test]
     fn names_and_values_stay_what_they_are() {
         let table = TableName { schema: Some("s".to_owned()), name: "a\"; DROP".to_owned() };
-        let existing = |name: &str, type_name: &str| Existing {
+        let existing = |name: &str, type_name: &str| ExistingColumn {
             name: name.to_owned(),
             type_name: type_name.to_owned(),
         };
         let columns = [existing("id", "pg_catalog.int4"), existing("x\"y", "pg_catalog.text")];
-        let columns: Vec<&Existing> = columns.iter().collect();
+        let columns: Vec<&ExistingColumn> = columns.iter().collect();
         let rows = |verb| Rows { verb, table: &table, columns: &columns, keys: 1, cells: &[] };
         assert_eq!(
-            statement(&rows(Verb::Upsert)),
+            statement(&rows(Operation::Upsert)),
             "INSERT INTO \"s\".\"a\"\"; DROP\" (\"id\", \"x\"\"y\") \
              SELECT u.c1::pg_catalog.int4, u.c2::pg_catalog.text \
              FROM unnest($1::text[], $2::text[]) AS u(c1, c2) \

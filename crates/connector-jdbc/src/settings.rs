@@ -7,7 +7,7 @@ use crate::zone::Zone;
 
 /// Whose names and defaults hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flavour {
+pub(crate) enum Flavor {
     Debezium,
     /// Also Aiven's, which began as the same.
     Confluent,
@@ -33,8 +33,8 @@ pub(crate) enum KeyMode {
 
 /// What a task does, whatever the settings are called.
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
-    pub(crate) flavour: Flavour,
+pub(crate) struct Config {
+    pub(crate) flavor: Flavor,
     pub(crate) address: Address,
     pub(crate) insert: InsertMode,
     pub(crate) delete: bool,
@@ -61,30 +61,30 @@ pub(crate) struct Plan {
 
 pub(crate) const URL: Setting = Setting::string(
     "connection.url",
-    "The database, as for Java: jdbc:postgresql://host:5432/db, jdbc:mysql://host:3306/db, \
+    "JDBC URL: jdbc:postgresql://host:5432/db, jdbc:mysql://host:3306/db, \
      jdbc:mariadb://host:3306/db or jdbc:sqlite:/path/file.db.",
 )
 .not_empty()
 .importance(Importance::High)
 .group("Connection");
 pub(crate) const PASSWORD: Setting =
-    Setting::password("connection.password", "The user's password.")
+    Setting::password("connection.password", "Password for authentication.")
         .or_nothing()
         .importance(Importance::High)
         .group("Connection");
-const DBZ_USER: Setting = Setting::string("connection.username", "The user who writes.")
+const DBZ_USER: Setting = Setting::string("connection.username", "User name for authentication.")
     .or_nothing()
     .importance(Importance::High)
     .group("Connection");
-const USER: Setting = Setting::string("connection.user", "The user who writes.")
+const USER: Setting = Setting::string("connection.user", "User name for authentication.")
     .or_nothing()
     .importance(Importance::High)
     .group("Connection");
 
 const INSERT_MODE: Setting = Setting::string(
     "insert.mode",
-    "insert adds rows; upsert replaces the row with the same primary key; update changes rows \
-     that are there.",
+    "How rows are written: insert adds rows, upsert inserts or replaces by primary key, update \
+     changes existing rows.",
 )
 .default("insert")
 .one_of(&["insert", "upsert", "update"])
@@ -92,29 +92,28 @@ const INSERT_MODE: Setting = Setting::string(
 .group("Writes");
 const DELETE: Setting = Setting::boolean(
     "delete.enabled",
-    "Whether a record without a value deletes the row with its key. It needs the primary key from \
-     the record's key.",
+    "Whether a tombstone or delete event deletes the row with its key. Requires the primary key \
+     mode record_key.",
 )
 .default("false")
 .group("Writes");
 const TRUNCATE: Setting =
-    Setting::boolean("truncate.enabled", "Whether truncate events of Debezium empty the table.")
+    Setting::boolean("truncate.enabled", "Whether Debezium truncate events truncate the table.")
         .default("false")
         .group("Writes");
-const DBZ_BATCH: Setting =
-    Setting::int("batch.size", "The number of rows in one statement, at most.")
-        .default("500")
-        .between(1, 10_000)
-        .group("Writes");
-const BATCH: Setting = Setting::int("batch.size", "The number of rows in one statement, at most.")
+const DBZ_BATCH: Setting = Setting::int("batch.size", "Maximum number of rows in a statement.")
+    .default("500")
+    .between(1, 10_000)
+    .group("Writes");
+const BATCH: Setting = Setting::int("batch.size", "Maximum number of rows in a statement.")
     .default("3000")
     .between(1, 10_000)
     .group("Writes");
 
 const DBZ_KEY_MODE: Setting = Setting::string(
     "primary.key.mode",
-    "Where the primary key comes from: nowhere, topic with partition and offset, the record's \
-     key, its value, or a header.",
+    "Source of the primary key: none, the Kafka coordinates (topic, partition and offset), the \
+     record key, the record value or a header.",
 )
 .default("none")
 .one_of(&["none", "kafka", "record_key", "record_value", "record_header"])
@@ -122,14 +121,14 @@ const DBZ_KEY_MODE: Setting = Setting::string(
 .group("Table");
 const DBZ_KEY_FIELDS: Setting = Setting::list(
     "primary.key.fields",
-    "Fields of the primary key; for a key without fields, the name of its column.",
+    "Primary key fields. For a primitive record key, the name of its column.",
 )
 .or_nothing()
 .group("Table");
 const KEY_MODE: Setting = Setting::string(
     "pk.mode",
-    "Where the primary key comes from: nowhere, topic with partition and offset, the record's \
-     key, or its value.",
+    "Source of the primary key: none, the Kafka coordinates (topic, partition and offset), the \
+     record key or the record value.",
 )
 .default("none")
 .one_of(&["none", "kafka", "record_key", "record_value"])
@@ -137,104 +136,107 @@ const KEY_MODE: Setting = Setting::string(
 .group("Table");
 const KEY_FIELDS: Setting = Setting::list(
     "pk.fields",
-    "Fields of the primary key; for a key without fields, the name of its column.",
+    "Primary key fields. For a primitive record key, the name of its column.",
 )
 .or_nothing()
 .group("Table");
 const EVOLUTION: Setting = Setting::string(
     "schema.evolution",
-    "basic creates missing tables and adds missing columns; it never drops or changes one.",
+    "Schema evolution. basic creates missing tables and adds missing columns, but never drops or \
+     alters a column.",
 )
 .default("none")
 .one_of(&["none", "basic"])
 .importance(Importance::High)
 .group("Table");
-const AUTO_CREATE: Setting = Setting::boolean("auto.create", "Whether missing tables are created.")
+const AUTO_CREATE: Setting = Setting::boolean("auto.create", "Whether to create missing tables.")
     .default("false")
     .importance(Importance::High)
     .group("Table");
 const AUTO_EVOLVE: Setting = Setting::boolean(
     "auto.evolve",
-    "Whether missing columns are added; no column is dropped or changed.",
+    "Whether to add missing columns. Columns are never dropped or altered.",
 )
 .default("false")
 .importance(Importance::High)
 .group("Table");
 const COLLECTION: Setting = Setting::string(
     "collection.name.format",
-    "The table's name, with ${topic}, ${source.db}, ${source.schema} or ${source.table} in it. A \
-     dot within a topic's name becomes an underscore.",
+    "Table name, which may contain ${topic}, ${source.db}, ${source.schema} and ${source.table}. \
+     Dots in a topic name become underscores.",
 )
 .default("${topic}")
 .not_empty()
 .group("Table");
 const OLD_TABLE_FORMAT: Setting =
-    Setting::string("table.name.format", "The older name of collection.name.format.")
+    Setting::string("table.name.format", "Former name of collection.name.format.")
         .or_nothing()
         .importance(Importance::Low)
         .group("Table");
 const TABLE_FORMAT: Setting = Setting::string(
     "table.name.format",
-    "The table's name, with ${topic} in it. What stands before a dot is the schema.",
+    "Table name, which may contain ${topic}. The part before a dot is the schema.",
 )
 .default("${topic}")
 .not_empty()
 .group("Table");
 const MAPPING: Setting = Setting::list(
     "topics.to.tables.mapping",
-    "Tables of single topics, as topic:table. Others follow table.name.format.",
+    "Topic-to-table mapping, as topic:table pairs. Other topics use table.name.format.",
 )
 .or_nothing()
 .group("Table");
 const INCLUDE: Setting = Setting::list(
     "field.include.list",
-    "The only fields to write, as field or topic:field. Key fields are always written.",
+    "Fields to write, as field or topic:field. Key fields are always written.",
 )
 .or_nothing()
 .group("Table");
 const EXCLUDE: Setting =
-    Setting::list("field.exclude.list", "Fields not to write, as field or topic:field.")
+    Setting::list("field.exclude.list", "Fields to exclude, as field or topic:field.")
         .or_nothing()
         .group("Table");
 const WHITELIST: Setting =
-    Setting::list("fields.whitelist", "The only fields to write; all if empty.")
+    Setting::list("fields.whitelist", "Fields to write. All fields if empty.")
         .or_nothing()
         .group("Table");
 const DBZ_QUOTE: Setting = Setting::boolean(
     "quote.identifiers",
-    "Whether names keep upper case in PostgreSQL. Names are always quoted on the way there.",
+    "Whether identifiers keep their case in PostgreSQL. Identifiers are always quoted in \
+     statements.",
 )
 .default("false")
 .group("Table");
 const QUOTE: Setting = Setting::string(
     "quote.sql.identifiers",
-    "Whether names keep upper case in PostgreSQL. Names are always quoted on the way there.",
+    "Whether identifiers keep their case in PostgreSQL. Identifiers are always quoted in \
+     statements.",
 )
 .default("always")
 .one_of(&["always", "never"])
 .group("Table");
 const DBZ_ZONE: Setting = Setting::string(
     "use.time.zone",
-    "The zone in which times without a zone are written, such as UTC or Europe/Berlin.",
+    "Time zone for timestamps without one, such as UTC or Europe/Berlin.",
 )
 .default("UTC")
 .group("Writes");
 const ZONE: Setting = Setting::string(
     "db.timezone",
-    "The zone in which times without a zone are written, such as UTC or Europe/Berlin.",
+    "Time zone for timestamps without one, such as UTC or Europe/Berlin.",
 )
 .default("UTC")
 .group("Writes");
-const DBZ_TRIES: Setting = Setting::int(
+const DBZ_MAX_RETRIES: Setting = Setting::int(
     "flush.max.retries",
-    "How often a batch is tried again while the database is away. Without it there is no end.",
+    "Maximum number of retries of a batch while the database is unavailable. Unlimited if not set.",
 )
 .or_nothing()
 .between(0, i32::MAX as i64)
 .group("Writes");
-const TRIES: Setting = Setting::int(
+const MAX_RETRIES: Setting = Setting::int(
     "max.retries",
-    "How often a batch is tried again while the database is away. Without it there is no end.",
+    "Maximum number of retries of a batch while the database is unavailable. Unlimited if not set.",
 )
 .or_nothing()
 .between(0, i32::MAX as i64)
@@ -249,7 +251,7 @@ pub(crate) const DEBEZIUM: &[Setting] = &[
     DELETE,
     TRUNCATE,
     DBZ_BATCH,
-    DBZ_TRIES,
+    DBZ_MAX_RETRIES,
     DBZ_ZONE,
     DBZ_KEY_MODE,
     DBZ_KEY_FIELDS,
@@ -269,7 +271,7 @@ pub(crate) const CONFLUENT: &[Setting] = &[
     INSERT_MODE,
     DELETE,
     BATCH,
-    TRIES,
+    MAX_RETRIES,
     ZONE,
     KEY_MODE,
     KEY_FIELDS,
@@ -290,25 +292,25 @@ const UNKNOWN: &[(&str, &str)] = &[
     ("pk.where", ""),
 ];
 
-impl Plan {
+impl Config {
     /// Reads the settings.
     ///
     /// # Errors
     /// The first that is wrong, alone or beside others.
-    pub(crate) fn read(flavour: Flavour, settings: &Settings) -> Result<Self, SettingError> {
+    pub(crate) fn read(flavor: Flavor, settings: &Settings) -> Result<Self, SettingError> {
         for (name, only) in UNKNOWN {
             if settings.given(name).is_some_and(|value| !value.trim().is_empty() && value != *only)
             {
-                let reason = format!("is not supported with another value than {only}");
+                let reason = format!("supports only the value {only}");
                 return Err(SettingError::new(*name, reason));
             }
         }
-        let plan = match flavour {
-            Flavour::Debezium => Self::debezium(settings)?,
-            Flavour::Confluent => Self::confluent(settings)?,
+        let config = match flavor {
+            Flavor::Debezium => Self::debezium(settings)?,
+            Flavor::Confluent => Self::confluent(settings)?,
         };
-        plan.check()?;
-        Ok(plan)
+        config.check()?;
+        Ok(config)
     }
 
     fn debezium(settings: &Settings) -> Result<Self, SettingError> {
@@ -317,8 +319,8 @@ impl Plan {
             Some(old) if settings.given(COLLECTION.name).is_none() => old,
             _ => settings.required(&COLLECTION)?,
         };
-        Ok(Plan {
-            flavour: Flavour::Debezium,
+        Ok(Config {
+            flavor: Flavor::Debezium,
             address: Address::read(settings, &URL, &DBZ_USER, &PASSWORD)?,
             insert: insert(settings)?,
             delete: settings.boolean(&DELETE)?,
@@ -334,19 +336,22 @@ impl Plan {
             batch: size(settings, &DBZ_BATCH)?,
             keep_case: settings.boolean(&DBZ_QUOTE)?,
             zone: Zone::read(settings, &DBZ_ZONE)?,
-            tries: tries(settings, &DBZ_TRIES)?,
+            tries: tries(settings, &DBZ_MAX_RETRIES)?,
         })
     }
 
     fn confluent(settings: &Settings) -> Result<Self, SettingError> {
         let mapping = settings.list(&MAPPING)?.into_iter().map(|pair| {
             let (topic, table) = pair.rsplit_once(':').ok_or_else(|| {
-                SettingError::new(MAPPING.name, format!("has {pair:?}, which is not topic:table"))
+                SettingError::new(
+                    MAPPING.name,
+                    format!("contains {pair:?}, which is not in the form topic:table"),
+                )
             })?;
             Ok((topic.to_owned(), table.to_owned()))
         });
-        Ok(Plan {
-            flavour: Flavour::Confluent,
+        Ok(Config {
+            flavor: Flavor::Confluent,
             address: Address::read(settings, &URL, &USER, &PASSWORD)?,
             insert: insert(settings)?,
             delete: settings.boolean(&DELETE)?,
@@ -362,21 +367,22 @@ impl Plan {
             batch: size(settings, &BATCH)?,
             keep_case: settings.required(&QUOTE)?.eq_ignore_ascii_case("always"),
             zone: Zone::read(settings, &ZONE)?,
-            tries: tries(settings, &TRIES)?,
+            tries: tries(settings, &MAX_RETRIES)?,
         })
     }
 
     fn check(&self) -> Result<(), SettingError> {
-        let key_mode = match self.flavour {
-            Flavour::Debezium => DBZ_KEY_MODE.name,
-            Flavour::Confluent => KEY_MODE.name,
+        let key_mode = match self.flavor {
+            Flavor::Debezium => DBZ_KEY_MODE.name,
+            Flavor::Confluent => KEY_MODE.name,
         };
         if self.delete && self.key != KeyMode::RecordKey {
-            let reason = format!("needs {key_mode}=record_key, since only the key is left then");
+            let reason =
+                format!("requires {key_mode}=record_key, because a tombstone has only a key");
             return Err(SettingError::new(DELETE.name, reason));
         }
         if self.insert != InsertMode::Insert && self.key == KeyMode::None {
-            let reason = format!("needs a primary key: set {key_mode}");
+            let reason = format!("requires a primary key; set {key_mode}");
             return Err(SettingError::new(INSERT_MODE.name, reason));
         }
         if !self.include.is_empty() && !self.exclude.is_empty() {

@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use connector_io::Error as RemoteError;
 use env::Env;
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Error, ErrorCode, OpenFlags, Statement, params_from_iter};
 use tokio::runtime::Handle;
 
-use crate::database::{Database, Rows, Trouble, Verb};
+use crate::database::{Database, Operation, Rows};
 use crate::dialect::Dialect;
-use crate::meaning::Cell;
-use crate::source::{Form, PartSender, Query, ResultColumn};
-use crate::table::{Existing, TableName};
+use crate::logical_type::Cell;
+use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
+use crate::table::{ExistingColumn, TableName};
 use crate::written::{days_and_rest, time, timestamp};
 
 const SQL: Dialect = Dialect::Sqlite;
@@ -24,7 +25,7 @@ pub(crate) struct Sqlite {
 }
 
 impl Sqlite {
-    pub(crate) async fn open(env: &Env, path: &str) -> Result<Self, Trouble> {
+    pub(crate) async fn open(env: &Env, path: &str) -> Result<Self, RemoteError> {
         let name = path.to_owned();
         let opened = env.blocking(move || {
             let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
@@ -34,9 +35,9 @@ impl Sqlite {
             connection.busy_timeout(Duration::from_secs(5))?;
             Ok::<_, Error>(connection)
         });
-        let connection = opened.await.map_err(|error| match trouble(error) {
-            Trouble::Away(text) => Trouble::Away(format!("{path}: {text}")),
-            other => Trouble::Hopeless(format!("{path}: {other}")),
+        let connection = opened.await.map_err(|error| match classify(error) {
+            RemoteError::Retriable(text) => RemoteError::Retriable(format!("{path}: {text}")),
+            other => RemoteError::Fatal(format!("{path}: {other}")),
         })?;
         Ok(Sqlite { env: env.clone(), connection: Some(connection) })
     }
@@ -44,8 +45,8 @@ impl Sqlite {
     async fn run<T: Send + 'static>(
         &mut self,
         work: impl FnOnce(&mut Connection) -> Result<T, Error> + Send + 'static,
-    ) -> Result<T, Trouble> {
-        let closed = || Trouble::Away("the file was closed".to_owned());
+    ) -> Result<T, RemoteError> {
+        let closed = || RemoteError::Retriable("the database file was closed".to_owned());
         let mut connection = self.connection.take().ok_or_else(closed)?;
         let working = self.env.blocking(move || {
             let result = work(&mut connection);
@@ -53,12 +54,12 @@ impl Sqlite {
         });
         let (connection, result) = working.await;
         self.connection = Some(connection);
-        result.map_err(trouble)
+        result.map_err(classify)
     }
 }
 
-fn trouble(error: Error) -> Trouble {
-    let text = format!("SQLite says: {error}");
+fn classify(error: Error) -> RemoteError {
+    let text = format!("SQLite error: {error}");
     match error.sqlite_error_code() {
         Some(
             ErrorCode::DatabaseBusy
@@ -66,19 +67,19 @@ fn trouble(error: Error) -> Trouble {
             | ErrorCode::DiskFull
             | ErrorCode::SystemIoFailure
             | ErrorCode::OutOfMemory,
-        ) => Trouble::Away(text),
+        ) => RemoteError::Retriable(text),
         Some(
             ErrorCode::ConstraintViolation
             | ErrorCode::TypeMismatch
             | ErrorCode::TooBig
             | ErrorCode::Unknown,
-        ) => Trouble::Refused(text),
-        _ => Trouble::Hopeless(text),
+        ) => RemoteError::Rejected(text),
+        _ => RemoteError::Fatal(text),
     }
 }
 
 /// What is in a column, by the type that it was declared with. A file may have other values in it.
-fn form(declared: Option<&str>) -> Form {
+fn form(declared: Option<&str>) -> ColumnFormat {
     let declared = declared.unwrap_or_default().to_ascii_uppercase();
     let has = |parts: &[&str]| parts.iter().any(|part| declared.contains(part));
     let digits =
@@ -86,20 +87,20 @@ fn form(declared: Option<&str>) -> Form {
     let mut digits = digits.into_iter().flat_map(|digits| digits.split(','));
     let mut next = || digits.next().and_then(|digits| digits.trim().parse::<u32>().ok());
     match () {
-        () if has(&["BOOL"]) => Form::Boolean,
-        () if has(&["INT"]) => Form::Int64,
-        () if has(&["REAL", "FLOA", "DOUB"]) => Form::Float64,
-        () if has(&["BLOB", "BINARY"]) => Form::Bytes,
-        () if has(&["DATETIME", "TIMESTAMP"]) => Form::Timestamp,
-        () if declared == "DATE" => Form::Date,
-        () if declared == "TIME" => Form::Time,
+        () if has(&["BOOL"]) => ColumnFormat::Boolean,
+        () if has(&["INT"]) => ColumnFormat::Int64,
+        () if has(&["REAL", "FLOA", "DOUB"]) => ColumnFormat::Float64,
+        () if has(&["BLOB", "BINARY"]) => ColumnFormat::Bytes,
+        () if has(&["DATETIME", "TIMESTAMP"]) => ColumnFormat::Timestamp,
+        () if declared == "DATE" => ColumnFormat::Date,
+        () if declared == "TIME" => ColumnFormat::Time,
         () if has(&["DEC", "NUMERIC"]) => match next() {
             Some(precision) => {
-                Form::Number { precision, scale: Some(next().map_or(0, u32::cast_signed)) }
+                ColumnFormat::Number { precision, scale: Some(next().map_or(0, u32::cast_signed)) }
             }
-            None => Form::Number { precision: 0, scale: None },
+            None => ColumnFormat::Number { precision: 0, scale: None },
         },
-        () => Form::Text,
+        () => ColumnFormat::Text,
     }
 }
 
@@ -128,13 +129,18 @@ fn result_columns(
 }
 
 /// The text of a value. Dates and times may be milliseconds since 1970.
-fn text(value: ValueRef<'_>, form: Form) -> Option<Vec<u8>> {
+fn text(value: ValueRef<'_>, form: ColumnFormat) -> Option<Vec<u8>> {
     Some(match value {
         ValueRef::Null => return None,
-        ValueRef::Integer(ms) if matches!(form, Form::Timestamp | Form::Date | Form::Time) => {
+        ValueRef::Integer(ms)
+            if matches!(
+                form,
+                ColumnFormat::Timestamp | ColumnFormat::Date | ColumnFormat::Time
+            ) =>
+        {
             let micros = ms.saturating_mul(1_000);
             match form {
-                Form::Time => time(days_and_rest(micros).1).into_bytes(),
+                ColumnFormat::Time => time(days_and_rest(micros).1).into_bytes(),
                 _ => timestamp(micros).into_bytes(),
             }
         }
@@ -154,14 +160,14 @@ fn statement(rows: &Rows<'_>) -> String {
     };
     let matching = equal(key, 1, " AND ");
     match rows.verb {
-        Verb::Delete => format!("DELETE FROM {table} WHERE {matching}"),
-        Verb::Update => {
+        Operation::Delete => format!("DELETE FROM {table} WHERE {matching}"),
+        Operation::Update => {
             format!("UPDATE {table} SET {} WHERE {matching}", equal(rest, rows.keys + 1, ", "))
         }
-        Verb::Insert | Verb::Upsert => {
+        Operation::Insert | Operation::Upsert => {
             let values = vec!["?"; quoted.len()].join(", ");
             let insert = format!("INSERT INTO {table} ({}) VALUES ({values})", quoted.join(", "));
-            if rows.verb == Verb::Insert {
+            if rows.verb == Operation::Insert {
                 return insert;
             }
             let set = rest.iter().map(|name| format!("{name} = excluded.{name}"));
@@ -195,26 +201,26 @@ fn value(cell: &Cell) -> Value {
 
 #[async_trait]
 impl Database for Sqlite {
-    async fn columns(&mut self, table: &TableName) -> Result<Vec<Existing>, Trouble> {
+    async fn columns(&mut self, table: &TableName) -> Result<Vec<ExistingColumn>, RemoteError> {
         let name = table.name.clone();
         self.run(move |connection| {
             let mut query = connection.prepare("SELECT name, type FROM pragma_table_info(?1)")?;
             let rows = query.query_map([name], |row| {
-                Ok(Existing { name: row.get(0)?, type_name: row.get(1)? })
+                Ok(ExistingColumn { name: row.get(0)?, type_name: row.get(1)? })
             })?;
             rows.collect()
         })
         .await
     }
 
-    async fn execute(&mut self, statement: &str) -> Result<(), Trouble> {
+    async fn execute(&mut self, statement: &str) -> Result<(), RemoteError> {
         let statement = statement.to_owned();
         self.run(move |connection| connection.execute_batch(&statement)).await
     }
 
-    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), Trouble> {
+    async fn write(&mut self, rows: &Rows<'_>) -> Result<(), RemoteError> {
         let text = statement(rows);
-        let width = if rows.verb == Verb::Delete { rows.keys } else { rows.columns.len() };
+        let width = if rows.verb == Operation::Delete { rows.keys } else { rows.columns.len() };
         let values: Vec<Vec<Value>> =
             rows.cells.iter().map(|row| row[..width].iter().map(value).collect()).collect();
         self.run(move |connection| {
@@ -227,13 +233,13 @@ impl Database for Sqlite {
         .await
     }
 
-    async fn read(&mut self, query: &Query, mut result: PartSender) -> Result<(), Trouble> {
+    async fn read(&mut self, query: &Query, mut result: PartSender) -> Result<(), RemoteError> {
         let (wanted, table) = (query.text.clone(), query.table.clone());
         let reading = self.run(move |connection| {
             let runtime = Handle::current();
             let mut statement = connection.prepare(&wanted)?;
             let columns = result_columns(connection, &statement, table.as_ref())?;
-            let forms: Vec<Form> = columns.iter().map(|column| column.form).collect();
+            let forms: Vec<ColumnFormat> = columns.iter().map(|column| column.form).collect();
             let mut is_taken = runtime.block_on(result.columns(columns)).is_ok();
             let mut rows = statement.query([])?;
             while is_taken && let Some(row) = rows.next()? {
@@ -249,13 +255,17 @@ impl Database for Sqlite {
         reading.await
     }
 
-    async fn version(&mut self) -> Result<String, Trouble> {
+    async fn version(&mut self) -> Result<String, RemoteError> {
         Ok(format!("SQLite {}", rusqlite::version()))
     }
 
-    async fn missing_rights(&mut self, _: &TableName, _: bool) -> Result<Option<String>, Trouble> {
+    async fn missing_privileges(
+        &mut self,
+        _: &TableName,
+        _: bool,
+    ) -> Result<Option<String>, RemoteError> {
         let read_only = self.run(|connection| connection.is_readonly("main")).await?;
-        Ok(read_only.then(|| "the file may only be read".to_owned()))
+        Ok(read_only.then(|| "the database file is read-only".to_owned()))
     }
 
     async fn close(&mut self) {

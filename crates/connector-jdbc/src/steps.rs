@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use crate::change::{Action, Change, Shape};
-use crate::database::{Verb, key, last_of_each_key};
-use crate::meaning::Cell;
+use crate::database::{Operation, key, last_of_each_key};
+use crate::logical_type::Cell;
 use crate::settings::InsertMode;
 use crate::table::TableName;
 
@@ -14,7 +14,7 @@ use crate::table::TableName;
 pub(crate) struct Step<'a> {
     pub(crate) shape: &'a Shape,
     /// `None` empties the table.
-    pub(crate) verb: Option<Verb>,
+    pub(crate) verb: Option<Operation>,
     pub(crate) rows: Vec<&'a [Cell]>,
 }
 
@@ -87,7 +87,9 @@ fn reduced<'a>(stage: &[&'a Change], steps: &mut Vec<Step<'a>>) {
             }
         }
         let final_ones = || order.iter().filter_map(|key| last.get(key).copied());
-        for (action, verb) in [(Action::Delete, Verb::Delete), (Action::Write, Verb::Upsert)] {
+        for (action, verb) in
+            [(Action::Delete, Operation::Delete), (Action::Write, Operation::Upsert)]
+        {
             let rows: Vec<&Change> =
                 final_ones().filter(|change| change.action == action).collect();
             if let Some(first) = rows.first() {
@@ -103,13 +105,13 @@ fn as_it_came<'a>(stage: &[&'a Change], insert: InsertMode, steps: &mut Vec<Step
     let Some(first) = stage.first() else { return };
     let verb = match (first.action, insert) {
         (Action::Truncate, _) => None,
-        (Action::Delete, _) => Some(Verb::Delete),
-        (Action::Write, InsertMode::Update) => Some(Verb::Update),
-        (Action::Write, _) => Some(Verb::Insert),
+        (Action::Delete, _) => Some(Operation::Delete),
+        (Action::Write, InsertMode::Update) => Some(Operation::Update),
+        (Action::Write, _) => Some(Operation::Insert),
     };
     let rows: Vec<&[Cell]> = stage.iter().map(|change| change.cells.as_slice()).collect();
     let rows = match verb {
-        Some(Verb::Update | Verb::Delete) => last_of_each_key(rows, first.shape.keys),
+        Some(Operation::Update | Operation::Delete) => last_of_each_key(rows, first.shape.keys),
         Some(_) => rows,
         None => Vec::new(),
     };

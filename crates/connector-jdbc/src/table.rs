@@ -3,8 +3,8 @@
 use connector::{Data, Refused, Value};
 
 use crate::address::Address;
-use crate::meaning::Meaning;
-use crate::settings::{Flavour, Plan};
+use crate::logical_type::LogicalType;
+use crate::settings::{Config, Flavor};
 
 /// A table's name, unquoted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -18,14 +18,15 @@ pub(crate) struct TableName {
 #[derive(Clone, Debug)]
 pub(crate) struct Column {
     pub(crate) name: String,
-    pub(crate) meaning: Meaning,
+    pub(crate) logical_type: LogicalType,
     pub(crate) optional: bool,
     pub(crate) default: Option<Value>,
 }
 
 impl PartialEq for Column {
     fn eq(&self, other: &Self) -> bool {
-        (&self.name, &self.meaning, self.optional) == (&other.name, &other.meaning, other.optional)
+        (&self.name, &self.logical_type, self.optional)
+            == (&other.name, &other.logical_type, other.optional)
     }
 }
 
@@ -33,7 +34,7 @@ impl Eq for Column {}
 
 /// A column that the database has.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Existing {
+pub(crate) struct ExistingColumn {
     pub(crate) name: String,
     /// The type, quoted where it needs it, so that it can stand in a statement.
     pub(crate) type_name: String,
@@ -48,7 +49,7 @@ impl std::fmt::Display for TableName {
     }
 }
 
-impl Plan {
+impl Config {
     /// PostgreSQL makes names that are not quoted lower-case; settings can ask for the same.
     pub(crate) fn fold(&self, name: &str) -> String {
         match self.address {
@@ -60,30 +61,33 @@ impl Plan {
 
 impl TableName {
     /// Finds the table for a topic's records.
-    pub(crate) fn of(plan: &Plan, topic: &str, source: Option<&Data>) -> Result<Self, Refused> {
-        let mapped = plan.tables.iter().find(|(known, _)| known == topic);
-        let format = mapped.map_or(plan.table.as_str(), |(_, table)| table);
+    pub(crate) fn of(config: &Config, topic: &str, source: Option<&Data>) -> Result<Self, Refused> {
+        let mapped = config.tables.iter().find(|(known, _)| known == topic);
+        let format = mapped.map_or(config.table.as_str(), |(_, table)| table);
         let mut parts: Vec<String> = Vec::new();
         // Only dots of the format separate, for Debezium; those of topics become underscores.
-        let pieces: Vec<&str> = match plan.flavour {
-            Flavour::Debezium => split_outside_braces(format),
-            Flavour::Confluent => vec![format],
+        let pieces: Vec<&str> = match config.flavor {
+            Flavor::Debezium => split_outside_braces(format),
+            Flavor::Confluent => vec![format],
         };
         for piece in pieces {
             let filled = fill(piece, topic, source)?;
-            match plan.flavour {
-                Flavour::Debezium => parts.push(filled.replace('.', "_")),
-                Flavour::Confluent => parts.extend(filled.split('.').map(str::to_owned)),
+            match config.flavor {
+                Flavor::Debezium => parts.push(filled.replace('.', "_")),
+                Flavor::Confluent => parts.extend(filled.split('.').map(str::to_owned)),
             }
         }
         let name = parts.pop().unwrap_or_default();
         if name.is_empty() {
-            return Err(Refused(format!("the topic {topic} gives a table without a name")));
+            return Err(Refused(format!("topic {topic} maps to an empty table name")));
         }
         let schema = parts.pop().filter(|schema| !schema.is_empty());
         // A file of SQLite has one schema.
-        let schema = schema.filter(|_| !matches!(plan.address, Address::Sqlite(_)));
-        Ok(TableName { schema: schema.map(|schema| plan.fold(&schema)), name: plan.fold(&name) })
+        let schema = schema.filter(|_| !matches!(config.address, Address::Sqlite(_)));
+        Ok(TableName {
+            schema: schema.map(|schema| config.fold(&schema)),
+            name: config.fold(&name),
+        })
     }
 }
 
@@ -109,20 +113,22 @@ fn fill(format: &str, topic: &str, source: Option<&Data>) -> Result<String, Refu
     let mut rest = format;
     while let Some((before, after)) = rest.split_once("${") {
         filled.push_str(before);
-        let (name, after) = after
-            .split_once('}')
-            .ok_or_else(|| Refused(format!("the table's name {format} has no }} after ${{")))?;
+        let (name, after) = after.split_once('}').ok_or_else(|| {
+            Refused(format!("table name format {format} is missing }} after ${{"))
+        })?;
         rest = after;
         if name == "topic" {
             filled.push_str(topic);
             continue;
         }
         let field = name.strip_prefix("source.").ok_or_else(|| {
-            Refused(format!("the table's name has ${{{name}}}, which is nothing to fill in"))
+            Refused(format!("the table name format contains the unknown placeholder ${{{name}}}"))
         })?;
         let value = source.and_then(|source| source.field(field)?.0.as_text());
         filled.push_str(value.ok_or_else(|| {
-            Refused(format!("the record has no source.{field}, which the table's name needs"))
+            Refused(format!(
+                "the table name format needs source.{field}, which the record does not have"
+            ))
         })?);
     }
     filled.push_str(rest);

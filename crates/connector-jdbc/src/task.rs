@@ -5,27 +5,28 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
+use connector_io::Error as RemoteError;
 use env::Env;
 
 use crate::change::{Action, Change, Reader, Shape};
-use crate::database::{Database, Rows, Trouble, Verb, connect};
+use crate::database::{Database, Operation, Rows, connect};
 use crate::dialect::Dialect;
-use crate::meaning::Cell;
-use crate::settings::Plan;
+use crate::logical_type::Cell;
+use crate::settings::Config;
 use crate::steps::{Step, steps};
-use crate::table::{Existing, TableName};
+use crate::table::{ExistingColumn, TableName};
 
 /// The values of one statement take about as many bytes at most, unless one row has more.
 const STATEMENT_BYTES_MAX: usize = 8 << 20;
 
 pub(crate) struct Task {
     env: Env,
-    plan: Arc<Plan>,
+    config: Arc<Config>,
     errors: Arc<dyn Errors>,
     reader: Reader,
     database: Option<Box<dyn Database>>,
     /// Columns by table, as last seen.
-    tables: HashMap<TableName, Vec<Existing>>,
+    tables: HashMap<TableName, Vec<ExistingColumn>>,
     /// How often the same records failed because the database was away.
     failures: u32,
     /// Records of the current batch that were reported: they are not reported again when the
@@ -34,12 +35,12 @@ pub(crate) struct Task {
 }
 
 impl Task {
-    pub(crate) fn new(env: Env, plan: Plan, errors: Arc<dyn Errors>) -> Self {
-        let plan = Arc::new(plan);
+    pub(crate) fn new(env: Env, config: Config, errors: Arc<dyn Errors>) -> Self {
+        let config = Arc::new(config);
         Task {
             env,
-            reader: Reader::new(Arc::clone(&plan)),
-            plan,
+            reader: Reader::new(Arc::clone(&config)),
+            config,
             errors,
             database: None,
             tables: HashMap::new(),
@@ -60,7 +61,7 @@ impl Task {
     async fn write(&mut self, records: &[SinkRecord], changes: Vec<Change>) -> Result<(), Failed> {
         let mut database = match self.database.take() {
             Some(database) => database,
-            None => connect(&self.env, &self.plan.address, &self.plan.zone).await?,
+            None => connect(&self.env, &self.config.address, &self.config.zone).await?,
         };
         let changes = self.with_tables(database.as_mut(), records, changes).await?;
         if !changes.is_empty() {
@@ -88,7 +89,7 @@ impl Task {
                 None => {
                     let verdict = match self.ensure(database, &change).await {
                         Ok(exists) => Ok(exists),
-                        Err(Trouble::Refused(reason)) => Err(reason),
+                        Err(RemoteError::Rejected(reason)) => Err(reason),
                         Err(other) => return Err(other.into()),
                     };
                     seen.push((Arc::clone(&change.shape), verdict.clone()));
@@ -110,10 +111,10 @@ impl Task {
         &mut self,
         database: &mut dyn Database,
         change: &Change,
-    ) -> Result<bool, Trouble> {
+    ) -> Result<bool, RemoteError> {
         let shape = &change.shape;
-        let dialect = self.plan.address.dialect();
-        let missing = |columns: &[Existing]| {
+        let dialect = self.config.address.dialect();
+        let missing = |columns: &[ExistingColumn]| {
             let lacks = |name: &str| find(dialect, columns, name).is_none();
             let missing = shape.columns.iter().filter(|column| lacks(&column.name));
             missing.cloned().collect::<Vec<_>>()
@@ -125,18 +126,18 @@ impl Task {
         }
         let mut columns = database.columns(&shape.table).await?;
         if columns.is_empty() {
-            if !self.plan.create {
+            if !self.config.create {
                 let reason = format!(
-                    "there is no table {}: create it, or let the connector do it (auto.create=true \
-                     or schema.evolution=basic)",
+                    "table {} does not exist; create it, or set auto.create=true or \
+                     schema.evolution=basic",
                     shape.table
                 );
-                return Err(Trouble::Refused(reason));
+                return Err(RemoteError::Rejected(reason));
             }
             if change.action != Action::Write {
                 return Ok(false);
             }
-            let create = dialect.create(&self.plan, &shape.table, &shape.columns, shape.keys);
+            let create = dialect.create(&self.config, &shape.table, &shape.columns, shape.keys);
             let created = database.execute(&create).await;
             columns = database.columns(&shape.table).await?;
             if columns.is_empty() {
@@ -145,19 +146,19 @@ impl Task {
             tracing::info!(table = %shape.table, "created a table");
         }
         for column in missing(&columns) {
-            if !self.plan.evolve {
-                let reason = format!("the table {} has no column {}", shape.table, column.name);
-                return Err(Trouble::Refused(reason));
+            if !self.config.evolve {
+                let reason = format!("table {} has no column {}", shape.table, column.name);
+                return Err(RemoteError::Rejected(reason));
             }
             if !column.optional && column.default.is_none() {
                 let reason = format!(
-                    "the column {} cannot be added to {}: the field has no default and may not be \
-                     null, so rows that are there would have no value",
+                    "cannot add column {} to {}: the field is required and has no default value \
+                     for existing rows",
                     column.name, shape.table
                 );
-                return Err(Trouble::Refused(reason));
+                return Err(RemoteError::Rejected(reason));
             }
-            let added = database.execute(&dialect.add(&self.plan, &shape.table, &column)).await;
+            let added = database.execute(&dialect.add(&self.config, &shape.table, &column)).await;
             columns = database.columns(&shape.table).await?;
             if find(dialect, &columns, &column.name).is_none() {
                 added?;
@@ -174,13 +175,13 @@ impl Task {
         records: &[SinkRecord],
         changes: &[Change],
     ) -> Result<(), Failed> {
-        let begin = match self.plan.address.dialect() {
+        let begin = match self.config.address.dialect() {
             Dialect::Sqlite => "BEGIN IMMEDIATE",
             _ => "BEGIN",
         };
         database.execute(begin).await?;
         match self.apply(database, changes).await {
-            Err(Trouble::Refused(_)) => {
+            Err(RemoteError::Rejected(_)) => {
                 database.execute("ROLLBACK").await?;
                 // Somebody may have changed a table meanwhile.
                 for (table, columns) in &mut self.tables {
@@ -211,7 +212,7 @@ impl Task {
                     database.execute("RELEASE SAVEPOINT part").await?;
                     continue;
                 }
-                Err(Trouble::Refused(reason)) => reason,
+                Err(RemoteError::Rejected(reason)) => reason,
                 Err(other) => return Err(other.into()),
             };
             database.execute("ROLLBACK TO SAVEPOINT part").await?;
@@ -230,9 +231,9 @@ impl Task {
         &mut self,
         database: &mut dyn Database,
         changes: &[Change],
-    ) -> Result<(), Trouble> {
-        let dialect = self.plan.address.dialect();
-        for Step { shape, verb, rows } in steps(changes, self.plan.insert) {
+    ) -> Result<(), RemoteError> {
+        let dialect = self.config.address.dialect();
+        for Step { shape, verb, rows } in steps(changes, self.config.insert) {
             let Some(verb) = verb else {
                 let empty = match dialect {
                     Dialect::Postgres => "TRUNCATE TABLE",
@@ -243,11 +244,11 @@ impl Task {
                 continue;
             };
             let known = self.tables.get(&shape.table).map_or(&[][..], Vec::as_slice);
-            let count = if verb == Verb::Delete { shape.keys } else { shape.columns.len() };
+            let count = if verb == Operation::Delete { shape.keys } else { shape.columns.len() };
             let columns = shape.columns[..count].iter().map(|column| {
                 find(dialect, known, &column.name).ok_or_else(|| {
-                    let reason = format!("the table {} has no column {}", shape.table, column.name);
-                    Trouble::Refused(reason)
+                    let reason = format!("table {} has no column {}", shape.table, column.name);
+                    RemoteError::Rejected(reason)
                 })
             });
             let columns = columns.collect::<Result<Vec<_>, _>>()?;
@@ -270,28 +271,32 @@ impl Task {
             bytes += row.iter().map(Cell::size).sum::<usize>();
             bytes <= STATEMENT_BYTES_MAX
         };
-        rows.iter().take(self.plan.batch).take_while(fits).count().max(1)
+        rows.iter().take(self.config.batch).take_while(fits).count().max(1)
     }
 
     fn failed(&mut self, failed: Failed) -> Error {
         self.tables.clear();
-        let away = match failed {
+        let unavailable = match failed {
             Failed::Reported(error) => return error,
-            Failed::Trouble(Trouble::Away(reason)) => reason,
-            Failed::Trouble(other) => return Error::Failed(other.to_string()),
+            Failed::Remote(RemoteError::Retriable(reason)) => reason,
+            Failed::Remote(other) => return Error::Failed(other.to_string()),
         };
         self.failures = self.failures.saturating_add(1);
-        match self.plan.tries {
+        match self.config.tries {
             Some(tries) if self.failures > tries => Error::Failed(format!(
-                "{away}; given up after {tries} retries, as the settings say"
+                "{unavailable}; giving up after the configured {tries} retries"
             )),
-            _ => Error::Retry(away),
+            _ => Error::Retry(unavailable),
         }
     }
 }
 
 /// PostgreSQL alone tells names apart by case.
-fn find<'a>(dialect: Dialect, columns: &'a [Existing], name: &str) -> Option<&'a Existing> {
+fn find<'a>(
+    dialect: Dialect,
+    columns: &'a [ExistingColumn],
+    name: &str,
+) -> Option<&'a ExistingColumn> {
     columns.iter().find(|column| match dialect {
         Dialect::Postgres => column.name == name,
         Dialect::Mysql | Dialect::Sqlite => column.name.to_lowercase() == name.to_lowercase(),
@@ -300,14 +305,14 @@ fn find<'a>(dialect: Dialect, columns: &'a [Existing], name: &str) -> Option<&'a
 
 /// Why a batch is not written.
 enum Failed {
-    Trouble(Trouble),
+    Remote(RemoteError),
     /// A record was refused, and the settings tolerate none.
     Reported(Error),
 }
 
-impl From<Trouble> for Failed {
-    fn from(trouble: Trouble) -> Self {
-        Failed::Trouble(trouble)
+impl From<RemoteError> for Failed {
+    fn from(error: RemoteError) -> Self {
+        Failed::Remote(error)
     }
 }
 

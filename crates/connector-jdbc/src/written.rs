@@ -2,23 +2,9 @@
 
 const DAY: i64 = 86_400_000_000;
 
-/// Returns year, month and day of a number of days since 1970, in the Gregorian calendar also for
-/// times before it.
-pub(crate) fn civil(days: i64) -> (i64, u8, u8) {
-    // Eras of 400 years that begin on the 1st of March: the leap day is then the last of a year.
-    let shifted = days.saturating_add(719_468);
-    let (era, day) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
-    let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-    let in_year = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * in_year + 2) / 153;
-    let day = in_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    (year + era * 400 + i64::from(month <= 2), month as u8, day as u8)
-}
-
 /// A date; years before the first have `BC`, as PostgreSQL has them.
 pub(crate) fn date(days: i64) -> String {
-    let (year, month, day) = civil(days);
+    let (year, month, day) = calendar::date(days);
     match year {
         1.. => format!("{year:04}-{month:02}-{day:02}"),
         _ => format!("{:04}-{month:02}-{day:02} BC", 1 - year),

@@ -19,7 +19,7 @@ impl Zone {
         let zone = match name.as_str() {
             "UTC" | "Z" | "GMT" | "Etc/UTC" => TimeZone::UTC,
             name => TimeZone::get(name).map_err(|_| {
-                let reason = format!("is {name:?}, a time zone that this machine does not know");
+                let reason = format!("is {name:?}, which is not in this host's time zone database");
                 SettingError::new(setting.name, reason)
             })?,
         };

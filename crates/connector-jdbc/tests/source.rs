@@ -31,7 +31,7 @@ impl Shop {
     }
 
     async fn start(&self, more: &[(&str, &str)], offsets: SourceOffsets) -> Box<dyn SourceTask> {
-        let source = connector_jdbc::source(&self.env);
+        let source = connector_jdbc::plugins(&self.env).remove(0).into_source().expect("a source");
         assert_eq!(source.validate(&self.settings(more)), []);
         source.start(self.settings(more), offsets).await.expect("it starts")
     }
@@ -141,10 +141,10 @@ fn tables_that_cannot_be_followed_are_named() {
     let shop = Shop::new("CREATE TABLE a (x INTEGER, changed DATETIME)");
     shop.env.block_on(async {
         for (more, expected) in [
-            (vec![("mode", "incrementing")], "has no column that counts by itself"),
-            (vec![("mode", "incrementing"), ("incrementing.column.name", "x")], "may be null"),
+            (vec![("mode", "incrementing")], "has no auto-increment column"),
+            (vec![("mode", "incrementing"), ("incrementing.column.name", "x")], "is nullable"),
             (vec![("mode", "incrementing"), ("incrementing.column.name", "no")], "no column no"),
-            (vec![("mode", "bulk"), ("table.whitelist", "b")], "has none of the tables yet"),
+            (vec![("mode", "bulk"), ("table.whitelist", "b")], "no matching table exists yet"),
         ] {
             let mut task = shop.start(&more, SourceOffsets::default()).await;
             let error = task.poll().await.expect_err("it cannot work");
@@ -160,7 +160,7 @@ fn tables_that_cannot_be_followed_are_named() {
 fn the_test_of_a_connection_shows_rows() {
     let shop = Shop::new("CREATE TABLE a (x TEXT); INSERT INTO a VALUES ('1')");
     shop.env.block_on(async {
-        let source = connector_jdbc::source(&shop.env);
+        let source = connector_jdbc::plugins(&shop.env).remove(0).into_source().expect("a source");
         let settings = shop.settings(&[("mode", "bulk")]);
         let report = source.test(&settings).await;
         assert!(report.passed(), "{report:?}");

@@ -27,7 +27,7 @@ impl File {
         let connection = Connection::open(&self.0).expect("a database");
         let mut query = connection.prepare(query).expect("a query");
         let rows = query.query_map([], |row| row.get::<_, String>(0)).expect("rows");
-        rows.map(|row| row.expect("a text")).collect()
+        rows.map(|row| row.expect("a string")).collect()
     }
 }
 
@@ -50,7 +50,8 @@ impl Errors for Reported {
 }
 
 fn sink(env: &Env, class: &str) -> Box<dyn Sink> {
-    let mut sinks = connector_jdbc::sinks(env).into_iter();
+    let mut sinks =
+        connector_jdbc::plugins(env).into_iter().filter_map(connector::Plugin::into_sink);
     sinks.find(|sink| sink.description().class == class).expect("a sink")
 }
 
@@ -119,7 +120,7 @@ fn tables_are_created_and_follow_the_records() {
             record(1, key(2), row(2, "b")),
             record(2, key(1), longer(1, "c", 0.5)),
             record(3, key(2), Data::NULL),
-            record(4, Data::NULL, row(3, "no key")),
+            record(4, Data::NULL, row(3, "the record key, which is null")),
             record(5, key(4), Data::plain(Value::text("no schema"))),
         ];
         // The same records come again after a failure, and change nothing more.
@@ -132,7 +133,7 @@ fn tables_are_created_and_follow_the_records() {
     let reported = reported.0.lock().expect("no panic");
     let offsets: Vec<i64> = reported.iter().map(|(offset, _)| *offset).collect();
     assert_eq!(offsets, [4, 5, 4, 5]);
-    assert!(reported[0].1.contains("no key"), "{}", reported[0].1);
+    assert!(reported[0].1.contains("the record key, which is null"), "{}", reported[0].1);
     assert!(reported[1].1.contains("schemas.enable=true"), "{}", reported[1].1);
 }
 

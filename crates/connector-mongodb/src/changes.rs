@@ -2,6 +2,7 @@
 
 use bson::oid::ObjectId;
 use bson::{Bson, Document, doc};
+use connector::debezium::Operation;
 
 use crate::document::{equals, from_json};
 use crate::model::Model;
@@ -26,20 +27,23 @@ fn part<'a>(event: &'a Document, name: &str) -> Option<&'a Document> {
 
 /// The `_id` is the primary key; the other columns are fields.
 fn table(key: Document, event: &Document) -> Result<Option<Model>, String> {
-    let op = event.get_str("op").map_err(|_| "the event has no field op".to_owned())?;
+    let op = event.get_str("op").map_err(|_| "the change event has no field op".to_owned())?;
     let before = || {
         let row = part(event, "before").cloned();
-        row.ok_or_else(|| "neither key nor `before` tell which row it was".to_owned())
+        row.ok_or_else(|| {
+            "the change event has neither a key nor a `before` row to identify the document"
+                .to_owned()
+        })
     };
-    let filter = match (key.is_empty(), op) {
+    let filter = match (key.is_empty(), Operation::parse(op)) {
         (false, _) => doc! { "_id": key.clone() },
-        (true, "c" | "r") => doc! { "_id": ObjectId::new() },
+        (true, Operation::Create | Operation::Read) => doc! { "_id": ObjectId::new() },
         (true, _) => before()?,
     };
-    match op {
-        "d" => Ok(Some(Model::Delete(equals(filter)))),
-        "c" | "r" | "u" => {
-            let after = part(event, "after").ok_or("the event has no row in `after`")?;
+    match Operation::parse(op) {
+        Operation::Delete => Ok(Some(Model::Delete(equals(filter)))),
+        Operation::Create | Operation::Read | Operation::Update => {
+            let after = part(event, "after").ok_or("the change event has no row in `after`")?;
             let mut update = Document::new();
             if let Some(id) = filter.get("_id") {
                 update.insert("_id", id.clone());
@@ -48,23 +52,23 @@ fn table(key: Document, event: &Document) -> Result<Option<Model>, String> {
             update.extend(columns.map(|(name, value)| (name.clone(), value.clone())));
             Ok(Some(Model::Update { filter: equals(filter), update }))
         }
-        "t" | "m" => Ok(None),
-        other => Err(format!("the event has the operation {other:?}, which is not known")),
+        Operation::Truncate | Operation::Message => Ok(None),
+        _ => Err(format!("the change event has the unknown operation {op:?}")),
     }
 }
 
 /// Documents stand in these events as texts of JSON.
 fn debezium(key: &Document, event: &Document) -> Result<Option<Model>, String> {
-    let op = event.get_str("op").map_err(|_| "the event has no field op".to_owned())?;
+    let op = event.get_str("op").map_err(|_| "the change event has no field op".to_owned())?;
     let id = match key.get("id").or_else(|| key.get("_id")) {
         Some(Bson::String(text)) => from_json(text).unwrap_or_else(|_| Bson::String(text.clone())),
         Some(id) => id.clone(),
-        None => return Err("the key has no field id".to_owned()),
+        None => return Err("the record key has no field id".to_owned()),
     };
     let filter = equals(doc! { "_id": id });
-    match op {
-        "d" => Ok(Some(Model::Delete(filter))),
-        "c" | "r" | "u" => {
+    match Operation::parse(op) {
+        Operation::Delete => Ok(Some(Model::Delete(filter))),
+        Operation::Create | Operation::Read | Operation::Update => {
             let after = match event.get("after") {
                 Some(Bson::String(text)) => from_json(text)?,
                 Some(Bson::Document(after)) => Bson::Document(after.clone()),
@@ -72,38 +76,40 @@ fn debezium(key: &Document, event: &Document) -> Result<Option<Model>, String> {
             };
             match after {
                 Bson::Document(update) => Ok(Some(Model::Update { filter, update })),
-                _ => Err("the event has no document in `after`".to_owned()),
+                _ => Err("the change event has no document in `after`".to_owned()),
             }
         }
-        other => Err(format!("the event has the operation {other:?}, which is not known")),
+        _ => Err(format!("the change event has the unknown operation {op:?}")),
     }
 }
 
 fn stream(event: &Document) -> Result<Option<Model>, String> {
     let operation = event.get_str("operationType");
-    let operation = operation.map_err(|_| "the event has no field operationType".to_owned())?;
+    let operation =
+        operation.map_err(|_| "the change event has no field operationType".to_owned())?;
     if !matches!(operation, "insert" | "replace" | "update" | "delete") {
         // Collections that are dropped or renamed stay.
         return Ok(None);
     }
-    let key = part(event, "documentKey").ok_or("the event has no field documentKey")?;
+    let key = part(event, "documentKey").ok_or("the change event has no field documentKey")?;
     let filter = equals(key.clone());
     match (operation, part(event, "fullDocument")) {
         ("delete", _) => Ok(Some(Model::Delete(filter))),
         (_, Some(document)) => Ok(Some(Model::Update { filter, update: document.clone() })),
         ("update", None) => update(event, filter).map(Some),
-        _ => Err("the event has no field fullDocument".to_owned()),
+        _ => Err("the change event has no field fullDocument".to_owned()),
     }
 }
 
 /// Sets and removes single fields.
 fn update(event: &Document, filter: Document) -> Result<Model, String> {
-    let described = part(event, "updateDescription").ok_or("the event says no changed fields")?;
+    let described = part(event, "updateDescription")
+        .ok_or("the change event has no field updateDescription")?;
     let fields = match described.get("updatedFields") {
         Some(Bson::Document(fields)) => fields.clone(),
         Some(Bson::String(text)) => match from_json(text)? {
             Bson::Document(fields) => fields,
-            _ => return Err("updatedFields is no document".to_owned()),
+            _ => return Err("updatedFields is not a document".to_owned()),
         },
         _ => Document::new(),
     };
@@ -120,7 +126,7 @@ fn update(event: &Document, filter: Document) -> Result<Model, String> {
         update.insert("$unset", removed);
     }
     match update.is_empty() {
-        true => Err("the event changes no field".to_owned()),
+        true => Err("the change event updates no fields".to_owned()),
         false => Ok(Model::Update { filter, update }),
     }
 }

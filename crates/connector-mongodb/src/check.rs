@@ -4,69 +4,71 @@ use std::time::Duration;
 
 use bson::{Document, doc};
 use connector::{Report, Settings};
+use connector_io::Error as RemoteError;
 use env::Env;
 
-use crate::server::{Server, Trouble};
-use crate::settings::Plans;
+use crate::server::Server;
+use crate::settings::Configs;
 
 /// Looks whether a task could write with these settings. It changes nothing.
-pub(crate) async fn check(env: &Env, plans: &Plans, settings: &Settings) -> Report {
+pub(crate) async fn check(env: &Env, configs: &Configs, settings: &Settings) -> Report {
     let mut report = Report::default();
-    let mut failed = "no server is named".to_owned();
-    let mut answers = false;
-    for (host, port) in &plans.address.hosts {
+    let mut failed = "the URI has no host".to_owned();
+    let mut responses = false;
+    for (host, port) in &configs.address.hosts {
         match connector_io::connect(env, host, *port, Duration::from_secs(3)).await {
             Ok(_) => {
                 report.good("address", format!("{host}:{port} accepts connections"));
-                answers = true;
+                responses = true;
                 break;
             }
             Err(error) => failed = error.to_string(),
         }
     }
-    if !answers {
+    if !responses {
         report.bad("address", failed);
         report.skipped(&["login", "rights"]);
         return report;
     }
-    let mut server = match Server::connect(env, &plans.address).await {
+    let mut server = match Server::connect(env, &configs.address).await {
         Ok(server) => server,
         Err(error) => {
-            let step = if matches!(error, Trouble::Tls(_)) { "TLS" } else { "login" };
+            let step = if matches!(error, RemoteError::Tls(_)) { "TLS" } else { "login" };
             report.bad(step, error.to_string());
             report.skipped(&["rights"]);
             return report;
         }
     };
-    report.good("login", format!("a server that takes writes, wire version {}", server.version));
-    check_rights(&mut server, plans, settings, &mut report).await;
+    report
+        .good("login", format!("connected to a writable server, wire version {}", server.version));
+    check_rights(&mut server, configs, settings, &mut report).await;
     report
 }
 
 async fn check_rights(
     server: &mut Server,
-    plans: &Plans,
+    configs: &Configs,
     settings: &Settings,
     report: &mut Report,
 ) {
     let status = doc! { "connectionStatus": 1, "showPrivileges": true, "$db": "admin" };
-    let answer = match server.run(status, None).await {
-        Ok(Ok(answer)) => answer,
-        Ok(Err(refusal)) => return report.warning("rights", refusal.text),
+    let response = match server.run(status, None).await {
+        Ok(Ok(response)) => response,
+        Ok(Err(command_error)) => return report.warning("rights", command_error.text),
         Err(error) => return report.bad("rights", error.to_string()),
     };
-    let login = answer.get_document("authInfo").cloned().unwrap_or_default();
+    let login = response.get_document("authInfo").cloned().unwrap_or_default();
     let users = login.get_array("authenticatedUsers").map_or(0, Vec::len);
     let topics = settings.given("topics").unwrap_or_default();
     let topic =
         topics.split(',').map(str::trim).find(|topic| !topic.is_empty()).unwrap_or_default();
-    let plan = plans.of(topic);
+    let config = configs.of(topic);
     if users == 0 {
         // Without a login everything is allowed, or nothing.
-        let list = doc! { "listCollections": 1, "nameOnly": true, "$db": plan.database.as_str() };
+        let list = doc! { "listCollections": 1, "nameOnly": true, "$db": config.database.as_str() };
         return match server.run(list, None).await {
-            Ok(Ok(_)) => report.good("rights", "the server asks for no login"),
-            Ok(Err(refusal)) => report.bad("rights", refusal.text),
+            Ok(Ok(_)) => report.good("rights", "the server does not require authentication"),
+            Ok(Err(command_error)) => report.bad("rights", command_error.text),
             Err(error) => report.bad("rights", error.to_string()),
         };
     }
@@ -75,20 +77,20 @@ async fn check_rights(
         granted.iter().filter_map(|entry| entry.as_document()).any(|entry| {
             let actions = entry.get_array("actions").map_or(&[][..], Vec::as_slice);
             let resource = entry.get_document("resource").cloned().unwrap_or_default();
-            covers(&resource, &plan.database)
+            covers(&resource, &config.database)
                 && actions.iter().any(|known| known.as_str() == Some(action))
         })
     };
     let missing: Vec<&str> =
         ["insert", "update", "remove"].into_iter().filter(|a| !may(a)).collect();
     match missing.is_empty() {
-        true => report.good("rights", format!("{} may be written", plan.database)),
+        true => report.good("rights", format!("{} is writable", config.database)),
         false => report.bad(
             "rights",
             format!(
-                "the user may not {} in {}: give the role readWrite",
+                "the user is not authorized to {} in {}; grant the readWrite role",
                 missing.join(", "),
-                plan.database
+                config.database
             ),
         ),
     }

@@ -17,19 +17,23 @@ pub(crate) fn document(data: &Data, what: &str) -> Result<Option<Document>, Refu
         Value::Bytes(bytes) => {
             // MongoDB's own format, as its source can write it.
             let read = Document::from_reader(&mut &bytes[..]);
-            Bson::Document(read.map_err(|error| wrong(format!("is no document: {error}")))?)
+            Bson::Document(
+                read.map_err(|error| wrong(format!("is not a valid document: {error}")))?,
+            )
         }
         value => from_value(value, data.schema.as_deref()).map_err(wrong)?,
     };
     match found {
         Bson::Document(document) => Ok(Some(document)),
-        _ => Err(wrong("is no document: it has no fields".to_owned())),
+        _ => {
+            Err(wrong("is not a document: it must be a struct, a map or a JSON object".to_owned()))
+        }
     }
 }
 
 /// Reads JSON. The order of fields stays.
 pub(crate) fn from_json(text: &str) -> Result<Bson, String> {
-    let json = read(text, Dialect::Plain).map_err(|error| format!("is no JSON: {error}"))?;
+    let json = read(text, Dialect::Plain).map_err(|error| format!("is not valid JSON: {error}"))?;
     bson_of(&json)
 }
 
@@ -50,7 +54,7 @@ fn bson_of(json: &Json) -> Result<Bson, String> {
             json.write(&mut text);
             let plain: serde_json::Value =
                 serde_json::from_str(&text).map_err(|error| error.to_string())?;
-            Bson::try_from(plain).map_err(|error| format!("has {text}: {error}"))?
+            Bson::try_from(plain).map_err(|error| format!("contains {text}: {error}"))?
         }
         Is::Object(fields) => {
             let mut document = Document::new();
@@ -73,8 +77,11 @@ fn from_value(value: &Value, schema: Option<&Schema>) -> Result<Bson, String> {
         Value::Bytes(bytes) if name == logical::DECIMAL => {
             let scale = schema.and_then(|schema| schema.parameters.get("scale")?.parse().ok());
             let number = Decimal::from_bytes(bytes, scale.unwrap_or(0));
-            let text = number.ok_or("has a decimal number with too many digits")?.to_string();
-            Bson::Decimal128(text.parse().map_err(|_| format!("has {text}, too long a number"))?)
+            let text = number.ok_or("contains a decimal with too many digits")?.to_string();
+            Bson::Decimal128(
+                text.parse()
+                    .map_err(|_| format!("contains the number {text}, which is too large"))?,
+            )
         }
         Value::Bytes(bytes) => {
             Bson::Binary(Binary { subtype: BinarySubtype::Generic, bytes: bytes.to_vec() })
@@ -98,7 +105,9 @@ fn from_value(value: &Value, schema: Option<&Schema>) -> Result<Bson, String> {
                     (Some(text), _) => text.to_owned(),
                     (_, Some(number)) => number.to_string(),
                     _ => {
-                        return Err("has a map whose keys are neither texts nor numbers".to_owned());
+                        return Err(
+                            "contains a map whose keys are not strings or numbers".to_owned()
+                        );
                     }
                 };
                 document.insert(key, from_value(value, element)?);
@@ -180,7 +189,10 @@ mod tests {
         assert_eq!((read.get("z"), read.get("n")), (Some(&Bson::Int32(1)), Some(&Bson::Int64(5))));
         assert!(matches!(read.get("a"), Some(Bson::ObjectId(_))));
         let wrong = document(&Data::plain(Value::text("5")), "key").expect_err("no document");
-        assert_eq!(wrong.to_string(), "the key is no document: it has no fields");
+        assert_eq!(
+            wrong.to_string(),
+            "the key is not a document: it must be a struct, a map or a JSON object"
+        );
     }
 
     #[test]

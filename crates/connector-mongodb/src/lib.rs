@@ -19,12 +19,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink, SinkTask,
-    Source,
+    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
-use crate::settings::{ALL, Plans};
+use crate::settings::{ALL, Configs};
 use crate::task::Task;
 
 const TESTED_WITH: &str = "MongoDB 8";
@@ -34,7 +34,7 @@ const DESCRIPTION: Description = Description {
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
     title: "MongoDB",
-    summary: "Writes records and change events as documents into MongoDB.",
+    summary: "Writes records and change events as documents to MongoDB.",
     example: &[
         ("topics", "orders"),
         ("connection.uri", "mongodb://writer:secret@localhost:27017/?authSource=admin"),
@@ -53,14 +53,12 @@ struct Mongo {
     env: Env,
 }
 
-/// Returns the sinks of this crate.
-pub fn sinks(env: &Env) -> Vec<Box<dyn Sink>> {
-    vec![Box::new(Mongo { env: env.clone() })]
-}
-
-/// Returns the source of this crate.
-pub fn source(env: &Env) -> Box<dyn Source> {
-    Box::new(source::MongoSource { env: env.clone() })
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    vec![
+        Plugin::Source(Box::new(source::MongoSource { env: env.clone() })),
+        Plugin::Sink(Box::new(Mongo { env: env.clone() })),
+    ]
 }
 
 #[async_trait]
@@ -74,12 +72,12 @@ impl Connector for Mongo {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plans::read(settings).err().into_iter().collect()
+        Configs::read(settings).err().into_iter().collect()
     }
 
     async fn test(&self, settings: &Settings) -> Report {
-        match Plans::read(settings) {
-            Ok(plans) => check::check(&self.env, &plans, settings).await,
+        match Configs::read(settings) {
+            Ok(configs) => check::check(&self.env, &configs, settings).await,
             Err(error) => {
                 let mut report = Report::default();
                 report.bad("settings", error.to_string());
@@ -96,6 +94,6 @@ impl Sink for Mongo {
         settings: Settings,
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
-        Ok(Box::new(Task::new(self.env.clone(), Plans::read(&settings)?, errors)))
+        Ok(Box::new(Task::new(self.env.clone(), Configs::read(&settings)?, errors)))
     }
 }

@@ -8,7 +8,7 @@ use bson::{Binary, Bson, Document, doc};
 use md5::{Digest, Md5};
 use subtle::ConstantTimeEq as _;
 
-use crate::wire::{Wire, refusal, whole};
+use crate::wire::{Connection, command_error, whole};
 
 /// More rounds would only keep this machine busy.
 const ROUNDS_MAX: u32 = 1_000_000;
@@ -68,14 +68,14 @@ impl Mechanism {
 
 /// What the client says last, and what the server has to say then.
 #[derive(Debug)]
-struct Proof {
+struct ScramProof {
     message: String,
     server: Vec<u8>,
 }
 
 /// Logs in. `Err` says why it did not work; the first part whether the server refused.
 pub(crate) async fn login(
-    wire: &mut Wire,
+    wire: &mut Connection,
     mechanism: Mechanism,
     (user, password): (&str, &str),
     database: &str,
@@ -90,9 +90,9 @@ pub(crate) async fn login(
         "options": { "skipEmptyExchange": true },
         "$db": database,
     };
-    let answer = ask(wire, &start).await?;
-    let conversation = answer.get("conversationId").cloned().unwrap_or(Bson::Int32(1));
-    let first = payload(&answer);
+    let response = request(wire, &start).await?;
+    let conversation = response.get("conversationId").cloned().unwrap_or(Bson::Int32(1));
+    let first = payload(&response);
     let proof = prove(mechanism, (user, password), &nonce, &bare, &first).map_err(|e| (true, e))?;
     let mut next = doc! {
         "saslContinue": 1,
@@ -100,29 +100,32 @@ pub(crate) async fn login(
         "payload": binary(proof.message),
         "$db": database,
     };
-    let mut answer = ask(wire, &next).await?;
-    let said = payload(&answer);
+    let mut response = request(wire, &next).await?;
+    let said = payload(&response);
     let signature = said.strip_prefix("v=").and_then(|text| BASE64_STANDARD.decode(text).ok());
     let signature = signature.unwrap_or_default();
     if !bool::from(signature.ct_eq(&proof.server)) {
-        return Err((true, "the server does not know the password: it is another one".to_owned()));
+        return Err((
+            true,
+            "the server's SCRAM signature is invalid, so it does not know the password".to_owned(),
+        ));
     }
     // Old servers want an empty message at the end.
     for _ in 0..2 {
-        if whole(&answer, "done") == Some(1) {
+        if whole(&response, "done") == Some(1) {
             return Ok(());
         }
         next.insert("payload", binary(String::new()));
-        answer = ask(wire, &next).await?;
+        response = request(wire, &next).await?;
     }
-    Err((true, "the login does not end".to_owned()))
+    Err((true, "the SCRAM exchange did not complete".to_owned()))
 }
 
-async fn ask(wire: &mut Wire, command: &Document) -> Result<Document, (bool, String)> {
-    let answer = wire.ask(command, None).await.map_err(|error| (false, error))?;
-    match refusal(&answer) {
-        Some(refusal) => Err((true, refusal.text)),
-        None => Ok(answer),
+async fn request(wire: &mut Connection, command: &Document) -> Result<Document, (bool, String)> {
+    let response = wire.request(command, None).await.map_err(|error| (false, error))?;
+    match command_error(&response) {
+        Some(command_error) => Err((true, command_error.text)),
+        None => Ok(response),
     }
 }
 
@@ -130,8 +133,8 @@ fn binary(text: String) -> Binary {
     Binary { subtype: BinarySubtype::Generic, bytes: text.into_bytes() }
 }
 
-fn payload(answer: &Document) -> String {
-    let bytes = answer.get_binary_generic("payload").map_or(&[][..], |bytes| bytes.as_slice());
+fn payload(response: &Document) -> String {
+    let bytes = response.get_binary_generic("payload").map_or(&[][..], |bytes| bytes.as_slice());
     String::from_utf8_lossy(bytes).into_owned()
 }
 
@@ -141,15 +144,17 @@ fn prove(
     nonce: &str,
     bare: &str,
     first: &str,
-) -> Result<Proof, String> {
+) -> Result<ScramProof, String> {
     let part = |name: &str| first.split(',').find_map(|part| part.strip_prefix(name));
-    let wrong = || "the server answers the login with something else".to_owned();
+    let wrong = || "the server sent an invalid SCRAM response".to_owned();
     let both = part("r=").filter(|both| both.starts_with(nonce)).ok_or_else(wrong)?;
     let salt = part("s=").and_then(|salt| BASE64_STANDARD.decode(salt).ok()).ok_or_else(wrong)?;
     let rounds: std::num::NonZeroU32 =
         part("i=").and_then(|rounds| rounds.parse().ok()).ok_or_else(wrong)?;
     if rounds.get() > ROUNDS_MAX {
-        return Err(format!("the server wants {rounds} rounds of hashing"));
+        return Err(format!(
+            "the server requests an unsupported SCRAM iteration count of {rounds}"
+        ));
     }
     let salted = mechanism.salted(&mechanism.password(user, password), &salt, rounds);
     let without_proof = format!("c=biws,r={both}");
@@ -159,7 +164,7 @@ fn prove(
     let proof: Vec<u8> = key.iter().zip(&signature).map(|(key, sign)| key ^ sign).collect();
     let server = mechanism.hmac(&mechanism.hmac(&salted, b"Server Key"), signed.as_bytes());
     let message = format!("{without_proof},p={}", BASE64_STANDARD.encode(proof));
-    Ok(Proof { message, server })
+    Ok(ScramProof { message, server })
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use connector::{Refused, SinkRecord};
 
 use crate::changes;
 use crate::document::{document, equals, flat};
-use crate::settings::{IdFrom, Plan, Projection, Write};
+use crate::settings::{Config, IdFrom, Projection, Write};
 
 /// A write of one document.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,39 +22,39 @@ pub(crate) enum Model {
 }
 
 /// What strategies take from outside.
-pub(crate) struct Chance {
+pub(crate) struct Generators {
     pub(crate) now: DateTime,
     pub(crate) uuid: [u8; 16],
 }
 
 /// Finds the write for a record; `None` if it asks for nothing.
 pub(crate) fn model(
-    plan: &Plan,
+    config: &Config,
     record: &SinkRecord,
-    chance: &Chance,
+    chance: &Generators,
 ) -> Result<Option<Model>, Refused> {
     let value = document(&record.record.value, "value")?;
-    if let Some(kind) = plan.changes {
+    if let Some(kind) = config.changes {
         let Some(event) = value else { return Ok(None) };
         let key = document(&record.record.key, "key")?;
         return changes::model(kind, key, event).map_err(Refused);
     }
     let Some(mut value) = value else {
-        if !plan.delete {
+        if !config.delete {
             return Ok(None);
         }
-        let id = id(plan, record, &Document::new(), chance)?;
+        let id = id(config, record, &Document::new(), chance)?;
         return Ok(Some(Model::Delete(equals(doc! { "_id": id }))));
     };
-    project(&mut value, &plan.fields);
-    if plan.replaces_id || !value.contains_key("_id") {
-        let id = id(plan, record, &value, chance)?;
+    project(&mut value, &config.fields);
+    if config.replaces_id || !value.contains_key("_id") {
+        let id = id(config, record, &value, chance)?;
         value.insert("_id", id);
     }
-    if plan.without_nulls {
+    if config.without_nulls {
         value = value.into_iter().filter(|(_, value)| *value != Bson::Null).collect();
     }
-    write(plan, value, chance.now).map(Some)
+    write(config, value, chance.now).map(Some)
 }
 
 fn project(document: &mut Document, projection: &Projection) {
@@ -71,31 +71,31 @@ fn project(document: &mut Document, projection: &Projection) {
 }
 
 fn id(
-    plan: &Plan,
+    config: &Config,
     record: &SinkRecord,
     value: &Document,
-    chance: &Chance,
+    chance: &Generators,
 ) -> Result<Bson, Refused> {
     let key = || {
         let key = document(&record.record.key, "key")?;
-        key.ok_or_else(|| Refused("the record has no key, from which its _id comes".to_owned()))
+        key.ok_or_else(|| Refused("the record has no key to build the _id from".to_owned()))
     };
     let provided = |document: &Document, what: &str| {
         let id = document.get("_id").filter(|id| **id != Bson::Null).cloned();
         id.ok_or_else(|| Refused(format!("the {what} has no field _id")))
     };
     let partial = |mut document: Document| {
-        let names = match &plan.id_fields {
+        let names = match &config.id_fields {
             Projection::Only(names) | Projection::Without(names) => names.as_slice(),
             Projection::All => &[],
         };
         if !names.iter().any(|name| name == "_id") {
             document.remove("_id");
         }
-        project(&mut document, &plan.id_fields);
+        project(&mut document, &config.id_fields);
         Bson::Document(document)
     };
-    Ok(match plan.id {
+    Ok(match config.id {
         IdFrom::ObjectId => Bson::ObjectId(ObjectId::new()),
         IdFrom::Uuid => {
             Bson::Binary(Binary { subtype: BinarySubtype::Uuid, bytes: chance.uuid.to_vec() })
@@ -112,24 +112,25 @@ fn id(
     })
 }
 
-fn write(plan: &Plan, mut value: Document, now: DateTime) -> Result<Model, Refused> {
-    let by_fields = matches!(plan.write, Write::ReplaceByFields | Write::UpdateByFields);
-    let filter = match (by_fields, plan.write) {
+fn write(config: &Config, mut value: Document, now: DateTime) -> Result<Model, Refused> {
+    let by_fields = matches!(config.write, Write::ReplaceByFields | Write::UpdateByFields);
+    let filter = match (by_fields, config.write) {
         (_, Write::Insert) => return Ok(Model::Insert(value)),
         (false, _) => equals(doc! { "_id": value.get("_id").cloned().unwrap_or(Bson::Null) }),
         (true, _) => match value.remove("_id") {
             Some(Bson::Document(fields)) => {
-                let partial = matches!(plan.id, IdFrom::PartialKey | IdFrom::PartialValue);
+                let partial = matches!(config.id, IdFrom::PartialKey | IdFrom::PartialValue);
                 equals(if partial { flat(fields) } else { fields })
             }
             _ => {
-                let reason = "the _id has no fields by which a document could be found: choose \
-                              another document.id.strategy, and overwrite what the value has";
+                let reason = "the _id is not a document with fields to filter by; choose another \
+                              document.id.strategy, and set \
+                              document.id.strategy.overwrite.existing=true";
                 return Err(Refused(reason.to_owned()));
             }
         },
     };
-    let update = match plan.write {
+    let update = match config.write {
         Write::Update | Write::UpdateByFields => {
             value.remove("_id");
             value.insert("_modifiedTS", now);

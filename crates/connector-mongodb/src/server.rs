@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use bson::{Bson, Document, doc};
-use connector_io::{Trust, Url};
+use connector_io::{Error as RemoteError, Trust, Url};
 use env::Env;
 
 use crate::login::{Mechanism, login};
-use crate::wire::{Refusal, Sequence, Wire, refusal, whole};
+use crate::wire::{CommandError, Connection, Sequence, command_error, whole};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECT: Duration = Duration::from_secs(5);
 
 /// What `mongodb://…` says.
@@ -31,29 +31,16 @@ struct Tls {
     trusts_anyone: bool,
 }
 
-/// Why a server did not do something.
-#[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum Trouble {
-    /// It is away, busy, or takes no writes any more.
-    #[error("{0}")]
-    Away(String),
-    #[error("{0}")]
-    Tls(String),
-    /// Only a person can help.
-    #[error("{0}")]
-    Hopeless(String),
-}
-
 /// A connection to the server that takes writes.
 #[derive(Debug)]
 pub(crate) struct Server {
-    wire: Wire,
+    wire: Connection,
     write_concern: Document,
     pub(crate) version: i64,
 }
 
 /// Codes for what passes: network, no primary, shutdown, interrupted, time limits.
-const PASSING: &[i64] = &[
+const TRANSIENT_CODES: &[i64] = &[
     6, 7, 24, 50, 64, 89, 91, 112, 133, 134, 189, 262, 317, 358, 384, 9001, 10_058, 10_107, 11_600,
     11_602, 13_435, 13_436,
 ];
@@ -65,18 +52,19 @@ impl Address {
         match url.scheme.as_str() {
             "mongodb" => {}
             "mongodb+srv" => {
-                let reason = "is mongodb+srv://, which asks DNS for the servers: name them in \
+                let reason = "uses mongodb+srv://, which is not supported; list the servers as \
                               mongodb://host1,host2/?tls=true instead";
                 return Err(reason.to_owned());
             }
-            _ => return Err("does not begin with mongodb://".to_owned()),
+            _ => return Err("must start with mongodb://".to_owned()),
         }
         let hosts = match url.port {
             Some(port) => vec![(url.host.clone(), port)],
             None => {
                 let each = url.host.split(',').map(|host| match host.rsplit_once(':') {
                     Some((name, port)) if !name.contains(':') => {
-                        let port = port.parse().map_err(|_| format!("has a wrong port for {name}"));
+                        let port =
+                            port.parse().map_err(|_| format!("has an invalid port for {name}"));
                         Ok::<_, String>((name.to_owned(), port?))
                     }
                     _ => Ok((host.to_owned(), 27_017)),
@@ -97,7 +85,9 @@ impl Address {
         let mut write_concern = Document::new();
         if let Some(w) = url.parameter("w") {
             let known = match w.parse::<i32>() {
-                Ok(0) => return Err("has w=0, with which records can be lost".to_owned()),
+                Ok(0) => {
+                    return Err("has w=0, which can lose records; use w=1 or w=majority".to_owned());
+                }
                 Ok(count) => Bson::Int32(count),
                 Err(_) => Bson::from(w),
             };
@@ -127,10 +117,10 @@ impl Address {
 
 impl Server {
     /// Connects to the server that takes writes, and logs in.
-    pub(crate) async fn connect(env: &Env, address: &Address) -> Result<Self, Trouble> {
+    pub(crate) async fn connect(env: &Env, address: &Address) -> Result<Self, RemoteError> {
         let mut waiting = address.hosts.clone();
         let mut tried = Vec::new();
-        let mut failed = Trouble::Away("no server takes writes".to_owned());
+        let mut failed = RemoteError::Retriable("no writable primary is available".to_owned());
         while let Some((host, port)) = waiting.pop() {
             if tried.contains(&(host.clone(), port)) || tried.len() > 50 {
                 continue;
@@ -160,9 +150,11 @@ impl Server {
         address: &Address,
         host: &str,
         port: u16,
-    ) -> Result<(Wire, Document), Trouble> {
-        let away = |error: connector_io::Unreachable| Trouble::Away(error.to_string());
-        let mut stream = connector_io::connect(env, host, port, CONNECT).await.map_err(away)?;
+    ) -> Result<(Connection, Document), RemoteError> {
+        let unavailable =
+            |error: connector_io::Unreachable| RemoteError::Retriable(error.to_string());
+        let mut stream =
+            connector_io::connect(env, host, port, CONNECT).await.map_err(unavailable)?;
         if let Some(tls) = &address.tls {
             let trust = match tls.trusts_anyone {
                 true => Trust::anyone(),
@@ -172,31 +164,34 @@ impl Server {
                         _ => None,
                     };
                     let trust = Trust::settings(env.files(), get);
-                    trust.map_err(|error| Trouble::Tls(error.to_string()))?
+                    trust.map_err(|error| RemoteError::Tls(error.to_string()))?
                 }
             };
             let secured = stream.secure(&trust, host, CONNECT).await;
-            stream = secured.map_err(|error| Trouble::Tls(error.to_string()))?;
+            stream = secured.map_err(|error| RemoteError::Tls(error.to_string()))?;
         }
-        let mut wire = Wire::new(stream, LIMIT);
+        let mut wire = Connection::new(stream, REQUEST_TIMEOUT);
         let mut hello = doc! { "hello": 1, "$db": "admin" };
         if let Some((user, _)) = &address.user {
             hello.insert("saslSupportedMechs", format!("{}.{user}", address.login_database));
         }
-        let answer = wire.ask(&hello, None).await;
-        let answer = answer.map_err(|error| Trouble::Away(format!("{host}:{port}: {error}")))?;
-        match refusal(&answer) {
-            Some(refusal) => Err(Trouble::Away(format!("{host}:{port}: {}", refusal.text))),
-            None => Ok((wire, answer)),
+        let response = wire.request(&hello, None).await;
+        let response =
+            response.map_err(|error| RemoteError::Retriable(format!("{host}:{port}: {error}")))?;
+        match command_error(&response) {
+            Some(command_error) => {
+                Err(RemoteError::Retriable(format!("{host}:{port}: {}", command_error.text)))
+            }
+            None => Ok((wire, response)),
         }
     }
 
     async fn log_in(
         env: &Env,
         address: &Address,
-        mut wire: Wire,
+        mut wire: Connection,
         hello: &Document,
-    ) -> Result<Self, Trouble> {
+    ) -> Result<Self, RemoteError> {
         if let Some((user, password)) = &address.user {
             let known = hello.get_array("saslSupportedMechs").map_or(&[][..], Vec::as_slice);
             let only_old = !known.is_empty()
@@ -208,8 +203,8 @@ impl Server {
             let who = (user.as_str(), password.as_str());
             let done = login(&mut wire, mechanism, who, &address.login_database, &nonce);
             done.await.map_err(|(refused, text)| match refused {
-                true => Trouble::Hopeless(format!("{user} cannot log in: {text}")),
-                false => Trouble::Away(text),
+                true => RemoteError::Auth(format!("authentication failed for {user}: {text}")),
+                false => RemoteError::Retriable(text),
             })?;
         }
         let version = whole(hello, "maxWireVersion").unwrap_or_default();
@@ -222,21 +217,24 @@ impl Server {
         &mut self,
         mut command: Document,
         sequence: Option<Sequence<'_>>,
-    ) -> Result<Result<Document, Refusal>, Trouble> {
+    ) -> Result<Result<Document, CommandError>, RemoteError> {
         if sequence.is_some() && !self.write_concern.is_empty() {
             command.insert("writeConcern", self.write_concern.clone());
         }
-        let answer = self.wire.ask(&command, sequence).await.map_err(Trouble::Away)?;
-        let late = answer.get_document("writeConcernError").ok().map(|error| Refusal {
+        let response =
+            self.wire.request(&command, sequence).await.map_err(RemoteError::Retriable)?;
+        let late = response.get_document("writeConcernError").ok().map(|error| CommandError {
             code: whole(error, "code").unwrap_or_default(),
             text: error.get_str("errmsg").unwrap_or_default().to_owned(),
         });
-        let Some(refusal) = refusal(&answer).or(late) else { return Ok(Ok(answer)) };
-        let text = format!("MongoDB says: {}", refusal.text);
-        match refusal.code {
-            code if PASSING.contains(&code) => Err(Trouble::Away(text)),
-            13 | 18 => Err(Trouble::Hopeless(text)),
-            _ => Ok(Err(refusal)),
+        let Some(command_error) = command_error(&response).or(late) else {
+            return Ok(Ok(response));
+        };
+        let text = format!("MongoDB error: {}", command_error.text);
+        match command_error.code {
+            code if TRANSIENT_CODES.contains(&code) => Err(RemoteError::Retriable(text)),
+            13 | 18 => Err(RemoteError::Auth(text)),
+            _ => Ok(Err(command_error)),
         }
     }
 }
@@ -248,7 +246,7 @@ mod tests {
     #[test]
     fn connection_strings_are_read_or_refused() {
         let text = "mongodb://me:p%40@a,b:27018/shop?tls=true&w=majority&authMechanism=SCRAM-SHA-1";
-        let read = Address::read(text).expect("an address");
+        let read = Address::read(text).expect("an IP address");
         assert_eq!(read.hosts, [("a".to_owned(), 27_017), ("b".to_owned(), 27_018)]);
         assert_eq!(read.user, Some(("me".to_owned(), "p@".to_owned())));
         assert_eq!((read.login_database.as_str(), read.mechanism), ("shop", Some(Mechanism::Sha1)));

@@ -61,7 +61,7 @@ pub(crate) enum Projection {
 
 /// What happens to the records of a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Plan {
+pub(crate) struct Config {
     pub(crate) database: String,
     /// The topic's name if there is none.
     pub(crate) collection: Option<String>,
@@ -79,31 +79,31 @@ pub(crate) struct Plan {
 
 /// The settings of all topics.
 #[derive(Clone)]
-pub(crate) struct Plans {
+pub(crate) struct Configs {
     pub(crate) address: Address,
-    usual: Arc<Plan>,
-    topics: HashMap<String, Arc<Plan>>,
+    usual: Arc<Config>,
+    topics: HashMap<String, Arc<Config>>,
 }
 
 const URI: Setting = Setting::string(
     "connection.uri",
-    "The servers: mongodb://user:password@host:27017/?authSource=admin.",
+    "Connection string, such as mongodb://user:password@host:27017/?authSource=admin.",
 )
 .default("mongodb://localhost:27017")
 .importance(Importance::High)
 .group("Connection");
-const DATABASE: Setting = Setting::string("database", "The database of the collections.")
+const DATABASE: Setting = Setting::string("database", "Database to write to.")
     .not_empty()
     .importance(Importance::High)
     .group("Collection");
 const COLLECTION: Setting =
-    Setting::string("collection", "The collection; the topic's name if empty.")
+    Setting::string("collection", "Collection to write to. Defaults to the topic name.")
         .default("")
         .importance(Importance::High)
         .group("Collection");
 const ID: Setting = Setting::class(
     "document.id.strategy",
-    "How documents get their _id: com.mongodb.kafka.connect.sink.processor.id.strategy.… \
+    "Class that generates the _id, in com.mongodb.kafka.connect.sink.processor.id.strategy: \
      BsonOidStrategy, FullKeyStrategy, PartialKeyStrategy, PartialValueStrategy, \
      ProvidedInKeyStrategy, ProvidedInValueStrategy, KafkaMetaDataStrategy or UuidStrategy.",
 )
@@ -111,49 +111,52 @@ const ID: Setting = Setting::class(
 .group("Documents");
 const REPLACES_ID: Setting = Setting::boolean(
     "document.id.strategy.overwrite.existing",
-    "Whether an _id that the value has is replaced.",
+    "Whether the generated _id replaces an _id in the record value.",
 )
 .default("false")
 .group("Documents");
 const KEY_TYPE: Setting = Setting::string(
     "document.id.strategy.partial.key.projection.type",
-    "Which fields of the key PartialKeyStrategy takes.",
+    "Whether PartialKeyStrategy includes or excludes the listed key fields.",
 )
 .default("")
 .one_of(&["", "none", "allowlist", "blocklist"])
 .group("Documents");
 const KEY_LIST: Setting =
-    Setting::list("document.id.strategy.partial.key.projection.list", "Fields for that.")
+    Setting::list("document.id.strategy.partial.key.projection.list", "Fields of the projection.")
         .or_nothing()
         .group("Documents");
 const VALUE_TYPE: Setting = Setting::string(
     "document.id.strategy.partial.value.projection.type",
-    "Which fields of the value PartialValueStrategy takes.",
+    "Whether PartialValueStrategy includes or excludes the listed value fields.",
 )
 .default("")
 .one_of(&["", "none", "allowlist", "blocklist"])
 .group("Documents");
-const VALUE_LIST: Setting =
-    Setting::list("document.id.strategy.partial.value.projection.list", "Fields for that.")
-        .or_nothing()
-        .group("Documents");
+const VALUE_LIST: Setting = Setting::list(
+    "document.id.strategy.partial.value.projection.list",
+    "Fields of the projection.",
+)
+.or_nothing()
+.group("Documents");
 const WRITE: Setting = Setting::class(
     "writemodel.strategy",
-    "com.mongodb.kafka.connect.sink.writemodel.strategy.… DefaultWriteModelStrategy, \
-     ReplaceOneDefaultStrategy, ReplaceOneBusinessKeyStrategy, InsertOneDefaultStrategy, \
-     UpdateOneTimestampsStrategy or UpdateOneBusinessKeyTimestampStrategy.",
+    "Write model class, in com.mongodb.kafka.connect.sink.writemodel.strategy: \
+     DefaultWriteModelStrategy, ReplaceOneDefaultStrategy, ReplaceOneBusinessKeyStrategy, \
+     InsertOneDefaultStrategy, UpdateOneTimestampsStrategy or \
+     UpdateOneBusinessKeyTimestampStrategy.",
 )
 .default("com.mongodb.kafka.connect.sink.writemodel.strategy.DefaultWriteModelStrategy")
 .group("Documents");
 const DELETE: Setting = Setting::boolean(
     "delete.on.null.values",
-    "Whether a record without a value deletes the document with its key as _id.",
+    "Whether a tombstone deletes the document whose _id matches the record key.",
 )
 .default("false")
 .group("Documents");
 const CHANGES: Setting = Setting::class(
     "change.data.capture.handler",
-    "What reads change events: com.mongodb.kafka.connect.sink.cdc.… \
+    "CDC handler class, in com.mongodb.kafka.connect.sink.cdc: \
      debezium.rdbms.postgres.PostgresHandler, debezium.rdbms.mysql.MysqlHandler, \
      debezium.mongodb.MongoDbHandler, debezium.mongodb.ChangeStreamHandler or \
      mongodb.ChangeStreamHandler.",
@@ -162,23 +165,28 @@ const CHANGES: Setting = Setting::class(
 .group("Documents");
 const PROCESSORS: Setting = Setting::list(
     "post.processor.chain",
-    "What changes documents: DocumentIdAdder, AllowListValueProjector, BlockListValueProjector, \
-     NullFieldValueRemover.",
+    "Post processors to apply to each document: DocumentIdAdder, AllowListValueProjector, \
+     BlockListValueProjector or NullFieldValueRemover.",
 )
 .default("com.mongodb.kafka.connect.sink.processor.DocumentIdAdder")
 .group("Documents");
-const FIELDS_TYPE: Setting =
-    Setting::string("value.projection.type", "Which fields of the value are written.")
-        .default("none")
-        .one_of(&["none", "allowlist", "blocklist", "whitelist", "blacklist"])
-        .group("Documents");
-const FIELDS: Setting =
-    Setting::list("value.projection.list", "Fields for that.").or_nothing().group("Documents");
-const BATCH: Setting =
-    Setting::int("max.batch.size", "Documents in one command; 0 for as many as there are.")
-        .default("0")
-        .between(0, 100_000)
-        .group("Documents");
+const FIELDS_TYPE: Setting = Setting::string(
+    "value.projection.type",
+    "Whether the value projection includes or excludes the listed fields.",
+)
+.default("none")
+.one_of(&["none", "allowlist", "blocklist", "whitelist", "blacklist"])
+.group("Documents");
+const FIELDS: Setting = Setting::list("value.projection.list", "Fields of the projection.")
+    .or_nothing()
+    .group("Documents");
+const BATCH: Setting = Setting::int(
+    "max.batch.size",
+    "Maximum number of documents in a bulk write. 0 means no limit.",
+)
+.default("0")
+.between(0, 100_000)
+.group("Documents");
 
 pub(crate) const ALL: &[Setting] = &[
     URI,
@@ -208,7 +216,7 @@ const UNKNOWN: &[&str] = &[
     "delete.writemodel.strategy",
 ];
 
-impl Plans {
+impl Configs {
     /// Reads the settings, and those of single topics in `topic.override.TOPIC.NAME`.
     ///
     /// # Errors
@@ -222,29 +230,30 @@ impl Plans {
             let split = ALL.iter().find_map(|known| {
                 Some((rest.strip_suffix(known.name)?.strip_suffix('.')?, known.name))
             });
-            let (topic, known) =
-                split.ok_or_else(|| SettingError::new(name, "is no topic with a setting"))?;
+            let (topic, known) = split.ok_or_else(|| {
+                SettingError::new(name, "must have the form topic.override.TOPIC.SETTING")
+            })?;
             own.entry(topic).or_default().insert(known.to_owned(), value.clone());
         }
         let topics = own.into_iter().map(|(topic, changed)| {
             let mut values = settings.values().clone();
             values.extend(changed);
-            Ok((topic.to_owned(), Arc::new(Plan::read(&Settings::from(values))?)))
+            Ok((topic.to_owned(), Arc::new(Config::read(&Settings::from(values))?)))
         });
-        Ok(Plans {
+        Ok(Configs {
             address: Address::read(settings.required(&URI)?)
                 .map_err(|reason| SettingError::new(URI.name, reason))?,
             topics: topics.collect::<Result<_, SettingError>>()?,
-            usual: Arc::new(Plan::read(settings)?),
+            usual: Arc::new(Config::read(settings)?),
         })
     }
 
-    pub(crate) fn of(&self, topic: &str) -> &Arc<Plan> {
+    pub(crate) fn of(&self, topic: &str) -> &Arc<Config> {
         self.topics.get(topic).unwrap_or(&self.usual)
     }
 }
 
-impl Plan {
+impl Config {
     fn read(settings: &Settings) -> Result<Self, SettingError> {
         for name in UNKNOWN {
             let given = settings.given(name).map(str::trim).unwrap_or_default();
@@ -252,7 +261,7 @@ impl Plan {
                 && !given.contains(".Default")
                 && !given.contains(".DeleteOneDefault")
             {
-                return Err(SettingError::new(*name, "is not supported yet: leave it out"));
+                return Err(SettingError::new(*name, "is not supported; remove it"));
             }
         }
         let simple = |setting: &Setting| {
@@ -260,7 +269,7 @@ impl Plan {
             Ok::<_, SettingError>(class.rsplit('.').next().unwrap_or(class).to_owned())
         };
         let unknown = |setting: &Setting, name: &str| {
-            Err(SettingError::new(setting.name, format!("is {name:?}, which is not known")))
+            Err(SettingError::new(setting.name, format!("has the unknown value {name:?}")))
         };
         let id = match simple(&ID)?.as_str() {
             "BsonOidStrategy" => IdFrom::ObjectId,
@@ -300,7 +309,7 @@ impl Plan {
         }
         let collection = settings.required(&COLLECTION)?.trim();
         let batch = usize::try_from(settings.integer(&BATCH)?).unwrap_or(0);
-        Ok(Plan {
+        Ok(Config {
             database: settings.required(&DATABASE)?.trim().to_owned(),
             collection: (!collection.is_empty()).then(|| collection.to_owned()),
             id,
@@ -328,7 +337,7 @@ fn changes(settings: &Settings) -> Result<Option<Changes>, SettingError> {
         _ => {
             return Err(SettingError::new(
                 CHANGES.name,
-                format!("is {handler:?}, which is not known"),
+                format!("has the unknown handler {handler:?}"),
             ));
         }
     };
@@ -360,9 +369,9 @@ mod tests {
             ("topic.override.a.b.delete.on.null.values", "true"),
         ];
         let values = values.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let plans = Plans::read(&Settings::from(BTreeMap::from(values))).expect("plans");
-        assert_eq!((plans.of("x").collection.as_deref(), plans.of("x").delete), (None, false));
-        let own = plans.of("a.b");
+        let configs = Configs::read(&Settings::from(BTreeMap::from(values))).expect("plans");
+        assert_eq!((configs.of("x").collection.as_deref(), configs.of("x").delete), (None, false));
+        let own = configs.of("a.b");
         assert_eq!((own.collection.as_deref(), own.delete), (Some("other"), true));
         assert_eq!(own.database, "shop");
     }

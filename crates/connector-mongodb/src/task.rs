@@ -8,9 +8,9 @@ use bson::{DateTime, Document, doc};
 use connector::{Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
 use env::Env;
 
-use crate::model::{Chance, Model, model};
-use crate::server::{Server, Trouble};
-use crate::settings::Plans;
+use crate::model::{Generators, Model, model};
+use crate::server::Server;
+use crate::settings::Configs;
 use crate::wire::{Sequence, whole};
 
 /// A command has about as many bytes at most.
@@ -18,7 +18,7 @@ const COMMAND_BYTES_MAX: usize = 32 << 20;
 
 pub(crate) struct Task {
     env: Env,
-    plans: Plans,
+    configs: Configs,
     errors: Arc<dyn Errors>,
     server: Option<Server>,
     /// Records of the current batch that were reported, so that they are not when it is repeated.
@@ -27,7 +27,7 @@ pub(crate) struct Task {
 
 /// Which command writes a document, and where.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verb {
+enum Operation {
     Insert,
     Update,
     Delete,
@@ -35,7 +35,7 @@ enum Verb {
 
 /// A write on its way.
 struct Entry {
-    verb: Verb,
+    verb: Operation,
     database: String,
     collection: String,
     bytes: Vec<u8>,
@@ -52,8 +52,8 @@ impl Entry {
 }
 
 impl Task {
-    pub(crate) fn new(env: Env, plans: Plans, errors: Arc<dyn Errors>) -> Self {
-        Task { env, plans, errors, server: None, reported: HashSet::new() }
+    pub(crate) fn new(env: Env, configs: Configs, errors: Arc<dyn Errors>) -> Self {
+        Task { env, configs, errors, server: None, reported: HashSet::new() }
     }
 
     async fn report(&mut self, record: &SinkRecord, reason: Refused) -> Result<(), Error> {
@@ -66,22 +66,22 @@ impl Task {
     }
 
     fn entry(&self, record: &SinkRecord, at: usize) -> Result<Option<Entry>, Refused> {
-        let plan = self.plans.of(&record.record.topic);
-        let chance = Chance {
+        let config = self.configs.of(&record.record.topic);
+        let chance = Generators {
             now: DateTime::from_millis(self.env.clock().wall_ms()),
             uuid: self.env.random().uuid(),
         };
-        let Some(model) = model(plan, record, &chance)? else { return Ok(None) };
+        let Some(model) = model(config, record, &chance)? else { return Ok(None) };
         let (verb, document) = match model {
-            Model::Insert(document) => (Verb::Insert, document),
+            Model::Insert(document) => (Operation::Insert, document),
             Model::Update { filter, update } => {
-                (Verb::Update, doc! { "q": filter, "u": update, "upsert": true })
+                (Operation::Update, doc! { "q": filter, "u": update, "upsert": true })
             }
-            Model::Delete(filter) => (Verb::Delete, doc! { "q": filter, "limit": 1 }),
+            Model::Delete(filter) => (Operation::Delete, doc! { "q": filter, "limit": 1 }),
         };
         let bytes = document.to_vec().map_err(|error| Refused(error.to_string()))?;
-        let collection = plan.collection.as_deref().unwrap_or(&record.record.topic).to_owned();
-        let (database, most) = (plan.database.clone(), plan.batch);
+        let collection = config.collection.as_deref().unwrap_or(&record.record.topic).to_owned();
+        let (database, most) = (config.database.clone(), config.batch);
         Ok(Some(Entry { verb, database, collection, bytes, record: at, most }))
     }
 
@@ -117,9 +117,9 @@ impl Task {
     async fn command(&mut self, entries: &[Entry]) -> Result<(usize, Option<String>), Error> {
         let Some(first) = entries.first() else { return Ok((0, None)) };
         let (command, name) = match first.verb {
-            Verb::Insert => ("insert", "documents"),
-            Verb::Update => ("update", "updates"),
-            Verb::Delete => ("delete", "deletes"),
+            Operation::Insert => ("insert", "documents"),
+            Operation::Update => ("update", "updates"),
+            Operation::Delete => ("delete", "deletes"),
         };
         let mut document = Document::new();
         document.insert(command, first.collection.as_str());
@@ -130,30 +130,23 @@ impl Task {
         let sequence = Sequence { name, documents: &documents };
         let mut server = match self.server.take() {
             Some(server) => server,
-            None => Server::connect(&self.env, &self.plans.address).await.map_err(failed)?,
+            None => Server::connect(&self.env, &self.configs.address).await?,
         };
-        let answer = server.run(document, Some(sequence)).await.map_err(failed)?;
+        let response = server.run(document, Some(sequence)).await?;
         self.server = Some(server);
-        let answer = match answer {
-            Ok(answer) => answer,
+        let response = match response {
+            Ok(response) => response,
             // The command as a whole is refused, such as one for a document that is too large.
-            Err(refusal) if entries.len() == 1 => return Ok((0, Some(refusal.text))),
+            Err(command_error) if entries.len() == 1 => return Ok((0, Some(command_error.text))),
             Err(_) => return Ok((0, None)),
         };
-        let errors = answer.get_array("writeErrors").map_or(&[][..], Vec::as_slice);
+        let errors = response.get_array("writeErrors").map_or(&[][..], Vec::as_slice);
         let Some(error) = errors.first().and_then(|error| error.as_document()) else {
             return Ok((entries.len(), None));
         };
         let at = whole(error, "index").and_then(|at| usize::try_from(at).ok()).unwrap_or(0);
-        let text = error.get_str("errmsg").unwrap_or("the document is refused");
-        Ok((at.min(entries.len() - 1), Some(format!("MongoDB says: {text}"))))
-    }
-}
-
-fn failed(trouble: Trouble) -> Error {
-    match trouble {
-        Trouble::Away(reason) => Error::Retry(reason),
-        other => Error::Failed(other.to_string()),
+        let text = error.get_str("errmsg").unwrap_or("the document was rejected");
+        Ok((at.min(entries.len() - 1), Some(format!("MongoDB error: {text}"))))
     }
 }
 

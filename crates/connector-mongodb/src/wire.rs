@@ -13,10 +13,10 @@ const OP_MSG: i32 = 2013;
 
 /// A connection that sends one command at a time.
 #[derive(Debug)]
-pub(crate) struct Wire {
+pub(crate) struct Connection {
     stream: Stream,
     request: i32,
-    limit: Duration,
+    timeout: Duration,
 }
 
 /// Many documents of one command, such as those of an insert.
@@ -26,19 +26,19 @@ pub(crate) struct Sequence<'a> {
     pub(crate) documents: &'a [u8],
 }
 
-impl Wire {
-    pub(crate) fn new(stream: Stream, limit: Duration) -> Self {
-        Wire { stream, request: 0, limit }
+impl Connection {
+    pub(crate) fn new(stream: Stream, timeout: Duration) -> Self {
+        Connection { stream, request: 0, timeout }
     }
 
     /// Sends a command and returns the answer. `Err` says why there is none.
-    pub(crate) async fn ask(
+    pub(crate) async fn request(
         &mut self,
         command: &Document,
         sequence: Option<Sequence<'_>>,
     ) -> Result<Document, String> {
-        let exchange = tokio::time::timeout(self.limit, self.exchange(command, sequence)).await;
-        exchange.unwrap_or_else(|_| Err(format!("no answer within {} s", self.limit.as_secs())))
+        let exchange = tokio::time::timeout(self.timeout, self.exchange(command, sequence)).await;
+        exchange.unwrap_or_else(|_| Err(format!("no response within {} s", self.timeout.as_secs())))
     }
 
     async fn exchange(
@@ -48,7 +48,7 @@ impl Wire {
     ) -> Result<Document, String> {
         self.request = self.request.wrapping_add(1);
         let message = message(self.request, command, sequence)?;
-        let broken = |error: std::io::Error| format!("the connection broke: {error}");
+        let broken = |error: std::io::Error| format!("connection lost: {error}");
         self.stream.write_all(&message).await.map_err(broken)?;
         self.stream.flush().await.map_err(broken)?;
         let mut header = [0; HEADER];
@@ -58,11 +58,13 @@ impl Wire {
         };
         let length = usize::try_from(number(0)).unwrap_or_default();
         if number(12) != OP_MSG || !(HEADER + 5..=MESSAGE_BYTES_MAX).contains(&length) {
-            return Err("what answers is no MongoDB server of version 3.6 or later".to_owned());
+            return Err(
+                "the server is not MongoDB 3.6 or later; check the host and port".to_owned()
+            );
         }
         let mut body = vec![0; length - HEADER];
         self.stream.read_exact(&mut body).await.map_err(broken)?;
-        answer(&body)
+        response(&body)
     }
 }
 
@@ -95,18 +97,19 @@ fn message(
 
 fn number(length: usize) -> Result<[u8; 4], String> {
     let fits = i32::try_from(length).ok().filter(|_| length <= MESSAGE_BYTES_MAX);
-    fits.map(i32::to_le_bytes).ok_or_else(|| "the documents are too large together".to_owned())
+    fits.map(i32::to_le_bytes)
+        .ok_or_else(|| "the batch exceeds the maximum message size".to_owned())
 }
 
 /// Reads the document of an answer: flags, a section of kind 0, maybe a checksum.
-fn answer(body: &[u8]) -> Result<Document, String> {
+fn response(body: &[u8]) -> Result<Document, String> {
     let document = body.get(5..).filter(|_| body[4] == 0).unwrap_or_default();
-    Document::from_reader(&mut &document[..]).map_err(|error| format!("no answer: {error}"))
+    Document::from_reader(&mut &document[..]).map_err(|error| format!("invalid response: {error}"))
 }
 
 /// What a server says of a command that it did not do.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub(crate) struct CommandError {
     pub(crate) code: i64,
     pub(crate) text: String,
 }
@@ -123,12 +126,12 @@ pub(crate) fn whole(document: &Document, name: &str) -> Option<i64> {
 }
 
 /// Returns the refusal, if the answer is one.
-pub(crate) fn refusal(answer: &Document) -> Option<Refusal> {
-    if whole(answer, "ok") == Some(1) {
+pub(crate) fn command_error(response: &Document) -> Option<CommandError> {
+    if whole(response, "ok") == Some(1) {
         return None;
     }
-    let text = answer.get_str("errmsg").unwrap_or("the command failed").to_owned();
-    Some(Refusal { code: whole(answer, "code").unwrap_or_default(), text })
+    let text = response.get_str("errmsg").unwrap_or("the command failed").to_owned();
+    Some(CommandError { code: whole(response, "code").unwrap_or_default(), text })
 }
 
 #[cfg(test)]
@@ -147,11 +150,11 @@ mod tests {
             usize::try_from(i32::from_le_bytes([sent[0], sent[1], sent[2], sent[3]])),
             Ok(sent.len())
         );
-        assert_eq!(answer(&sent[HEADER..]), Ok(command));
+        assert_eq!(response(&sent[HEADER..]), Ok(command));
         for cut in 0..sent.len() - HEADER - one.len() {
             // Whatever is cut off, it is an error and no panic.
             let body = &sent[HEADER..HEADER + cut.max(5)];
-            drop(answer(body));
+            drop(response(body));
         }
     }
 }

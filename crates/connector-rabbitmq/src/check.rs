@@ -2,11 +2,11 @@
 
 use bytes::BufMut;
 use connector::Report;
+use connector_io::Error as RemoteError;
 use env::Env;
 
 use crate::connection::Connection;
 use crate::settings::Address;
-use crate::trouble::Trouble;
 
 /// Connects, and notes each step that was good. `None` if one was not; then `later` are skipped.
 pub(crate) async fn connect(
@@ -16,21 +16,21 @@ pub(crate) async fn connect(
     later: &[&'static str],
 ) -> Option<Connection> {
     let place = format!("{}:{} accepts connections", address.host, address.port);
-    let host = format!("{} can be used", address.virtual_host);
+    let host = format!("{} is accessible", address.virtual_host);
     let mut steps = vec![
         ("address", place),
-        ("login", format!("{} can log in", address.username)),
+        ("login", format!("authenticated as {}", address.username)),
         ("virtual host", host),
     ];
     if address.tls().is_some() {
         steps.insert(1, ("TLS", "the server's certificate is trusted".to_owned()));
     }
-    let opened = Connection::open(env, &address.impatient()).await;
-    let bad = opened.as_ref().err().map(|trouble| match trouble {
-        Trouble::Away(_) => "address",
-        Trouble::Tls(_) => "TLS",
-        Trouble::Login(_) => "login",
-        Trouble::Refused { .. } => "virtual host",
+    let opened = Connection::open(env, &address.with_short_timeouts()).await;
+    let bad = opened.as_ref().err().map(|error| match error {
+        RemoteError::Retriable(_) => "address",
+        RemoteError::Tls(_) => "TLS",
+        RemoteError::Auth(_) => "login",
+        RemoteError::Rejected(_) | RemoteError::Fatal(_) => "virtual host",
     });
     let mut steps = steps.into_iter();
     for (name, detail) in steps.by_ref().take_while(|(name, _)| Some(*name) != bad) {
@@ -38,8 +38,8 @@ pub(crate) async fn connect(
     }
     match opened {
         Ok(connection) => Some(connection),
-        Err(trouble) => {
-            report.bad(bad.unwrap_or("address"), trouble.to_string());
+        Err(error) => {
+            report.bad(bad.unwrap_or("address"), error.to_string());
             report.skipped(&steps.map(|(name, _)| name).collect::<Vec<_>>());
             report.skipped(later);
             None

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use connector::Refused;
-use connector_io::{Stream, Trust};
+use connector_io::{Error as RemoteError, Stream, Trust};
 use env::{Env, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 
+use crate::error::{closed, protocol_error};
 use crate::frame::{self, Frame, Name, name, put_heartbeat, put_method};
 use crate::properties::Properties;
 use crate::settings::Address;
-use crate::trouble::Trouble;
 use crate::values::{Input, put_long, put_short, put_table};
 
 /// The number of bytes to read at a time.
@@ -62,6 +62,8 @@ struct Partial {
 
 #[derive(Debug)]
 pub(crate) struct Connection {
+    /// The reply text of the server's last `Close`.
+    close_reason: String,
     env: Env,
     reader: ReadHalf<Stream>,
     writer: WriteHalf<Stream>,
@@ -82,16 +84,17 @@ pub(crate) struct Connection {
 
 impl Connection {
     /// Connects, logs in, and opens the channel.
-    pub(crate) async fn open(env: &Env, address: &Address) -> Result<Self, Trouble> {
-        let Address { host, port, connect_limit, .. } = address;
-        let away = |error: connector_io::Unreachable| Trouble::Away(error.to_string());
+    pub(crate) async fn open(env: &Env, address: &Address) -> Result<Self, RemoteError> {
+        let Address { host, port, connect_timeout, .. } = address;
+        let unavailable =
+            |error: connector_io::Unreachable| RemoteError::Retriable(error.to_string());
         let mut stream =
-            connector_io::connect(env, host, *port, *connect_limit).await.map_err(away)?;
+            connector_io::connect(env, host, *port, *connect_timeout).await.map_err(unavailable)?;
         if let Some(get) = address.tls() {
             let trust = Trust::settings(env.files(), get);
-            let trust = trust.map_err(|error| Trouble::Tls(error.to_string()))?;
-            let secured = stream.secure(&trust, host, *connect_limit).await;
-            stream = secured.map_err(|error| Trouble::Tls(error.to_string()))?;
+            let trust = trust.map_err(|error| RemoteError::Tls(error.to_string()))?;
+            let secured = stream.secure(&trust, host, *connect_timeout).await;
+            stream = secured.map_err(|error| RemoteError::Tls(error.to_string()))?;
         }
         let (reader, writer) = tokio::io::split(stream);
         let mut connection = Connection {
@@ -108,18 +111,26 @@ impl Connection {
             sent_at: env.now(),
             published: 0,
             blocked: None,
+            close_reason: String::new(),
         };
-        let limit = address.handshake_limit;
-        let opened = tokio::time::timeout(limit, connection.log_in(address)).await;
-        let late =
-            || Trouble::Away(format!("{host} does not answer within {} ms", limit.as_millis()));
+        let timeout = address.handshake_timeout;
+        let opened = tokio::time::timeout(timeout, connection.authenticate(address)).await;
+        let late = || {
+            RemoteError::Retriable(format!(
+                "{host} did not respond within {} ms",
+                timeout.as_millis()
+            ))
+        };
         opened.map_err(|_| late())??;
         Ok(connection)
     }
 
-    async fn log_in(&mut self, address: &Address) -> Result<(), Trouble> {
-        let start = self.answer(name::START).await.map_err(|trouble| match trouble {
-            Trouble::Away(text) => Trouble::Away(format!("{text}; is {} its port?", address.port)),
+    async fn authenticate(&mut self, address: &Address) -> Result<(), RemoteError> {
+        let start = self.response(name::START).await.map_err(|error| match error {
+            RemoteError::Retriable(text) => RemoteError::Retriable(format!(
+                "{text}; check that {} is the AMQP port",
+                address.port
+            )),
             other => other,
         })?;
         let mut start = Input(&start);
@@ -127,12 +138,16 @@ impl Connection {
         start.table()?;
         let mechanisms = String::from_utf8_lossy(start.long()?).into_owned();
         if !mechanisms.split(' ').any(|known| known == "PLAIN") {
-            let text = format!("RabbitMQ takes no passwords here, only {mechanisms}: enable PLAIN");
-            return Err(Trouble::Login(text));
+            let text = format!(
+                "RabbitMQ offers only the authentication mechanisms {mechanisms}; enable PLAIN"
+            );
+            return Err(RemoteError::Auth(text));
         }
         self.send(name::START_OK, &credentials(address));
-        let tune = self.answer(name::TUNE).await.map_err(|trouble| match trouble {
-            Trouble::Refused { text, .. } => refused_login(address, &text),
+        let tune = self.response(name::TUNE).await.map_err(|error| match error {
+            RemoteError::Rejected(_) | RemoteError::Fatal(_) => {
+                authentication_failed(address, &self.close_reason)
+            }
             other => other,
         })?;
         let mut tune = Input(&tune);
@@ -169,16 +184,16 @@ impl Connection {
         &mut self,
         name: Name,
         arguments: &[u8],
-        answer: Name,
-    ) -> Result<Bytes, Trouble> {
+        response: Name,
+    ) -> Result<Bytes, RemoteError> {
         self.send(name, arguments);
-        self.answer(answer).await
+        self.response(response).await
     }
 
-    async fn answer(&mut self, wanted: Name) -> Result<Bytes, Trouble> {
+    async fn response(&mut self, wanted: Name) -> Result<Bytes, RemoteError> {
         match self.event().await? {
             Event::Answer(name, arguments) if name == wanted => Ok(arguments),
-            _ => Err(Trouble::strange()),
+            _ => Err(protocol_error()),
         }
     }
 
@@ -206,7 +221,8 @@ impl Connection {
             let begins = out.len();
             properties.write(out)?;
             if out.len() - begins > frame_max - 64 {
-                let text = format!("its headers are larger than RabbitMQ's frame_max, {frame_max}");
+                let text =
+                    format!("the message headers exceed RabbitMQ's frame_max of {frame_max} bytes");
                 return Err(Refused(text));
             }
             Ok(())
@@ -222,7 +238,7 @@ impl Connection {
     }
 
     /// Sends what waits and returns what the server says next. Dropping the future loses nothing.
-    pub(crate) async fn event(&mut self) -> Result<Event, Trouble> {
+    pub(crate) async fn event(&mut self) -> Result<Event, RemoteError> {
         loop {
             while let Some(frame) = Frame::take(&mut self.input, self.frame_max)? {
                 if let Some(event) = self.accept(frame)? {
@@ -234,27 +250,27 @@ impl Connection {
     }
 
     /// Sends what waits, and heartbeats, but reads nothing. It ends only if the connection breaks.
-    pub(crate) async fn rest(&mut self) -> Trouble {
+    pub(crate) async fn rest(&mut self) -> RemoteError {
         loop {
-            if let Err(trouble) = self.exchange(false).await {
-                return trouble;
+            if let Err(error) = self.exchange(false).await {
+                return error;
             }
         }
     }
 
     /// Keeps a connection alive that nobody uses now: does what is due, and waits for nothing.
-    pub(crate) async fn tend(&mut self) -> Result<(), Trouble> {
+    pub(crate) async fn tend(&mut self) -> Result<(), RemoteError> {
         tokio::select! {
             biased;
-            event = self.event() => event.and_then(|_| Err(Trouble::strange())),
+            event = self.event() => event.and_then(|_| Err(protocol_error())),
             () = std::future::ready(()) => Ok(()),
         }
     }
 
     /// Waits until something is sent, received, or due.
-    async fn exchange(&mut self, reads: bool) -> Result<(), Trouble> {
+    async fn exchange(&mut self, reads: bool) -> Result<(), RemoteError> {
         let broken =
-            |error: std::io::Error| Trouble::Away(format!("the connection broke: {error}"));
+            |error: std::io::Error| RemoteError::Retriable(format!("connection lost: {error}"));
         let beat_at = self.sent_at + self.heartbeat / 2;
         if self.output.is_empty() && self.env.now() >= beat_at {
             put_heartbeat(&mut self.output);
@@ -265,7 +281,7 @@ impl Connection {
         tokio::select! {
             biased;
             read = self.reader.read_buf(&mut self.input), if reads => match read.map_err(broken)? {
-                0 => return Err(Trouble::Away("RabbitMQ has closed the connection".to_owned())),
+                0 => return Err(RemoteError::Retriable("RabbitMQ closed the connection".into())),
                 _ => self.heard_at = self.env.now(),
             },
             written = write(&mut self.writer, &self.output), if writes => {
@@ -277,29 +293,30 @@ impl Connection {
             () = self.env.sleep_until(beat_at), if !writes => {}
             () = self.env.sleep_until(gone_at), if reads => {
                 let seconds = (self.heartbeat * 2).as_secs();
-                return Err(Trouble::Away(format!("RabbitMQ has been silent for {seconds} s")));
+                let text = format!("no heartbeat from RabbitMQ for {seconds} s");
+                return Err(RemoteError::Retriable(text));
             }
         }
         Ok(())
     }
 
-    fn accept(&mut self, frame: Frame) -> Result<Option<Event>, Trouble> {
+    fn accept(&mut self, frame: Frame) -> Result<Option<Event>, RemoteError> {
         match (frame, &mut self.partial) {
             (Frame::Heartbeat, _) => return Ok(None),
             (Frame::Method(name, arguments), None) => return self.method(name, arguments),
             (Frame::Header(size, properties), Some(partial)) if partial.properties.is_none() => {
                 if size > MESSAGE_BYTES_MAX {
-                    return Err(Trouble::strange());
+                    return Err(protocol_error());
                 }
                 partial.properties = Some(Properties::read(&mut Input(&properties))?);
                 partial.missing = size;
             }
             (Frame::Body(piece), Some(partial)) if partial.properties.is_some() => {
                 let rest = partial.missing.checked_sub(piece.len() as u64);
-                partial.missing = rest.ok_or_else(Trouble::strange)?;
+                partial.missing = rest.ok_or_else(protocol_error)?;
                 partial.body.extend_from_slice(&piece);
             }
-            _ => return Err(Trouble::strange()),
+            _ => return Err(protocol_error()),
         }
         let is_whole = |partial: &mut Partial| partial.properties.is_some() && partial.missing == 0;
         let Some(whole) = self.partial.take_if(is_whole) else { return Ok(None) };
@@ -312,18 +329,20 @@ impl Connection {
         }))
     }
 
-    fn method(&mut self, name: Name, arguments: Bytes) -> Result<Option<Event>, Trouble> {
+    fn method(&mut self, name: Name, arguments: Bytes) -> Result<Option<Event>, RemoteError> {
         let mut input = Input(&arguments);
         match name {
             name::CLOSE | name::CHANNEL_CLOSE => {
                 let (code, text) = (input.u16()?, input.short()?);
-                return Err(Trouble::closed(code, &text));
+                self.close_reason = text.to_string();
+                return Err(closed(code, &text));
             }
             name::CANCEL => {
                 let queue = input.short()?;
-                let text =
-                    format!("RabbitMQ sends no more from queue {queue}: it was deleted or moved");
-                return Err(Trouble::Away(text));
+                let text = format!(
+                    "RabbitMQ canceled the consumer of queue {queue}, which was deleted or moved"
+                );
+                return Err(RemoteError::Retriable(text));
             }
             name::BLOCKED => self.blocked = Some(input.short()?.to_string()),
             name::UNBLOCKED => self.blocked = None,
@@ -398,11 +417,11 @@ fn credentials(address: &Address) -> Vec<u8> {
     out
 }
 
-fn refused_login(address: &Address, text: &str) -> Trouble {
+fn authentication_failed(address: &Address, text: &str) -> RemoteError {
     let user = &address.username;
     let hint = match &**user {
-        "guest" => "by default guest can log in only on the server's own machine",
-        _ => "look at rabbitmq.username and rabbitmq.password",
+        "guest" => "by default, guest can connect only from localhost",
+        _ => "check rabbitmq.username and rabbitmq.password",
     };
-    Trouble::Login(format!("RabbitMQ refuses the login of {user}: {hint}. It says: {text}"))
+    RemoteError::Auth(format!("authentication failed for {user}: {hint}. RabbitMQ error: {text}"))
 }

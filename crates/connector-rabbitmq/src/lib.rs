@@ -6,6 +6,7 @@
 
 mod check;
 mod connection;
+mod error;
 mod frame;
 mod properties;
 mod settings;
@@ -13,22 +14,19 @@ mod sink;
 mod source;
 #[cfg(test)]
 mod testing;
-mod trouble;
 mod values;
 
-use connector::{Sink, Source};
+use connector::Plugin;
 use env::Env;
 
 const TESTED_WITH: &str = "RabbitMQ 4.2";
 
-/// Returns the sinks of this crate.
-pub fn sinks(env: &Env) -> Vec<Box<dyn Sink>> {
-    vec![Box::new(sink::RabbitSink { env: env.clone() })]
-}
-
-/// Returns the source of this crate.
-pub fn source(env: &Env) -> Box<dyn Source> {
-    Box::new(source::RabbitSource { env: env.clone() })
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    vec![
+        Plugin::Source(Box::new(source::RabbitSource { env: env.clone() })),
+        Plugin::Sink(Box::new(sink::RabbitSink { env: env.clone() })),
+    ]
 }
 
 /// Reads what a server sends, and returns how many frames there were. For fuzzing.

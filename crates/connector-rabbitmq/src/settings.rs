@@ -9,72 +9,81 @@ use crate::values::SHORT_BYTES_MAX;
 
 const GROUP: &str = "Connection";
 
-pub(crate) const HOST: Setting = Setting::string("rabbitmq.host", "The host of RabbitMQ.")
-    .default("localhost")
-    .importance(Importance::High)
-    .group(GROUP);
-pub(crate) const PORT: Setting = Setting::int("rabbitmq.port", "Its port; with TLS usually 5671.")
-    .default("5672")
-    .between(1, 65_535)
-    .group(GROUP);
-pub(crate) const USERNAME: Setting = Setting::string("rabbitmq.username", "The user who logs in.")
-    .default("guest")
-    .importance(Importance::High)
-    .group(GROUP);
-pub(crate) const PASSWORD: Setting = Setting::password("rabbitmq.password", "The user's password.")
-    .default("guest")
-    .importance(Importance::High)
-    .group(GROUP);
+pub(crate) const HOST: Setting =
+    Setting::string("rabbitmq.host", "Host name of the RabbitMQ server.")
+        .default("localhost")
+        .importance(Importance::High)
+        .group(GROUP);
+pub(crate) const PORT: Setting =
+    Setting::int("rabbitmq.port", "AMQP port. With TLS it is usually 5671.")
+        .default("5672")
+        .between(1, 65_535)
+        .group(GROUP);
+pub(crate) const USERNAME: Setting =
+    Setting::string("rabbitmq.username", "User name for authentication.")
+        .default("guest")
+        .importance(Importance::High)
+        .group(GROUP);
+pub(crate) const PASSWORD: Setting =
+    Setting::password("rabbitmq.password", "Password for authentication.")
+        .default("guest")
+        .importance(Importance::High)
+        .group(GROUP);
 pub(crate) const VIRTUAL_HOST: Setting =
-    Setting::string("rabbitmq.virtual.host", "The virtual host.")
+    Setting::string("rabbitmq.virtual.host", "Virtual host to connect to.")
         .default("/")
         .importance(Importance::High)
         .group(GROUP);
-pub(crate) const PROTOCOL: Setting =
-    Setting::string("rabbitmq.security.protocol", "Whether the connection has TLS.")
-        .default("PLAINTEXT")
-        .one_of(&["PLAINTEXT", "SSL"])
-        .group(GROUP);
+pub(crate) const PROTOCOL: Setting = Setting::string(
+    "rabbitmq.security.protocol",
+    "TLS provider. Any value other than None enables TLS.",
+)
+.default("PLAINTEXT")
+.one_of(&["PLAINTEXT", "SSL"])
+.group(GROUP);
 pub(crate) const TRUSTSTORE: Setting = Setting::string(
     "rabbitmq.https.ssl.truststore.location",
-    "A file with the certificates that are trusted, PEM, PKCS#12 or JKS; without it, those that \
-     this machine trusts. All others of `ssl.*` work as well.",
+    "Truststore file (PEM, PKCS#12 or JKS). Defaults to the system's CA certificates. Kafka's \
+     other `ssl.*` settings work with the same prefix.",
 )
 .or_nothing()
 .group(GROUP);
 pub(crate) const TRUSTSTORE_PASSWORD: Setting = Setting::password(
     "rabbitmq.https.ssl.truststore.password",
-    "The password of that file, if it has one.",
+    "Password of the store, if it has one.",
 )
 .or_nothing()
 .group(GROUP);
 pub(crate) const KEYSTORE: Setting = Setting::string(
     "rabbitmq.https.ssl.keystore.location",
-    "A file with a key and its certificate, if the server asks for one.",
+    "Keystore file with the client key and certificate, for mTLS.",
 )
 .or_nothing()
 .group(GROUP);
 pub(crate) const KEYSTORE_PASSWORD: Setting = Setting::password(
     "rabbitmq.https.ssl.keystore.password",
-    "The password of that file, if it has one.",
+    "Password of the store, if it has one.",
 )
 .or_nothing()
 .group(GROUP);
 pub(crate) const CONNECT: Setting =
-    Setting::int("rabbitmq.connection.timeout.ms", "How long connecting may take.")
+    Setting::int("rabbitmq.connection.timeout.ms", "Connection timeout, in milliseconds.")
         .default("60000")
         .between(1, 3_600_000)
         .importance(Importance::Low)
         .group(GROUP);
-pub(crate) const HANDSHAKE: Setting =
-    Setting::int("rabbitmq.handshake.timeout.ms", "How long logging in may take.")
-        .default("10000")
-        .between(1, 3_600_000)
-        .importance(Importance::Low)
-        .group(GROUP);
+pub(crate) const HANDSHAKE: Setting = Setting::int(
+    "rabbitmq.handshake.timeout.ms",
+    "Timeout of the AMQP handshake, including authentication, in milliseconds.",
+)
+.default("10000")
+.between(1, 3_600_000)
+.importance(Importance::Low)
+.group(GROUP);
 pub(crate) const HEARTBEAT: Setting = Setting::int(
     "rabbitmq.requested.heartbeat.seconds",
-    "After twice this time of silence either side takes the other for gone; 0 leaves it to the server.",
+    "Heartbeat interval, in seconds. The connection is closed after two intervals of silence. 0 \
+     uses the server's value.",
 )
 .default("60")
 .between(0, 65_535)
@@ -89,8 +98,8 @@ pub(crate) struct Address {
     pub(crate) username: String,
     pub(crate) password: String,
     pub(crate) virtual_host: String,
-    pub(crate) connect_limit: Duration,
-    pub(crate) handshake_limit: Duration,
+    pub(crate) connect_timeout: Duration,
+    pub(crate) handshake_timeout: Duration,
     /// Seconds.
     pub(crate) heartbeat: u16,
     /// The settings, if there is TLS.
@@ -117,8 +126,8 @@ impl Address {
             username: settings.required(&USERNAME)?.to_owned(),
             password: settings.required(&PASSWORD)?.to_owned(),
             virtual_host: short(VIRTUAL_HOST.name, settings.required(&VIRTUAL_HOST)?)?,
-            connect_limit: ms(&CONNECT)?,
-            handshake_limit: ms(&HANDSHAKE)?,
+            connect_timeout: ms(&CONNECT)?,
+            handshake_timeout: ms(&HANDSHAKE)?,
             heartbeat: small(&HEARTBEAT)?,
             secure: is_secure.then(|| settings.clone()),
         })
@@ -131,11 +140,11 @@ impl Address {
     }
 
     /// The same with the patience of somebody who looks at a form.
-    pub(crate) fn impatient(&self) -> Self {
+    pub(crate) fn with_short_timeouts(&self) -> Self {
         let most = Duration::from_secs(3);
         Address {
-            connect_limit: self.connect_limit.min(most),
-            handshake_limit: self.handshake_limit.min(most),
+            connect_timeout: self.connect_timeout.min(most),
+            handshake_timeout: self.handshake_timeout.min(most),
             ..self.clone()
         }
     }
@@ -148,7 +157,7 @@ impl Address {
 pub(crate) fn short(setting: &str, text: &str) -> Result<String, SettingError> {
     match text.len() {
         0..=SHORT_BYTES_MAX => Ok(text.to_owned()),
-        _ => Err(SettingError::new(setting, "is longer than the 255 bytes that AMQP allows")),
+        _ => Err(SettingError::new(setting, "exceeds the AMQP limit of 255 bytes")),
     }
 }
 

@@ -105,7 +105,7 @@ async fn serve(socket: env::Socket, server: Server) {
                 Frame::Method(name::PUBLISH, arguments) => {
                     partial = Some((arguments.slice(2..), Bytes::new(), 0, Vec::new()));
                 }
-                Frame::Method(name, arguments) => answer(&server, name, &arguments, &mut out),
+                Frame::Method(name, arguments) => response(&server, name, &arguments, &mut out),
                 Frame::Header(size, properties) => {
                     let partial = partial.as_mut().expect("a method came before");
                     (partial.1, partial.2) = (properties, size as usize);
@@ -133,7 +133,7 @@ async fn serve(socket: env::Socket, server: Server) {
     }
 }
 
-fn answer(server: &Server, name: Name, arguments: &[u8], out: &mut Vec<u8>) {
+fn response(server: &Server, name: Name, arguments: &[u8], out: &mut Vec<u8>) {
     match name {
         name::START_OK => put_method(out, name::TUNE, b"\0\0\0\x02\0\0\0\x3c"),
         name::OPEN => put_method(out, name::OPEN_OK, b"\0"),

@@ -207,7 +207,7 @@ pub(crate) fn put_table<'a>(
     put_long(out, |out| {
         for (name, value, schema) in pairs {
             if name.len() > SHORT_BYTES_MAX {
-                let text = "a header's name is longer than the 255 bytes that AMQP allows";
+                let text = "a header name exceeds the AMQP limit of 255 bytes";
                 return Err(Refused(text.to_owned()));
             }
             put_short(out, name);
@@ -263,7 +263,8 @@ fn put_value(out: &mut Vec<u8>, value: &Value, schema: Option<&Schema>) -> Resul
                 _ => None,
             };
             let named = pairs.iter().map(|(key, value)| {
-                let text = "a header has a map whose keys are no texts, which AMQP does not have";
+                let text =
+                    "a header contains a map with non-string keys, which AMQP does not support";
                 let name = key.as_text().ok_or_else(|| Refused(text.to_owned()))?;
                 Ok((name, value, inner))
             });

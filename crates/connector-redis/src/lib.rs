@@ -11,12 +11,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink, SinkTask,
+    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
+    SinkTask,
 };
+use connector_io::Error as RemoteError;
 use env::Env;
 
-use crate::server::{Server, Trouble};
-use crate::settings::{ALL, Plan};
+use crate::server::Server;
+use crate::settings::{ALL, Config};
 use crate::task::Task;
 
 const DESCRIPTION: Description = Description {
@@ -24,7 +26,7 @@ const DESCRIPTION: Description = Description {
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
     title: "Redis",
-    summary: "Writes the latest value of each key into Redis.",
+    summary: "Writes the latest value of each key to Redis.",
     example: &[
         ("topics", "prices"),
         ("redis.hosts", "localhost:6379"),
@@ -40,9 +42,9 @@ struct Redis {
     env: Env,
 }
 
-/// Returns the sinks of this crate.
-pub fn sinks(env: &Env) -> Vec<Box<dyn Sink>> {
-    vec![Box::new(Redis { env: env.clone() })]
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    vec![Plugin::Sink(Box::new(Redis { env: env.clone() }))]
 }
 
 #[async_trait]
@@ -56,23 +58,24 @@ impl Connector for Redis {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plan::read(settings).err().into_iter().collect()
+        Config::read(settings).err().into_iter().collect()
     }
 
     async fn test(&self, settings: &Settings) -> Report {
         let mut report = Report::default();
-        let plan = match Plan::read(settings) {
-            Ok(plan) => plan,
+        let config = match Config::read(settings) {
+            Ok(config) => config,
             Err(error) => {
                 report.bad("settings", error.to_string());
                 return report;
             }
         };
-        match Server::connect(&self.env, &plan).await {
-            Ok(_) => report.good("login", format!("database {} can be used", plan.database)),
-            Err(trouble) => {
-                let step = if matches!(trouble, Trouble::Away(_)) { "address" } else { "login" };
-                report.bad(step, trouble.to_string());
+        match Server::connect(&self.env, &config).await {
+            Ok(_) => report.good("login", format!("database {} is accessible", config.database)),
+            Err(error) => {
+                let step =
+                    if matches!(error, RemoteError::Retriable(_)) { "address" } else { "login" };
+                report.bad(step, error.to_string());
             }
         }
         report
@@ -86,6 +89,6 @@ impl Sink for Redis {
         settings: Settings,
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, Plan::read(&settings)?, errors)))
+        Ok(Box::new(Task::new(&self.env, Config::read(&settings)?, errors)))
     }
 }

@@ -8,35 +8,26 @@ use connector::{Assigned, Error, Errors, Refused, SinkRecord, SinkTask, TopicPar
 use env::Env;
 use serde_json::json;
 
-use crate::server::{Commands, Reply, Server, Trouble};
-use crate::settings::Plan;
+use crate::server::{Commands, Response, Server};
+use crate::settings::Config;
 
 pub(crate) struct Task {
     env: Env,
-    plan: Plan,
+    config: Config,
     errors: Arc<dyn Errors>,
     server: Option<Server>,
 }
 
-impl From<Trouble> for Error {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Away(reason) => Error::Retry(reason),
-            Trouble::Hopeless(reason) => Error::Failed(reason),
-        }
-    }
-}
-
 impl Task {
-    pub(crate) fn new(env: &Env, plan: Plan, errors: Arc<dyn Errors>) -> Self {
-        Task { env: env.clone(), plan, errors, server: None }
+    pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Self {
+        Task { env: env.clone(), config, errors, server: None }
     }
 
-    async fn run(&mut self, commands: &Commands) -> Result<Vec<Reply>, Error> {
+    async fn run(&mut self, commands: &Commands) -> Result<Vec<Response>, Error> {
         // A connection that was given up halfway has answers to what nobody asks any more.
         let mut server = match self.server.take() {
             Some(server) => server,
-            None => Server::connect(&self.env, &self.plan).await?,
+            None => Server::connect(&self.env, &self.config).await?,
         };
         let replies = server.run(commands).await?;
         self.server = Some(server);
@@ -56,7 +47,7 @@ fn bytes<'a>(value: &'a Value, what: &str) -> Result<Option<&'a [u8]>, Refused> 
         Value::String(text) => Ok(Some(text.as_bytes())),
         Value::Bytes(bytes) => Ok(Some(bytes)),
         _ => Err(Refused(format!(
-            "the {what} is neither a text nor bytes: set {what}.converter to \
+            "the record {what} must be a string or bytes; set {what}.converter to \
              org.apache.kafka.connect.storage.StringConverter"
         ))),
     }
@@ -85,7 +76,7 @@ impl SinkTask for Task {
         let mut ask = Commands::default();
         ask.add(&words);
         let found = match self.run(&ask).await?.pop() {
-            Some(Reply::Several(found)) => found,
+            Some(Response::Several(found)) => found,
             _ => Vec::new(),
         };
         for (offset, found) in partitions.values_mut().zip(found) {
@@ -105,8 +96,8 @@ impl SinkTask for Task {
         commands.add(&[b"MULTI"]);
         let mut last = BTreeMap::new();
         for record in records {
-            if let Err(refused) = add(&mut commands, record) {
-                self.errors.report(record, refused).await?;
+            if let Err(server_error) = add(&mut commands, record) {
+                self.errors.report(record, server_error).await?;
             }
             last.insert(&record.origin, record.offset);
         }

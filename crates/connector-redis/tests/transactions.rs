@@ -68,9 +68,9 @@ async fn serve(socket: env::Socket, server: Arc<Mutex<Server>>) {
     let (mut input, mut waiting) = (BytesMut::new(), Vec::new());
     loop {
         while let Some(command) = take(&mut input) {
-            let answer = server.lock().expect("not poisoned").run(&command, &mut waiting);
-            let Some(answer) = answer else { return };
-            if writer.write_all(answer.as_bytes()).await.is_err() {
+            let response = server.lock().expect("not poisoned").run(&command, &mut waiting);
+            let Some(response) = response else { return };
+            if writer.write_all(response.as_bytes()).await.is_err() {
                 return;
             }
         }
@@ -134,7 +134,7 @@ fn run(test: impl AsyncFnOnce(Box<dyn Sink>, Arc<Mutex<Server>>)) {
                 drop(inner.spawn("connection", serve(socket, Arc::clone(&state))));
             }
         });
-        let sink = connector_redis::sinks(&client.start()).pop().expect("a sink");
+        let sink = connector_redis::plugins(&client.start()).remove(0).into_sink().expect("a sink");
         test(sink, server).await;
         drop(serving);
     });
@@ -177,6 +177,6 @@ fn records_and_their_offsets_are_written_together() {
 fn a_wrong_password_is_told() {
     run(async |sink, _| {
         let report = format!("{:?}", sink.test(&settings("wrong")).await);
-        assert!(report.contains("Redis says: WRONGPASS invalid password"), "{report}");
+        assert!(report.contains("Redis error: WRONGPASS invalid password"), "{report}");
     });
 }

@@ -5,68 +5,72 @@ use connector::{Importance, Setting, SettingError, Settings};
 use crate::format::{AvroCodec, Compression, Field, Format, Layout, ParquetCodec};
 use crate::names::{Naming, Template};
 use crate::settings::{
-    KEY, Nulls, Plan, Rotation, SECRET, TRUST, TRUST_PASSWORD, compression, headers, place,
+    Config, KEY, Nulls, Rotation, SECRET, TRUST, TRUST_PASSWORD, compression, headers, location,
 };
 use crate::sign::Credentials;
 
-const A_BUCKET: Setting = Setting::string("aws.s3.bucket.name", "The bucket to write to.")
+const A_BUCKET: Setting = Setting::string("aws.s3.bucket.name", "Bucket to write to.")
     .not_empty()
     .importance(Importance::High)
     .group("S3");
 const A_ENDPOINT: Setting = Setting::string(
     "aws.s3.endpoint",
-    "The address of the server, such as http://localhost:9000; Amazon's if empty.",
+    "Endpoint URL of an S3-compatible server, such as http://localhost:9000. Defaults to Amazon \
+     S3.",
 )
 .or_nothing()
 .group("S3");
 const A_REGION: Setting =
-    Setting::string("aws.s3.region", "The bucket's region.").or_nothing().group("S3");
+    Setting::string("aws.s3.region", "Region of the bucket.").or_nothing().group("S3");
 const A_PREFIX: Setting =
-    Setting::string("aws.s3.prefix", "What all names begin with.").default("").group("Names");
+    Setting::string("aws.s3.prefix", "Prefix of all object keys.").default("").group("Names");
 const A_PART: Setting =
-    Setting::int("aws.s3.part.size.bytes", "The bytes of a part of a large object.")
+    Setting::int("aws.s3.part.size.bytes", "Part size of multipart uploads, in bytes.")
         .default("5242880")
         .between(5_242_880, i32::MAX as i64)
         .group("S3");
 const A_SSE: Setting =
-    Setting::string("aws.s3.sse.algorithm", "Encryption by the server: AES256 or aws:kms.")
+    Setting::string("aws.s3.sse.algorithm", "Server-side encryption algorithm: AES256 or aws:kms.")
         .or_nothing()
         .group("S3");
 const A_TEMPLATE: Setting = Setting::string(
     "file.name.template",
-    "Names with {{topic}}, {{partition}}, {{start_offset}}, {{timestamp:unit=yyyy}} or {{key}}.",
+    "Template for object keys, with {{topic}}, {{partition}}, {{start_offset}}, \
+     {{timestamp:unit=yyyy}} or {{key}}.",
 )
 .or_nothing()
 .group("Names");
 const A_COMPRESSION: Setting =
-    Setting::string("file.compression.type", "Compression of whole objects.")
+    Setting::string("file.compression.type", "Compression type of objects.")
         .default("none")
         .one_of(&["none", "gzip", "snappy", "zstd"])
         .group("Objects");
 const A_RECORDS: Setting =
-    Setting::int("file.max.records", "The number of records in an object; 0 for no limit.")
+    Setting::int("file.max.records", "Maximum number of records in an object. 0 means no limit.")
         .default("0")
         .between(0, i32::MAX as i64)
         .group("Objects");
-const A_TYPE: Setting = Setting::string("format.output.type", "The format of objects.")
+const A_TYPE: Setting = Setting::string("format.output.type", "Output format of objects.")
     .default("csv")
     .one_of(&["csv", "json", "jsonl", "avro", "parquet"])
     .importance(Importance::High)
     .group("Objects");
 const A_FIELDS: Setting = Setting::list(
     "format.output.fields",
-    "Parts of a record to write: key, value, offset, timestamp, headers.",
+    "Record fields to write: key, value, offset, timestamp and headers.",
 )
 .default("value")
 .group("Objects");
-const A_ENCODING: Setting =
-    Setting::string("format.output.fields.value.encoding", "How CSV has the value.")
-        .default("base64")
-        .one_of(&["none", "base64"])
-        .group("Objects");
+const A_ENCODING: Setting = Setting::string(
+    "format.output.fields.value.encoding",
+    "Encoding of the record value in CSV output.",
+)
+.default("base64")
+.one_of(&["none", "base64"])
+.group("Objects");
 const A_ENVELOPE: Setting = Setting::boolean(
     "format.output.envelope",
-    "Whether JSON has the value as a field of an object even if it is the only part.",
+    "Whether JSON output wraps the value in an object even if it is the only output field.",
 )
 .default("true")
 .group("Objects");
@@ -93,11 +97,11 @@ pub(crate) const AIVEN: &[Setting] = &[
 ];
 
 /// Reads the settings.
-pub(crate) fn plan(
+pub(crate) fn config(
     settings: &Settings,
     credentials: Option<Credentials>,
     region: Option<String>,
-) -> Result<Plan, SettingError> {
+) -> Result<Config, SettingError> {
     let region = settings.text(&A_REGION)?.map(str::to_owned).or(region);
     let region = region.unwrap_or_else(|| "us-east-1".to_owned());
     let bucket = settings.required(&A_BUCKET)?.trim();
@@ -109,8 +113,8 @@ pub(crate) fn plan(
     let text = format!("{}{}", settings.required(&A_PREFIX)?, template.unwrap_or(usual));
     let template_read = Template::read(&text);
     let records = u64::try_from(settings.integer(&A_RECORDS)?).ok();
-    Ok(Plan {
-        place: place(settings, url, bucket, region, true)?,
+    Ok(Config {
+        location: location(settings, url, bucket, region, true)?,
         credentials,
         naming: Naming::Template(
             template_read.map_err(|reason| SettingError::new(A_TEMPLATE.name, reason))?,
@@ -136,8 +140,15 @@ pub(crate) fn plan(
 fn aiven_format(settings: &Settings, compression: Compression) -> Result<Format, SettingError> {
     let mut parts = Vec::new();
     for name in settings.list(&A_FIELDS)? {
-        let wrong =
-            || SettingError::new(A_FIELDS.name, format!("has {name:?}, no part of a record"));
+        let wrong = || {
+            SettingError::new(
+                A_FIELDS.name,
+                format!(
+                    "contains the unknown field {name:?}; valid fields are key, value, offset, \
+                     timestamp and headers"
+                ),
+            )
+        };
         parts.push(Field::named(name).ok_or_else(wrong)?);
     }
     let kind = settings.required(&A_TYPE)?.to_ascii_lowercase();
@@ -149,7 +160,7 @@ fn aiven_format(settings: &Settings, compression: Compression) -> Result<Format,
         "jsonl" => Format::Lines(json(false), compression),
         "avro" | "parquet" if !bare => {
             let reason = format!(
-                "is {kind}, which writes the value alone: set {}=value and {}=false",
+                "is {kind}, which can write only the record value; set {}=value and {}=false",
                 A_FIELDS.name, A_ENVELOPE.name
             );
             return Err(SettingError::new(A_TYPE.name, reason));

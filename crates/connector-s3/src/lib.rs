@@ -20,12 +20,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink, SinkTask,
+    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
 use crate::aiven::AIVEN;
-use crate::settings::{CONFLUENT, Flavour, Plan};
+use crate::settings::{CONFLUENT, Config, Flavor};
 use crate::task::Task;
 
 const TESTED_WITH: &str = "MinIO 2024-12";
@@ -34,8 +35,9 @@ const OF_CONFLUENT: Description = Description {
     class: "io.confluent.connect.s3.S3SinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "S3 (Confluent's settings)",
-    summary: "Writes records as objects into S3: JSON, Avro, Parquet or bytes, each record once.",
+    title: "S3 (Confluent settings)",
+    summary: "Writes records to S3 objects as JSON, Avro, Parquet or raw bytes, each record \
+              exactly once.",
     example: &[
         ("topics", "orders"),
         ("s3.bucket.name", "lake"),
@@ -51,8 +53,8 @@ const OF_AIVEN: Description = Description {
     class: "io.aiven.kafka.connect.s3.AivenKafkaConnectS3SinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "S3 (Aiven's settings)",
-    summary: "Writes records as objects into S3 whenever offsets are committed.",
+    title: "S3 (Aiven settings)",
+    summary: "Writes records to S3 objects at each offset commit.",
     example: &[
         ("topics", "orders"),
         ("aws.s3.bucket.name", "lake"),
@@ -67,45 +69,45 @@ const OF_AIVEN: Description = Description {
 #[derive(Debug)]
 struct S3 {
     env: Env,
-    flavour: Flavour,
+    flavor: Flavor,
 }
 
-/// Returns the sinks of this crate.
-pub fn sinks(env: &Env) -> Vec<Box<dyn Sink>> {
-    let sink = |flavour| Box::new(S3 { env: env.clone(), flavour }) as Box<dyn Sink>;
-    vec![sink(Flavour::Confluent), sink(Flavour::Aiven)]
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    let sink = |flavor| Plugin::Sink(Box::new(S3 { env: env.clone(), flavor }));
+    vec![sink(Flavor::Confluent), sink(Flavor::Aiven)]
 }
 
 impl S3 {
-    fn plan(&self, settings: &Settings) -> Result<Plan, SettingError> {
+    fn config(&self, settings: &Settings) -> Result<Config, SettingError> {
         let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-        Plan::read(self.flavour, settings, self.env.files(), &variable)
+        Config::read(self.flavor, settings, self.env.files(), &variable)
     }
 }
 
 #[async_trait]
 impl Connector for S3 {
     fn description(&self) -> &Description {
-        match self.flavour {
-            Flavour::Confluent => &OF_CONFLUENT,
-            Flavour::Aiven => &OF_AIVEN,
+        match self.flavor {
+            Flavor::Confluent => &OF_CONFLUENT,
+            Flavor::Aiven => &OF_AIVEN,
         }
     }
 
     fn settings(&self) -> &'static [Setting] {
-        match self.flavour {
-            Flavour::Confluent => CONFLUENT,
-            Flavour::Aiven => AIVEN,
+        match self.flavor {
+            Flavor::Confluent => CONFLUENT,
+            Flavor::Aiven => AIVEN,
         }
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        self.plan(settings).err().into_iter().collect()
+        self.config(settings).err().into_iter().collect()
     }
 
     async fn test(&self, settings: &Settings) -> Report {
-        match self.plan(settings) {
-            Ok(plan) => check::check(&self.env, &plan).await,
+        match self.config(settings) {
+            Ok(config) => check::check(&self.env, &config).await,
             Err(error) => {
                 let mut report = Report::default();
                 report.bad("settings", error.to_string());
@@ -122,6 +124,6 @@ impl Sink for S3 {
         settings: Settings,
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
-        Ok(Box::new(Task::new(self.env.clone(), self.plan(&settings)?, errors)?))
+        Ok(Box::new(Task::new(self.env.clone(), self.config(&settings)?, errors)?))
     }
 }

@@ -33,10 +33,10 @@ pub(crate) enum Clock {
 
 /// A name with places to fill in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Template(pub(crate) Vec<Piece>);
+pub(crate) struct Template(pub(crate) Vec<Segment>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Piece {
+pub(crate) enum Segment {
     Text(String),
     Topic,
     Partition {
@@ -76,7 +76,7 @@ impl Clock {
                     value if days => value.as_integer().map(|days| days.saturating_mul(86_400_000)),
                     value => value.as_integer(),
                 };
-                time.ok_or_else(|| Refused(format!("the field {name} is no time")))
+                time.ok_or_else(|| Refused(format!("field {name} is not a timestamp")))
             }
         }
     }
@@ -87,7 +87,7 @@ fn field(record: &SinkRecord, path: &str) -> Result<(Value, Option<String>), Ref
     let mut data = record.record.value.clone();
     for name in path.split('.') {
         let (value, schema) = data.field(name).ok_or_else(|| {
-            Refused(format!("the value has no field {path} for the object's name"))
+            Refused(format!("the record value has no field {path}, which the partitioner needs"))
         })?;
         data = connector::Data { value: value.clone(), schema: schema.cloned() };
     }
@@ -125,7 +125,7 @@ impl Naming {
 
     /// Returns whether names of different records are the same on purpose, so that the last counts.
     pub(crate) fn keeps_last(&self) -> bool {
-        let offsets = |piece: &Piece| matches!(piece, Piece::StartOffset { .. });
+        let offsets = |piece: &Segment| matches!(piece, Segment::StartOffset { .. });
         matches!(self, Naming::Template(template) if !template.0.iter().any(offsets))
     }
 
@@ -134,7 +134,7 @@ impl Naming {
         let offset = match self {
             Naming::Folders { width, .. } => format!("{start:0width$}"),
             Naming::Template(template) => {
-                let padded = template.0.contains(&Piece::StartOffset { padded: true });
+                let padded = template.0.contains(&Segment::StartOffset { padded: true });
                 if padded { format!("{start:020}") } else { start.to_string() }
             }
         };
@@ -150,7 +150,9 @@ impl Partitioner {
                 let parts = names.iter().map(|name| {
                     let (value, _) = field(record, name)?;
                     let text = written(&value).ok_or_else(|| {
-                        Refused(format!("the field {name} is no text, number or boolean"))
+                        Refused(format!(
+                            "partition field {name} must be a string, number or boolean"
+                        ))
                     })?;
                     Ok(format!("{name}={}", text.replace(OFFSET, "")))
                 });
@@ -171,24 +173,26 @@ impl Template {
         let mut pieces = Vec::new();
         let mut rest = text;
         while let Some((before, after)) = rest.split_once("{{") {
-            let (inside, after) = after.split_once("}}").ok_or("has {{ without }}")?;
+            let (inside, after) = after.split_once("}}").ok_or("contains {{ without }}")?;
             if !before.is_empty() {
-                pieces.push(Piece::Text(before.to_owned()));
+                pieces.push(Segment::Text(before.to_owned()));
             }
             pieces.push(piece(inside.trim())?);
             rest = after;
         }
         if !rest.is_empty() {
-            pieces.push(Piece::Text(rest.to_owned()));
+            pieces.push(Segment::Text(rest.to_owned()));
         }
-        let has = |wanted: fn(&Piece) -> bool| pieces.iter().any(wanted);
-        let by_offset = has(|piece| matches!(piece, Piece::Topic))
-            && has(|piece| matches!(piece, Piece::Partition { .. }))
-            && has(|piece| matches!(piece, Piece::StartOffset { .. }));
-        if !by_offset && !has(|piece| matches!(piece, Piece::Key)) {
-            return Err("needs topic, partition and start_offset, or key: else objects would \
-                        replace each other"
-                .to_owned());
+        let has = |wanted: fn(&Segment) -> bool| pieces.iter().any(wanted);
+        let by_offset = has(|piece| matches!(piece, Segment::Topic))
+            && has(|piece| matches!(piece, Segment::Partition { .. }))
+            && has(|piece| matches!(piece, Segment::StartOffset { .. }));
+        if !by_offset && !has(|piece| matches!(piece, Segment::Key)) {
+            return Err(
+                "must contain topic, partition and start_offset, or key; otherwise objects would \
+                 overwrite each other"
+                    .to_owned(),
+            );
         }
         Ok(Template(pieces))
     }
@@ -197,23 +201,27 @@ impl Template {
         let mut name = String::new();
         for piece in &self.0 {
             match piece {
-                Piece::Text(text) => name.push_str(text),
-                Piece::Topic => name.push_str(&record.record.topic),
-                Piece::Partition { padded: true } => {
+                Segment::Text(text) => name.push_str(text),
+                Segment::Topic => name.push_str(&record.record.topic),
+                Segment::Partition { padded: true } => {
                     name.push_str(&format!("{:010}", record.origin.partition));
                 }
-                Piece::Partition { padded: false } => {
+                Segment::Partition { padded: false } => {
                     name.push_str(&record.origin.partition.to_string());
                 }
-                Piece::StartOffset { .. } => name.push(OFFSET),
-                Piece::Key => {
+                Segment::StartOffset { .. } => name.push(OFFSET),
+                Segment::Key => {
                     let text = written(&record.record.key.value);
                     let text = text.ok_or_else(|| {
-                        Refused("the key is no text or number, which the name needs".to_owned())
+                        Refused(
+                            "the file name template requires a record key that is a string or a \
+                             number"
+                                .to_owned(),
+                        )
                     })?;
                     name.push_str(&text.replace(OFFSET, ""));
                 }
-                Piece::Timestamp(letters) => {
+                Segment::Timestamp(letters) => {
                     let format = DateFormat::new(letters);
                     let format = format.map_err(|error| Refused(error.to_string()))?;
                     name.push_str(&format.show(now));
@@ -224,24 +232,26 @@ impl Template {
     }
 }
 
-fn piece(inside: &str) -> Result<Piece, String> {
+fn piece(inside: &str) -> Result<Segment, String> {
     let (name, parameter) = match inside.split_once(':') {
         Some((name, parameter)) => (name.trim(), Some(parameter.trim())),
         None => (inside, None),
     };
     let padded = parameter == Some("padding=true");
     Ok(match (name, parameter) {
-        ("topic", None) => Piece::Topic,
-        ("key", None) => Piece::Key,
-        ("partition", None | Some("padding=true" | "padding=false")) => Piece::Partition { padded },
+        ("topic", None) => Segment::Topic,
+        ("key", None) => Segment::Key,
+        ("partition", None | Some("padding=true" | "padding=false")) => {
+            Segment::Partition { padded }
+        }
         ("start_offset", None | Some("padding=true" | "padding=false")) => {
-            Piece::StartOffset { padded }
+            Segment::StartOffset { padded }
         }
         ("timestamp", Some(unit)) => match unit.strip_prefix("unit=") {
-            Some(letters @ ("yyyy" | "MM" | "dd" | "HH")) => Piece::Timestamp(letters.to_owned()),
-            _ => return Err("has a timestamp whose unit is not yyyy, MM, dd or HH".to_owned()),
+            Some(letters @ ("yyyy" | "MM" | "dd" | "HH")) => Segment::Timestamp(letters.to_owned()),
+            _ => return Err("has an invalid timestamp unit; use yyyy, MM, dd or HH".to_owned()),
         },
-        _ => return Err(format!("has {{{{{inside}}}}}, which is nothing to fill in")),
+        _ => return Err(format!("contains the unknown placeholder {{{{{inside}}}}}")),
     })
 }
 

@@ -5,7 +5,7 @@ use connector::Error;
 use md5::{Digest, Md5};
 
 use crate::format::Writer;
-use crate::settings::Plan;
+use crate::settings::Config;
 use crate::store::{Condition, Store, Written};
 
 /// An object that is being made. Whatever fails can be tried again: bytes are kept until the
@@ -36,14 +36,18 @@ impl Object {
     }
 
     /// Sends a part if there is enough for one.
-    pub(crate) async fn advance(&mut self, store: &mut Store, plan: &Plan) -> Result<(), Error> {
-        while self.sending.is_some() || self.writer.ready() >= plan.part_bytes {
-            self.send_part(store, plan).await?;
+    pub(crate) async fn advance(
+        &mut self,
+        store: &mut Store,
+        config: &Config,
+    ) -> Result<(), Error> {
+        while self.sending.is_some() || self.writer.ready() >= config.part_bytes {
+            self.send_part(store, config).await?;
         }
         Ok(())
     }
 
-    async fn send_part(&mut self, store: &mut Store, plan: &Plan) -> Result<(), Error> {
+    async fn send_part(&mut self, store: &mut Store, config: &Config) -> Result<(), Error> {
         let body = match &self.sending {
             Some(body) => body.clone(),
             None => Bytes::from(self.writer.take()),
@@ -53,12 +57,12 @@ impl Object {
             Some(upload) => upload,
             None => {
                 // Parts cannot be compared with what is there, so this is found out first.
-                let exists = plan.conditional && store.head(&self.name).await?.is_some();
-                let condition = match plan.conditional && !exists {
+                let exists = config.conditional && store.head(&self.name).await?.is_some();
+                let condition = match config.conditional && !exists {
                     true => Condition::IfNew,
                     false => Condition::Always,
                 };
-                let id = store.begin(&self.name, &headers(plan)).await?;
+                let id = store.begin(&self.name, &headers(config)).await?;
                 Upload { id, tags: Vec::new(), condition }
             }
         };
@@ -78,23 +82,25 @@ impl Object {
     }
 
     /// Ends the object and makes it visible.
-    pub(crate) async fn finish(&mut self, store: &mut Store, plan: &Plan) -> Result<(), Error> {
+    pub(crate) async fn finish(&mut self, store: &mut Store, config: &Config) -> Result<(), Error> {
         if !self.ended {
             self.writer.end().map_err(Error::Failed)?;
             self.ended = true;
         }
-        if self.upload.is_none() && self.sending.is_none() && self.writer.ready() < plan.part_bytes
+        if self.upload.is_none()
+            && self.sending.is_none()
+            && self.writer.ready() < config.part_bytes
         {
             self.sending = Some(Bytes::from(self.writer.take()));
         }
         match (&self.upload, &self.sending) {
-            (None, Some(body)) if body.len() < plan.part_bytes => {
+            (None, Some(body)) if body.len() < config.part_bytes => {
                 let body = body.clone();
-                self.put_whole(store, plan, body).await
+                self.put_whole(store, config, body).await
             }
             _ => {
                 while self.sending.is_some() || self.writer.ready() > 0 {
-                    self.send_part(store, plan).await?;
+                    self.send_part(store, config).await?;
                 }
                 self.complete(store).await
             }
@@ -104,15 +110,15 @@ impl Object {
     async fn put_whole(
         &mut self,
         store: &mut Store,
-        plan: &Plan,
+        config: &Config,
         body: Bytes,
     ) -> Result<(), Error> {
-        let headers = headers(plan);
-        let condition = if plan.conditional { Condition::IfNew } else { Condition::Always };
+        let headers = headers(config);
+        let condition = if config.conditional { Condition::IfNew } else { Condition::Always };
         let written = match store.put(&self.name, &headers, body.clone(), &condition).await {
             // Some servers refuse before they have read everything, and close the connection: then
             // the answer is lost.
-            Err(error @ Error::Retry(_)) if plan.conditional => {
+            Err(error @ Error::Retry(_)) if config.conditional => {
                 match store.head(&self.name).await? {
                     Some(_) => Written::Exists,
                     None => return Err(error),
@@ -125,14 +131,14 @@ impl Object {
         }
         // Names follow from offsets, so this is what a task wrote before it could commit them.
         let Some(there) = store.head(&self.name).await? else {
-            return Err(Error::Retry(format!("{} was deleted meanwhile", self.name)));
+            return Err(Error::Retry(format!("{} was deleted concurrently", self.name)));
         };
         if there.trim_matches('"') == hex(&Md5::digest(&body)) {
             return Ok(());
         }
         // It ended elsewhere, since the settings were others. The offsets of its records are not
         // committed, so they are in this object or in a later one.
-        tracing::warn!(object = self.name, "replaces an object with other records");
+        tracing::warn!(object = self.name, "overwriting an object that has different records");
         match store.put(&self.name, &headers, body, &Condition::IfVersion(there)).await? {
             Written::Yes => Ok(()),
             Written::Exists => Err(self.disputed()),
@@ -154,7 +160,10 @@ impl Object {
 
     fn disputed(&self) -> Error {
         let name = &self.name;
-        Error::Failed(format!("somebody else writes {name} too: does another connector run?"))
+        Error::Failed(format!(
+            "another writer is also writing {name}; check whether a second connector uses the \
+             same bucket and prefix"
+        ))
     }
 
     /// Forgets the object. Returns whether the server has heard it, if it had to.
@@ -166,9 +175,9 @@ impl Object {
     }
 }
 
-fn headers(plan: &Plan) -> Vec<(String, String)> {
-    let content = ("content-type".to_owned(), plan.format.content_type().to_owned());
-    plan.headers.iter().cloned().chain([content]).collect()
+fn headers(config: &Config) -> Vec<(String, String)> {
+    let content = ("content-type".to_owned(), config.format.content_type().to_owned());
+    config.headers.iter().cloned().chain([content]).collect()
 }
 
 fn hex(bytes: &[u8]) -> String {

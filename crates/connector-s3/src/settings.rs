@@ -10,12 +10,12 @@ use crate::credentials::{self, Variables};
 use crate::format::{AvroCodec, Compression, Format, Layout, ParquetCodec};
 use crate::names::{Clock, Naming, Partitioner};
 use crate::sign::Credentials;
-use crate::store::Place;
+use crate::store::BucketLocation;
 use crate::time::Zone;
 
 /// Whose names and defaults hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flavour {
+pub(crate) enum Flavor {
     Confluent,
     Aiven,
 }
@@ -43,8 +43,8 @@ pub(crate) enum Nulls {
 
 /// What a task does, whatever the settings are called.
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
-    pub(crate) place: Place,
+pub(crate) struct Config {
+    pub(crate) location: BucketLocation,
     pub(crate) credentials: Option<Credentials>,
     pub(crate) naming: Naming,
     pub(crate) format: Format,
@@ -59,174 +59,195 @@ pub(crate) struct Plan {
     pub(crate) headers: Vec<(String, String)>,
 }
 
-const BUCKET: Setting = Setting::string("s3.bucket.name", "The bucket to write to.")
+const BUCKET: Setting = Setting::string("s3.bucket.name", "Bucket to write to.")
     .not_empty()
     .importance(Importance::High)
     .group("S3");
 const REGION: Setting =
-    Setting::string("s3.region", "The bucket's region.").or_nothing().group("S3");
+    Setting::string("s3.region", "Region of the bucket.").or_nothing().group("S3");
 const STORE_URL: Setting = Setting::string(
     "store.url",
-    "The address of the server, such as http://localhost:9000; Amazon's if empty.",
+    "Endpoint URL of an S3-compatible server, such as http://localhost:9000. Defaults to Amazon \
+     S3.",
 )
 .or_nothing()
 .group("S3");
 const PATH_STYLE: Setting = Setting::boolean(
     "s3.path.style.access.enabled",
-    "Whether the bucket stands in the path rather than in the host's name.",
+    "Whether to use path-style URLs instead of virtual-hosted-style URLs.",
 )
 .default("true")
 .group("S3");
 pub(crate) const KEY: Setting = Setting::string(
     "aws.access.key.id",
-    "The access key. Without it, the variables AWS_… and the files in ~/.aws are used.",
+    "AWS access key ID. Defaults to the credentials in the AWS environment variables or in ~/.aws.",
 )
 .or_nothing()
 .importance(Importance::High)
 .group("S3");
 pub(crate) const SECRET: Setting =
-    Setting::password("aws.secret.access.key", "The secret access key.")
+    Setting::password("aws.secret.access.key", "AWS secret access key.")
         .or_nothing()
         .importance(Importance::High)
         .group("S3");
 pub(crate) const TRUST: Setting = TRUSTSTORE.group("S3");
 pub(crate) const TRUST_PASSWORD: Setting = TRUSTSTORE_PASSWORD.group("S3");
-const PART: Setting = Setting::long("s3.part.size", "The bytes of a part of a large object.")
+const PART: Setting = Setting::long("s3.part.size", "Part size of multipart uploads, in bytes.")
     .default("26214400")
     .between(5_242_880, 1_073_741_824)
     .group("S3");
 const SSE: Setting =
-    Setting::string("s3.ssea.name", "Encryption by the server: AES256 or aws:kms.")
+    Setting::string("s3.ssea.name", "Server-side encryption algorithm: AES256 or aws:kms.")
         .or_nothing()
         .group("S3");
 const SSE_KEY: Setting =
-    Setting::string("s3.sse.kms.key.id", "The key of aws:kms.").or_nothing().group("S3");
-const ACL: Setting = Setting::string("s3.acl.canned", "The canned access list of every object.")
-    .or_nothing()
-    .group("S3");
+    Setting::string("s3.sse.kms.key.id", "KMS key ID for aws:kms server-side encryption.")
+        .or_nothing()
+        .group("S3");
+const ACL: Setting =
+    Setting::string("s3.acl.canned", "Canned ACL of each object.").or_nothing().group("S3");
 const CONDITIONAL: Setting = Setting::boolean(
     "enable.conditional.writes",
-    "Whether a write asks the server to refuse it if another has written the object meanwhile.",
+    "Whether to use conditional writes, which fail if another writer has created or changed the \
+     object.",
 )
 .default("true")
 .group("S3");
 const FORMAT: Setting = Setting::class(
     "format.class",
-    "io.confluent.connect.s3.format.… json.JsonFormat, avro.AvroFormat, parquet.ParquetFormat or \
-     bytearray.ByteArrayFormat.",
+    "Format class, in io.confluent.connect.s3.format: json.JsonFormat, avro.AvroFormat, \
+     parquet.ParquetFormat or bytearray.ByteArrayFormat.",
 )
 .default("io.confluent.connect.s3.format.json.JsonFormat")
 .importance(Importance::High)
 .group("Objects");
 const COMPRESSION: Setting =
-    Setting::string("s3.compression.type", "Compression of whole objects of JSON and of bytes.")
+    Setting::string("s3.compression.type", "Compression type of JSON and byte array objects.")
         .default("none")
         .one_of(&["none", "gzip", "zstd", "snappy"])
         .group("Objects");
-const LEVEL: Setting = Setting::int("s3.compression.level", "The level of gzip; -1 for the usual.")
-    .default("-1")
-    .between(-1, 9)
-    .group("Objects");
-const AVRO_CODEC: Setting = Setting::string("avro.codec", "Compression within files of Avro.")
+const LEVEL: Setting =
+    Setting::int("s3.compression.level", "Compression level for gzip. -1 uses the default level.")
+        .default("-1")
+        .between(-1, 9)
+        .group("Objects");
+const AVRO_CODEC: Setting = Setting::string("avro.codec", "Compression codec of Avro files.")
     .default("null")
     .one_of(&["null", "deflate", "snappy", "zstandard"])
     .group("Objects");
-const PARQUET_CODEC: Setting = Setting::string("parquet.codec", "Compression within Parquet.")
-    .default("snappy")
-    .one_of(&["none", "uncompressed", "snappy", "zstd"])
-    .group("Objects");
+const PARQUET_CODEC: Setting =
+    Setting::string("parquet.codec", "Compression codec of Parquet files.")
+        .default("snappy")
+        .one_of(&["none", "uncompressed", "snappy", "zstd"])
+        .group("Objects");
 const BYTES_EXTENSION: Setting =
-    Setting::string("format.bytearray.extension", "What the names of objects of bytes end with.")
+    Setting::string("format.bytearray.extension", "File extension of byte array objects.")
         .default(".bin")
         .group("Objects");
-const BYTES_SEPARATOR: Setting =
-    Setting::string("format.bytearray.separator", "What follows each record's bytes.")
-        .default("\n")
-        .group("Objects");
-const SIZE: Setting =
-    Setting::int("flush.size", "The number of records of a partition after which its objects end.")
-        .between(1, i32::MAX as i64)
-        .importance(Importance::High)
-        .group("Objects");
+const BYTES_SEPARATOR: Setting = Setting::string(
+    "format.bytearray.separator",
+    "Separator written after each record of a byte array object.",
+)
+.default("\n")
+.group("Objects");
+const SIZE: Setting = Setting::int(
+    "flush.size",
+    "Number of records of a partition after which its objects are committed.",
+)
+.between(1, i32::MAX as i64)
+.importance(Importance::High)
+.group("Objects");
 const INTERVAL: Setting = Setting::long(
     "rotate.interval.ms",
-    "The time between the first and the last record of an object, by their timestamps; -1 for no \
-     limit.",
+    "Maximum span of record timestamps in an object, in milliseconds. -1 means no limit.",
 )
 .default("-1")
 .between(-1, i64::MAX)
 .group("Objects");
 const SCHEDULE: Setting = Setting::long(
     "rotate.schedule.interval.ms",
-    "The time after which objects end in any case; -1 for never. With it, records can be in two \
-     objects after a restart.",
+    "Wall-clock interval after which objects are committed, in milliseconds. -1 disables it. When \
+     enabled, a restart can write a record to two objects.",
 )
 .default("-1")
 .between(-1, i64::MAX)
 .group("Objects");
 const COMPATIBILITY: Setting = Setting::string(
     "schema.compatibility",
-    "An object has records of one schema; a record with another begins a new one.",
+    "Schema compatibility rule. Each object has one schema; a record with another schema starts a \
+     new object.",
 )
 .default("NONE")
 .one_of(&["NONE"])
 .group("Objects");
 const NULLS: Setting = Setting::string(
     "behavior.on.null.values",
-    "What becomes of records without a value: fail, ignore, or write as null (JSON alone).",
+    "How to handle tombstones: fail, ignore, or write them as null (JSON only).",
 )
 .default("fail")
 .one_of(&["fail", "ignore", "write"])
 .group("Objects");
-const TOPICS_DIR: Setting =
-    Setting::string("topics.dir", "The folder of all objects.").default("topics").group("Names");
+const TOPICS_DIR: Setting = Setting::string("topics.dir", "Top-level directory of all objects.")
+    .default("topics")
+    .group("Names");
 const DIRECTORY: Setting =
-    Setting::string("directory.delim", "What stands between folders.").default("/").group("Names");
+    Setting::string("directory.delim", "Directory delimiter in object keys.")
+        .default("/")
+        .group("Names");
 const FILE: Setting =
-    Setting::string("file.delim", "What stands between topic, partition and offset.")
+    Setting::string("file.delim", "Delimiter between topic, partition and offset in file names.")
         .default("+")
         .group("Names");
-const WIDTH: Setting =
-    Setting::int("filename.offset.zero.pad.width", "The digits of offsets in names.")
-        .default("10")
-        .between(0, 20)
-        .group("Names");
+const WIDTH: Setting = Setting::int(
+    "filename.offset.zero.pad.width",
+    "Width to which offsets in file names are zero-padded.",
+)
+.default("10")
+.between(0, 20)
+.group("Names");
 const PARTITIONER: Setting = Setting::class(
     "partitioner.class",
-    "io.confluent.connect.storage.partitioner.… DefaultPartitioner, FieldPartitioner, \
-     TimeBasedPartitioner, DailyPartitioner or HourlyPartitioner.",
+    "Partitioner class, in io.confluent.connect.storage.partitioner: DefaultPartitioner, \
+     FieldPartitioner, TimeBasedPartitioner, DailyPartitioner or HourlyPartitioner.",
 )
 .default("io.confluent.connect.storage.partitioner.DefaultPartitioner")
 .group("Names");
 const FIELDS: Setting =
-    Setting::list("partition.field.name", "Fields whose values are folders, for FieldPartitioner.")
+    Setting::list("partition.field.name", "Fields to partition by, for FieldPartitioner.")
         .or_nothing()
         .group("Names");
 const PATH: Setting = Setting::string(
     "path.format",
-    "The folders of a time, for TimeBasedPartitioner, such as 'year'=YYYY/'month'=MM/'day'=dd.",
+    "Directory pattern for TimeBasedPartitioner, such as 'year'=YYYY/'month'=MM/'day'=dd.",
 )
 .or_nothing()
 .group("Names");
 const DURATION: Setting = Setting::long(
     "partition.duration.ms",
-    "The time that shares a folder, for TimeBasedPartitioner.",
+    "Duration of a partition for TimeBasedPartitioner, in milliseconds.",
 )
 .default("-1")
 .between(-1, i64::MAX)
 .group("Names");
 const LOCALE: Setting =
-    Setting::string("locale", "Names of months are English.").or_nothing().group("Names");
-const TIMEZONE: Setting =
-    Setting::string("timezone", "The zone of the time in names.").default("UTC").group("Names");
-const EXTRACTOR: Setting =
-    Setting::string("timestamp.extractor", "The time in names: Wallclock, Record or RecordField.")
-        .default("Wallclock")
+    Setting::string("locale", "Accepted for compatibility: month names are always in English.")
+        .or_nothing()
         .group("Names");
-const TIME_FIELD: Setting =
-    Setting::string("timestamp.field", "The field with the time, for RecordField.")
-        .default("timestamp")
-        .group("Names");
+const TIMEZONE: Setting = Setting::string("timezone", "Time zone for time-based partitioning.")
+    .default("UTC")
+    .group("Names");
+const EXTRACTOR: Setting = Setting::string(
+    "timestamp.extractor",
+    "Source of the timestamp for time-based partitioning: Wallclock, Record or RecordField.",
+)
+.default("Wallclock")
+.group("Names");
+const TIME_FIELD: Setting = Setting::string(
+    "timestamp.field",
+    "Field that holds the timestamp, for the RecordField extractor.",
+)
+.default("timestamp")
+.group("Names");
 
 /// The settings under Confluent's names.
 pub(crate) const CONFLUENT: &[Setting] = &[
@@ -281,13 +302,13 @@ const UNKNOWN: &[&str] = &[
     "file.name.timestamp.source",
 ];
 
-impl Plan {
+impl Config {
     /// Reads the settings; `variable` has what the process was started with.
     ///
     /// # Errors
     /// The first that is wrong, alone or beside others.
     pub(crate) fn read(
-        flavour: Flavour,
+        flavor: Flavor,
         settings: &Settings,
         files: &Files,
         variable: Variables<'_>,
@@ -295,7 +316,7 @@ impl Plan {
         for name in UNKNOWN {
             let given = settings.given(name).map(str::trim);
             if given.is_some_and(|value| !matches!(value, "" | "false" | "wallclock")) {
-                return Err(SettingError::new(*name, "is not supported yet: leave it out"));
+                return Err(SettingError::new(*name, "is not supported; remove it"));
             }
         }
         let credentials = match (settings.text(&KEY)?, settings.text(&SECRET)?) {
@@ -303,14 +324,17 @@ impl Plan {
                 Some(Credentials { key: key.to_owned(), secret: secret.to_owned(), session: None })
             }
             (Some(key), None) if !key.is_empty() => {
-                return Err(SettingError::new(SECRET.name, "is missing beside the access key"));
+                return Err(SettingError::new(
+                    SECRET.name,
+                    "is required when the access key ID is set",
+                ));
             }
             _ => credentials::find(files, variable),
         };
         let known = credentials::region(files, variable);
-        match flavour {
-            Flavour::Confluent => Self::confluent(settings, credentials, known),
-            Flavour::Aiven => aiven::plan(settings, credentials, known),
+        match flavor {
+            Flavor::Confluent => Self::confluent(settings, credentials, known),
+            Flavor::Aiven => aiven::config(settings, credentials, known),
         }
     }
 
@@ -328,8 +352,8 @@ impl Plan {
             Ok(Some(settings.integer(setting)?).filter(|ms| *ms > 0))
         };
         settings.text(&COMPATIBILITY)?;
-        Ok(Plan {
-            place: place(settings, url, bucket, region, settings.boolean(&PATH_STYLE)?)?,
+        Ok(Config {
+            location: location(settings, url, bucket, region, settings.boolean(&PATH_STYLE)?)?,
             credentials,
             naming: Naming::Folders {
                 top: settings.required(&TOPICS_DIR)?.to_owned(),
@@ -376,13 +400,13 @@ pub(crate) fn headers(
     Ok(headers)
 }
 
-pub(crate) fn place(
+pub(crate) fn location(
     settings: &Settings,
     url: Option<(&'static str, &str)>,
     bucket: &str,
     region: String,
     in_path: bool,
-) -> Result<Place, SettingError> {
+) -> Result<BucketLocation, SettingError> {
     let ending = if region.starts_with("cn-") { ".cn" } else { "" };
     let given = url.map(|(name, url)| (name, url.trim())).filter(|(_, url)| !url.is_empty());
     let url = match given {
@@ -394,7 +418,7 @@ pub(crate) fn place(
     let read = Url::read(&url).map_err(|error| SettingError::new(name, error.to_string()))?;
     let bucket_path = format!("/{}", connector_io::encode(bucket, b""));
     let base = read.path.trim_end_matches('/');
-    Ok(Place {
+    Ok(BucketLocation {
         tls: read.is_secure().then(|| tls_settings(settings, "")),
         port: read.port.unwrap_or_else(|| if read.is_secure() { 443 } else { 80 }),
         host: if in_path { read.host } else { format!("{bucket}.{}", read.host) },
@@ -439,7 +463,12 @@ fn format(settings: &Settings) -> Result<Format, SettingError> {
             "zstd" => ParquetCodec::Zstd,
             _ => ParquetCodec::None,
         }),
-        _ => return Err(SettingError::new(FORMAT.name, format!("is {class:?}, no known format"))),
+        _ => {
+            return Err(SettingError::new(
+                FORMAT.name,
+                format!("has the unknown format class {class:?}"),
+            ));
+        }
     })
 }
 
@@ -455,7 +484,7 @@ fn partitioner(settings: &Settings) -> Result<Partitioner, SettingError> {
         _ => {
             return Err(SettingError::new(
                 EXTRACTOR.name,
-                "is not Wallclock, Record or RecordField",
+                "must be Wallclock, Record or RecordField",
             ));
         }
     };
@@ -476,9 +505,7 @@ fn partitioner(settings: &Settings) -> Result<Partitioner, SettingError> {
         "FieldPartitioner" => {
             let fields = settings.list(&FIELDS)?;
             match fields.is_empty() {
-                true => {
-                    Err(SettingError::new(FIELDS.name, "is missing, and FieldPartitioner needs it"))
-                }
+                true => Err(SettingError::new(FIELDS.name, "is required by FieldPartitioner")),
                 false => Ok(Partitioner::Fields(fields.into_iter().map(str::to_owned).collect())),
             }
         }
@@ -486,7 +513,7 @@ fn partitioner(settings: &Settings) -> Result<Partitioner, SettingError> {
         "HourlyPartitioner" => time("'year'=yyyy/'month'=MM/'day'=dd/'hour'=HH", HOUR),
         "TimeBasedPartitioner" => {
             let missing = |setting: &Setting| {
-                SettingError::new(setting.name, "is missing, and TimeBasedPartitioner needs it")
+                SettingError::new(setting.name, "is required by TimeBasedPartitioner")
             };
             let path = settings.text(&PATH)?.ok_or_else(|| missing(&PATH))?;
             let duration = settings.integer(&DURATION)?;
@@ -495,7 +522,7 @@ fn partitioner(settings: &Settings) -> Result<Partitioner, SettingError> {
             }
             time(path, duration)
         }
-        _ => Err(SettingError::new(PARTITIONER.name, format!("is {class:?}, which is not known"))),
+        _ => Err(SettingError::new(PARTITIONER.name, format!("has the unknown class {class:?}"))),
     }
 }
 

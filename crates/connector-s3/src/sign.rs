@@ -3,7 +3,7 @@
 use aws_lc_rs::{digest, hmac};
 use connector_io::{Method, encode};
 
-use crate::time::Moment;
+use crate::time::EpochMillis;
 
 /// Who asks.
 #[derive(Clone, PartialEq, Eq)]
@@ -49,7 +49,7 @@ pub(crate) fn headers(
     request: &Signed<'_>,
     credentials: &Credentials,
     region: &str,
-    now: Moment,
+    now: EpochMillis,
 ) -> Vec<(String, String)> {
     let stamp = now.compact();
     let day = &stamp[..8];
@@ -118,7 +118,7 @@ mod tests {
             headers: &[("Range".to_owned(), "bytes=0-9".to_owned())],
             body: b"",
         };
-        let at = Moment::of_ms(1_369_353_600_000);
+        let at = EpochMillis::of_ms(1_369_353_600_000);
         let headers = headers(&request, &credentials, "us-east-1", at);
         let (_, authorization) = headers.last().expect("it is signed");
         let signature = "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41";

@@ -8,13 +8,13 @@ use connector_io::{Http, Method, Request, Response, TlsSettings, Unreachable, en
 use env::Env;
 
 use crate::sign::{self, Credentials, Signed};
-use crate::time::Moment;
+use crate::time::EpochMillis;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Where a bucket is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct BucketLocation {
     /// Of connections with TLS, if there is to be any.
     pub(crate) tls: Option<TlsSettings>,
     pub(crate) host: String,
@@ -29,7 +29,7 @@ pub(crate) struct Place {
 #[derive(Debug)]
 pub(crate) struct Store {
     env: Env,
-    place: Place,
+    location: BucketLocation,
     credentials: Option<Credentials>,
     http: Http,
 }
@@ -65,12 +65,13 @@ impl Condition {
 impl Store {
     pub(crate) fn new(
         env: &Env,
-        place: Place,
+        location: BucketLocation,
         credentials: Option<Credentials>,
     ) -> Result<Self, Error> {
-        let http = Http::new(env, (&place.host, place.port), place.tls.as_ref(), LIMIT);
+        let http =
+            Http::new(env, (&location.host, location.port), location.tls.as_ref(), REQUEST_TIMEOUT);
         let http = http.map_err(|error| Error::Failed(error.to_string()))?;
-        Ok(Store { env: env.clone(), place, credentials, http })
+        Ok(Store { env: env.clone(), location, credentials, http })
     }
 
     /// Connects, so that a test can tell this from a refusal.
@@ -87,7 +88,7 @@ impl Store {
         headers: &[(String, String)],
         body: Bytes,
     ) -> Result<Response, Unreachable> {
-        let path = format!("{}/{}", self.place.base, encode(key, b"/"));
+        let path = format!("{}/{}", self.location.base, encode(key, b"/"));
         let host = self.http.host_header();
         let headers = match &self.credentials {
             Some(credentials) => {
@@ -99,8 +100,8 @@ impl Store {
                     headers,
                     body: &body,
                 };
-                let now = Moment::of_ms(self.env.clock().wall_ms());
-                sign::headers(&signed, credentials, &self.place.region, now)
+                let now = EpochMillis::of_ms(self.env.clock().wall_ms());
+                sign::headers(&signed, credentials, &self.location.region, now)
             }
             None => headers.to_vec(),
         };
@@ -117,8 +118,8 @@ impl Store {
         headers: &[(String, String)],
         body: Bytes,
     ) -> Result<Response, Error> {
-        let answer = self.send(method, key, query, headers, body).await;
-        answer.map_err(|error| Error::Retry(error.to_string()))
+        let response = self.send(method, key, query, headers, body).await;
+        response.map_err(|error| Error::Retry(error.to_string()))
     }
 
     /// Writes a whole object.
@@ -130,26 +131,26 @@ impl Store {
         condition: &Condition,
     ) -> Result<Written, Error> {
         let headers: Vec<_> = headers.iter().cloned().chain(condition.header()).collect();
-        let answer = self.ask(Method::PUT, key, &[], &headers, body).await?;
-        self.written(key, &answer)
+        let response = self.ask(Method::PUT, key, &[], &headers, body).await?;
+        self.written(key, &response)
     }
 
-    fn written(&self, key: &str, answer: &Response) -> Result<Written, Error> {
-        match answer.status {
+    fn written(&self, key: &str, response: &Response) -> Result<Written, Error> {
+        match response.status {
             412 => Ok(Written::Exists),
             // Some answer with an error after they began to answer with success.
-            200..300 if !contains(&answer.body, "<Error>") => Ok(Written::Yes),
-            _ => Err(self.refused(&format!("writing {key}"), answer)),
+            200..300 if !contains(&response.body, "<Error>") => Ok(Written::Yes),
+            _ => Err(self.refused(&format!("writing {key}"), response)),
         }
     }
 
     /// Returns the tag of an object; `None` if there is none.
     pub(crate) async fn head(&mut self, key: &str) -> Result<Option<String>, Error> {
-        let answer = self.ask(Method::HEAD, key, &[], &[], Bytes::new()).await?;
-        match answer.status {
+        let response = self.ask(Method::HEAD, key, &[], &[], Bytes::new()).await?;
+        match response.status {
             404 => Ok(None),
-            200..300 => Ok(Some(answer.header("etag").unwrap_or_default().to_owned())),
-            _ => Err(self.refused(&format!("looking at {key}"), &answer)),
+            200..300 => Ok(Some(response.header("etag").unwrap_or_default().to_owned())),
+            _ => Err(self.refused(&format!("reading the metadata of {key}"), &response)),
         }
     }
 
@@ -160,9 +161,9 @@ impl Store {
         headers: &[(String, String)],
     ) -> Result<String, Error> {
         let query = [("uploads", String::new())];
-        let answer = self.ask(Method::POST, key, &query, headers, Bytes::new()).await?;
-        let id = element(&answer.body, "UploadId").filter(|_| answer.is_success());
-        id.ok_or_else(|| self.refused(&format!("beginning {key}"), &answer))
+        let response = self.ask(Method::POST, key, &query, headers, Bytes::new()).await?;
+        let id = element(&response.body, "UploadId").filter(|_| response.is_success());
+        id.ok_or_else(|| self.refused(&format!("starting the upload of {key}"), &response))
     }
 
     /// Writes a part, counted from 1, and returns its tag.
@@ -174,9 +175,9 @@ impl Store {
         body: Bytes,
     ) -> Result<String, Error> {
         let query = [("partNumber", number.to_string()), ("uploadId", upload.to_owned())];
-        let answer = self.ask(Method::PUT, key, &query, &[], body).await?;
-        let tag = answer.header("etag").filter(|_| answer.is_success()).map(str::to_owned);
-        tag.ok_or_else(|| self.refused(&format!("writing part {number} of {key}"), &answer))
+        let response = self.ask(Method::PUT, key, &query, &[], body).await?;
+        let tag = response.header("etag").filter(|_| response.is_success()).map(str::to_owned);
+        tag.ok_or_else(|| self.refused(&format!("uploading part {number} of {key}"), &response))
     }
 
     /// Makes an object of its parts.
@@ -195,8 +196,8 @@ impl Store {
         let body = format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>");
         let query = [("uploadId", upload.to_owned())];
         let headers: Vec<_> = condition.header().into_iter().collect();
-        let answer = self.ask(Method::POST, key, &query, &headers, body.into()).await?;
-        self.written(key, &answer)
+        let response = self.ask(Method::POST, key, &query, &headers, body.into()).await?;
+        self.written(key, &response)
     }
 
     /// Forgets the parts of an object that will not be. Returns whether the server has heard it.
@@ -204,35 +205,32 @@ impl Store {
         let query = [("uploadId", upload.to_owned())];
         let aborted = self.ask(Method::DELETE, key, &query, &[], Bytes::new()).await;
         if let Err(error) = &aborted {
-            tracing::warn!(key, %error, "parts of an object stay in the bucket");
+            tracing::warn!(key, %error, "cannot abort an upload; its parts remain in the bucket");
         }
         aborted.is_ok()
     }
 
     /// Says what a refusal means, and whether it may pass.
-    pub(crate) fn refused(&self, what: &str, answer: &Response) -> Error {
-        let code = element(&answer.body, "Code").unwrap_or_default();
-        let message = element(&answer.body, "Message").unwrap_or_default();
-        let bucket = &self.place.bucket;
-        let text = match (answer.status, code.as_str()) {
-            (_, "NoSuchBucket") => format!("there is no bucket {bucket}: create it"),
+    pub(crate) fn refused(&self, what: &str, response: &Response) -> Error {
+        let code = element(&response.body, "Code").unwrap_or_default();
+        let message = element(&response.body, "Message").unwrap_or_default();
+        let bucket = &self.location.bucket;
+        let text = match (response.status, code.as_str()) {
+            (_, "NoSuchBucket") => format!("bucket {bucket} does not exist; create it"),
             (301 | 307 | 400, _)
                 if code.contains("Redirect") || code.contains("AuthorizationHeader") =>
             {
-                format!(
-                    "the bucket {bucket} is in another region than {}: {message}",
-                    self.place.region
-                )
+                format!("bucket {bucket} is not in region {}: {message}", self.location.region)
             }
-            (_, "SignatureDoesNotMatch") => "the secret access key is wrong".to_owned(),
-            (_, "InvalidAccessKeyId") => "the access key is unknown".to_owned(),
+            (_, "SignatureDoesNotMatch") => "the secret access key is incorrect".to_owned(),
+            (_, "InvalidAccessKeyId") => "the access key ID is unknown".to_owned(),
             (401 | 403, _) => format!(
-                "{what} is not allowed: the user needs s3:PutObject and s3:AbortMultipartUpload on \
-                 {bucket} ({code} {message})"
+                "access denied when {what}: the user needs s3:PutObject and \
+                 s3:AbortMultipartUpload on {bucket} ({code} {message})"
             ),
-            (status, _) => format!("{what}: S3 answers {status} {code} {message}"),
+            (status, _) => format!("{what}: S3 returned {status} {code} {message}"),
         };
-        match answer.status {
+        match response.status {
             408 | 409 | 429 | 500.. => Error::Retry(text),
             _ => Error::Failed(text),
         }

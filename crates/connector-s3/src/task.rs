@@ -12,7 +12,7 @@ use env::Env;
 
 use crate::names::{Clock, Group, Naming, Partitioner};
 use crate::object::Object;
-use crate::settings::{Nulls, Plan};
+use crate::settings::{Config, Nulls};
 use crate::store::Store;
 
 /// Objects of a partition that are open at the same time; with more, all of them end.
@@ -22,7 +22,7 @@ const BYTES_MAX: usize = 256 << 20;
 
 pub(crate) struct Task {
     env: Env,
-    plan: Plan,
+    config: Config,
     errors: Arc<dyn Errors>,
     store: Store,
     partitions: HashMap<TopicPartition, Partition>,
@@ -59,16 +59,16 @@ impl Partition {
     }
 
     /// Sends what has ended, and parts of what is open.
-    async fn settle(&mut self, store: &mut Store, plan: &Plan) -> Result<(), Error> {
+    async fn settle(&mut self, store: &mut Store, config: &Config) -> Result<(), Error> {
         while let Some(object) = self.ended.front_mut() {
-            object.finish(store, plan).await?;
+            object.finish(store, config).await?;
             self.ended.pop_front();
             if self.ended.is_empty() && self.open.is_empty() {
                 self.first = None;
             }
         }
         for object in self.open.values_mut() {
-            object.advance(store, plan).await?;
+            object.advance(store, config).await?;
         }
         Ok(())
     }
@@ -85,54 +85,55 @@ impl Partition {
 }
 
 impl Task {
-    pub(crate) fn new(env: Env, plan: Plan, errors: Arc<dyn Errors>) -> Result<Self, Error> {
-        let store = Store::new(&env, plan.place.clone(), plan.credentials.clone())?;
-        Ok(Task { env, plan, errors, store, partitions: HashMap::new() })
+    pub(crate) fn new(env: Env, config: Config, errors: Arc<dyn Errors>) -> Result<Self, Error> {
+        let store = Store::new(&env, config.location.clone(), config.credentials.clone())?;
+        Ok(Task { env, config, errors, store, partitions: HashMap::new() })
     }
 
     /// Takes a record into an object. One that was taken before a failure is known by its offset.
     async fn take(&mut self, record: &SinkRecord, now: i64) -> Result<(), Error> {
-        let Task { plan, store, errors, partitions, .. } = self;
+        let Task { config, store, errors, partitions, .. } = self;
         let partition = partitions.entry(record.origin.clone()).or_default();
         if record.offset < partition.next {
             return Ok(());
         }
         let added = match record.record.value.value.is_null() {
-            true if plan.nulls == Nulls::Ignore => Ok(()),
-            true if plan.nulls == Nulls::Refuse => {
-                let reason = "the value is null; behavior.on.null.values says what to do then";
+            true if config.nulls == Nulls::Ignore => Ok(()),
+            true if config.nulls == Nulls::Refuse => {
+                let reason = "the record value is null; set behavior.on.null.values to ignore or \
+                              write tombstones";
                 Err(Refused(reason.to_owned()))
             }
             _ => {
-                if ends_before(plan, partition, record, now) {
+                if ends_before(config, partition, record, now) {
                     partition.end();
-                    partition.settle(store, plan).await?;
+                    partition.settle(store, config).await?;
                 }
-                add(plan, partition, record, now)
+                add(config, partition, record, now)
             }
         };
         if let Err(reason) = added {
             errors.report(record, reason).await?;
         }
         partition.next = record.offset + 1;
-        let is_full = plan.rotation.records.is_some_and(|most| partition.records >= most)
+        let is_full = config.rotation.records.is_some_and(|most| partition.records >= most)
             || partition.open.len() >= OPEN_MAX
             || partition.records % 1024 == 1023 && partition.bytes() >= BYTES_MAX;
         if is_full {
             partition.end();
-            return partition.settle(store, plan).await;
+            return partition.settle(store, config).await;
         }
         let grown = partition.last_group.as_ref().and_then(|group| partition.open.get_mut(group));
         match grown {
-            Some(object) => object.advance(store, plan).await,
+            Some(object) => object.advance(store, config).await,
             None => Ok(()),
         }
     }
 }
 
 /// The time that counts for names counts for their end too.
-fn made_at(plan: &Plan, record: &SinkRecord, now: i64) -> i64 {
-    let by_name = match &plan.naming {
+fn made_at(config: &Config, record: &SinkRecord, now: i64) -> i64 {
+    let by_name = match &config.naming {
         Naming::Folders { by: Partitioner::Time { clock, .. }, .. } if *clock != Clock::Wall => {
             clock.of(record, now).ok()
         }
@@ -142,44 +143,44 @@ fn made_at(plan: &Plan, record: &SinkRecord, now: i64) -> i64 {
 }
 
 /// Returns whether the objects end before this record.
-fn ends_before(plan: &Plan, partition: &Partition, record: &SinkRecord, now: i64) -> bool {
+fn ends_before(config: &Config, partition: &Partition, record: &SinkRecord, now: i64) -> bool {
     let Some((began, _)) = partition.began else { return false };
     let schema = &record.record.value.schema;
     let same_schema = match (&partition.schema, schema) {
         (Some(known), Some(schema)) => Arc::ptr_eq(known, schema) || known == schema,
         (known, schema) => known.is_none() && schema.is_none(),
     };
-    if plan.format.has_schema() && !same_schema {
+    if config.format.has_schema() && !same_schema {
         return true;
     }
-    let Some(interval) = plan.rotation.interval else { return false };
-    let group = plan.naming.group(record, now).ok();
-    made_at(plan, record, now).saturating_sub(began) >= interval
+    let Some(interval) = config.rotation.interval else { return false };
+    let group = config.naming.group(record, now).ok();
+    made_at(config, record, now).saturating_sub(began) >= interval
         || group.is_some() && group != partition.last_group
 }
 
 fn add(
-    plan: &Plan,
+    config: &Config,
     partition: &mut Partition,
     record: &SinkRecord,
     now: i64,
 ) -> Result<(), Refused> {
-    let group = plan.naming.group(record, now)?;
-    if plan.naming.keeps_last() {
+    let group = config.naming.group(record, now)?;
+    if config.naming.keeps_last() {
         partition.open.remove(&group);
     }
     match partition.open.get_mut(&group) {
         Some(object) => object.writer().add(record)?,
         None => {
-            let mut writer = plan.format.begin(record)?;
+            let mut writer = config.format.begin(record)?;
             writer.add(record)?;
-            let name = plan.naming.name(&group, record.offset, &plan.extension);
+            let name = config.naming.name(&group, record.offset, &config.extension);
             partition.open.insert(group.clone(), Object::new(name, writer));
         }
     }
     partition.last_group = Some(group);
     partition.first.get_or_insert(record.offset);
-    partition.began.get_or_insert_with(|| (made_at(plan, record, now), now));
+    partition.began.get_or_insert_with(|| (made_at(config, record, now), now));
     partition.schema.clone_from(&record.record.value.schema);
     partition.records += 1;
     Ok(())
@@ -190,16 +191,16 @@ impl SinkTask for Task {
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
         let now = self.env.clock().wall_ms();
         for partition in self.partitions.values_mut() {
-            partition.settle(&mut self.store, &self.plan).await?;
+            partition.settle(&mut self.store, &self.config).await?;
         }
         for record in records {
             self.take(record, now).await?;
         }
-        if let Some(schedule) = self.plan.rotation.schedule {
+        if let Some(schedule) = self.config.rotation.schedule {
             for partition in self.partitions.values_mut() {
                 if partition.began.is_some_and(|(_, taken)| now - taken >= schedule) {
                     partition.end();
-                    partition.settle(&mut self.store, &self.plan).await?;
+                    partition.settle(&mut self.store, &self.config).await?;
                 }
             }
         }
@@ -211,20 +212,20 @@ impl SinkTask for Task {
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
         let mut safe = read.clone();
-        for (place, offset) in &mut safe {
-            let Some(partition) = self.partitions.get_mut(place) else { continue };
-            if self.plan.rotation.at_flush {
+        for (location, offset) in &mut safe {
+            let Some(partition) = self.partitions.get_mut(location) else { continue };
+            if self.config.rotation.at_flush {
                 partition.end();
             }
-            partition.settle(&mut self.store, &self.plan).await?;
+            partition.settle(&mut self.store, &self.config).await?;
             *offset = partition.first.unwrap_or(*offset).min(*offset);
         }
         Ok(safe)
     }
 
     async fn close(&mut self, partitions: &[TopicPartition]) {
-        for place in partitions {
-            if let Some(mut partition) = self.partitions.remove(place) {
+        for location in partitions {
+            if let Some(mut partition) = self.partitions.remove(location) {
                 partition.abandon(&mut self.store).await;
             }
         }

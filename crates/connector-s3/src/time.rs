@@ -6,11 +6,11 @@ use jiff::tz::TimeZone;
 
 /// A time in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Moment(i64);
+pub(crate) struct EpochMillis(i64);
 
-impl Moment {
+impl EpochMillis {
     pub(crate) fn of_ms(ms: i64) -> Self {
-        Moment(ms)
+        EpochMillis(ms)
     }
 
     /// As signatures have it: `20130524T000000Z`.
@@ -30,7 +30,7 @@ impl Zone {
         match name {
             "UTC" | "Z" | "GMT" => Ok(Zone(TimeZone::UTC)),
             name => TimeZone::get(name).map(Zone).map_err(|_| {
-                let reason = format!("is {name:?}, a time zone that this machine does not know");
+                let reason = format!("is {name:?}, which is not in this host's time zone database");
                 SettingError::new(setting.name, reason)
             }),
         }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use ::connector::{
-    Connector, Description, Error, Report, Setting, SettingError, Settings, Source, SourceOffsets,
-    SourceTask,
+    Connector, Description, Error, Plugin, Report, Setting, SettingError, Settings, Source,
+    SourceOffsets, SourceTask,
 };
 use async_trait::async_trait;
 use env::Env;
 
-use crate::plan::{Format, Plan, TASK, TASKS};
+use crate::config::{Config, Format, TASK, TASKS};
 use crate::task::Task;
 
 const SAMPLES: usize = 3;
@@ -28,8 +28,8 @@ const TESTED_WITH: &str = "files in UTF-8, UTF-16 and windows-1252";
 
 const CSV: Description = description(
     "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirCsvSourceConnector",
-    "Tables as text (CSV)",
-    "Writes the rows of CSV files in a folder to a topic, as spreadsheets and databases save them.",
+    "CSV files",
+    "Writes the rows of the CSV files in a spool directory to a topic.",
     &[
         ("topic", "orders"),
         ("input.path", "/data/in"),
@@ -41,8 +41,9 @@ const CSV: Description = description(
 );
 const JSON: Description = description(
     "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirJsonSourceConnector",
-    "Values of JSON files",
-    "Writes the values of JSON files in a folder to a topic, one a line, one after the other or in an array.",
+    "JSON files",
+    "Writes the values of the JSON files in a spool directory to a topic. Reads JSON Lines, \
+     concatenated values and arrays.",
     &[
         ("topic", "orders"),
         ("input.path", "/data/in"),
@@ -53,14 +54,14 @@ const JSON: Description = description(
 );
 const JSON_TEXTS: Description = description(
     "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirSchemaLessJsonSourceConnector",
-    "Values of JSON files, unread",
-    "Writes the values of JSON files in a folder to a topic as the texts that they are.",
+    "JSON files (schemaless)",
+    "Writes the values of the JSON files in a spool directory to a topic, as unparsed strings.",
     JSON.example,
 );
 const LINES: Description = description(
     "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirLineDelimitedSourceConnector",
-    "Lines of text files",
-    "Writes the lines of text files in a folder to a topic.",
+    "Line-delimited text files",
+    "Writes the lines of the text files in a spool directory to a topic.",
     &[
         ("topic", "lines"),
         ("input.path", "/data/in"),
@@ -71,8 +72,8 @@ const LINES: Description = description(
 );
 const XML: Description = description(
     "XmlFolderSource",
-    "Elements of XML documents",
-    "Writes elements of the XML documents in a folder to a topic.",
+    "XML files",
+    "Writes elements of the XML files in a spool directory to a topic.",
     &[
         ("topic", "orders"),
         ("input.path", "/data/in"),
@@ -83,20 +84,19 @@ const XML: Description = description(
     ],
 );
 
-/// All sources for folders.
-pub fn sources(env: &Env) -> Vec<Box<dyn Source>> {
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
     let formats = [Format::Csv, Format::Json, Format::JsonTexts, Format::Lines, Format::Xml];
-    let source = |format| Box::new(Folder { env: env.clone(), format }) as Box<dyn Source>;
-    formats.map(source).into()
+    formats.map(|format| Plugin::Source(Box::new(SpoolDir { env: env.clone(), format }))).into()
 }
 
-struct Folder {
+struct SpoolDir {
     env: Env,
     format: Format,
 }
 
 #[async_trait]
-impl Connector for Folder {
+impl Connector for SpoolDir {
     fn description(&self) -> &Description {
         match self.format {
             Format::Csv => &CSV,
@@ -112,7 +112,7 @@ impl Connector for Folder {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plan::read(self.format, settings).err().into_iter().collect()
+        Config::read(self.format, settings).err().into_iter().collect()
     }
 
     fn tasks(&self, settings: &Settings, tasks_max: usize) -> Result<Vec<Settings>, SettingError> {
@@ -127,18 +127,18 @@ impl Connector for Folder {
 
     async fn test(&self, settings: &Settings) -> Report {
         let mut report = Report::default();
-        let plan = match Plan::read(self.format, settings) {
-            Ok(plan) => plan,
+        let config = match Config::read(self.format, settings) {
+            Ok(config) => config,
             Err(error) => {
                 report.bad("settings", error.to_string());
                 return report;
             }
         };
-        let folders = [Some(&plan.input), plan.finished.as_ref(), plan.errors.as_ref()];
+        let folders = [Some(&config.input), config.finished.as_ref(), config.errors.as_ref()];
         for folder in folders.into_iter().flatten() {
             match self.env.files().metadata(folder) {
                 Ok(found) if found.is_dir => report.good("folder", folder.display().to_string()),
-                Ok(_) => report.bad("folder", format!("{} is no folder", folder.display())),
+                Ok(_) => report.bad("folder", format!("{} is not a directory", folder.display())),
                 Err(error) => report.bad("folder", format!("{}: {error}", folder.display())),
             }
         }
@@ -146,11 +146,11 @@ impl Connector for Folder {
             return report;
         }
         let mut task =
-            Task::new(&self.env, Plan { batch: SAMPLES, ..plan }, &SourceOffsets::default());
+            Task::new(&self.env, Config { batch: SAMPLES, ..config }, &SourceOffsets::default());
         match task.sample() {
-            Ok(None) => report.warning("files", "there are none yet that fit"),
+            Ok(None) => report.warning("files", "no file matches the pattern yet"),
             Ok(Some((name, records))) => {
-                report.good("files", format!("{name} can be read"));
+                report.good("files", format!("{name} is readable"));
                 report.samples = records.into_iter().map(|record| record.record).collect();
             }
             Err(error) => report.bad("files", error.to_string()),
@@ -160,13 +160,13 @@ impl Connector for Folder {
 }
 
 #[async_trait]
-impl Source for Folder {
+impl Source for SpoolDir {
     async fn start(
         &self,
         settings: Settings,
         offsets: SourceOffsets,
     ) -> Result<Box<dyn SourceTask>, Error> {
-        let plan = Plan::read(self.format, &settings)?;
-        Ok(Box::new(Task::new(&self.env, plan, &offsets)))
+        let config = Config::read(self.format, &settings)?;
+        Ok(Box::new(Task::new(&self.env, config, &offsets)))
     }
 }

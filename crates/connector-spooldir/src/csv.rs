@@ -6,9 +6,9 @@ use std::sync::Arc;
 use connector::{Data, Kind, Schema, Value};
 use csv::{ByteRecord, Reader, ReaderBuilder};
 
-use crate::plan::Plan;
+use crate::config::Config;
 use crate::records::{Records, reason};
-use crate::text::{Meter, Text};
+use crate::text::{ByteCounter, Text};
 
 /// Signs between fields that are looked for, the most likely first.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
@@ -17,7 +17,7 @@ const SAMPLE_ROWS: usize = 50;
 
 /// The signs of `csv.…` settings.
 #[derive(Clone, Debug)]
-pub(crate) struct Signs {
+pub(crate) struct CsvDialect {
     /// `None` is found out.
     pub(crate) separator: Option<u8>,
     pub(crate) quote: u8,
@@ -30,19 +30,19 @@ pub(crate) struct Signs {
 
 pub(crate) struct Csv {
     reader: Reader<Text>,
-    meter: Meter,
+    meter: ByteCounter,
     row: ByteRecord,
     schema: Arc<Schema>,
     /// For each field of the schema its column, if the file has one.
     columns: Vec<Option<usize>>,
     /// The number of columns with a name.
     width: usize,
-    plan: Arc<Plan>,
+    config: Arc<Config>,
 }
 
 impl Csv {
-    pub(crate) fn open(mut text: Text, plan: &Arc<Plan>) -> Result<Self, String> {
-        let signs = &plan.signs;
+    pub(crate) fn open(mut text: Text, config: &Arc<Config>) -> Result<Self, String> {
+        let signs = &config.signs;
         let meter = text.meter();
         let declared = declared_separator(&mut text)?;
         let sample = text.fill_buf().map_err(|error| reason(&error))?;
@@ -62,7 +62,7 @@ impl Csv {
             schema: Arc::new(Schema::new(Kind::String)),
             columns: Vec::new(),
             width: 0,
-            plan: Arc::clone(plan),
+            config: Arc::clone(config),
         };
         for _ in 0..skip {
             csv.read()?;
@@ -88,30 +88,30 @@ impl Csv {
     /// Finds the schema, and the columns of its fields.
     fn shape(&mut self, names: Vec<String>) -> Result<(), String> {
         self.width = names.len();
-        if let Some(schema) = &self.plan.schema {
-            let same = |one: &str, other: &str| match self.plan.signs.exact_names {
+        if let Some(schema) = &self.config.schema {
+            let same = |one: &str, other: &str| match self.config.signs.exact_names {
                 true => one == other,
                 false => one.eq_ignore_ascii_case(other),
             };
             let fields = schema.fields().iter().enumerate();
-            let column = |(at, field): (usize, &connector::Field)| match self.plan.signs.has_header
-            {
-                true => names.iter().position(|name| same(name, &field.name)),
-                false => Some(at),
-            };
+            let column =
+                |(at, field): (usize, &connector::Field)| match self.config.signs.has_header {
+                    true => names.iter().position(|name| same(name, &field.name)),
+                    false => Some(at),
+                };
             self.columns = fields.map(column).collect();
             if self.width == 0 {
                 self.width = self.columns.len();
             } else if self.columns.iter().all(Option::is_none) {
                 return Err(format!(
-                    "its header has none of the schema's fields: {}",
+                    "the header has none of the schema's fields: {}",
                     names.join(", ")
                 ));
             }
             self.schema = Arc::clone(schema);
             return Ok(());
         }
-        if self.plan.signs.has_header {
+        if self.config.signs.has_header {
             self.name_fields(names);
         }
         Ok(())
@@ -119,7 +119,7 @@ impl Csv {
 
     fn name_fields(&mut self, names: Vec<String>) {
         let fields = names.iter().map(|name| (&**name, Schema::new(Kind::String).optional()));
-        let schema = Schema::of_fields(fields).named(&*self.plan.value_name);
+        let schema = Schema::of_fields(fields).named(&*self.config.value_name);
         (self.width, self.schema) = (names.len(), Arc::new(schema));
         self.columns = (0..names.len()).map(Some).collect();
     }
@@ -149,7 +149,7 @@ impl Records for Csv {
             let line = self.row.position().map_or(0, csv::Position::line);
             if self.row.iter().skip(self.width).any(|field| !field.is_empty()) {
                 let (found, width) = (self.row.len(), self.width);
-                return Err(format!("line {line} has {found} fields, and the header {width}"));
+                return Err(format!("line {line} has {found} fields, but the header has {width}"));
             }
             let mut values = Vec::with_capacity(self.columns.len());
             for (field, column) in self.schema.fields().iter().zip(&self.columns) {
@@ -159,7 +159,7 @@ impl Records for Csv {
                     // An empty text is one, if there has to be something.
                     (Value::Null, Kind::String, false) => Value::text(""),
                     (value, ..) => {
-                        let fitted = self.plan.times.fit(value, &field.schema);
+                        let fitted = self.config.times.fit(value, &field.schema);
                         fitted.map_err(|why| format!("line {line}: {} {why}", field.name))?
                     }
                 });
@@ -170,7 +170,7 @@ impl Records for Csv {
     }
 }
 
-fn reader(separator: u8, signs: &Signs) -> ReaderBuilder {
+fn reader(separator: u8, signs: &CsvDialect) -> ReaderBuilder {
     let mut builder = ReaderBuilder::new();
     builder.delimiter(separator).quote(signs.quote).escape(signs.escape);
     builder.has_headers(false).flexible(true).buffer_capacity(64 << 10);
@@ -191,7 +191,7 @@ fn declared_separator(text: &mut Text) -> Result<Option<u8>, String> {
 }
 
 /// The first rows, without one that may be cut off.
-fn rows(sample: &[u8], separator: u8, signs: &Signs) -> Vec<ByteRecord> {
+fn rows(sample: &[u8], separator: u8, signs: &CsvDialect) -> Vec<ByteRecord> {
     let reader = reader(separator, signs).from_reader(sample);
     let mut rows: Vec<ByteRecord> =
         reader.into_byte_records().take(SAMPLE_ROWS + 1).map_while(Result::ok).collect();
@@ -203,7 +203,7 @@ fn rows(sample: &[u8], separator: u8, signs: &Signs) -> Vec<ByteRecord> {
 
 /// How well a separator fits: how many rows have the most frequent number of fields, if it is more
 /// than one, and that number.
-fn fit(sample: &[u8], separator: u8, signs: &Signs) -> (usize, usize) {
+fn fit(sample: &[u8], separator: u8, signs: &CsvDialect) -> (usize, usize) {
     let widths: Vec<usize> = rows(sample, separator, signs).iter().map(ByteRecord::len).collect();
     let count = |width: usize| widths.iter().filter(|other| **other == width).count();
     let several = widths.iter().filter(|width| **width > 1);
@@ -230,11 +230,12 @@ fn names(row: &ByteRecord) -> Result<Vec<String>, String> {
     for (at, name) in names.iter().enumerate() {
         let wrong = match name.is_empty() {
             true => format!("column {} has no name", at + 1),
-            false if names[..at].contains(name) => format!("two columns are called {name}"),
+            false if names[..at].contains(name) => format!("two columns are named {name}"),
             false => continue,
         };
         return Err(format!(
-            "line {line} is no header: {wrong}; csv.skip.lines leaves out lines above it"
+            "line {line} is not a valid header: {wrong}; set csv.skip.lines to skip lines before \
+             the header"
         ));
     }
     Ok(names)

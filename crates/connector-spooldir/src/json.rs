@@ -1,13 +1,12 @@
 //! Values of JSON, one after the other or in an array.
 
-use std::collections::BTreeMap;
 use std::io::BufRead as _;
 use std::sync::Arc;
 
-use connector::{Data, Kind, Schema, Settings, Value};
-use convert::{Converter, ConverterPlugin, Side};
+use connector::{Data, Kind, Schema, Value};
+use convert::JsonCodec;
 
-use crate::plan::Plan;
+use crate::config::Config;
 use crate::records::{RECORD_BYTES_MAX, Records, reason};
 use crate::text::Text;
 
@@ -17,26 +16,23 @@ pub(crate) struct Json {
     value: Vec<u8>,
     count: u64,
     /// `None` leaves each value as the text that it is.
-    converter: Option<Box<dyn Converter>>,
+    converter: Option<JsonCodec>,
     as_text: Arc<Schema>,
-    plan: Arc<Plan>,
+    config: Arc<Config>,
 }
 
 impl Json {
     /// `is_read`: values become data, not texts.
-    pub(crate) fn open(text: Text, plan: &Arc<Plan>, is_read: bool) -> Result<Self, String> {
-        let settings = BTreeMap::from([("schemas.enable".to_owned(), "false".to_owned())]);
-        let plugin = ConverterPlugin::find("JsonConverter").filter(|_| is_read);
-        let converter = plugin.map(|plugin| (plugin.make)(&Settings::from(settings), Side::Value));
-        Ok(Json {
+    pub(crate) fn open(text: Text, config: &Arc<Config>, is_read: bool) -> Self {
+        Json {
             text,
             has_begun: false,
             value: Vec::new(),
             count: 0,
-            converter: converter.transpose().map_err(|error| error.to_string())?,
+            converter: is_read.then(|| JsonCodec::new(false)),
             as_text: Arc::new(Schema::new(Kind::String)),
-            plan: Arc::clone(plan),
-        })
+            config: Arc::clone(config),
+        }
     }
 
     /// Goes to the next value; false at the end of the file.
@@ -73,7 +69,7 @@ impl Json {
             if piece.is_empty() {
                 return match nesting.depth == 0 && !nesting.in_text {
                     true => Ok(true),
-                    false => Err("the file ends within a value".to_owned()),
+                    false => Err("the file ends in the middle of a JSON value".to_owned()),
                 };
             }
             let end = nesting.end(piece);
@@ -84,7 +80,7 @@ impl Json {
                 return Ok(true);
             }
             if self.value.len() > RECORD_BYTES_MAX {
-                return Err(format!("a value has more than {RECORD_BYTES_MAX} bytes"));
+                return Err(format!("a value is larger than {RECORD_BYTES_MAX} bytes"));
             }
         }
     }
@@ -143,7 +139,7 @@ impl Records for Json {
             let text = std::str::from_utf8(&bytes).map_err(|error| wrong(error.to_string()))?;
             return Ok(Some(Data::new(Arc::clone(&self.as_text), Value::text(text))));
         };
-        let data = converter.read("", Some(&bytes)).map_err(|error| wrong(error.to_string()))?;
-        self.plan.fit(data.value).map(Some).map_err(wrong)
+        let data = converter.read(&bytes).map_err(wrong)?;
+        self.config.fit(data.value).map(Some).map_err(wrong)
     }
 }

@@ -3,15 +3,15 @@
 //! It has the class names and settings of the connectors known as "spool dir". A file is moved or
 //! deleted only once all of its records are safe.
 
+mod config;
 mod connector;
 mod csv;
 mod json;
 mod lines;
-mod plan;
 mod records;
 mod shape;
 mod task;
 mod text;
 mod xml;
 
-pub use crate::connector::sources;
+pub use crate::connector::plugins;

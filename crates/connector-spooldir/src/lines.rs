@@ -27,7 +27,7 @@ impl Records for Lines {
         let mut limited = (&mut self.text).take(RECORD_BYTES_MAX as u64);
         let count = limited.read_until(b'\n', &mut self.line).map_err(|error| reason(&error))?;
         if count == RECORD_BYTES_MAX && !self.line.ends_with(b"\n") {
-            return Err(format!("a line has more than {RECORD_BYTES_MAX} bytes"));
+            return Err(format!("a line is longer than {RECORD_BYTES_MAX} bytes"));
         }
         if count == 0 {
             return Ok(None);

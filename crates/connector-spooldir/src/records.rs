@@ -6,10 +6,10 @@ use std::sync::Arc;
 use connector::Data;
 use env::File;
 
+use crate::config::{Config, Format};
 use crate::csv::Csv;
 use crate::json::Json;
 use crate::lines::Lines;
-use crate::plan::{Format, Plan};
 use crate::text::Text;
 use crate::xml::Xml;
 
@@ -23,14 +23,14 @@ pub(crate) trait Records: Send {
 }
 
 /// Opens a file as the settings say.
-pub(crate) fn open(file: File, plan: &Arc<Plan>) -> Result<Box<dyn Records>, String> {
-    let text = Text::new(file, plan.charset).map_err(|error| reason(&error))?;
-    Ok(match plan.format {
-        Format::Csv => Box::new(Csv::open(text, plan)?),
-        Format::Json => Box::new(Json::open(text, plan, true)?),
-        Format::JsonTexts => Box::new(Json::open(text, plan, false)?),
+pub(crate) fn open(file: File, config: &Arc<Config>) -> Result<Box<dyn Records>, String> {
+    let text = Text::new(file, config.charset).map_err(|error| reason(&error))?;
+    Ok(match config.format {
+        Format::Csv => Box::new(Csv::open(text, config)?),
+        Format::Json => Box::new(Json::open(text, config, true)),
+        Format::JsonTexts => Box::new(Json::open(text, config, false)),
         Format::Lines => Box::new(Lines::open(text)),
-        Format::Xml => Box::new(Xml::open(text, plan)),
+        Format::Xml => Box::new(Xml::open(text, config)),
     })
 }
 

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 /// How texts become dates and times.
 #[derive(Clone, Debug)]
-pub(crate) struct Times {
+pub(crate) struct TimeParser {
     pub(crate) formats: Vec<Arc<DateFormat>>,
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn schema(json: &Json) -> Result<Schema, String> {
             });
             Schema::of_fields(fields.collect::<Result<Vec<_>, String>>()?).kind
         }
-        other => return Err(format!("{other:?} is no type of a schema")),
+        other => return Err(format!("{other:?} is not a valid schema type")),
     };
     let mut schema = Schema::new(kind);
     schema.optional = json.get("isOptional").and_then(Json::as_bool).unwrap_or(false);
@@ -55,7 +55,7 @@ pub(crate) fn schema(json: &Json) -> Result<Schema, String> {
     Ok(schema)
 }
 
-impl Times {
+impl TimeParser {
     /// Makes a value without a schema fit one: texts become what the schema has.
     pub(crate) fn fit(&self, value: Value, schema: &Schema) -> Result<Value, String> {
         let is_empty = match &value {
@@ -67,9 +67,7 @@ impl Times {
             return match (&schema.default, schema.optional) {
                 (Some(default), _) => Ok(default.clone()),
                 (None, true) => Ok(Value::Null),
-                (None, false) => {
-                    Err("is empty, but the schema says that it is not optional".into())
-                }
+                (None, false) => Err("is empty, but the schema requires a value".into()),
             };
         }
         match (&schema.kind, value) {
@@ -103,7 +101,7 @@ impl Times {
             (_, Value::Boolean(value)) => self.read(&value.to_string(), schema),
             (_, Value::Int64(value)) => self.read(&value.to_string(), schema),
             (_, Value::Float64(value)) => self.read(&value.to_string(), schema),
-            (kind, value) => Err(format!("is {value:?}, which does not fit {kind:?}")),
+            (kind, value) => Err(format!("is {value:?}, which is not a valid {kind:?}")),
         }
     }
 
@@ -146,10 +144,13 @@ impl Times {
                 schema.name.as_deref().map_or_else(|| format!("{:?}", schema.kind), str::to_owned);
             // 1,5 and 1.234 mean different numbers in different countries: nobody may guess.
             let hint = match bare.contains(',') && bare.starts_with(|c: char| c.is_ascii_digit()) {
-                true => "; numbers have a point before their fraction and no other signs",
+                true => "; numbers must use a decimal point and no grouping separators",
                 false => "",
             };
-            format!("is {:?}, which is no {kind}{hint}", text.chars().take(100).collect::<String>())
+            format!(
+                "is {:?}, which is not a valid {kind}{hint}",
+                text.chars().take(100).collect::<String>()
+            )
         })
     }
 

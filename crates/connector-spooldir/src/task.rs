@@ -14,12 +14,12 @@ use connector::{
 use convert::DateFormat;
 use env::Env;
 
-use crate::plan::{Cleanup, Plan, Stamp};
+use crate::config::{Cleanup, Config, TimestampSource};
 use crate::records::{Records, open};
 
 pub(crate) struct Task {
     env: Env,
-    plan: Arc<Plan>,
+    config: Arc<Config>,
     /// Where files stood when the task began.
     before: SourceOffsets,
     current: Option<(Input, Box<dyn Records>)>,
@@ -54,10 +54,10 @@ struct Input {
 }
 
 impl Task {
-    pub(crate) fn new(env: &Env, plan: Plan, offsets: &SourceOffsets) -> Self {
+    pub(crate) fn new(env: &Env, config: Config, offsets: &SourceOffsets) -> Self {
         Task {
             env: env.clone(),
-            plan: Arc::new(plan),
+            config: Arc::new(config),
             before: offsets.clone(),
             current: None,
             read: Vec::new(),
@@ -90,12 +90,12 @@ impl Task {
             self.look()?;
         }
         while let Some(name) = self.found.pop_front() {
-            let path = self.plan.input.join(&name);
+            let path = self.config.input.join(&name);
             // It may have been taken away since.
             let Ok(found) = self.env.files().metadata(&path) else { continue };
             let is_known = self.left.get(&name) == Some(&found.modified_ms)
                 || self.read.iter().any(|input| input.name == name);
-            let is_young = self.env.clock().wall_ms() - found.modified_ms < self.plan.age_ms;
+            let is_young = self.env.clock().wall_ms() - found.modified_ms < self.config.age_ms;
             if !is_known && !is_young {
                 self.open(name, path, (found.len, found.modified_ms))?;
                 return Ok(true);
@@ -105,10 +105,10 @@ impl Task {
     }
 
     fn look(&mut self) -> Result<(), Error> {
-        let folder = &self.plan.input;
+        let folder = &self.config.input;
         let failed = |error: io::Error| Error::Retry(format!("{}: {error}", folder.display()));
         let files = self.env.files().read_dir(folder).map_err(failed)?;
-        let mut pattern = self.plan.pattern.clone();
+        let mut pattern = self.config.pattern.clone();
         let names = files.into_iter().filter(|file| !file.is_dir).map(|file| file.name);
         self.found = names.filter(|name| self.is_ours(name) && pattern.matches(name)).collect();
         self.looks += 1;
@@ -119,7 +119,7 @@ impl Task {
 
     /// Shares files among tasks by their names.
     fn is_ours(&self, name: &str) -> bool {
-        let (task, tasks) = self.plan.share;
+        let (task, tasks) = self.config.share;
         let sum = name.bytes().fold(7_usize, |sum, byte| sum.wrapping_mul(31) + usize::from(byte));
         sum % tasks == task
     }
@@ -141,7 +141,7 @@ impl Task {
         });
         let done = known.and_then(|offset| offset.get("offset")?.as_u64()).unwrap_or(0);
         let headers =
-            if self.plan.has_headers { headers(&name, &path, len, modified_ms) } else { vec![] };
+            if self.config.has_headers { headers(&name, &path, len, modified_ms) } else { vec![] };
         let mut input = Input {
             name,
             modified_ms,
@@ -156,7 +156,7 @@ impl Task {
         let file = self.env.files().open(&input.path, env::OpenOptions::read());
         let file =
             file.map_err(|error| Error::Retry(format!("{}: {error}", input.path.display())))?;
-        match open(file, &self.plan) {
+        match open(file, &self.config) {
             Ok(mut records) => {
                 while input.count < done && input.fault.is_none() {
                     match records.next() {
@@ -180,7 +180,7 @@ impl Task {
         let mut records = Vec::new();
         let Some((mut input, mut file)) = self.current.take() else { return records };
         let (now, mut is_open) = (self.env.clock().wall_ms(), input.fault.is_none());
-        while records.len() < self.plan.batch && is_open {
+        while records.len() < self.config.batch && is_open {
             match file.next() {
                 Ok(Some(value)) => {
                     input.count += 1;
@@ -204,10 +204,12 @@ impl Task {
     }
 
     fn record(&mut self, input: &Input, value: Data, now: i64) -> SourceRecord {
-        let timestamp = match &self.plan.stamp {
-            Stamp::Process => Some(now),
-            Stamp::File => Some(input.modified_ms),
-            Stamp::Field(name) => value.field(name).and_then(|(value, _)| value.as_integer()),
+        let timestamp = match &self.config.stamp {
+            TimestampSource::Process => Some(now),
+            TimestampSource::File => Some(input.modified_ms),
+            TimestampSource::Field(name) => {
+                value.field(name).and_then(|(value, _)| value.as_integer())
+            }
         };
         let mut headers = Vec::new();
         if !input.headers.is_empty() {
@@ -219,7 +221,7 @@ impl Task {
         }
         SourceRecord {
             record: Record {
-                topic: Arc::clone(&self.plan.topic),
+                topic: Arc::clone(&self.config.topic),
                 partition: None,
                 key: self.key(&value),
                 value,
@@ -234,7 +236,7 @@ impl Task {
 
     /// The fields of the value that are the key, too.
     fn key(&mut self, value: &Data) -> Data {
-        let names = &self.plan.key_fields;
+        let names = &self.config.key_fields;
         if names.is_empty() {
             return Data::NULL;
         }
@@ -253,7 +255,7 @@ impl Task {
                     let found = schema.field(name).map(|(_, field)| (*field.schema).clone());
                     (&**name, found.unwrap_or_else(|| Schema::new(Kind::String).optional()))
                 });
-                let own = Arc::new(Schema::of_fields(parts).named(&*self.plan.key_name));
+                let own = Arc::new(Schema::of_fields(parts).named(&*self.config.key_name));
                 self.key = Some((Arc::clone(schema), Arc::clone(&own)));
                 own
             }
@@ -268,7 +270,7 @@ impl Task {
             std::mem::take(&mut self.read).into_iter().partition(|input| input.safe >= input.count);
         self.read = waiting;
         for input in safe {
-            let moved = match (&input.fault, &self.plan.errors) {
+            let moved = match (&input.fault, &self.config.errors) {
                 (Some(_), Some(folder)) => self.move_to(&input, folder),
                 (Some(_), None) => Ok(false),
                 (None, _) => self.clean(&input),
@@ -277,14 +279,14 @@ impl Task {
                 Ok(true) => {}
                 Ok(false) => _ = self.left.insert(input.name.clone(), input.modified_ms),
                 Err(error) => {
-                    let text = format!("{} cannot be put away: {error}", input.path.display());
+                    let text = format!("cannot move or delete {}: {error}", input.path.display());
                     self.left.insert(input.name.clone(), input.modified_ms);
                     return Err(Error::Failed(text));
                 }
             }
             let Some(fault) = input.fault else { continue };
             let text = format!("{}: {fault}", input.name);
-            if self.plan.halts {
+            if self.config.halts {
                 return Err(Error::Failed(text));
             }
             tracing::error!("{text}");
@@ -295,7 +297,7 @@ impl Task {
     /// Returns whether the file is gone.
     fn clean(&self, input: &Input) -> io::Result<bool> {
         let files = self.env.files();
-        match (self.plan.cleanup, &self.plan.finished) {
+        match (self.config.cleanup, &self.config.finished) {
             (Cleanup::Delete, _) => files.remove_file(&input.path).map(|()| true),
             (Cleanup::Move, Some(folder)) => self.move_to(input, folder),
             (Cleanup::MoveByDate, Some(folder)) => {
@@ -359,14 +361,14 @@ impl SourceTask for Task {
             self.put_away()?;
             let mut faults =
                 self.read.iter().filter_map(|input| Some((input, input.fault.as_ref()?)));
-            if self.plan.halts
+            if self.config.halts
                 && let Some((input, fault)) = faults.next()
             {
                 // It is moved once the records before the fault are safe.
                 return Err(Error::Failed(format!("{}: {fault}", input.name)));
             }
             if self.current.is_none() && !self.open_next()? {
-                self.env.sleep(Duration::from_millis(self.plan.pause_ms)).await;
+                self.env.sleep(Duration::from_millis(self.config.pause_ms)).await;
                 continue;
             }
             let records = self.records();

@@ -8,7 +8,7 @@ use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, W
 use env::File;
 
 /// Bytes that are read at a time; the first ones tell the encoding.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// A longer record is refused. Most often a quote or an element is not closed.
 const RECORD_BYTES_MAX: usize = 16 << 20;
 
@@ -22,14 +22,14 @@ pub(crate) struct Text {
     /// How many of those were taken.
     taken: usize,
     is_at_end: bool,
-    since_record: Meter,
+    since_record: ByteCounter,
 }
 
 /// Counts the bytes since the last record.
 #[derive(Clone, Default)]
-pub(crate) struct Meter(Arc<AtomicUsize>);
+pub(crate) struct ByteCounter(Arc<AtomicUsize>);
 
-impl Meter {
+impl ByteCounter {
     /// Notes that a record begins.
     pub(crate) fn restart(&self) {
         self.0.store(0, Ordering::Relaxed);
@@ -39,7 +39,7 @@ impl Meter {
 impl Text {
     /// `charset` is the name of the encoding, if it is known.
     pub(crate) fn new(file: File, charset: Option<&'static Encoding>) -> io::Result<Self> {
-        let mut first = vec![0; PIECE_BYTES];
+        let mut first = vec![0; CHUNK_BYTES];
         let count = file.read_at(&mut first, 0)?;
         first.truncate(count);
         let encoding = charset.unwrap_or_else(|| guess(&first));
@@ -52,11 +52,11 @@ impl Text {
             ready: Vec::new(),
             taken: 0,
             is_at_end: false,
-            since_record: Meter::default(),
+            since_record: ByteCounter::default(),
         })
     }
 
-    pub(crate) fn meter(&self) -> Meter {
+    pub(crate) fn meter(&self) -> ByteCounter {
         self.since_record.clone()
     }
 
@@ -67,13 +67,13 @@ impl Text {
 
     fn decode(&mut self) -> io::Result<()> {
         let begin = self.raw.len();
-        self.raw.resize(begin + PIECE_BYTES, 0);
+        self.raw.resize(begin + CHUNK_BYTES, 0);
         let count = self.file.read_at(&mut self.raw[begin..], self.at)?;
         self.raw.truncate(begin + count);
         self.at += count as u64;
         self.is_at_end = count == 0;
         let room = self.decoder.max_utf8_buffer_length_without_replacement(self.raw.len());
-        self.ready.resize(room.unwrap_or(PIECE_BYTES * 4), 0);
+        self.ready.resize(room.unwrap_or(CHUNK_BYTES * 4), 0);
         self.taken = 0;
         let (result, read, written) = self.decoder.decode_to_utf8_without_replacement(
             &self.raw,
@@ -84,7 +84,7 @@ impl Text {
         self.raw.drain(..read);
         if let DecoderResult::Malformed(..) = result {
             let (name, at) = (self.decoder.encoding().name(), self.at - self.raw.len() as u64);
-            let text = format!("it is not in {name} at byte {at}: set the charset");
+            let text = format!("invalid {name} at byte {at}; set the file's charset");
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
         Ok(())
@@ -109,8 +109,8 @@ impl Read for Text {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.since_record.0.load(Ordering::Relaxed) > RECORD_BYTES_MAX {
             let text = format!(
-                "a record has more than {RECORD_BYTES_MAX} bytes; is a quote or an \
-                                element not closed?"
+                "a record is larger than {RECORD_BYTES_MAX} bytes; check for an unclosed quote or \
+                 element"
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }

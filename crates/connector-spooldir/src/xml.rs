@@ -6,20 +6,20 @@ use connector::{Data, Value};
 use quick_xml::Reader;
 use quick_xml::events::{BytesRef, BytesStart, Event};
 
-use crate::plan::Plan;
+use crate::config::Config;
 use crate::records::{Records, reason};
-use crate::text::{Meter, Text};
+use crate::text::{ByteCounter, Text};
 
 /// Elements may be so deep in one another.
 const DEPTH_MAX: usize = 100;
 
 pub(crate) struct Xml {
     reader: Reader<Text>,
-    meter: Meter,
+    meter: ByteCounter,
     buffer: Vec<u8>,
     /// Elements that are open around the records.
     depth: usize,
-    plan: Arc<Plan>,
+    config: Arc<Config>,
 }
 
 /// An element that is being read.
@@ -31,11 +31,11 @@ struct Element {
 }
 
 impl Xml {
-    pub(crate) fn open(text: Text, plan: &Arc<Plan>) -> Self {
+    pub(crate) fn open(text: Text, config: &Arc<Config>) -> Self {
         let meter = text.meter();
         let mut reader = Reader::from_reader(text);
         reader.config_mut().expand_empty_elements = true;
-        Xml { reader, meter, buffer: Vec::new(), depth: 0, plan: Arc::clone(plan) }
+        Xml { reader, meter, buffer: Vec::new(), depth: 0, config: Arc::clone(config) }
     }
 
     fn event(&mut self) -> Result<Event<'static>, String> {
@@ -57,7 +57,7 @@ impl Xml {
             match event {
                 Event::Start(start) if depth < DEPTH_MAX => open.push(Element::new(&start)?),
                 Event::Start(_) => {
-                    return Err(format!("elements are more than {DEPTH_MAX} deep in one another"));
+                    return Err(format!("elements are nested more than {DEPTH_MAX} levels deep"));
                 }
                 Event::Text(text) => inner.text.push_str(&text.xml10_content()),
                 Event::CData(text) => inner.text.push_str(&text.xml10_content()),
@@ -70,7 +70,7 @@ impl Xml {
                         None => return Ok(value),
                     }
                 }
-                Event::Eof => return Err("the document ends within an element".to_owned()),
+                Event::Eof => return Err("the document ends inside an element".to_owned()),
                 _ => {}
             }
         }
@@ -85,7 +85,7 @@ fn resolved(reference: &BytesRef<'_>) -> Result<String, String> {
     let name: &str = reference;
     let known = quick_xml::escape::resolve_predefined_entity(name);
     // Those of a document type are not followed: they can grow without end.
-    known.map(str::to_owned).ok_or_else(|| format!("&{name}; is not known"))
+    known.map(str::to_owned).ok_or_else(|| format!("unknown entity &{name};"))
 }
 
 impl Element {
@@ -134,7 +134,7 @@ impl Records for Xml {
         loop {
             match self.event()? {
                 Event::Start(start) => {
-                    let is_record = match &self.plan.element {
+                    let is_record = match &self.config.element {
                         Some(name) => start.local_name().as_ref() == name,
                         None => self.depth == 1,
                     };
@@ -144,12 +144,12 @@ impl Records for Xml {
                     }
                     let value = self.element(&start);
                     let at = self.reader.buffer_position();
-                    let value = value.and_then(|value| self.plan.fit(value));
+                    let value = value.and_then(|value| self.config.fit(value));
                     return value.map(Some).map_err(|why| format!("before byte {at}: {why}"));
                 }
                 Event::End(_) => self.depth = self.depth.saturating_sub(1),
                 Event::Eof if self.depth > 0 => {
-                    return Err("the document is not complete".to_owned());
+                    return Err("the document is incomplete".to_owned());
                 }
                 Event::Eof => return Ok(None),
                 _ => {}

@@ -7,7 +7,7 @@ use connector::{Error, Settings, Source, SourceOffsets, SourceRecord};
 use convert::java_text;
 use env::{Env, OsOptions, TempDir};
 
-struct Folder {
+struct SpoolDir {
     env: Env,
     folder: TempDir,
 }
@@ -15,7 +15,7 @@ struct Folder {
 const CSV: &str = "SpoolDirCsvSourceConnector";
 const HEADER: (&str, &str) = ("csv.first.row.as.header", "true");
 
-impl Folder {
+impl SpoolDir {
     fn new(files: &[(&str, &[u8])]) -> Self {
         let folder = TempDir::new().expect("a folder");
         for name in ["in", "done", "bad"] {
@@ -24,11 +24,13 @@ impl Folder {
         for (name, content) in files {
             fs::write(folder.path().join("in").join(name), content).expect("it is written");
         }
-        Folder { env: Env::os(&OsOptions::default()).expect("threads start"), folder }
+        SpoolDir { env: Env::os(&OsOptions::default()).expect("threads start"), folder }
     }
 
     fn source(&self, class: &str) -> Box<dyn Source> {
-        let mut sources = connector_spooldir::sources(&self.env).into_iter();
+        let mut sources = connector_spooldir::plugins(&self.env)
+            .into_iter()
+            .filter_map(connector::Plugin::into_source);
         sources.find(|source| source.description().class.ends_with(class)).expect("a source")
     }
 
@@ -66,7 +68,7 @@ fn values(records: &[SourceRecord]) -> Vec<String> {
 
 /// What a file's records are; they have two texts each.
 fn check(class: &str, more: &[(&str, &str)], content: &[u8]) {
-    let folder = Folder::new(&[("a", content)]);
+    let folder = SpoolDir::new(&[("a", content)]);
     let records = folder.read(class, more);
     let records =
         records.unwrap_or_else(|error| panic!("{}: {error}", String::from_utf8_lossy(content)));
@@ -106,13 +108,13 @@ fn values_get_the_types_of_the_schema() {
         "id": {"type": "INT64"}, "at": {"type": "INT64", "name": "org.apache.kafka.connect.data.Timestamp"},
         "price": {"type": "FLOAT64", "isOptional": true}}}"#;
     let settings = [HEADER, ("value.schema", schema), ("schema.generation.key.fields", "id")];
-    let folder = Folder::new(&[("a.csv", b"At;ID;price;x\n2020-01-02 03:04:05;7;1.5;\n")]);
+    let folder = SpoolDir::new(&[("a.csv", b"At;ID;price;x\n2020-01-02 03:04:05;7;1.5;\n")]);
     let records = folder.read(CSV, &settings).expect("a row");
     let text = java_text(&records[0].record.value);
     assert_eq!(text, "Struct{at=Thu Jan 02 03:04:05 UTC 2020,id=7,price=1.5}");
     assert_eq!(java_text(&records[0].record.key), "Struct{id=7}");
     // Nobody may guess what 1,234 is.
-    let folder = Folder::new(&[("a.csv", b"at;id;price\n2020-01-02;7;1,234\n")]);
+    let folder = SpoolDir::new(&[("a.csv", b"at;id;price\n2020-01-02;7;1,234\n")]);
     let error = folder.read(CSV, &settings).expect_err("two meanings").to_string();
     assert!(error.starts_with("a.csv: line 2: price is \"1,234\""), "{error}");
 }
@@ -120,11 +122,11 @@ fn values_get_the_types_of_the_schema() {
 #[test]
 fn what_is_no_table_is_named() {
     for (content, expected) in [
-        (&b"id,id\n1,2\n"[..], "two columns are called id"),
-        (b"id,name\n1,2,3\n", "line 2 has 3 fields, and the header 2"),
+        (&b"id,id\n1,2\n"[..], "two columns are named id"),
+        (b"id,name\n1,2,3\n", "line 2 has 3 fields, but the header has 2"),
         (b"id,,x\n1,2,3\n", "column 2 has no name"),
     ] {
-        let folder = Folder::new(&[("a.csv", content)]);
+        let folder = SpoolDir::new(&[("a.csv", content)]);
         let error = folder.read(CSV, &[HEADER]).expect_err("it is wrong").to_string();
         assert!(error.contains(expected), "{error}");
         assert_eq!((folder.names("in").len(), folder.names("bad")), (0, vec!["a.csv".to_owned()]));
@@ -138,15 +140,15 @@ fn json_comes_in_lines_in_arrays_and_over_many_lines() {
         "[{\"a\": \"}\\\"]\", \"b\": [1, {}]}, 2, \"x\"]\n",
         " {\n \"a\":\n \"}\\\"]\", \"b\": [1,\n {}]}\n\n2 \"x\"\n",
     ] {
-        let folder = Folder::new(&[("a.json", content.as_bytes())]);
+        let folder = SpoolDir::new(&[("a.json", content.as_bytes())]);
         let records = folder.read("SpoolDirJsonSourceConnector", &[]).expect("values");
         assert_eq!(values(&records), ["{a=}\"], b=[1, {}]}", "2", "x"], "{content}");
         let texts = folder.read("SchemaLessJsonSourceConnector", &[]);
         assert!(texts.is_ok_and(|texts| texts.len() == 3), "{content}");
     }
-    let folder = Folder::new(&[("a.json", b"{\"a\": 1")]);
+    let folder = SpoolDir::new(&[("a.json", b"{\"a\": 1")]);
     let error = folder.read("SpoolDirJsonSourceConnector", &[]).expect_err("half").to_string();
-    assert_eq!(error, "a.json: the file ends within a value");
+    assert_eq!(error, "a.json: the file ends in the middle of a JSON value");
 }
 
 #[test]
@@ -155,19 +157,19 @@ fn elements_become_records() {
         <order id=\"1\"><item>M\u{fc}ller &amp; Co &#65;</item><item><![CDATA[<b>]]></item></order>
         <order id=\"2\"/></shop>";
     let latin: Vec<u8> = text.chars().map(|sign| sign as u8).collect();
-    let folder = Folder::new(&[("a.xml", &latin)]);
+    let folder = SpoolDir::new(&[("a.xml", &latin)]);
     let records = folder.read("XmlFolderSource", &[]).expect("elements");
     assert_eq!(values(&records), ["{id=1, item=[Müller & Co A, <b>]}", "{id=2}"]);
     let deep = "<a>".repeat(200);
     for (content, expected) in [
-        (format!("<x>{deep}"), "deep in one another"),
+        (format!("<x>{deep}"), "levels deep"),
         (
             "<!DOCTYPE x [<!ENTITY lol \"lol\">]><x><a>&lol;</a></x>".to_owned(),
-            "&lol; is not known",
+            "unknown entity &lol;",
         ),
-        ("<x><a>1</a>".to_owned(), "not complete"),
+        ("<x><a>1</a>".to_owned(), "incomplete"),
     ] {
-        let folder = Folder::new(&[("a.xml", content.as_bytes())]);
+        let folder = SpoolDir::new(&[("a.xml", content.as_bytes())]);
         let mut read = folder.read("XmlFolderSource", &[]);
         if read.is_ok() {
             // The fault comes after a good record.
@@ -188,7 +190,7 @@ fn elements_become_records() {
 
 #[test]
 fn a_file_is_put_away_when_its_records_are_safe() {
-    let folder = Folder::new(&[("a", b"1\n2\n3\n"), ("b", b"4"), ("c", b"")]);
+    let folder = SpoolDir::new(&[("a", b"1\n2\n3\n"), ("b", b"4"), ("c", b"")]);
     let lines = "SpoolDirLineDelimitedSourceConnector";
     let more = [("batch.size", "2")];
     folder.env.block_on(async {
@@ -231,7 +233,7 @@ fn a_file_is_put_away_when_its_records_are_safe() {
 
 #[test]
 fn the_test_of_a_connection_reads_and_changes_nothing() {
-    let folder = Folder::new(&[("a.csv", b"id\n1\n")]);
+    let folder = SpoolDir::new(&[("a.csv", b"id\n1\n")]);
     folder.env.block_on(async {
         let source = folder.source(CSV);
         let report = source.test(&folder.settings(&[HEADER])).await;

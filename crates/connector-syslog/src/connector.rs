@@ -9,7 +9,7 @@ use ::connector::{
 use async_trait::async_trait;
 use env::Env;
 
-use crate::settings::{ALL, Plan, Transport};
+use crate::settings::{ALL, Config, Transport};
 use crate::task::Task;
 
 /// How long a test waits for messages to show.
@@ -20,10 +20,10 @@ const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.syslog.SyslogSourceConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Messages of syslog",
-    summary: "Receives what devices and programs send as syslog (RFC 5424, RFC 3164, CEF) over UDP, TCP or TLS.",
+    title: "Syslog",
+    summary: "Receives syslog messages (RFC 5424, RFC 3164, CEF) over UDP, TCP or TLS.",
     example: &[("syslog.port", "5140"), ("syslog.listener", "UDP"), ("topic", "syslog")],
-    tested_with: "logger of util-linux 2.38 and rsyslog 8",
+    tested_with: "logger from util-linux 2.38, and rsyslog 8",
 };
 
 pub(crate) struct Syslog {
@@ -41,7 +41,7 @@ impl Connector for Syslog {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plan::read(settings).err().into_iter().collect()
+        Config::read(settings).err().into_iter().collect()
     }
 
     /// A port has one listener.
@@ -51,22 +51,22 @@ impl Connector for Syslog {
 
     async fn test(&self, settings: &Settings) -> Report {
         let mut report = Report::default();
-        let plan = match Plan::read(settings) {
-            Ok(plan) => Plan { batch: SAMPLES, ..plan },
+        let config = match Config::read(settings) {
+            Ok(config) => Config { batch: SAMPLES, ..config },
             Err(error) => {
                 report.bad("settings", error.to_string());
                 return report;
             }
         };
-        let (address, transport) = (plan.address, plan.transport);
-        let mut task = match Task::new(&self.env, plan) {
+        let (address, transport) = (config.address, config.transport);
+        let mut task = match Task::new(&self.env, config) {
             Ok(task) => task,
             Err(error) => {
                 report.bad("port", error.to_string());
                 return report;
             }
         };
-        report.good("port", format!("{address} is free"));
+        report.good("port", format!("{address} is available"));
         // Whoever sends over TCP keeps its messages until somebody listens; a test must not take
         // them away.
         if transport == Transport::Udp {
@@ -78,8 +78,8 @@ impl Connector for Syslog {
                 report.samples.extend(records.into_iter().take(wanted).map(|it| it.record));
             }
             match report.samples.len() {
-                0 => report.warning("messages", "none came within three seconds"),
-                count => report.good("messages", format!("{count} came")),
+                0 => report.warning("messages", "no message arrived within three seconds"),
+                count => report.good("messages", format!("received {count} messages")),
             }
         }
         task.stop().await;
@@ -94,6 +94,6 @@ impl Source for Syslog {
         settings: Settings,
         _: SourceOffsets,
     ) -> Result<Box<dyn SourceTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, Plan::read(&settings)?)?))
+        Ok(Box::new(Task::new(&self.env, Config::read(&settings)?)?))
     }
 }

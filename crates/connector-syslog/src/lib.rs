@@ -16,12 +16,12 @@ mod structured;
 mod task;
 mod time;
 
-use ::connector::Source;
+use ::connector::Plugin;
 use env::Env;
 
-/// The source.
-pub fn source(env: &Env) -> Box<dyn Source> {
-    Box::new(connector::Syslog { env: env.clone() })
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    vec![Plugin::Source(Box::new(connector::Syslog { env: env.clone() }))]
 }
 
 /// Reads what a connection brings, and returns how many messages there were. For fuzzing.

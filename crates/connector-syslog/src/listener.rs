@@ -14,7 +14,7 @@ use rcgen::generate_simple_self_signed;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use crate::frames::{Frame, Frames};
-use crate::settings::{Certificate, Plan, Transport};
+use crate::settings::{Certificate, Config, Transport};
 
 /// Bytes of messages that wait to be written.
 const QUEUE_BYTES_MAX: usize = 64 << 20;
@@ -23,11 +23,11 @@ const RECEIVE_BUFFER: usize = 8 << 20;
 /// More than a datagram can have.
 const DATAGRAM_BYTES: usize = 64 << 10;
 /// Bytes that are read from a connection at a time.
-const PIECE_BYTES: usize = 16 << 10;
+const CHUNK_BYTES: usize = 16 << 10;
 /// Others wait until one of these is closed.
 const CONNECTIONS_MAX: usize = 1_000;
 /// How long the listener waits after the system refused it a connection.
-const PAUSE: Duration = Duration::from_secs(1);
+const ACCEPT_BACKOFF: Duration = Duration::from_secs(1);
 /// How long after a datagram the lost ones are counted.
 const COUNT_AFTER: Duration = Duration::from_secs(1);
 const RENEW_EVERY: Duration = Duration::from_secs(60);
@@ -53,23 +53,23 @@ impl Listener {
     ///
     /// # Errors
     /// Somebody else has it, or the certificate cannot be used.
-    pub(crate) fn start(env: &Env, plan: &Plan) -> Result<Self, Error> {
-        let (messages, queue) = mpsc::channel(plan.queue);
+    pub(crate) fn start(env: &Env, config: &Config) -> Result<Self, Error> {
+        let (messages, queue) = mpsc::channel(config.queue);
         let room = Arc::new(Semaphore::new(QUEUE_BYTES_MAX));
         let inbox = Inbox { env: env.clone(), messages, room };
         // The port may become free: an earlier task may still hold it.
         let busy = |error: env::ListenError| Error::Retry(error.to_string());
-        let task = match plan.transport {
+        let task = match config.transport {
             Transport::Udp => {
-                let port = env.network().bind_datagrams(plan.address, Some(RECEIVE_BUFFER));
+                let port = env.network().bind_datagrams(config.address, Some(RECEIVE_BUFFER));
                 env.spawn("syslog datagrams", datagrams(port.map_err(busy)?, inbox))
             }
             Transport::Tcp | Transport::Tls => {
-                let tls = match plan.transport {
-                    Transport::Tls => Some(Tls::new(env, &plan.certificate)?),
+                let tls = match config.transport {
+                    Transport::Tls => Some(Tls::new(env, &config.certificate)?),
                     _ => None,
                 };
-                let port = env.network().bind(plan.address, &ListenOptions::default());
+                let port = env.network().bind(config.address, &ListenOptions::default());
                 let port = port.and_then(env::Port::listen).map_err(busy)?;
                 env.spawn("syslog connections", connections(port, tls, inbox))
             }
@@ -86,7 +86,7 @@ impl Listener {
             lost += 1;
         }
         if lost > 0 {
-            tracing::warn!("syslog: {lost} messages that were received are not written");
+            tracing::warn!("syslog: discarding {lost} received messages that were not written");
         }
     }
 }
@@ -139,8 +139,8 @@ async fn datagrams(port: Datagrams, inbox: Inbox) {
                 let lost = port.lost();
                 if lost > told {
                     tracing::warn!(
-                        "syslog: {} messages were lost, since they came faster over UDP than they \
-                         are written; {lost} in all",
+                        "syslog: dropped {} UDP messages because the queue is full ({lost} in \
+                         total); raise syslog.queue.max.size, or use TCP",
                         lost - told
                     );
                     told = lost;
@@ -155,8 +155,8 @@ async fn datagrams(port: Datagrams, inbox: Inbox) {
                 }
             }
             Some(Err(error)) => {
-                tracing::warn!("syslog: a datagram cannot be received: {error}");
-                inbox.env.sleep(PAUSE).await;
+                tracing::warn!("syslog: cannot receive a datagram: {error}");
+                inbox.env.sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
@@ -166,7 +166,10 @@ async fn connections(port: env::Listener, mut tls: Option<Tls>, inbox: Inbox) {
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
         if places.available_permits() == 0 {
-            tracing::warn!("syslog: {CONNECTIONS_MAX} senders are connected, others have to wait");
+            tracing::warn!(
+                "syslog: reached the limit of {CONNECTIONS_MAX} connections; further senders must \
+                 wait"
+            );
         }
         let next = async {
             let place = Arc::clone(&places).acquire_owned().await;
@@ -180,8 +183,8 @@ async fn connections(port: env::Listener, mut tls: Option<Tls>, inbox: Inbox) {
         let (socket, from) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!("syslog: a connection cannot be accepted: {error}");
-                inbox.env.sleep(PAUSE).await;
+                tracing::warn!("syslog: cannot accept a connection: {error}");
+                inbox.env.sleep(ACCEPT_BACKOFF).await;
                 continue;
             }
         };
@@ -190,7 +193,7 @@ async fn connections(port: env::Listener, mut tls: Option<Tls>, inbox: Inbox) {
         let env = inbox.env.clone();
         drop(env.spawn("syslog connection", async move {
             if let Err(error) = connection(socket, acceptor, from.ip(), &inbox).await {
-                tracing::info!("syslog: the connection of {from} has ended: {error}");
+                tracing::info!("syslog: the connection from {from} ended: {error}");
             }
             drop(place);
         }));
@@ -210,7 +213,7 @@ async fn connection(
     };
     let mut frames = Frames::default();
     let ended = loop {
-        frames.buffer.reserve(PIECE_BYTES);
+        frames.buffer.reserve(CHUNK_BYTES);
         let read = tokio::select! {
             biased;
             () = inbox.messages.closed() => return Ok(()),
@@ -258,7 +261,9 @@ impl Tls {
                 self.acceptor.renew().map_err(|error| error.to_string())
             });
             if let Err(error) = renewed {
-                tracing::warn!("syslog: the certificate stays as it was: {error}");
+                tracing::warn!(
+                    "syslog: cannot reload the certificate, keeping the current one: {error}"
+                );
             }
         }
         Arc::clone(&self.acceptor)
@@ -280,7 +285,7 @@ fn tls_settings(env: &Env, certificate: &Certificate) -> Result<tls::Settings, E
                 let content = content.map_err(|error| format!("{}: {error}", path.display()))?;
                 String::from_utf8(content)
                     .map(Some)
-                    .map_err(|_| format!("{} is not in PEM", path.display()))
+                    .map_err(|_| format!("{} is not a valid PEM file", path.display()))
             };
             let both = read(chain).and_then(|chain| Ok((chain, read(key)?)));
             let (chain, key) = both.map_err(Error::Failed)?;

@@ -8,7 +8,7 @@ use crate::message::{self, Message};
 
 /// The header that says why a message could not be read.
 const REASON: &str = "syslog.error";
-const CUT: &str = "the message is longer than what came of it";
+const TRUNCATED: &str = "the message is longer than what came of it";
 
 /// What all records share.
 pub(crate) struct Shape {
@@ -19,7 +19,7 @@ pub(crate) struct Shape {
 }
 
 /// A message with what is known of its way.
-pub(crate) struct Arrived<'a> {
+pub(crate) struct ReceivedMessage<'a> {
     pub(crate) message: Message<'a>,
     pub(crate) whole: &'a str,
     pub(crate) is_cut: bool,
@@ -65,9 +65,9 @@ impl Shape {
         Shape { topic, schema, text: text().into(), reason: REASON.into() }
     }
 
-    pub(crate) fn record(&self, arrived: Arrived<'_>) -> Record {
-        let Arrived { message, whole, is_cut, from, at } = arrived;
-        let reason = message.reason.or(if is_cut { Some(CUT) } else { None });
+    pub(crate) fn record(&self, arrived: ReceivedMessage<'_>) -> Record {
+        let ReceivedMessage { message, whole, is_cut, from, at } = arrived;
+        let reason = message.reason.or(if is_cut { Some(TRUNCATED) } else { None });
         let header = |reason| Header {
             name: Arc::clone(&self.reason),
             data: Data::new(Arc::clone(&self.text), Value::text(reason)),

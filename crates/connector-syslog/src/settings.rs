@@ -16,7 +16,7 @@ pub(crate) enum Transport {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
+pub(crate) struct Config {
     pub(crate) transport: Transport,
     pub(crate) address: SocketAddr,
     pub(crate) topic: Arc<str>,
@@ -38,24 +38,24 @@ pub(crate) enum Certificate {
 
 const PORT: Setting = Setting::int(
     "syslog.port",
-    "The port on which messages are received. Ports below 1024, such as 514, need a privilege.",
+    "Port to listen on. Ports below 1024, such as 514, require privileges.",
 )
 .between(1, 65_535)
 .importance(Importance::High);
 const LISTENER: Setting = Setting::string(
     "syslog.listener",
-    "How messages come: UDP, TCP, or TCPSSL for TCP with TLS. Over TCP both framings of RFC 6587 work.",
+    "Transport: UDP, TCP, or TCPSSL for TLS. TCP accepts both framing methods of RFC 6587.",
 )
 .default("UDP")
 .one_of(&["UDP", "TCP", "TCPSSL"])
 .importance(Importance::High);
 const ADDRESS: Setting = Setting::string(
     "syslog.listen.address",
-    "The address of this machine on which messages are received; 0.0.0.0 means all.",
+    "IP address to listen on. 0.0.0.0 means all interfaces.",
 )
 .default("0.0.0.0")
 .importance(Importance::Low);
-const TOPIC: Setting = Setting::string("topic", "The topic that gets the messages.")
+const TOPIC: Setting = Setting::string("topic", "Topic to write to.")
     .default("syslog")
     .not_empty()
     .importance(Importance::High);
@@ -63,27 +63,28 @@ const TOPIC: Setting = Setting::string("topic", "The topic that gets the message
 const TOPIC_PREFIX: &str = "topic.prefix";
 const CHARSET: Setting = Setting::string(
     "syslog.charset",
-    "The encoding of messages. Without it, they are read as UTF-8, and those that are none as \
-     windows-1252.",
+    "Character set of messages. Defaults to UTF-8, with windows-1252 for messages that are not \
+     valid UTF-8.",
 )
 .or_nothing()
 .importance(Importance::Low);
 const ZONE: Setting = Setting::string(
     "syslog.time.zone",
-    "The time zone of times without one, such as Europe/Berlin; without it that of this machine.",
+    "Time zone for timestamps without one, such as Europe/Berlin. Defaults to the host's time \
+     zone.",
 )
 .or_nothing()
 .importance(Importance::Low);
 const BATCH: Setting =
-    Setting::int("syslog.queue.batch.size", "The most messages that are written at once.")
+    Setting::int("syslog.queue.batch.size", "Maximum number of messages in a batch.")
         .default("1000")
         .between(1, 100_000)
         .importance(Importance::Low)
         .group("Queue");
 const QUEUE: Setting = Setting::int(
     "syslog.queue.max.size",
-    "How many messages wait to be written. Beyond that, or 64 MiB, senders over TCP have to wait, and \
-     messages over UDP are lost, which the log tells.",
+    "Maximum number of queued messages; the queue is also limited to 64 MiB. When it is full, TCP \
+     senders are blocked, and UDP messages are dropped with a warning in the log.",
 )
 .default("100000")
 .between(1, 10_000_000)
@@ -91,21 +92,23 @@ const QUEUE: Setting = Setting::int(
 .group("Queue");
 const CHAIN: Setting = Setting::string(
     "syslog.ssl.cert.chain.path",
-    "A file in PEM with the certificate and those that vouch for it. It is read again each minute.",
+    "PEM file with the certificate chain. It is reloaded every minute.",
 )
 .or_nothing()
 .group("TLS");
 const KEY: Setting =
-    Setting::string("syslog.ssl.key.path", "A file in PEM with the certificate's private key.")
+    Setting::string("syslog.ssl.key.path", "PEM file with the certificate's private key.")
         .or_nothing()
         .group("TLS");
-const KEY_PASSWORD: Setting =
-    Setting::password("syslog.ssl.key.password", "The password of the key, if it has one.")
-        .or_nothing()
-        .group("TLS");
+const KEY_PASSWORD: Setting = Setting::password(
+    "syslog.ssl.key.password",
+    "Password of the private key, if it is encrypted.",
+)
+.or_nothing()
+.group("TLS");
 const SELF_SIGNED: Setting = Setting::boolean(
     "syslog.ssl.self.signed.certificate.enable",
-    "Whether a certificate is made at each start. Senders cannot know whom they talk to.",
+    "Whether to generate a self-signed certificate at each start. Senders cannot verify it.",
 )
 .default("false")
 .importance(Importance::Low)
@@ -126,7 +129,7 @@ pub(crate) const ALL: &[Setting] = &[
     SELF_SIGNED,
 ];
 
-impl Plan {
+impl Config {
     /// Reads the settings.
     ///
     /// # Errors
@@ -139,7 +142,7 @@ impl Plan {
         };
         let port = u16::try_from(settings.integer(&PORT)?).unwrap_or_default();
         let ip: IpAddr = settings.required(&ADDRESS)?.trim().parse().map_err(|_| {
-            SettingError::new(ADDRESS.name, "is no IP address of this machine, such as 0.0.0.0")
+            SettingError::new(ADDRESS.name, "must be an IP address of this host, such as 0.0.0.0")
         })?;
         let count = |setting| -> Result<usize, SettingError> {
             Ok(usize::try_from(settings.integer(setting)?).unwrap_or(1))
@@ -153,11 +156,11 @@ impl Plan {
             && transport == Transport::Tls
             && settings.given("syslog.ssl.keystore.location").is_none()
         {
-            let reason = "is missing, and TCPSSL needs a certificate; or set \
-                          syslog.ssl.self.signed.certificate.enable=true";
+            let reason =
+                "is required for TCPSSL, unless syslog.ssl.self.signed.certificate.enable=true";
             return Err(SettingError::new(CHAIN.name, reason));
         }
-        Ok(Plan {
+        Ok(Config {
             transport,
             address: SocketAddr::new(ip, port),
             topic: topic.into(),
@@ -179,7 +182,7 @@ fn certificate(settings: &Settings) -> Result<Certificate, SettingError> {
     };
     let (chain, key) = (path(&CHAIN)?, path(&KEY)?);
     if chain.is_some() && key.is_none() {
-        return Err(SettingError::new(KEY.name, "is missing: the certificate has a key"));
+        return Err(SettingError::new(KEY.name, "is required when a certificate chain is set"));
     }
     Ok(Certificate::Files { chain, key, settings: settings.clone() })
 }
@@ -188,7 +191,8 @@ fn charset(settings: &Settings) -> Result<Option<&'static Encoding>, SettingErro
     let Some(name) = settings.text(&CHARSET)?.filter(|name| !name.is_empty()) else {
         return Ok(None);
     };
-    let wrong = || SettingError::new(CHARSET.name, format!("is {name:?}, an unknown encoding"));
+    let wrong =
+        || SettingError::new(CHARSET.name, format!("has the unknown character set {name:?}"));
     Encoding::for_label(name.as_bytes()).map(Some).ok_or_else(wrong)
 }
 
@@ -197,7 +201,7 @@ fn zone(settings: &Settings) -> Result<TimeZone, SettingError> {
         None => Ok(TimeZone::system()),
         Some("UTC" | "Z") => Ok(TimeZone::UTC),
         Some(name) => TimeZone::get(name).map_err(|_| {
-            let reason = format!("is {name:?}, a time zone that this machine does not know");
+            let reason = format!("is {name:?}, which is not in this host's time zone database");
             SettingError::new(ZONE.name, reason)
         }),
     }

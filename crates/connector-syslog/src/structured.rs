@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn elements_with_quotes_and_brackets() {
         let text = r#"[a@1 x="1" y="\"q\" \\ \] \n"][b] rest"#;
-        let (elements, rest) = take(text).expect("they can be read");
+        let (elements, rest) = take(text).expect("the tables are readable");
         let values = vec![("x", "1".to_owned()), ("y", r#""q" \ ] \n"#.to_owned())];
         assert_eq!((elements, rest), (vec![("a@1", values), ("b", vec![])], " rest"));
         assert_eq!(take("- x"), Some((vec![], " x")));

@@ -10,12 +10,12 @@ use env::Env;
 
 use crate::listener::{Listener, Received};
 use crate::message;
-use crate::record::{Arrived, Shape};
-use crate::settings::Plan;
+use crate::record::{ReceivedMessage, Shape};
+use crate::settings::Config;
 use crate::time::Calendar;
 
 pub(crate) struct Task {
-    plan: Plan,
+    config: Config,
     /// `None` after the task was stopped.
     listener: Option<Listener>,
     shape: Shape,
@@ -23,24 +23,24 @@ pub(crate) struct Task {
 }
 
 impl Task {
-    pub(crate) fn new(env: &Env, plan: Plan) -> Result<Self, Error> {
-        let listener = Some(Listener::start(env, &plan)?);
-        let partition = JsonObject::from_iter([("port".to_owned(), plan.address.port().into())]);
-        let shape = Shape::new(Arc::clone(&plan.topic));
-        Ok(Task { plan, listener, shape, partition: Arc::new(partition) })
+    pub(crate) fn new(env: &Env, config: Config) -> Result<Self, Error> {
+        let listener = Some(Listener::start(env, &config)?);
+        let partition = JsonObject::from_iter([("port".to_owned(), config.address.port().into())]);
+        let shape = Shape::new(Arc::clone(&config.topic));
+        Ok(Task { config, listener, shape, partition: Arc::new(partition) })
     }
 
     fn record(&self, received: &Received) -> (Record, Option<i64>) {
         let bytes = &received.frame.bytes;
-        let whole = match (self.plan.charset, str::from_utf8(bytes)) {
+        let whole = match (self.config.charset, str::from_utf8(bytes)) {
             (Some(charset), _) => charset.decode_without_bom_handling(bytes).0,
             (None, Ok(text)) => Cow::Borrowed(text),
             (None, Err(_)) => WINDOWS_1252.decode_without_bom_handling(bytes).0,
         };
-        let calendar = Calendar { zone: self.plan.zone.clone(), now: received.at };
+        let calendar = Calendar { zone: self.config.zone.clone(), now: received.at };
         let message = message::read(&whole, &calendar);
         let happened_at = message.at;
-        let record = self.shape.record(Arrived {
+        let record = self.shape.record(ReceivedMessage {
             message,
             whole: &whole,
             is_cut: received.frame.is_cut,
@@ -54,11 +54,11 @@ impl Task {
 #[async_trait]
 impl SourceTask for Task {
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
-        let ended = || Error::Failed("the listener has ended".to_owned());
+        let ended = || Error::Failed("the listener stopped".to_owned());
         let listener = self.listener.as_mut().ok_or_else(ended)?;
         let mut received = Vec::new();
         // Nothing is taken if this future is dropped while it waits.
-        if listener.queue.recv_many(&mut received, self.plan.batch).await == 0 {
+        if listener.queue.recv_many(&mut received, self.config.batch).await == 0 {
             return Err(ended());
         }
         let last = received.last().map_or(0, |last| last.at);

@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     fn calendar(now: &str) -> Calendar {
-        let now = now.parse::<Timestamp>().expect("a time").as_millisecond();
+        let now = now.parse::<Timestamp>().expect("a timestamp").as_millisecond();
         Calendar { zone: TimeZone::fixed(jiff::tz::offset(1)), now }
     }
 
@@ -94,7 +94,7 @@ mod tests {
         let check = |text: &str, expected: Option<(&str, &str)>| {
             let found = leading(text, &calendar);
             let shown = found.map(|(at, rest)| {
-                (Timestamp::from_millisecond(at).expect("a time").to_string(), rest)
+                (Timestamp::from_millisecond(at).expect("a timestamp").to_string(), rest)
             });
             assert_eq!(shown, expected.map(|(at, rest)| (at.to_owned(), rest)), "{text}");
         };
@@ -114,8 +114,11 @@ mod tests {
     #[test]
     fn a_time_without_a_year_is_the_nearest() {
         let year = |now: &str, text: &str| {
-            let (at, _) = leading(text, &calendar(now)).expect("a time");
-            Timestamp::from_millisecond(at).expect("a time").to_zoned(calendar(now).zone).year()
+            let (at, _) = leading(text, &calendar(now)).expect("a timestamp");
+            Timestamp::from_millisecond(at)
+                .expect("a timestamp")
+                .to_zoned(calendar(now).zone)
+                .year()
         };
         assert_eq!(year("2025-01-01T00:00:05Z", "Dec 31 23:59:59 h"), 2024);
         assert_eq!(year("2024-12-31T22:59:58Z", "Jan  1 00:59:59 h"), 2025);

@@ -19,7 +19,7 @@ fn settings(more: &[(&str, &str)]) -> Settings {
 }
 
 async fn start(env: &Env, more: &[(&str, &str)]) -> Result<Box<dyn SourceTask>, Error> {
-    let source = connector_syslog::source(env);
+    let source = connector_syslog::plugins(env).remove(0).into_source().expect("a source");
     assert_eq!(source.validate(&settings(more)), []);
     source.start(settings(more), SourceOffsets::default()).await
 }
@@ -53,7 +53,7 @@ fn a_message_becomes_the_record_of_confluents_connector() {
         datagrams(&env, &[SU.as_bytes()]).await;
         let records = receive(&mut task, 1).await;
         let shown = java_text(&records[0].record.value);
-        let received = records[0].record.timestamp.expect("a time");
+        let received = records[0].record.timestamp.expect("a timestamp");
         let expected = format!(
             "Struct{{type=RFC5424,message='su root' failed,host=mymachine.example.com,version=1,\
              level=2,appName=su,facility=4,remoteAddress=127.0.0.1,rawMessage={SU},messageId=ID47,\
@@ -142,9 +142,19 @@ fn a_test_shows_what_comes_over_udp() {
             own.sleep(Duration::from_secs(1)).await;
             datagrams(&own, &[b"a", b"b", b"c", b"d"]).await;
         });
-        let report = connector_syslog::source(&env).test(&settings(&[])).await;
+        let report = connector_syslog::plugins(&env)
+            .remove(0)
+            .into_source()
+            .expect("a source")
+            .test(&settings(&[]))
+            .await;
         assert!(report.passed() && report.samples.len() == 3, "{:?}", report.steps);
-        let report = connector_syslog::source(&env).test(&settings(&[])).await;
+        let report = connector_syslog::plugins(&env)
+            .remove(0)
+            .into_source()
+            .expect("a source")
+            .test(&settings(&[]))
+            .await;
         let last = report.steps.last().expect("steps");
         assert_eq!((last.name, last.outcome), ("messages", Outcome::Warning));
     });
@@ -153,7 +163,11 @@ fn a_test_shows_what_comes_over_udp() {
 #[test]
 fn wrong_settings_are_named() {
     let check = |more: &[(&str, &str)], name: &str| {
-        let wrong = connector_syslog::source(&Env::sim(6)).validate(&settings(more));
+        let wrong = connector_syslog::plugins(&Env::sim(6))
+            .remove(0)
+            .into_source()
+            .expect("a source")
+            .validate(&settings(more));
         assert!(wrong.len() == 1 && wrong[0].to_string().contains(name), "{wrong:?}");
     };
     check(&[("syslog.port", "0")], "syslog.port");

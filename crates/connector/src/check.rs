@@ -48,7 +48,7 @@ impl Report {
     /// Notes steps that could not be tried.
     pub fn skipped(&mut self, names: &[&'static str]) {
         for name in names {
-            self.step(name, Outcome::Skipped, "an earlier step has to be good first");
+            self.step(name, Outcome::Skipped, "skipped because an earlier step failed");
         }
     }
 

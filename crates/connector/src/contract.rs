@@ -214,4 +214,18 @@ impl Plugin {
             Plugin::Sink(sink) => sink.as_ref(),
         }
     }
+
+    pub fn into_source(self) -> Option<Box<dyn Source>> {
+        match self {
+            Plugin::Source(source) => Some(source),
+            Plugin::Sink(_) => None,
+        }
+    }
+
+    pub fn into_sink(self) -> Option<Box<dyn Sink>> {
+        match self {
+            Plugin::Source(_) => None,
+            Plugin::Sink(sink) => Some(sink),
+        }
+    }
 }

@@ -90,7 +90,7 @@ impl fmt::Display for Decimal {
 
 /// The text is no decimal number, or has too many digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this is not a decimal number")]
+#[error("not a valid decimal number")]
 pub struct NotDecimal;
 
 impl FromStr for Decimal {

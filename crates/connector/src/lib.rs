@@ -7,6 +7,7 @@
 
 mod check;
 mod contract;
+pub mod debezium;
 mod decimal;
 mod error;
 mod progress;

@@ -62,15 +62,18 @@ impl Settings {
             (None, Default::Value(value)) => value,
             (None, Default::None) => return Ok(None),
             (None, Default::Required) => {
-                return Err(SettingError::new(setting.name, "is missing, and has no default"));
+                return Err(SettingError::new(
+                    setting.name,
+                    "is required and has no default value",
+                ));
             }
         };
         let wrong = |reason: String| Err(SettingError::new(setting.name, reason));
         match setting.allowed {
             Allowed::OneOf(words) if !words.iter().any(|word| word.eq_ignore_ascii_case(value)) => {
-                wrong(format!("is {value:?}; it has to be one of {}", words.join(", ")))
+                wrong(format!("is {value:?}, but must be one of {}", words.join(", ")))
             }
-            Allowed::NotEmpty if value.trim().is_empty() => wrong("is empty".to_owned()),
+            Allowed::NotEmpty if value.trim().is_empty() => wrong("must not be empty".to_owned()),
             _ => Ok(Some(value)),
         }
     }
@@ -80,7 +83,7 @@ impl Settings {
     /// # Errors
     /// As [`Settings::text`]; also when there is no value.
     pub fn required(&self, setting: &Setting) -> Result<&str, SettingError> {
-        self.text(setting)?.ok_or_else(|| SettingError::new(setting.name, "is missing"))
+        self.text(setting)?.ok_or_else(|| SettingError::new(setting.name, "is required"))
     }
 
     /// Returns `true` or `false`.
@@ -92,7 +95,10 @@ impl Settings {
         match value {
             _ if value.eq_ignore_ascii_case("true") => Ok(true),
             _ if value.eq_ignore_ascii_case("false") => Ok(false),
-            _ => Err(SettingError::new(setting.name, format!("is {value:?}, not true or false"))),
+            _ => Err(SettingError::new(
+                setting.name,
+                format!("must be true or false, not {value:?}"),
+            )),
         }
     }
 
@@ -112,7 +118,7 @@ impl Settings {
         }
         let number = value.parse().ok().filter(|number| (least..=most).contains(number));
         number.ok_or_else(|| {
-            let reason = format!("is {value:?}, not a whole number from {least} to {most}");
+            let reason = format!("is {value:?}, but must be an integer from {least} to {most}");
             SettingError::new(setting.name, reason)
         })
     }
@@ -124,7 +130,9 @@ impl Settings {
     pub fn double(&self, setting: &Setting) -> Result<f64, SettingError> {
         let value = self.required(setting)?;
         let number = value.parse().ok().filter(|number: &f64| number.is_finite());
-        number.ok_or_else(|| SettingError::new(setting.name, format!("is {value:?}, not a number")))
+        number.ok_or_else(|| {
+            SettingError::new(setting.name, format!("is {value:?}, but must be a number"))
+        })
     }
 
     /// Returns the texts between commas; none if there is no value.
@@ -177,16 +185,16 @@ mod tests {
         assert_eq!(none.integer(&PORT), Ok(5432));
         assert_eq!(none.text(&SECRET), Ok(None));
         let error = none.text(&MODE).expect_err("it is required");
-        assert_eq!(error.to_string(), "mode: is missing, and has no default");
+        assert_eq!(error.to_string(), "mode: is required and has no default value");
     }
 
     #[test]
     fn wrong_values_are_named() {
         let wrong = settings(&[("port", "70000"), ("mode", "delete")]);
         let error = wrong.check(&PORT).expect_err("no such port");
-        assert_eq!(error.to_string(), "port: is \"70000\", not a whole number from 1 to 65535");
+        assert_eq!(error.to_string(), "port: is \"70000\", but must be an integer from 1 to 65535");
         let error = wrong.check(&MODE).expect_err("no such mode");
-        assert_eq!(error.to_string(), "mode: is \"delete\"; it has to be one of insert, upsert");
+        assert_eq!(error.to_string(), "mode: is \"delete\", but must be one of insert, upsert");
     }
 
     #[test]

@@ -40,8 +40,8 @@ fn main() -> Done<()> {
     let values: BTreeMap<String, String> = serde_json::from_slice(&std::fs::read(path)?)?;
     let env = Env::os(&OsOptions::default())?;
     let class = values.get("connector.class").cloned().unwrap_or_default();
-    let sinks = connectors::all(&env);
-    let sink = sinks.iter().find(|sink| {
+    let mut sinks = connectors::plugins(&env).into_iter().filter_map(connector::Plugin::into_sink);
+    let sink = sinks.find(|sink| {
         let known = sink.description();
         known.class == class || known.aliases.contains(&class.as_str())
     });

@@ -1,19 +1,32 @@
-//! All sinks that are built in.
+//! The catalogue of built-in connectors, and its reference page.
 
-use connector::Sink;
+mod reference;
+
+use connector::Plugin;
 use env::Env;
 
-/// Returns every sink; a new crate of sinks is a line here.
-pub fn all(env: &Env) -> Vec<Box<dyn Sink>> {
-    let mut sinks = connector_jdbc::sinks(env);
-    sinks.extend(connector_s3::sinks(env));
-    sinks.extend(connector_clickhouse::sinks(env));
-    sinks.extend(connector_http::sinks(env));
-    sinks.extend(connector_mongodb::sinks(env));
-    sinks.extend(connector_redis::sinks(env));
-    sinks.extend(connector_rabbitmq::sinks(env));
-    sinks.extend(connector_cassandra::sinks(env));
-    sinks
+pub use reference::reference_page;
+
+/// Returns every built-in connector, sources first. A new connector crate is one line here.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    let crates = [
+        connector_cdc::plugins(env),
+        connector_jdbc::plugins(env),
+        connector_s3::plugins(env),
+        connector_clickhouse::plugins(env),
+        connector_http::plugins(env),
+        connector_elasticsearch::plugins(env),
+        connector_starrocks::plugins(env),
+        connector_mongodb::plugins(env),
+        connector_redis::plugins(env),
+        connector_rabbitmq::plugins(env),
+        connector_cassandra::plugins(env),
+        connector_syslog::plugins(env),
+        connector_spooldir::plugins(env),
+    ];
+    let mut plugins: Vec<_> = crates.into_iter().flatten().collect();
+    plugins.sort_by_key(|plugin| matches!(plugin, Plugin::Sink(_)));
+    plugins
 }
 
 #[cfg(test)]
@@ -25,21 +38,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_example_is_valid_and_every_class_is_there_once() {
-        let env = Env::sim(1);
+    fn every_example_is_valid_and_every_class_is_unique() {
         let mut classes = BTreeSet::new();
-        for sink in all(&env) {
-            let description = sink.description();
+        for plugin in plugins(&Env::sim(1)) {
+            let connector = plugin.connector();
+            let description = connector.description();
             for class in description.aliases.iter().chain([&description.class]) {
-                assert!(classes.insert(*class), "{class} is there twice");
+                assert!(classes.insert(*class), "{class} is listed twice");
             }
             let given = description.example.iter();
             let given = given.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
             let settings = Settings::from(given.collect::<BTreeMap<_, _>>());
-            for setting in sink.settings() {
+            for setting in connector.settings() {
                 assert_eq!(settings.check(setting), Ok(()), "{}", description.class);
             }
-            assert_eq!(sink.validate(&settings), [], "{}", description.class);
+            assert_eq!(connector.validate(&settings), [], "{}", description.class);
         }
     }
 }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use connector::{Data, Setting, SettingError, Settings};
 
 use crate::registered::{
-    HEAD_BYTES, Made, NORMALIZE, REGISTER, Registered, URL, head, known, remember,
+    Compiled, HEAD_BYTES, NORMALIZE, REGISTER, Registered, URL, head, known, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
 use crate::{Answer, Converter, ConverterPlugin, Error, Question, SchemaType, Side};
@@ -26,14 +26,14 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
 
 const META_DATA: Setting = Setting::boolean(
     "connect.meta.data",
-    "Names, versions and parameters of Kafka Connect's schemas stand in Avro's, too.",
+    "Whether to store the name, version and parameters of the Connect schema in the Avro schema.",
 )
 .default("true");
 
 struct AvroConverter {
     registered: Registered,
     meta_data: bool,
-    texts: Made<Arc<str>>,
+    texts: Compiled<Arc<str>>,
     /// Schemas of the registry by their ids.
     known: HashMap<i32, Arc<Node>>,
 }
@@ -42,7 +42,7 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
     Ok(Box::new(AvroConverter {
         registered: Registered::new(settings, side, SchemaType::Avro)?,
         meta_data: settings.boolean(&META_DATA)?,
-        texts: Made::default(),
+        texts: Compiled::default(),
         known: HashMap::new(),
     }))
 }
@@ -52,7 +52,7 @@ impl Converter for AvroConverter {
         let Some(schema) = &data.schema else {
             return match data.value.is_null() {
                 true => Ok(None),
-                false => Err(Error::data("AvroConverter needs data with a schema")),
+                false => Err(Error::data("AvroConverter requires data with a schema")),
             };
         };
         if data.value.is_null() && schema.optional && schema.default.is_none() {
@@ -72,7 +72,7 @@ impl Converter for AvroConverter {
         let mut rest = bytes.slice(HEAD_BYTES..);
         let value = binary::read(&mut rest, &node)?;
         if !rest.is_empty() {
-            return Err(Error::data("there is more after the end of the data"));
+            return Err(Error::data("there are trailing bytes after the Avro value"));
         }
         Ok(Data::new(Arc::clone(&node.schema), value))
     }

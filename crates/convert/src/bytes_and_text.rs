@@ -28,10 +28,12 @@ pub(crate) const SIMPLE_HEADER: ConverterPlugin = ConverterPlugin {
     make: |_, _| Ok(Box::new(SimpleHeaderConverter)),
 };
 
-const ENCODING: Setting =
-    Setting::string("converter.encoding", "The encoding of texts; only UTF-8 is known.")
-        .default("UTF-8")
-        .one_of(&["UTF-8", "UTF8"]);
+const ENCODING: Setting = Setting::string(
+    "converter.encoding",
+    "Character encoding of strings. Only UTF-8 is supported.",
+)
+.default("UTF-8")
+.one_of(&["UTF-8", "UTF8"]);
 
 struct BytesConverter;
 
@@ -41,7 +43,8 @@ impl Converter for BytesConverter {
             Value::Null => Ok(None),
             Value::Bytes(bytes) => Ok(Some(bytes.clone())),
             _ => Err(Error::data(
-                "ByteArrayConverter takes only bytes; StringConverter or JsonConverter take other data",
+                "ByteArrayConverter accepts only bytes; use StringConverter or JsonConverter for \
+                 other data",
             )),
         }
     }
@@ -93,5 +96,5 @@ impl Converter for SimpleHeaderConverter {
 }
 
 fn text_of(bytes: &Bytes) -> Result<&str, Error> {
-    std::str::from_utf8(bytes).map_err(|_| Error::data("the bytes are not a text in UTF-8"))
+    std::str::from_utf8(bytes).map_err(|_| Error::data("the bytes are not valid UTF-8"))
 }

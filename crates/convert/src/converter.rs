@@ -37,7 +37,7 @@ pub enum Error {
     #[error("{0}")]
     Data(String),
     /// The registry has to be asked first.
-    #[error("a schema is missing: {0:?}")]
+    #[error("a schema must be fetched from Schema Registry: {0:?}")]
     Missing(Box<Question>),
 }
 

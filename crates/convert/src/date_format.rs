@@ -96,7 +96,7 @@ impl DateFormat {
     /// Reads a time in milliseconds since 1970; `None` if the text does not have this form. As in
     /// Java, further text may follow.
     pub fn read(&self, text: &str) -> Option<i64> {
-        let mut reading = Reading { text, ..Reading::default() };
+        let mut reading = PartialTime { text, ..PartialTime::default() };
         let mut parts = self.0.iter().peekable();
         while let Some(part) = parts.next() {
             match part {
@@ -113,7 +113,7 @@ impl DateFormat {
 }
 
 /// A time of which a part has been read.
-struct Reading<'a> {
+struct PartialTime<'a> {
     text: &'a str,
     year: i64,
     month: i64,
@@ -127,11 +127,11 @@ struct Reading<'a> {
     zone: i64,
 }
 
-impl Default for Reading<'_> {
+impl Default for PartialTime<'_> {
     fn default() -> Self {
         let (year, month, day) = (1970, 1, 1);
         let is_afternoon = false;
-        Reading {
+        PartialTime {
             text: "",
             year,
             month,
@@ -146,7 +146,7 @@ impl Default for Reading<'_> {
     }
 }
 
-impl Reading<'_> {
+impl PartialTime<'_> {
     fn field(&mut self, letter: char, most: usize) -> Option<()> {
         match letter {
             'M' | 'L' if self.text.starts_with(|first: char| first.is_alphabetic()) => {
@@ -221,39 +221,11 @@ impl Reading<'_> {
 
     fn ms(&self) -> Option<i64> {
         // A thirteenth month is the first of the next year, as in Java.
-        let year = self.year + (self.month - 1).div_euclid(12);
-        let month = (self.month - 1).rem_euclid(12);
-        let is_leap =
-            year.rem_euclid(4) == 0 && year.rem_euclid(100) != 0 || year.rem_euclid(400) == 0;
-        let february = if is_leap { 29 } else { 28 };
-        let lengths = [31, february, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-        let before: i64 = lengths.iter().take(usize::try_from(month).ok()?).sum();
-        let days = Date::days_of(year) + before + self.day - 1;
+        let days = calendar::days(self.year, self.month, self.day);
         let hours = self.hour + if self.is_afternoon { 12 } else { 0 };
         let seconds = (hours * 60 + self.minute - self.zone) * 60 + self.second;
         days.checked_mul(DAY_MS)?.checked_add(seconds * 1_000 + self.ms)
     }
-}
-
-/// The date of a day since 1970, its month and day from 1.
-pub(crate) fn year_month_day(days: i64) -> (i64, i64, i64) {
-    let date = Date::of(days * DAY_MS);
-    (date.year, date.month as i64 + 1, date.day)
-}
-
-/// The days from 1970 to a date; `None` if there is no such date.
-pub(crate) fn days_of(year: i64, month: i64, day: i64) -> Option<i64> {
-    if !(-9_999..=9_999).contains(&year) || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
-        return None;
-    }
-    // Years begin in March, so that the day that some of them lack is their last.
-    let (of_year, year_from_march) =
-        if month > 2 { (month - 3, year) } else { (month + 9, year - 1) };
-    let (era, of_era) = (year_from_march.div_euclid(400), year_from_march.rem_euclid(400));
-    let before = era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 - 719_468;
-    let days = before + (153 * of_year + 2) / 5 + day - 1;
-    // Another date comes back for a day that the month lacks.
-    (year_month_day(days) == (year, month, day)).then_some(days)
 }
 
 struct Date {
@@ -270,18 +242,11 @@ struct Date {
 impl Date {
     fn of(ms: i64) -> Self {
         let (days, rest) = (ms.div_euclid(DAY_MS), ms.rem_euclid(DAY_MS));
-        // Days since 1 March of the year 0, in eras of 400 years.
-        let shifted = days + 719_468;
-        let (era, of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
-        let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-        let of_year = of_era - (365 * year + year / 4 - year / 100);
-        let month = (5 * of_year + 2) / 153;
-        let day = of_year - (153 * month + 2) / 5 + 1;
-        let (month, next) = if month < 10 { (month + 2, 0) } else { (month - 10, 1) };
+        let (year, month, day) = calendar::date(days);
         Self {
             days,
-            year: era * 400 + year + next,
-            month: usize::try_from(month).unwrap_or_default(),
+            year,
+            month: usize::try_from(month - 1).unwrap_or_default(),
             day,
             hour: rest / 3_600_000,
             minute: rest / 60_000 % 60,
@@ -291,7 +256,7 @@ impl Date {
     }
 
     fn field(&self, letter: char, count: usize, shown: &mut String) {
-        let first_of_year = Self::days_of(self.year);
+        let first_of_year = calendar::days(self.year, 1, 1);
         let weekday = self.days.rem_euclid(7) as usize;
         let name = |names: &[&str], at: usize, full: bool| {
             let name = names.get(at).copied().unwrap_or_default();
@@ -329,31 +294,11 @@ impl Date {
         };
         let _ = write!(shown, "{number:0count$}");
     }
-
-    /// Returns the days from 1970 to the first of January of a year.
-    fn days_of(year: i64) -> i64 {
-        let before = year - 1;
-        365 * (year - 1970) + before.div_euclid(4) - before.div_euclid(100) + before.div_euclid(400)
-            - 477
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn days_are_those_of_the_calendar() {
-        for days in (-800_000..800_000).step_by(97) {
-            let (year, month, day) = year_month_day(days);
-            assert_eq!(days_of(year, month, day), Some(days));
-        }
-        assert_eq!(year_month_day(19_782), (2024, 2, 29));
-        for (year, month, day) in [(2023, 2, 29), (2024, 13, 1), (2024, 0, 1), (2024, 4, 31)] {
-            assert_eq!(days_of(year, month, day), None);
-        }
-        assert_eq!(days_of(i64::MAX, 1, i64::MIN), None);
-    }
 
     #[test]
     fn dates_are_those_of_java() {

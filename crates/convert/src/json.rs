@@ -20,27 +20,29 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     make,
 };
 
-const SCHEMAS: Setting =
-    Setting::boolean("schemas.enable", "Each record has its schema beside its data.")
-        .default("true")
-        .importance(Importance::High);
-const CACHE: Setting = Setting::int("schemas.cache.size", "Schemas that are kept ready.")
+const SCHEMAS: Setting = Setting::boolean(
+    "schemas.enable",
+    "Whether each record is wrapped in an envelope with the fields schema and payload.",
+)
+.default("true")
+.importance(Importance::High);
+const CACHE: Setting = Setting::int("schemas.cache.size", "Maximum number of cached schemas.")
     .default("1000")
     .between(1, 1_000_000);
 pub(crate) const DECIMALS: Setting = Setting::string(
     "decimal.format",
-    "How decimal numbers are written: BASE64 as bytes, NUMERIC as numbers of JSON.",
+    "How decimals are serialized: BASE64 as encoded bytes, NUMERIC as JSON numbers.",
 )
 .default("BASE64")
 .one_of(&["BASE64", "NUMERIC"]);
 const DEFAULTS: Setting = Setting::boolean(
     "replace.null.with.default",
-    "A field that is null gets the default of its schema.",
+    "Whether to replace a null field with the default value of its schema.",
 )
 .default("true");
 const CONTENT: Setting = Setting::string(
     "schema.content",
-    "The schema of all records that are read, so that they need no envelope.",
+    "Schema for all records that are read, which then need no envelope.",
 )
 .or_nothing();
 
@@ -52,12 +54,12 @@ pub(crate) struct Options {
 }
 
 /// The room of longer values is not kept.
-const ROOM_BYTES_MAX: usize = 1 << 20;
+const BUFFER_BYTES_MAX: usize = 1 << 20;
 
 struct JsonConverter {
     has_schemas: bool,
     /// Where values are written first, so that their text does not grow piece by piece.
-    room: String,
+    buffer: String,
     options: Options,
     kept_max: usize,
     /// The schema of all records that are read.
@@ -86,7 +88,7 @@ fn make(settings: &Settings, _: Side) -> Result<Box<dyn Converter>, SettingError
     };
     Ok(Box::new(JsonConverter {
         has_schemas: settings.boolean(&SCHEMAS)?,
-        room: String::new(),
+        buffer: String::new(),
         options,
         kept_max: usize::try_from(settings.integer(&CACHE)?).unwrap_or(usize::MAX),
         fixed,
@@ -96,12 +98,49 @@ fn make(settings: &Settings, _: Side) -> Result<Box<dyn Converter>, SettingError
     }))
 }
 
+/// `JsonConverter` for connectors that read or write JSON themselves. Decimals are JSON numbers;
+/// all other settings have their defaults.
+pub struct JsonCodec(JsonConverter);
+
+impl JsonCodec {
+    /// With `has_schemas`, each value is wrapped in an envelope with its schema.
+    pub fn new(has_schemas: bool) -> Self {
+        JsonCodec(JsonConverter {
+            has_schemas,
+            buffer: String::new(),
+            options: Options { numeric_decimals: true, replace_null: true },
+            kept_max: 1000,
+            fixed: None,
+            written: HashMap::new(),
+            read: HashMap::new(),
+            last: None,
+        })
+    }
+
+    /// Serializes data. A tombstone becomes `null`.
+    ///
+    /// # Errors
+    /// The value does not match its schema.
+    pub fn write(&mut self, data: &Data) -> Result<Bytes, String> {
+        let json = self.0.write("", data).map_err(|error| error.to_string())?;
+        Ok(json.unwrap_or(Bytes::from_static(b"null")))
+    }
+
+    /// Parses one JSON value.
+    ///
+    /// # Errors
+    /// The bytes are not valid JSON, or lack the expected envelope.
+    pub fn read(&mut self, json: &Bytes) -> Result<Data, String> {
+        self.0.read("", Some(json)).map_err(|error| error.to_string())
+    }
+}
+
 impl Converter for JsonConverter {
     fn write(&mut self, _: &str, data: &Data) -> Result<Option<Bytes>, Error> {
         if data.schema.is_none() && data.value.is_null() {
             return Ok(None);
         }
-        let mut out = std::mem::take(&mut self.room);
+        let mut out = std::mem::take(&mut self.buffer);
         out.clear();
         if self.has_schemas {
             out.push_str("{\"schema\":");
@@ -116,8 +155,8 @@ impl Converter for JsonConverter {
             out.push('}');
         }
         let bytes = Bytes::copy_from_slice(out.as_bytes());
-        if out.capacity() <= ROOM_BYTES_MAX {
-            self.room = out;
+        if out.capacity() <= BUFFER_BYTES_MAX {
+            self.buffer = out;
         }
         Ok(Some(bytes))
     }
@@ -125,7 +164,7 @@ impl Converter for JsonConverter {
     fn read(&mut self, _: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
         let Some(bytes) = bytes else { return Ok(Data::NULL) };
         let text = std::str::from_utf8(bytes)
-            .map_err(|_| Error::data("the bytes are no JSON, which is text in UTF-8"))?;
+            .map_err(|_| Error::data("invalid JSON: the bytes are not valid UTF-8"))?;
         let (schema, payload) = match (self.has_schemas, &self.fixed) {
             (false, _) if text.is_empty() => return Ok(Data::NULL),
             (false, _) => (None, json(text)?),

@@ -19,7 +19,7 @@ use connector::{Data, Schema, Setting, SettingError, Settings};
 
 use crate::json::DECIMALS;
 use crate::registered::{
-    GENERALIZED, HEAD_BYTES, IGNORE_DEFAULTS, Made, NORMALIZE, REGISTER, Registered, URL, head,
+    Compiled, GENERALIZED, HEAD_BYTES, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head,
     known, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
@@ -47,27 +47,31 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
 
 const LATEST: Setting = Setting::boolean(
     "use.latest.version",
-    "Records get the id of the subject's latest schema, if new ones are not registered.",
+    "Whether to write records with the ID of the subject's latest schema when \
+     auto.register.schemas is false.",
 )
 .default("false");
 const STRICT: Setting = Setting::boolean(
     "latest.compatibility.strict",
-    "The latest schema has to read the records that get its id.",
+    "Whether the latest schema must be backward compatible with the record's schema, for \
+     use.latest.version.",
 )
 .default("true");
 const OTHERS_ALLOWED: Setting = Setting::boolean(
     "object.additional.properties",
-    "Schemas that are registered allow objects to have more properties.",
+    "Whether generated object schemas allow additional properties.",
 )
 .default("true");
 const OPTIONAL: Setting = Setting::boolean(
     "use.optional.for.nonrequired",
-    "Properties that a schema does not require become optional fields.",
+    "Whether properties that are not required become optional fields.",
 )
 .default("false");
-const FLATTEN: Setting =
-    Setting::boolean("flatten.singleton.unions", "A union of one schema is that schema.")
-        .default("true");
+const FLATTEN: Setting = Setting::boolean(
+    "flatten.singleton.unions",
+    "Whether a union with a single member is replaced by that member.",
+)
+.default("true");
 
 /// How schemas and data are written and read.
 #[derive(Clone, Copy, Debug)]
@@ -84,7 +88,7 @@ struct JsonSchemaConverter {
     latest: bool,
     strict: bool,
     options: Options,
-    texts: Made<Arc<str>>,
+    texts: Compiled<Arc<str>>,
     /// Schemas of the registry by their ids.
     known: HashMap<i32, Arc<Schema>>,
     /// The schema for which the latest of its subject was asked.
@@ -108,7 +112,7 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
         latest: settings.boolean(&LATEST)?,
         strict: settings.boolean(&STRICT)?,
         options,
-        texts: Made::default(),
+        texts: Compiled::default(),
         known: HashMap::new(),
         asked: None,
     }))
@@ -119,7 +123,7 @@ impl Converter for JsonSchemaConverter {
         let Some(schema) = &data.schema else {
             return match data.value.is_null() {
                 true => Ok(None),
-                false => Err(Error::data("JsonSchemaConverter needs data with a schema")),
+                false => Err(Error::data("JsonSchemaConverter requires data with a schema")),
             };
         };
         let options = self.options;
@@ -135,7 +139,7 @@ impl Converter for JsonSchemaConverter {
         let Some(bytes) = bytes else { return Ok(Data::NULL) };
         let schema = known(&self.known, bytes)?;
         let text = std::str::from_utf8(&bytes[HEAD_BYTES..])
-            .map_err(|_| Error::data("the bytes are no JSON, which is text in UTF-8"))?;
+            .map_err(|_| Error::data("invalid JSON: the bytes are not valid UTF-8"))?;
         let json = read_at_most(text, Dialect::Plain, MAX_RECORD_BYTES, "bytes of a record")
             .map_err(|error| Error::data(error.to_string()))?;
         if json.value == ::schema::json::Value::Null {
@@ -187,7 +191,7 @@ fn parse(text: &str, references: &[(String, String)]) -> Result<JsonSchema, Erro
     let references = references.iter().map(|(name, schema)| ReferencedSchema { name, schema });
     let references: Vec<_> = references.collect();
     JsonSchema::parse(text, &references, Checks::Stored)
-        .map_err(|error| Error::Data(format!("the schema: {error}")))
+        .map_err(|error| Error::Data(format!("invalid schema: {error}")))
 }
 
 /// Refuses a latest schema that does not read what the own one writes.
@@ -198,8 +202,8 @@ fn check_latest(latest: &Answer, own: &str) -> Result<(), Error> {
         .map_err(|error| Error::data(error.to_string()))?;
     let Some(first) = reasons.first() else { return Ok(()) };
     Err(Error::Data(format!(
-        "the latest schema of the subject, {}, does not read these records: {} at {}; \
-         latest.compatibility.strict=false lets them through",
+        "the latest schema of the subject, {}, is not compatible with these records: {} at {}; \
+         set latest.compatibility.strict=false to skip this check",
         latest.id, first.rule, first.path
     )))
 }

@@ -28,6 +28,7 @@ pub use converter::{
     Side, names_class,
 };
 pub use date_format::{DateFormat, PatternError};
+pub use json::JsonCodec;
 pub use pattern::Pattern;
 pub use predicates::PREDICATES;
 pub use text::java_text;

@@ -18,7 +18,7 @@ impl Converter for Fixed {
             return Ok(None);
         }
         let bytes = (self.write)(&data.value);
-        let wrong = || Error::data(format!("{} takes only {:?}", self.name, self.kind));
+        let wrong = || Error::data(format!("{} accepts only {:?}", self.name, self.kind));
         bytes.map(Some).ok_or_else(wrong)
     }
 
@@ -27,7 +27,11 @@ impl Converter for Fixed {
         let value = match bytes {
             None => Value::Null,
             Some(bytes) => (self.read)(bytes).ok_or_else(|| {
-                Error::data(format!("{} cannot read {} bytes", self.name, bytes.len()))
+                Error::data(format!(
+                    "{} cannot deserialize a value of {} bytes",
+                    self.name,
+                    bytes.len()
+                ))
             })?,
         };
         Ok(Data::new(schema, value))

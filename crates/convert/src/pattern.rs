@@ -24,7 +24,9 @@ impl Pattern {
     /// # Errors
     /// It has no meaning here, such as one that looks ahead, or is too large.
     pub fn new(text: &str) -> Result<Self, String> {
-        let wrong = |error: &dyn std::fmt::Display| format!("{text:?} is no expression: {error}");
+        let wrong = |error: &dyn std::fmt::Display| {
+            format!("{text:?} is not a valid regular expression: {error}")
+        };
         let config = Config::new().nfa_size_limit(Some(PATTERN_BYTES_MAX));
         // An alternative of the whole has to match the whole text.
         let whole = format!("(?:{text})$");

@@ -28,9 +28,9 @@ pub const PREDICATES: &[PredicatePlugin] = &[
     },
 ];
 
-const NAME: Setting = Setting::string("name", "The name of the header.").not_empty();
+const NAME: Setting = Setting::string("name", "Name of the header.").not_empty();
 const PATTERN: Setting =
-    Setting::string("pattern", "The expression that the whole name of the topic has to match.")
+    Setting::string("pattern", "Regular expression that must match the whole topic name.")
         .not_empty();
 
 struct HasHeaderKey(String);

@@ -18,7 +18,7 @@ use bytes::{BufMut, Bytes};
 use connector::{Data, Setting, SettingError, Settings};
 
 use crate::registered::{
-    GENERALIZED, HEAD_BYTES, IGNORE_DEFAULTS, Made, NORMALIZE, REGISTER, Registered, URL, head,
+    Compiled, GENERALIZED, HEAD_BYTES, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head,
     known, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
@@ -52,47 +52,52 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
 
 const FULL_NAMES: Setting = Setting::boolean(
     "enhanced.protobuf.schema.support",
-    "Names of structs have the package and the messages around them.",
+    "Whether struct names are fully qualified with the package and enclosing messages.",
 )
 .default("false");
-const SCRUB: Setting =
-    Setting::boolean("scrub.invalid.names", "What no name of Protobuf can have becomes an _.")
-        .default("false");
+const SCRUB: Setting = Setting::boolean(
+    "scrub.invalid.names",
+    "Whether to replace characters that are invalid in Protobuf names with an underscore.",
+)
+.default("false");
 const INT_ENUMS: Setting =
-    Setting::boolean("int.for.enums", "Enums are read as numbers.").default("false");
+    Setting::boolean("int.for.enums", "Whether to read enums as integers.").default("false");
 const OPTIONAL: Setting = Setting::boolean(
     "optional.for.nullables",
-    "Fields that may be null are \"optional\" in Protobuf, and only those.",
+    "Whether nullable fields, and only those, map to Protobuf's optional fields.",
 )
 .default("false");
 const OPTIONAL_2: Setting = Setting::boolean(
     "optional.for.proto2",
-    "An optional field of proto2 is null if it is missing, instead of its default.",
+    "Whether a missing optional proto2 field is null instead of its default value.",
 )
 .default("true");
 const WRAPPERS: Setting = Setting::boolean(
     "wrapper.for.nullables",
-    "Fields that may be null are messages such as google.protobuf.StringValue.",
+    "Whether nullable fields map to wrapper messages such as google.protobuf.StringValue.",
 )
 .default("false");
 const RAW_WRAPPERS: Setting = Setting::boolean(
     "wrapper.for.raw.primitives",
-    "Messages such as google.protobuf.StringValue are read as what is in them.",
+    "Whether wrapper messages such as google.protobuf.StringValue are read as the primitive they \
+     wrap.",
 )
 .default("true");
 const STRUCT_FOR_NULL: Setting = Setting::boolean(
     "generate.struct.for.nulls",
-    "A message that is missing is read as one without content.",
+    "Whether a missing message is read as an empty struct.",
 )
 .default("false");
 const UNION_INDEX: Setting = Setting::boolean(
     "generate.index.for.unions",
-    "The name of a oneof's field ends with its number in the message.",
+    "Whether the field name of a oneof ends with its index in the message.",
 )
 .default("true");
-const FLATTEN: Setting =
-    Setting::boolean("flatten.unions", "The fields of a oneof stand beside the others.")
-        .default("false");
+const FLATTEN: Setting = Setting::boolean(
+    "flatten.unions",
+    "Whether the fields of a oneof are flattened into the enclosing struct.",
+)
+.default("false");
 
 /// How schemas and data are written and read.
 #[derive(Clone, Copy, Debug)]
@@ -114,7 +119,7 @@ struct Options {
 struct ProtobufConverter {
     registered: Registered,
     options: Options,
-    written: Made<Arc<Written>>,
+    written: Compiled<Arc<Written>>,
     /// Schemas of the registry by their ids.
     known: HashMap<i32, Arc<ProtobufSchema>>,
     /// Messages by the id of their schema and their place in it.
@@ -139,7 +144,7 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
     Ok(Box::new(ProtobufConverter {
         registered: Registered::new(settings, side, SchemaType::Protobuf)?,
         options,
-        written: Made::default(),
+        written: Compiled::default(),
         known: HashMap::new(),
         records: HashMap::new(),
     }))
@@ -152,7 +157,7 @@ impl Converter for ProtobufConverter {
         }
         let schema = data.schema.as_ref();
         let schema =
-            schema.ok_or_else(|| Error::data("ProtobufConverter needs data with a schema"))?;
+            schema.ok_or_else(|| Error::data("ProtobufConverter requires data with a schema"))?;
         let options = self.options;
         let written =
             self.written.get(schema, || Ok(Arc::new(write_schema::write(schema, options)?)))?;
@@ -168,7 +173,7 @@ impl Converter for ProtobufConverter {
         let schema = known(&self.known, bytes)?;
         let mut rest = &bytes[HEAD_BYTES..];
         let place = message_path(&mut rest)
-            .ok_or_else(|| Error::data("the bytes do not say which message they are"))?;
+            .ok_or_else(|| Error::data("the record has no valid Protobuf message indexes"))?;
         let key = (crate::registered::id_of(bytes)?, place);
         let record = match self.records.get(&key) {
             Some(record) => Arc::clone(record),
@@ -192,7 +197,7 @@ impl Converter for ProtobufConverter {
         let references = references.map(|(name, schema)| ReferencedSchema { name, schema });
         let references: Vec<_> = references.collect();
         let schema = ProtobufSchema::parse(&answer.schema, &references, Checks::Stored)
-            .map_err(|error| Error::Data(format!("the schema: {error}")))?;
+            .map_err(|error| Error::Data(format!("invalid schema: {error}")))?;
         remember(&mut self.known, answer.id, Arc::new(schema));
         Ok(())
     }

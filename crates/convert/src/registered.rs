@@ -10,24 +10,28 @@ use connector::{Importance, Schema, Setting, SettingError, Settings};
 use crate::subject::Subjects;
 use crate::{Answer, Error, Question, SchemaType, Side};
 
-pub(crate) const URL: Setting =
-    Setting::list("schema.registry.url", "The registry; that of the worker if it is missing.")
-        .or_nothing()
-        .importance(Importance::High);
+pub(crate) const URL: Setting = Setting::list(
+    "schema.registry.url",
+    "URL of Schema Registry. Defaults to the worker's registry.",
+)
+.or_nothing()
+.importance(Importance::High);
 pub(crate) const REGISTER: Setting =
-    Setting::boolean("auto.register.schemas", "New schemas are registered by themselves.")
+    Setting::boolean("auto.register.schemas", "Whether to register new schemas automatically.")
         .default("true");
-pub(crate) const NORMALIZE: Setting =
-    Setting::boolean("normalize.schemas", "Schemas are registered in a normal form.")
-        .default("false");
+pub(crate) const NORMALIZE: Setting = Setting::boolean(
+    "normalize.schemas",
+    "Whether to normalize schemas when they are registered or looked up.",
+)
+.default("false");
 pub(crate) const IGNORE_DEFAULTS: Setting = Setting::boolean(
     "ignore.default.for.nullables",
-    "A field that is null stays null, even if its schema has a default.",
+    "Whether a null field stays null even if its schema has a default value.",
 )
 .default("false");
 pub(crate) const GENERALIZED: Setting = Setting::boolean(
     "generalized.sum.type.support",
-    "Enums and unions look the same in all languages of schemas.",
+    "Whether enums and unions have the same Connect representation in all schema formats.",
 )
 .default("false");
 
@@ -110,23 +114,23 @@ impl Registered {
             return Ok(());
         }
         let (id, found, wanted) = (answer.id, found.name(), wanted.name());
-        Err(Error::Data(format!("the schema {id} is {found}, not {wanted}")))
+        Err(Error::Data(format!("schema {id} has the type {found}, not {wanted}")))
     }
 }
 
 /// What was made of schemas.
-pub(crate) struct Made<T> {
+pub(crate) struct Compiled<T> {
     /// By address. The schema is kept, so no other gets its address.
     all: HashMap<usize, (Arc<Schema>, T)>,
 }
 
-impl<T> Default for Made<T> {
+impl<T> Default for Compiled<T> {
     fn default() -> Self {
-        Made { all: HashMap::new() }
+        Compiled { all: HashMap::new() }
     }
 }
 
-impl<T: Clone> Made<T> {
+impl<T: Clone> Compiled<T> {
     pub(crate) fn get(
         &mut self,
         schema: &Arc<Schema>,
@@ -155,7 +159,8 @@ pub(crate) fn id_of(bytes: &Bytes) -> Result<i32, Error> {
     match bytes.get(..HEAD_BYTES) {
         Some([0, id @ ..]) => Ok(id.iter().fold(0, |id, byte| id << 8 | i32::from(*byte))),
         _ => Err(Error::data(
-            "the bytes do not begin with the id of a schema; were they written with a registry?",
+            "the bytes do not start with the magic byte and a schema ID; check that they were \
+             written by a Schema Registry serializer",
         )),
     }
 }

@@ -8,8 +8,11 @@ pub(crate) const KEY_STRATEGY: Setting = strategy("key.subject.name.strategy");
 pub(crate) const VALUE_STRATEGY: Setting = strategy("value.subject.name.strategy");
 
 const fn strategy(name: &'static str) -> Setting {
-    Setting::class(name, "What subjects are named after: the topic, the record, or both.")
-        .default("io.confluent.kafka.serializers.subject.TopicNameStrategy")
+    Setting::class(
+        name,
+        "Subject name strategy: TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy.",
+    )
+    .default("io.confluent.kafka.serializers.subject.TopicNameStrategy")
 }
 
 /// How a converter names subjects.
@@ -39,7 +42,7 @@ impl Subjects {
             "TopicRecordNameStrategy" => Strategy::TopicRecord,
             _ => {
                 let reason =
-                    "is none of TopicNameStrategy, RecordNameStrategy, TopicRecordNameStrategy";
+                    "must be TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy";
                 return Err(SettingError::new(setting.name, reason));
             }
         };
@@ -48,8 +51,13 @@ impl Subjects {
 
     /// The subject of records with this name in a topic.
     pub(crate) fn of(&self, topic: &str, record: Option<&str>) -> Result<String, Error> {
-        let record =
-            || record.ok_or_else(|| Error::data("the record's schema has no name for a subject"));
+        let record = || {
+            record.ok_or_else(|| {
+                Error::data(
+                    "the subject name strategy needs a record name, but the schema has none",
+                )
+            })
+        };
         Ok(match self.strategy {
             Strategy::Topic => format!("{topic}-{}", self.side),
             Strategy::Record => record()?.to_owned(),

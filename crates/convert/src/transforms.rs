@@ -47,7 +47,7 @@ pub const TRANSFORMS: &[TransformPlugin] = &[
 /// Most transforms have it.
 const REPLACE_NULL: Setting = Setting::boolean(
     "replace.null.with.default",
-    "A field that is null gets the default of its schema.",
+    "Whether to replace a null field with the default value of its schema.",
 )
 .default("true");
 

@@ -170,16 +170,16 @@ fn what_has_no_form_is_refused_by_name() {
         json!({"type": "struct", "name": "T", "fields": [schema]})
     };
     let text = refused("ProtobufConverter", list.clone(), json!([1]));
-    assert_eq!(text, "a record in Protobuf is a struct, or one text, number, boolean or bytes");
+    assert_eq!(text, "a Protobuf record must be a struct, string, number, boolean or bytes");
     let lists = json!({"type": "array", "items": list});
     let text = refused("ProtobufConverter", field("a", &lists), json!({"a": [[1]]}));
-    assert_eq!(text, "a: a list of lists or maps cannot be in Protobuf");
+    assert_eq!(text, "a: Protobuf cannot represent an array of arrays or maps");
     let text = refused(
         "ProtobufConverter",
         field("a = 1; int32 b", &number),
         json!({"a = 1; int32 b": 1}),
     );
-    assert!(text.starts_with("\"a = 1; int32 b\" cannot be a name in Protobuf"), "{text}");
+    assert!(text.starts_with("\"a = 1; int32 b\" is not a valid Protobuf name"), "{text}");
 }
 
 #[test]
@@ -196,13 +196,13 @@ fn schemas_without_an_end_or_a_type_are_refused() {
     };
     let list = r##"{"properties": {"next": {"$ref": "#"}}}"##;
     let text = read("JsonSchemaConverter", SchemaType::Json, list, b"{}");
-    assert_eq!(text, "the schema: next: an object contains itself, which cannot be converted");
+    assert_eq!(text, "invalid schema: next: recursive objects cannot be converted");
     let any = r#"{"properties": {"x": {}}}"#;
     let text = read("JsonSchemaConverter", SchemaType::Json, any, b"{}");
-    assert_eq!(text, "the schema: x: it allows any value, for which Kafka Connect has no type");
+    assert_eq!(text, "invalid schema: x: it allows any value, for which Kafka Connect has no type");
     let list = "syntax = \"proto3\"; message A { A next = 1; }";
     let text = read("ProtobufConverter", SchemaType::Protobuf, list, &[0]);
-    assert_eq!(text, "the schema: message 'A' contains itself");
+    assert_eq!(text, "invalid schema: message 'A' contains itself");
 }
 
 /// The test ends only if reading takes no more than twice the time for twice the parts.
@@ -244,5 +244,5 @@ fn the_latest_schema_counts_if_it_reads_the_records() {
     assert_eq!(bytes, Ok(Some(Bytes::from_static(b"\0\0\0\0\x07{\"a\":\"x\"}"))));
     let error = write(r#"{"type": "object", "properties": {"a": {"type": "integer"}}}"#);
     let text = error.expect_err("it cannot read a text").to_string();
-    assert!(text.contains("does not read these records: TYPE_CHANGED at"), "{text}");
+    assert!(text.contains("is not compatible with these records: TYPE_CHANGED at"), "{text}");
 }

@@ -34,8 +34,6 @@ fn read(date: &str, time: &str) -> Option<i64> {
     let mut time = time.splitn(3, ':').map(|part| part.parse::<i64>().ok());
     let (hour, minute, second) = (time.next()??, time.next()??, time.next()??);
     let fits = (0..10_000).contains(&year)
-        && (1..=12).contains(&month)
-        && (1..=days_in(year, month)).contains(&day)
         && (0..24).contains(&hour)
         && (0..60).contains(&minute)
         && (0..60).contains(&second)
@@ -45,7 +43,7 @@ fn read(date: &str, time: &str) -> Option<i64> {
         return None;
     }
     let ms: i64 = fraction[..fraction.len().min(3)].parse().ok()?;
-    let days = days_since_1970(year, month, day);
+    let days = calendar::checked_days(year, month, day)?;
     let time = hour * HOUR_MS + minute * MINUTE_MS + second * SECOND_MS + ms;
     Some(days * DAY_MS + time - zone_ms(zone.trim_end())?)
 }
@@ -67,26 +65,6 @@ fn zone_ms(zone: &str) -> Option<i64> {
     }
     let ms = hours * HOUR_MS + minutes * MINUTE_MS;
     Some(if sign == "-" { -ms } else { ms })
-}
-
-fn days_in(year: i64, month: i64) -> i64 {
-    match month {
-        4 | 6 | 9 | 11 => 30,
-        2 if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
-        2 => 28,
-        _ => 31,
-    }
-}
-
-/// Returns the days from 1970-01-01 to a date of the Gregorian calendar.
-fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
-    // In a year that begins in March, the leap day is the last day.
-    let year = if month <= 2 { year - 1 } else { year };
-    let era = year.div_euclid(400);
-    let year_of_era = year.rem_euclid(400);
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    era * 146_097 + day_of_era - 719_468
 }
 
 /// Parses a duration, `PnDTnHnMn.nS`, and returns milliseconds.

@@ -8,9 +8,9 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row};
 
 use super::config::Config;
-use super::connection::{Address, MyError, expect_one_statement, one, text};
+use super::connection::{Address, MySqlError, expect_one_statement, one, text};
 use super::ddl::{Schemas, TableId};
-use super::place::LogPlace;
+use super::position::BinlogPosition;
 use super::snapshot::table_ddl;
 use super::{Flavor, rows, settings as s};
 use crate::check;
@@ -27,7 +27,7 @@ const TABLES: &str = "SELECT table_schema, table_name FROM information_schema.ta
 pub(super) async fn check(env: &Env, settings: &Settings, flavor: Flavor) -> Report {
     let mut report = Report::default();
     let steps = steps(env, settings, flavor, &mut report);
-    let tested = tokio::time::timeout(check::LIMIT, steps).await;
+    let tested = tokio::time::timeout(check::TEST_TIMEOUT, steps).await;
     check::complete(report, &STEPS, tested)
 }
 
@@ -39,25 +39,28 @@ async fn steps(
     report: &mut Report,
 ) -> Result<(), String> {
     let config = Config::read(env, settings, flavor).map_err(|error| error.to_string())?;
-    report.good("settings", "they can be read");
+    report.good("settings", "the tables are readable");
     let Address { host, port, .. } = &config.address;
     check::address(env, (host, *port), report).await?;
-    let plain = |error: MyError| error.to_string();
+    let plain = |error: MySqlError| error.to_string();
     let mut connection = config.address.connect().await.map_err(plain)?;
     let version = one(&mut connection, "SELECT VERSION()").await.map_err(plain)?;
     let version = version.unwrap_or_default();
     if version.contains("MariaDB") != (flavor == Flavor::MariaDb) {
-        return Err(format!("this is {version}; use the connector made for it"));
+        return Err(format!("the server is {version}; use the connector class for that database"));
     }
-    report.good("login", format!("to {version}"));
+    report.good("login", format!("connected to {version}"));
     super::reader::check_log(&mut connection).await.map_err(plain)?;
-    report.good("binary log", "it has whole rows");
+    report.good("binary log", "the binlog has full row images");
     rights(&mut connection, report).await.map_err(plain)?;
     let own = one(&mut connection, "SELECT @@server_id").await.map_err(plain)?;
     if own == Some(config.server_id.to_string()) {
-        return Err(format!("{} is that of the server itself; choose another", config.server_id));
+        return Err(format!(
+            "{} is the server's own ID; choose another database.server.id",
+            config.server_id
+        ));
     }
-    report.good("server id", format!("{} is not that of the server", config.server_id));
+    report.good("server id", format!("{} differs from the server's own ID", config.server_id));
     let rows: Vec<Row> = connection.query(TABLES).await.map_err(|error| error.to_string())?;
     let names = rows.iter().filter_map(|row| Some((text(row, 0)?, text(row, 1)?)));
     let wanted: Vec<TableId> =
@@ -76,16 +79,16 @@ async fn samples(
     connection: &mut Conn,
     config: &Config,
     tables: &[TableId],
-) -> Result<Vec<Record>, MyError> {
+) -> Result<Vec<Record>, MySqlError> {
     let mut recorder = Recorder::new(env, Arc::clone(&config.options));
     let mut samples = Vec::new();
-    let place = LogPlace { at: env.clock().wall_ms() / 1000, ..LogPlace::default() };
+    let position = BinlogPosition { at: env.clock().wall_ms() / 1000, ..BinlogPosition::default() };
     // The user's own statements may call functions that write.
     connection.query_drop("START TRANSACTION READ ONLY").await?;
     for id in tables.iter().take(check::SAMPLE_TABLES) {
         let Some(ddl) = table_ddl(connection, &id.0, &id.1).await? else { continue };
         let mut schemas = Schemas::default();
-        schemas.apply(&ddl, &id.0).map_err(|error| MyError::Wrong(error.to_string()))?;
+        schemas.apply(&ddl, &id.0).map_err(|error| MySqlError::Wrong(error.to_string()))?;
         let Some(definition) = schemas.0.get(id) else { continue };
         let mapped = config.mapped(id, definition);
         let query = rows::query(&config.options.statements, &mapped);
@@ -96,7 +99,7 @@ async fn samples(
         let found: Vec<Row> = connection.query(format!("{query} LIMIT {wanted}")).await?;
         for row in found {
             let row = (&mapped, mapped.selected(&config.forms, &row.unwrap())?);
-            samples.extend(rows::records(config, &mut recorder, &place, row, "true"));
+            samples.extend(rows::records(config, &mut recorder, &position, row, "true"));
         }
         if samples.len() >= check::SAMPLES {
             break;
@@ -106,20 +109,21 @@ async fn samples(
 }
 
 /// Looks for the rights that following the log takes.
-async fn rights(connection: &mut Conn, report: &mut Report) -> Result<(), MyError> {
+async fn rights(connection: &mut Conn, report: &mut Report) -> Result<(), MySqlError> {
     let grants: Vec<Row> = connection.query("SHOW GRANTS").await?;
     let grants = grants.iter().filter_map(|row| text(row, 0)).collect::<Vec<_>>().join("\n");
     let has = |right: &str| grants.contains("ALL PRIVILEGES ON *.*") || grants.contains(right);
     if !has("REPLICATION SLAVE") && !has("REPLICATION REPLICA") {
-        let text = "the user may not read the log; run GRANT SELECT, RELOAD, REPLICATION SLAVE, \
+        let text = "the user cannot read the binlog; run GRANT SELECT, RELOAD, REPLICATION SLAVE, \
                     REPLICATION CLIENT ON *.* TO …";
-        return Err(MyError::Wrong(text.to_owned()));
+        return Err(MySqlError::Wrong(text.to_owned()));
     }
     match has("RELOAD") {
-        true => report.good("rights", "the user may read the log and lock tables"),
+        true => report.good("rights", "the user can read the binlog and lock tables"),
         false => report.warning(
             "rights",
-            "without RELOAD the snapshot begins without a lock, and some changes may come twice",
+            "without the RELOAD privilege the snapshot starts without a lock, and some changes \
+             may be delivered twice",
         ),
     }
     Ok(())
@@ -133,7 +137,7 @@ pub(super) async fn recommend(setting: &str, settings: &Settings) -> Result<Vec<
         return Ok(Vec::new());
     }
     let mut connection = Address::read(settings)?.connect().await?;
-    let rows: Vec<Row> = connection.query(TABLES).await.map_err(MyError::from)?;
+    let rows: Vec<Row> = connection.query(TABLES).await.map_err(MySqlError::from)?;
     let mut names: Vec<String> = rows
         .iter()
         .filter_map(|row| {

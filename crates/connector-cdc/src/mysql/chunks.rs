@@ -5,10 +5,10 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row};
 
 use super::config::Config;
-use super::connection::{MyError, expect_one_statement, name, text};
+use super::connection::{MySqlError, expect_one_statement, name, text};
 use super::definition::{Column, Definition};
 use super::mapped::Mapped;
-use crate::incremental::{COLUMNS, Incremental, Job, Outcome, Window};
+use crate::incremental::{COLUMNS, Incremental, Outcome, PendingTable, Window};
 use crate::modes::hex;
 
 /// Reads the next chunk, between two rows in the signal table.
@@ -17,7 +17,7 @@ pub(crate) async fn read(
     (env, config): (&Env, &Config),
     connection: &mut Conn,
     (mapped, definition): (Mapped, &Definition),
-) -> Result<(), MyError> {
+) -> Result<(), MySqlError> {
     let (Some(job), Some(signals)) = (incremental.due(), &config.options.signals) else {
         return Ok(());
     };
@@ -27,7 +27,7 @@ pub(crate) async fn read(
         .map(|name| definition.columns.get(definition.column(name)?))
         .collect();
     let Some(key) = key.filter(|key| !key.is_empty()) else {
-        let reason = "it has no key, so it cannot be read in chunks";
+        let reason = "the table has no primary key, so it cannot be read in chunks";
         incremental.give_up(Outcome::NoPrimaryKey, reason);
         return Ok(());
     };
@@ -47,8 +47,8 @@ async fn fill(
     mut window: Window<Mapped>,
     (config, signals): (&Config, &str),
     connection: &mut Conn,
-    (job, key): (&Job, &[&Column]),
-) -> Result<Window<Mapped>, MyError> {
+    (job, key): (&PendingTable, &[&Column]),
+) -> Result<Window<Mapped>, MySqlError> {
     mark(connection, signals, window.opening()).await?;
     let chunk = config.options.chunk;
     let query = select(job, window.mapped(), key, chunk);
@@ -73,7 +73,11 @@ async fn fill(
     Ok(window)
 }
 
-async fn rows(connection: &mut Conn, query: &str, job: &Job) -> Result<Vec<Row>, MyError> {
+async fn rows(
+    connection: &mut Conn,
+    query: &str,
+    job: &PendingTable,
+) -> Result<Vec<Row>, MySqlError> {
     if job.condition.is_some() {
         expect_one_statement(connection, query).await?;
     }
@@ -108,7 +112,7 @@ fn literal(text: &str) -> String {
 }
 
 /// Makes the query for a chunk; after the row's columns come those of the key as text.
-fn select(job: &Job, mapped: &Mapped, key: &[&Column], chunk: usize) -> String {
+fn select(job: &PendingTable, mapped: &Mapped, key: &[&Column], chunk: usize) -> String {
     let texts = key.iter().enumerate().map(|(at, column)| {
         let (text, ..) = comparable(column);
         format!("{text} AS `key {at}`")
@@ -146,7 +150,7 @@ fn select(job: &Job, mapped: &Mapped, key: &[&Column], chunk: usize) -> String {
     )
 }
 
-async fn mark(connection: &mut Conn, signals: &str, mark: [String; 2]) -> Result<(), MyError> {
+async fn mark(connection: &mut Conn, signals: &str, mark: [String; 2]) -> Result<(), MySqlError> {
     let (database, table) = signals.split_once('.').unwrap_or_default();
     let columns = COLUMNS.map(name).join(", ");
     let (database, table) = (name(database), name(table));

@@ -9,11 +9,11 @@ use super::Flavor;
 use super::connection::Address;
 use super::ddl::TableId;
 use super::definition::Definition;
-use super::form::Forms;
+use super::form::ColumnFormats;
 use super::mapped::Mapped;
 use super::settings as s;
 use super::source::Source;
-use crate::filter::Choice;
+use crate::filter::IncludeExclude;
 use crate::options::Options;
 use crate::settings as common;
 
@@ -25,9 +25,9 @@ pub(crate) struct Config {
     pub(crate) flavor: Flavor,
     pub(crate) address: Address,
     pub(crate) options: Arc<Options>,
-    pub(crate) forms: Forms,
+    pub(crate) forms: ColumnFormats,
     pub(crate) source: Source,
-    pub(crate) databases: Choice,
+    pub(crate) databases: IncludeExclude,
     pub(crate) server_id: u32,
     pub(crate) locks: bool,
     pub(crate) skip_ddl: bool,
@@ -43,7 +43,7 @@ impl Config {
         let options = Options::read(env, settings, flavor.name())?;
         let word = |setting| settings.required(setting).map(str::to_ascii_lowercase);
         if options.signals.as_ref().is_some_and(|table| !table.contains('.')) {
-            let reason = "names a table without its database; write database.table";
+            let reason = "names a table without its database; use database.table";
             return Err(SettingError::new(common::SIGNAL_TABLE.name, reason));
         }
         settings.required(&s::HISTORY_TOPIC)?;
@@ -54,8 +54,8 @@ impl Config {
             address: Address::read(settings)?,
             source: Source::new(&options.prefix, flavor),
             options: Arc::new(options),
-            forms: Forms::read(settings, flavor == Flavor::MariaDb)?,
-            databases: Choice::read(settings, &s::DATABASE_INCLUDE, &s::DATABASE_EXCLUDE)?,
+            forms: ColumnFormats::read(settings, flavor == Flavor::MariaDb)?,
+            databases: IncludeExclude::read(settings, &s::DATABASE_INCLUDE, &s::DATABASE_EXCLUDE)?,
             server_id: server_id
                 .map_err(|_| SettingError::new(s::SERVER_ID.name, "is too large"))?,
             locks: word(&s::LOCKING)? != "none",

@@ -12,17 +12,17 @@ use crate::settings as common;
 /// How values look and what is understood, whatever the server's settings are.
 const SESSION: [&str; 3] =
     ["SET NAMES utf8mb4", "SET SESSION time_zone = '+00:00'", "SET SESSION sql_mode = ''"];
-const CONNECT_LIMIT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// What the server refuses only for now: too many connections, shutting down, killed, lock not had
 /// in time, deadlock.
-const PASSING: [u16; 6] = [1040, 1053, 1077, 1205, 1213, 1927];
+const TRANSIENT_CODES: [u16; 6] = [1040, 1053, 1077, 1205, 1213, 1927];
 
 /// Texts are for people; they contain no password.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum MyError {
-    #[error("the database: {0}")]
+pub(crate) enum MySqlError {
+    #[error("database error: {0}")]
     Driver(#[from] mysql_async::Error),
-    #[error("no answer from {0} within 10 s")]
+    #[error("no response from {0} within 10 s")]
     Silent(String),
     /// Something that a person has to change.
     #[error("{0}")]
@@ -32,31 +32,33 @@ pub(crate) enum MyError {
     Other(#[from] Error),
 }
 
-impl MyError {
+impl MySqlError {
     /// Returns whether the server refuses this very statement, and would do so again.
     pub(crate) fn is_refusal(&self) -> bool {
-        matches!(self, MyError::Driver(mysql_async::Error::Server(refused))
-            if !PASSING.contains(&refused.code))
+        matches!(self, MySqlError::Driver(mysql_async::Error::Server(refused))
+            if !TRANSIENT_CODES.contains(&refused.code))
     }
 }
 
-impl From<std::io::Error> for MyError {
+impl From<std::io::Error> for MySqlError {
     fn from(error: std::io::Error) -> Self {
-        MyError::Wrong(format!("the log has an event that cannot be read: {error}"))
+        MySqlError::Wrong(format!("cannot parse a binlog event: {error}"))
     }
 }
 
-impl From<MyError> for Error {
-    fn from(error: MyError) -> Self {
+impl From<MySqlError> for Error {
+    fn from(error: MySqlError) -> Self {
         let text = error.to_string();
         match error {
-            MyError::Other(error) => error,
-            MyError::Silent(_) | MyError::Driver(mysql_async::Error::Io(_)) => Error::Retry(text),
-            MyError::Driver(mysql_async::Error::Driver(DriverError::ConnectionClosed)) => {
+            MySqlError::Other(error) => error,
+            MySqlError::Silent(_) | MySqlError::Driver(mysql_async::Error::Io(_)) => {
                 Error::Retry(text)
             }
-            MyError::Driver(mysql_async::Error::Server(ref refused))
-                if PASSING.contains(&refused.code) =>
+            MySqlError::Driver(mysql_async::Error::Driver(DriverError::ConnectionClosed)) => {
+                Error::Retry(text)
+            }
+            MySqlError::Driver(mysql_async::Error::Server(ref refused))
+                if TRANSIENT_CODES.contains(&refused.code) =>
             {
                 Error::Retry(text)
             }
@@ -85,7 +87,7 @@ impl Address {
     pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
         let host = settings.required(&common::HOSTNAME)?.trim().to_owned();
         let port = u16::try_from(settings.integer(&s::PORT)?);
-        let port = port.map_err(|_| SettingError::new(s::PORT.name, "is no port"))?;
+        let port = port.map_err(|_| SettingError::new(s::PORT.name, "is not a valid port"))?;
         let mode = settings.required(&s::SSL_MODE)?.to_ascii_lowercase().replace('-', "_");
         let root = settings.text(&s::SSL_ROOT_CERT)?.filter(|path| !path.trim().is_empty());
         let roots = root.map(|path| std::path::PathBuf::from(path).into()).into_iter().collect();
@@ -113,7 +115,7 @@ impl Address {
     }
 
     /// Connects and logs in.
-    pub(crate) async fn connect(&self) -> Result<Conn, MyError> {
+    pub(crate) async fn connect(&self) -> Result<Conn, MySqlError> {
         let connecting = async {
             match Conn::new(Opts::from(self.options.clone())).await {
                 Err(error) if self.plain_will_do && lacks_tls(&error) => {
@@ -122,8 +124,8 @@ impl Address {
                 connected => connected,
             }
         };
-        let connected = tokio::time::timeout(CONNECT_LIMIT, connecting).await;
-        Ok(connected.map_err(|_| MyError::Silent(format!("{self:?}")))??)
+        let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
+        Ok(connected.map_err(|_| MySqlError::Silent(format!("{self:?}")))??)
     }
 }
 
@@ -154,14 +156,14 @@ pub(crate) fn text(row: &Row, at: usize) -> Option<String> {
 pub(crate) async fn expect_one_statement(
     connection: &mut Conn,
     query: &str,
-) -> Result<(), MyError> {
+) -> Result<(), MySqlError> {
     // The server prepares only single ones.
     let statement = connection.prep(query).await?;
     Ok(connection.close(statement).await?)
 }
 
 /// Runs a query and returns the first field of its first row.
-pub(crate) async fn one(connection: &mut Conn, query: &str) -> Result<Option<String>, MyError> {
+pub(crate) async fn one(connection: &mut Conn, query: &str) -> Result<Option<String>, MySqlError> {
     let row: Option<Row> = connection.query_first(query).await?;
     Ok(row.and_then(|row| text(&row, 0)))
 }

@@ -8,7 +8,7 @@ use mysql_async::binlog::row::BinlogRow;
 use mysql_async::binlog::value::BinlogValue;
 use mysql_async::{BinlogStream, Value as Raw};
 
-use super::connection::MyError;
+use super::connection::MySqlError;
 use crate::modes::hex;
 
 /// Waits for the next event; `None` after the last one.
@@ -17,11 +17,11 @@ pub(crate) async fn next(log: &mut BinlogStream) -> Option<Result<Event, mysql_a
 }
 
 /// Takes the values out of a row; columns that are not in it are `None`.
-pub(crate) fn raw(mut row: BinlogRow) -> Result<Vec<Option<Raw>>, MyError> {
+pub(crate) fn raw(mut row: BinlogRow) -> Result<Vec<Option<Raw>>, MySqlError> {
     let value = |value: BinlogValue<'_>| {
         Raw::try_from(value).map_err(|error| {
             let hint = "set binlog_row_value_options = ''";
-            MyError::Wrong(format!("the log has JSON that cannot be read ({error}); {hint}"))
+            MySqlError::Wrong(format!("cannot parse a JSON value in the binlog ({error}); {hint}"))
         })
     };
     (0..row.len()).map(|at| row.take(at).map(value).transpose()).collect()

@@ -7,13 +7,12 @@ use mysql_async::Value as Raw;
 use super::charset;
 use super::definition::Column;
 use super::settings as s;
-use crate::civil;
 use crate::decimal;
 use crate::modes::{Decimals, Modes, iso_timestamp};
 
 /// How a value becomes one of a record.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Form {
+pub(crate) enum ColumnFormat {
     Int16,
     Int32,
     /// Of 24 bits. `mysql_common` reads the smallest one as a positive number.
@@ -58,16 +57,16 @@ pub(crate) enum From {
 
 /// What the settings say about values.
 #[derive(Clone, Debug)]
-pub(crate) struct Forms {
+pub(crate) struct ColumnFormats {
     pub(crate) modes: Modes,
     unsigned_precise: bool,
     /// MariaDB keeps JSON as text.
     json_is_text: bool,
 }
 
-impl Forms {
+impl ColumnFormats {
     pub(crate) fn read(settings: &Settings, is_mariadb: bool) -> Result<Self, SettingError> {
-        Ok(Forms {
+        Ok(ColumnFormats {
             modes: Modes::read(settings, &s::TIMES)?,
             unsigned_precise: settings.required(&s::UNSIGNED)?.eq_ignore_ascii_case("precise"),
             json_is_text: is_mariadb,
@@ -75,7 +74,7 @@ impl Forms {
     }
 
     /// Finds the form of a column; `None` leaves the column out.
-    pub(crate) fn of(&self, column: &Column) -> Option<(Form, Schema)> {
+    pub(crate) fn of(&self, column: &Column) -> Option<(ColumnFormat, Schema)> {
         let mut words = column.type_name.split(' ');
         let name = words.next().unwrap_or_default();
         let unsigned = words.any(|word| word == "UNSIGNED") || name == "SERIAL";
@@ -83,95 +82,102 @@ impl Forms {
         let plain = |form, kind| Some((form, Schema::new(kind)));
         let times = self.modes.times;
         match name {
-            "TINYINT" | "INT1" if unsigned => plain(Form::Unsigned(8), Kind::Int16),
-            "TINYINT" | "INT1" | "BOOL" | "BOOLEAN" => plain(Form::Int16, Kind::Int16),
-            "SMALLINT" | "INT2" if unsigned => plain(Form::Unsigned(16), Kind::Int32),
-            "SMALLINT" | "INT2" => plain(Form::Int16, Kind::Int16),
+            "TINYINT" | "INT1" if unsigned => plain(ColumnFormat::Unsigned(8), Kind::Int16),
+            "TINYINT" | "INT1" | "BOOL" | "BOOLEAN" => plain(ColumnFormat::Int16, Kind::Int16),
+            "SMALLINT" | "INT2" if unsigned => plain(ColumnFormat::Unsigned(16), Kind::Int32),
+            "SMALLINT" | "INT2" => plain(ColumnFormat::Int16, Kind::Int16),
             "MEDIUMINT" | "INT3" | "MIDDLEINT" if unsigned => {
-                plain(Form::Unsigned(24), Kind::Int32)
+                plain(ColumnFormat::Unsigned(24), Kind::Int32)
             }
-            "MEDIUMINT" | "INT3" | "MIDDLEINT" => plain(Form::Int24, Kind::Int32),
-            "INT" | "INTEGER" | "INT4" if unsigned => plain(Form::Unsigned(32), Kind::Int64),
-            "INT" | "INTEGER" | "INT4" => plain(Form::Int32, Kind::Int32),
+            "MEDIUMINT" | "INT3" | "MIDDLEINT" => plain(ColumnFormat::Int24, Kind::Int32),
+            "INT" | "INTEGER" | "INT4" if unsigned => {
+                plain(ColumnFormat::Unsigned(32), Kind::Int64)
+            }
+            "INT" | "INTEGER" | "INT4" => plain(ColumnFormat::Int32, Kind::Int32),
             "BIGINT" | "INT8" | "SERIAL" if unsigned && self.unsigned_precise => {
                 let schema = decimal::schema(Decimals::Precise, Some(20), 0);
-                Some((Form::Unsigned64, schema))
+                Some((ColumnFormat::Unsigned64, schema))
             }
-            "BIGINT" | "INT8" | "SERIAL" => plain(Form::Int64, Kind::Int64),
+            "BIGINT" | "INT8" | "SERIAL" => plain(ColumnFormat::Int64, Kind::Int64),
             "FLOAT" if column.scale.is_none() && column.length.unwrap_or(0) <= 24 => {
-                plain(Form::Float32, Kind::Float32)
+                plain(ColumnFormat::Float32, Kind::Float32)
             }
-            "FLOAT" => plain(Form::Float32As64, Kind::Float64),
-            "DOUBLE" | "REAL" => plain(Form::Float64, Kind::Float64),
+            "FLOAT" => plain(ColumnFormat::Float32As64, Kind::Float64),
+            "DOUBLE" | "REAL" => plain(ColumnFormat::Float64, Kind::Float64),
             "DECIMAL" | "DEC" | "NUMERIC" | "FIXED" => {
                 let (precision, scale) = (column.length.unwrap_or(10), column.scale.unwrap_or(0));
                 let schema = decimal::schema(self.modes.decimals, Some(precision), scale as i32);
-                Some((Form::Decimal(scale as i32), schema))
+                Some((ColumnFormat::Decimal(scale as i32), schema))
             }
             "BIT" => Some(bits(column.length.unwrap_or(1))),
-            "DATE" => Some((Form::Date, times.date_schema())),
-            "TIME" => Some((Form::Time(digits), times.time_schema(digits))),
-            "DATETIME" => Some((Form::DateTime(digits), times.timestamp_schema(digits))),
+            "DATE" => Some((ColumnFormat::Date, times.date_schema())),
+            "TIME" => Some((ColumnFormat::Time(digits), times.time_schema(digits))),
+            "DATETIME" => Some((ColumnFormat::DateTime(digits), times.timestamp_schema(digits))),
             "TIMESTAMP" => {
                 let schema = logical(Kind::String, "io.debezium.time.ZonedTimestamp");
-                Some((Form::Timestamp(digits), schema))
+                Some((ColumnFormat::Timestamp(digits), schema))
             }
-            "YEAR" => Some((Form::Year, logical(Kind::Int32, "io.debezium.time.Year"))),
+            "YEAR" => Some((ColumnFormat::Year, logical(Kind::Int32, "io.debezium.time.Year"))),
             _ => self.of_text(name, column),
         }
     }
 
-    fn of_text(&self, name: &str, column: &Column) -> Option<(Form, Schema)> {
+    fn of_text(&self, name: &str, column: &Column) -> Option<(ColumnFormat, Schema)> {
         let charset = || column.charset.clone();
         Some(match name {
             "CHAR" | "VARCHAR" | "TINYTEXT" | "TEXT" | "MEDIUMTEXT" | "LONGTEXT" => {
                 match column.charset.as_deref() {
-                    Some("binary") => (Form::Binary, self.modes.binary.schema()),
-                    _ => (Form::Text(charset()), Schema::new(Kind::String)),
+                    Some("binary") => (ColumnFormat::Binary, self.modes.binary.schema()),
+                    _ => (ColumnFormat::Text(charset()), Schema::new(Kind::String)),
                 }
             }
-            "JSON" if self.json_is_text => (Form::Text(None), Schema::new(Kind::String)),
-            "JSON" => (Form::Json, logical(Kind::String, "io.debezium.data.Json")),
+            "JSON" if self.json_is_text => (ColumnFormat::Text(None), Schema::new(Kind::String)),
+            "JSON" => (ColumnFormat::Json, logical(Kind::String, "io.debezium.data.Json")),
             // MariaDB's own; they are short texts.
-            "UUID" | "INET4" | "INET6" => (Form::Text(None), Schema::new(Kind::String)),
+            "UUID" | "INET4" | "INET6" => (ColumnFormat::Text(None), Schema::new(Kind::String)),
             "BINARY" => {
                 let length = column.length.unwrap_or(1) as usize;
-                (Form::PaddedBinary(length), self.modes.binary.schema())
+                (ColumnFormat::PaddedBinary(length), self.modes.binary.schema())
             }
             "VARBINARY" | "TINYBLOB" | "BLOB" | "MEDIUMBLOB" | "LONGBLOB" => {
-                (Form::Binary, self.modes.binary.schema())
+                (ColumnFormat::Binary, self.modes.binary.schema())
             }
             "ENUM" | "SET" => {
                 let words = column.words.clone();
                 let allowed = words.iter().map(|word| word.replace(',', "\\,"));
                 let allowed = allowed.collect::<Vec<_>>().join(",");
                 let (form, name) = match name {
-                    "ENUM" => (Form::Enum(words), "io.debezium.data.Enum"),
-                    _ => (Form::Set(words), "io.debezium.data.EnumSet"),
+                    "ENUM" => (ColumnFormat::Enum(words), "io.debezium.data.Enum"),
+                    _ => (ColumnFormat::Set(words), "io.debezium.data.EnumSet"),
                 };
                 (form, logical(Kind::String, name).parameter("allowed", allowed))
             }
             "VECTOR" => {
                 let items = Kind::Array(Schema::new(Kind::Float32).into());
-                (Form::Vector, logical(items, "io.debezium.data.FloatVector"))
+                (ColumnFormat::Vector, logical(items, "io.debezium.data.FloatVector"))
             }
             _ => return geometry(name),
         })
     }
 
     /// Reads a value. `Ok(None)` is a date that does not exist, such as `0000-00-00`.
-    pub(crate) fn value(&self, form: &Form, raw: &Raw, from: From) -> Result<Option<Value>, ()> {
+    pub(crate) fn value(
+        &self,
+        form: &ColumnFormat,
+        raw: &Raw,
+        from: From,
+    ) -> Result<Option<Value>, ()> {
         let modes = &self.modes;
         let read = match form {
-            Form::Int16 => integer(raw).and_then(|n| n.try_into().ok()).map(Value::Int16),
-            Form::Int32 => integer(raw).and_then(|n| n.try_into().ok()).map(Value::Int32),
-            Form::Int24 => integer(raw).map(|number| {
+            ColumnFormat::Int16 => integer(raw).and_then(|n| n.try_into().ok()).map(Value::Int16),
+            ColumnFormat::Int32 => integer(raw).and_then(|n| n.try_into().ok()).map(Value::Int32),
+            ColumnFormat::Int24 => integer(raw).map(|number| {
                 let number = if number > 0x7f_ffff { number - (1 << 24) } else { number };
                 Value::Int32(number as i32)
             }),
             // Large unsigned numbers wrap, as the setting `long` says.
-            Form::Int64 => integer(raw).map(|number| Value::Int64(number as i64)),
-            Form::Unsigned(bits) => integer(raw).map(|number| {
+            ColumnFormat::Int64 => integer(raw).map(|number| Value::Int64(number as i64)),
+            ColumnFormat::Unsigned(bits) => integer(raw).map(|number| {
                 let number = if number < 0 { number + (1 << bits) } else { number };
                 match bits {
                     8 => Value::Int16(number as i16),
@@ -179,45 +185,53 @@ impl Forms {
                     _ => Value::Int32(number as i32),
                 }
             }),
-            Form::Unsigned64 => integer(raw).map(|number| {
+            ColumnFormat::Unsigned64 => integer(raw).map(|number| {
                 let number = if number < 0 { number + (1 << 64) } else { number };
                 Value::Bytes(decimal::of_i128(number))
             }),
-            Form::Float32 => double(raw).map(|number| Value::Float32(number as f32)),
-            Form::Float64 => double(raw).map(Value::Float64),
-            Form::Float32As64 => double(raw).map(|number| Value::Float64(f64::from(number as f32))),
-            Form::Decimal(scale) => {
+            ColumnFormat::Float32 => double(raw).map(|number| Value::Float32(number as f32)),
+            ColumnFormat::Float64 => double(raw).map(Value::Float64),
+            ColumnFormat::Float32As64 => {
+                double(raw).map(|number| Value::Float64(f64::from(number as f32)))
+            }
+            ColumnFormat::Decimal(scale) => {
                 text(raw).and_then(|text| decimal::value(modes.decimals, &text, *scale))
             }
-            Form::Bit => bytes(raw).map(|bits| Value::Boolean(bits.iter().any(|byte| *byte != 0))),
-            Form::Bits(length) => bytes(raw).map(|bits| {
+            ColumnFormat::Bit => {
+                bytes(raw).map(|bits| Value::Boolean(bits.iter().any(|byte| *byte != 0)))
+            }
+            ColumnFormat::Bits(length) => bytes(raw).map(|bits| {
                 let mut bits: Vec<u8> = bits.iter().rev().copied().collect();
                 bits.resize(*length, 0);
                 Value::Bytes(bits.into())
             }),
-            Form::Text(charset) => bytes(raw).and_then(|bytes| match from {
+            ColumnFormat::Text(charset) => bytes(raw).and_then(|bytes| match from {
                 From::Query => Some(Value::text(std::str::from_utf8(bytes).ok()?)),
                 From::Log => charset::decode(charset.as_deref(), bytes).map(Value::text),
             }),
-            Form::Json => text(raw).map(|text| Value::text(compact(&text))),
-            Form::Binary => bytes(raw).map(|b| modes.binary.value(Bytes::copy_from_slice(b))),
-            Form::PaddedBinary(length) => bytes(raw).map(|bytes| {
+            ColumnFormat::Json => text(raw).map(|text| Value::text(compact(&text))),
+            ColumnFormat::Binary => {
+                bytes(raw).map(|b| modes.binary.value(Bytes::copy_from_slice(b)))
+            }
+            ColumnFormat::PaddedBinary(length) => bytes(raw).map(|bytes| {
                 let mut bytes = bytes.to_vec();
                 bytes.resize((*length).max(bytes.len()), 0);
                 modes.binary.value(bytes.into())
             }),
-            Form::Enum(words) => chosen(words, raw).map(Value::text),
-            Form::Set(words) => set(words, raw, from).map(Value::text),
-            Form::Date | Form::DateTime(_) | Form::Timestamp(_) => {
+            ColumnFormat::Enum(words) => chosen(words, raw).map(Value::text),
+            ColumnFormat::Set(words) => set(words, raw, from).map(Value::text),
+            ColumnFormat::Date | ColumnFormat::DateTime(_) | ColumnFormat::Timestamp(_) => {
                 return self.moment(form, raw);
             }
-            Form::Time(digits) => time(raw).map(|micros| modes.times.time(*digits, micros)),
-            Form::Year => integer(raw).and_then(|year| year.try_into().ok()).map(|year| {
+            ColumnFormat::Time(digits) => time(raw).map(|micros| modes.times.time(*digits, micros)),
+            ColumnFormat::Year => integer(raw).and_then(|year| year.try_into().ok()).map(|year| {
                 // The log counts from 1900, where the year 0000 lies.
                 Value::Int32(if year == 1900 { 0 } else { year })
             }),
-            Form::Point | Form::Geometry => bytes(raw).and_then(|bytes| shape(form, bytes)),
-            Form::Vector => bytes(raw).map(|bytes| {
+            ColumnFormat::Point | ColumnFormat::Geometry => {
+                bytes(raw).and_then(|bytes| shape(form, bytes))
+            }
+            ColumnFormat::Vector => bytes(raw).map(|bytes| {
                 let numbers = bytes.as_chunks::<4>().0.iter();
                 Value::Array(numbers.map(|b| Value::Float32(f32::from_le_bytes(*b))).collect())
             }),
@@ -225,14 +239,14 @@ impl Forms {
         read.map(Some).ok_or(())
     }
 
-    fn moment(&self, form: &Form, raw: &Raw) -> Result<Option<Value>, ()> {
+    fn moment(&self, form: &ColumnFormat, raw: &Raw) -> Result<Option<Value>, ()> {
         let Some((days, of_day)) = date_time(raw).ok_or(())? else { return Ok(None) };
         let micros = days * 86_400_000_000 + of_day;
         let times = self.modes.times;
         Ok(Some(match form {
-            Form::Date => times.date(days),
-            Form::DateTime(digits) => times.timestamp(*digits, micros),
-            Form::Timestamp(digits) => Value::text(iso_timestamp(micros, Some(*digits))),
+            ColumnFormat::Date => times.date(days),
+            ColumnFormat::DateTime(digits) => times.timestamp(*digits, micros),
+            ColumnFormat::Timestamp(digits) => Value::text(iso_timestamp(micros, Some(*digits))),
             _ => return Err(()),
         }))
     }
@@ -242,28 +256,28 @@ fn logical(kind: Kind, name: &str) -> Schema {
     Schema::new(kind).named(name).version(1)
 }
 
-fn bits(length: u32) -> (Form, Schema) {
+fn bits(length: u32) -> (ColumnFormat, Schema) {
     if length == 1 {
-        return (Form::Bit, Schema::new(Kind::Boolean));
+        return (ColumnFormat::Bit, Schema::new(Kind::Boolean));
     }
     let schema = logical(Kind::Bytes, "io.debezium.data.Bits");
-    let form = Form::Bits((length as usize).div_ceil(8));
+    let form = ColumnFormat::Bits((length as usize).div_ceil(8));
     (form, schema.parameter("length", length.to_string()))
 }
 
-fn geometry(name: &str) -> Option<(Form, Schema)> {
+fn geometry(name: &str) -> Option<(ColumnFormat, Schema)> {
     let system = || Schema::new(Kind::Int32).optional();
     let (form, mut schema, name, doc) = match name {
         "POINT" => {
             let number = || Schema::new(Kind::Float64);
             let wkb = Schema::new(Kind::Bytes).optional();
             let fields = [("x", number()), ("y", number()), ("wkb", wkb), ("srid", system())];
-            (Form::Point, Schema::of_fields(fields), "Point", "Geometry (POINT)")
+            (ColumnFormat::Point, Schema::of_fields(fields), "Point", "Geometry (POINT)")
         }
         "GEOMETRY" | "LINESTRING" | "POLYGON" | "MULTIPOINT" | "MULTILINESTRING"
         | "MULTIPOLYGON" | "GEOMETRYCOLLECTION" | "GEOMCOLLECTION" => {
             let fields = [("wkb", Schema::new(Kind::Bytes)), ("srid", system())];
-            (Form::Geometry, Schema::of_fields(fields), "Geometry", "Geometry")
+            (ColumnFormat::Geometry, Schema::of_fields(fields), "Geometry", "Geometry")
         }
         _ => return None,
     };
@@ -357,7 +371,7 @@ fn date_time(raw: &Raw) -> Option<Option<(i64, i64)>> {
         return Some(None);
     }
     let of_day = (hour * 3600 + minute * 60 + second) * 1_000_000 + micros;
-    Some(Some((civil::days(year, month, day), of_day)))
+    Some(Some((calendar::days(year, month, day), of_day)))
 }
 
 fn numbers(text: &str, separator: char) -> Option<[i64; 3]> {
@@ -396,14 +410,14 @@ fn time(raw: &Raw) -> Option<i64> {
 }
 
 /// Reads a shape: four bytes with its reference system, then the form that all programs know.
-fn shape(form: &Form, bytes: &[u8]) -> Option<Value> {
+fn shape(form: &ColumnFormat, bytes: &[u8]) -> Option<Value> {
     let (system, wkb) = bytes.split_first_chunk::<4>()?;
     let system = match i32::from_le_bytes(*system) {
         0 => Value::Null,
         system => Value::Int32(system),
     };
     let shape = Value::Bytes(Bytes::copy_from_slice(wkb));
-    if *form == Form::Geometry {
+    if *form == ColumnFormat::Geometry {
         return Some(Value::Struct(vec![shape, system]));
     }
     let number = |at: usize| wkb.get(at..at + 8)?.try_into().ok().map(f64::from_le_bytes);

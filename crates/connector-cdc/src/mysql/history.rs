@@ -12,14 +12,14 @@ use serde_json::{Value as Json, json};
 
 use super::ddl::{Change, Schemas, TableId};
 use super::definition::Definition;
-use super::place::LogPlace;
+use super::position::BinlogPosition;
 use super::settings as s;
-use crate::feed::Place;
+use crate::feed::SourcePosition;
 
 /// Settings of the clients that read and write the topic begin so.
 const CONSUMER: &str = "schema.history.internal.consumer.";
 /// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The topic.
 pub(crate) struct History {
@@ -51,7 +51,7 @@ impl History {
     }
 
     fn failed(&self, error: &client::Error) -> Error {
-        Error::Retry(format!("the topic {} of the schema history: {error}", self.topic))
+        Error::Retry(format!("schema history topic {}: {error}", self.topic))
     }
 
     /// Makes the topic if it is not there.
@@ -80,7 +80,7 @@ impl History {
     }
 
     /// Reads the tables as they were at a place of the log.
-    pub(crate) async fn recover(&self, until: &LogPlace) -> Result<Recovered, Error> {
+    pub(crate) async fn recover(&self, until: &BinlogPosition) -> Result<Recovered, Error> {
         let mut recovered = Recovered { schemas: Schemas::default(), records: 0 };
         let partition: TopicPartition = (self.topic.clone(), 0);
         let asked = std::iter::once((partition.clone(), -1)).collect();
@@ -95,7 +95,8 @@ impl History {
         let mut consumer = Consumer::new(&self.cluster, config);
         consumer.assign(std::slice::from_ref(&partition));
         while consumer.position(&partition).unwrap_or_default() < end {
-            let records = consumer.poll(PATIENCE).await.map_err(|error| self.failed(&error))?;
+            let records =
+                consumer.poll(RESPONSE_TIMEOUT).await.map_err(|error| self.failed(&error))?;
             for record in records {
                 recovered.records += 1;
                 let json = record.value.and_then(|value| serde_json::from_slice(&value).ok());
@@ -107,11 +108,11 @@ impl History {
         Ok(recovered)
     }
 
-    fn apply(&self, record: &Json, until: &LogPlace, schemas: &mut Schemas) {
+    fn apply(&self, record: &Json, until: &BinlogPosition, schemas: &mut Schemas) {
         if record["source"]["server"].as_str() != Some(&self.server) {
             return;
         }
-        let place = record["position"].as_object().and_then(LogPlace::read);
+        let place = record["position"].as_object().and_then(BinlogPosition::read);
         if place.is_some_and(|place| is_after(&place, until)) {
             return;
         }
@@ -139,7 +140,7 @@ impl History {
     /// Stores a statement, before rows that need it are handed over.
     pub(crate) async fn store(
         &self,
-        place: &LogPlace,
+        place: &BinlogPosition,
         now_ms: i64,
         database: &str,
         ddl: &str,
@@ -166,10 +167,10 @@ impl History {
 }
 
 /// Whether a place lies behind another in the log. Files are numbered.
-fn is_after(place: &LogPlace, other: &LogPlace) -> bool {
+fn is_after(place: &BinlogPosition, other: &BinlogPosition) -> bool {
     let number =
         |file: &str| file.rsplit('.').next().and_then(|end| end.parse().ok()).unwrap_or(0u64);
-    let key = |place: &LogPlace| (number(&place.file), place.position, place.events);
+    let key = |place: &BinlogPosition| (number(&place.file), place.position, place.events);
     key(place) > key(other)
 }
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use connector::{Schema, Value};
 use mysql_async::Value as Raw;
 
-use super::connection::MyError;
+use super::connection::MySqlError;
 use super::definition::{Column as Defined, Definition};
-use super::form::{Form, Forms, From};
+use super::form::{ColumnFormat, ColumnFormats, From};
 use crate::options::Options;
 use crate::records::RowValues;
 use crate::table::{Column, Table};
@@ -16,7 +16,7 @@ use crate::table::{Column, Table};
 pub(crate) struct Mapped {
     pub(crate) table: Table,
     /// For each column of the table, its place in the record and its form.
-    columns: Vec<Option<(usize, Form)>>,
+    columns: Vec<Option<(usize, ColumnFormat)>>,
     /// The names of the columns that are wanted, as the database has them.
     pub(crate) names: Vec<String>,
 }
@@ -30,7 +30,7 @@ impl AsRef<Table> for Mapped {
 impl Mapped {
     pub(crate) fn new(
         options: &Options,
-        forms: &Forms,
+        forms: &ColumnFormats,
         source: &Arc<Schema>,
         path: [&str; 2],
         definition: &Definition,
@@ -54,7 +54,11 @@ impl Mapped {
     }
 
     /// Reads the rows of a query that selects [`names`](Self::names) in this order.
-    pub(crate) fn selected(&self, forms: &Forms, row: &[Raw]) -> Result<RowValues, MyError> {
+    pub(crate) fn selected(
+        &self,
+        forms: &ColumnFormats,
+        row: &[Raw],
+    ) -> Result<RowValues, MySqlError> {
         let columns = self.columns.iter().flatten();
         columns
             .zip(row)
@@ -63,12 +67,16 @@ impl Mapped {
     }
 
     /// Reads a row of the log, which has all columns.
-    pub(crate) fn logged(&self, forms: &Forms, row: &[Option<Raw>]) -> Result<RowValues, MyError> {
+    pub(crate) fn logged(
+        &self,
+        forms: &ColumnFormats,
+        row: &[Option<Raw>],
+    ) -> Result<RowValues, MySqlError> {
         if row.len() != self.columns.len() {
-            return Err(MyError::Wrong(format!(
-                "{} has {} columns in the log, but {} in the history of schemas. Was it altered \
-                 while the connector was not running, or the history lost? Set snapshot.mode to \
-                 recovery once, and start the connector again",
+            return Err(MySqlError::Wrong(format!(
+                "{} has {} columns in the binlog, but {} in the schema history. The table was \
+                 altered while the connector was stopped, or the history was lost. Restart the \
+                 connector once with snapshot.mode=recovery",
                 self.table.name(),
                 row.len(),
                 self.columns.len()
@@ -94,12 +102,12 @@ impl Mapped {
 
     fn value(
         &self,
-        forms: &Forms,
+        forms: &ColumnFormats,
         at: usize,
-        form: &Form,
+        form: &ColumnFormat,
         raw: &Raw,
         from: From,
-    ) -> Result<Value, MyError> {
+    ) -> Result<Value, MySqlError> {
         if *raw == Raw::NULL {
             return Ok(self.missing(at));
         }
@@ -107,9 +115,9 @@ impl Mapped {
             Ok(value) => {
                 Ok(value.filter(|value| !value.is_null()).unwrap_or_else(|| self.missing(at)))
             }
-            Err(()) => Err(MyError::Wrong(format!(
-                "{} has a value in column {} that cannot be read as {form:?}; leave the column out \
-                 with column.exclude.list",
+            Err(()) => Err(MySqlError::Wrong(format!(
+                "{}: cannot decode a value of column {} as {form:?}; exclude the column with \
+                 column.exclude.list",
                 self.table.name(),
                 self.names[at]
             ))),
@@ -118,15 +126,15 @@ impl Mapped {
 }
 
 /// Returns the default that a schema can have.
-fn default(forms: &Forms, form: &Form, column: &Defined) -> Option<Value> {
+fn default(forms: &ColumnFormats, form: &ColumnFormat, column: &Defined) -> Option<Value> {
     let text = column.default.as_deref()?;
     let raw = match (form, text) {
-        (Form::Timestamp(digits), "now") => {
+        (ColumnFormat::Timestamp(digits), "now") => {
             let zero = crate::modes::iso_timestamp(0, Some(*digits));
             return (!column.optional).then(|| Value::text(zero));
         }
         (_, "now") => return None,
-        (Form::Bit | Form::Bits(_), text) => {
+        (ColumnFormat::Bit | ColumnFormat::Bits(_), text) => {
             let bits = text.strip_prefix("b'").and_then(|text| text.strip_suffix('\''));
             let number = match bits {
                 Some(bits) => u64::from_str_radix(bits, 2).ok()?,

@@ -11,7 +11,7 @@ mod event;
 mod form;
 mod history;
 mod mapped;
-mod place;
+mod position;
 mod reader;
 mod rows;
 mod schema_change;
@@ -31,7 +31,7 @@ use env::Env;
 
 use self::config::Config;
 use self::history::History;
-use self::place::LogPlace;
+use self::position::BinlogPosition;
 use crate::feed::{Feed, Limits, Start};
 
 /// Which of the two it is. They differ in the names of transactions and in some types.
@@ -68,7 +68,8 @@ const MYSQL: Description = Description {
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
     title: "MySQL",
-    summary: "Follows the changes of tables in MySQL, after reading their rows once.",
+    summary: "Change data capture (CDC) from MySQL: takes a snapshot of the tables, then streams \
+              changes from the binlog.",
     example: EXAMPLE,
     tested_with: "MySQL 9.7",
 };
@@ -78,7 +79,8 @@ const MARIADB: Description = Description {
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
     title: "MariaDB",
-    summary: "Follows the changes of tables in MariaDB, after reading their rows once.",
+    summary: "Change data capture (CDC) from MariaDB: takes a snapshot of the tables, then \
+              streams changes from the binlog.",
     example: EXAMPLE,
     tested_with: "MariaDB 10.11",
 };
@@ -140,19 +142,19 @@ impl connector::Source for MySqlSource {
         let history = Arc::new(History::open(&self.env, &settings, prefix)?);
         let mut partition = JsonObject::new();
         partition.insert("server".to_owned(), (&**prefix).into());
-        let place = offsets.get(&partition).and_then(LogPlace::read);
+        let position = offsets.get(&partition).and_then(BinlogPosition::read);
         let options = &config.options;
         let limits = Limits::new(options.batch, options.queue, options.queue_bytes);
         let env = self.env.clone();
-        let start: Start<LogPlace> = Box::new(move |place, out| {
+        let start: Start<BinlogPosition> = Box::new(move |position, out| {
             let (config, history) = (Arc::clone(&config), Arc::clone(&history));
-            Box::pin(reader::read(env.clone(), config, history, place, out))
+            Box::pin(reader::read(env.clone(), config, history, position, out))
         });
-        Ok(Box::new(Task(Feed::new(partition, place, limits, start))))
+        Ok(Box::new(Task(Feed::new(partition, position, limits, start))))
     }
 }
 
-struct Task(Feed<LogPlace>);
+struct Task(Feed<BinlogPosition>);
 
 #[async_trait]
 impl SourceTask for Task {
@@ -162,13 +164,5 @@ impl SourceTask for Task {
 
     async fn stop(&mut self) {
         self.0.stop();
-    }
-}
-
-/// Applies statements, for [`crate::foreign`].
-pub(crate) fn read_statements(sql: &str) {
-    let mut schemas = ddl::Schemas::default();
-    for statement in sql.split(';') {
-        let _ = schemas.apply(statement, "shop");
     }
 }

@@ -10,16 +10,16 @@ use mysql_async::{Conn, Row};
 
 use super::Flavor;
 use super::config::Config;
-use super::connection::{self, MyError, text};
+use super::connection::{self, MySqlError, text};
 use super::ddl::Schemas;
 use super::history::History;
-use super::place::LogPlace;
+use super::position::BinlogPosition;
 use super::rows::Rows;
 use super::schema_change::ChangeSchemas;
 use super::snapshot::{Snapshot, table_ddl};
 use super::stream::Stream;
 use crate::feed::Outbox;
-use crate::incremental::{Incremental, Job};
+use crate::incremental::{Incremental, PendingTable};
 use crate::options::SnapshotMode;
 use crate::records::Recorder;
 
@@ -28,12 +28,12 @@ pub(crate) async fn read(
     env: Env,
     config: Arc<Config>,
     history: Arc<History>,
-    place: Option<LogPlace>,
-    mut out: Outbox<LogPlace>,
+    position: Option<BinlogPosition>,
+    mut out: Outbox<BinlogPosition>,
 ) -> Result<(), Error> {
     let mut recorder = Recorder::new(&env, Arc::clone(&config.options));
     let reader = Reader { env: &env, config: &config, history: &history };
-    Ok(reader.run(place, &mut out, &mut recorder).await?)
+    Ok(reader.run(position, &mut out, &mut recorder).await?)
 }
 
 struct Reader<'a> {
@@ -45,10 +45,10 @@ struct Reader<'a> {
 impl Reader<'_> {
     async fn run(
         &self,
-        place: Option<LogPlace>,
-        out: &mut Outbox<LogPlace>,
+        position: Option<BinlogPosition>,
+        out: &mut Outbox<BinlogPosition>,
         recorder: &mut Recorder,
-    ) -> Result<(), MyError> {
+    ) -> Result<(), MySqlError> {
         let mut queries = self.config.address.connect().await?;
         check_log(&mut queries).await?;
         self.history.create().await?;
@@ -58,16 +58,17 @@ impl Reader<'_> {
             self.config.flavor,
         );
         let mode = self.config.options.snapshot;
-        let place = place.filter(|place| place.snapshot != Some(false));
-        let place = match place {
-            Some(place) if self.is_there(&mut queries, &place).await? => Some(place),
-            Some(place) if mode != SnapshotMode::WhenNeeded => return Err(purged(&place)),
+        let position = position.filter(|position| position.snapshot != Some(false));
+        let position = match position {
+            Some(position) if self.is_there(&mut queries, &position).await? => Some(position),
+            Some(position) if mode != SnapshotMode::WhenNeeded => return Err(purged(&position)),
             _ => None,
         };
-        let (place, schemas) = match place {
-            Some(place) => {
-                let schemas = self.schemas(&mut queries, &place, out, recorder, &changes).await?;
-                (place, schemas)
+        let (position, schemas) = match position {
+            Some(position) => {
+                let schemas =
+                    self.schemas(&mut queries, &position, out, recorder, &changes).await?;
+                (position, schemas)
             }
             None => {
                 let rows = mode != SnapshotMode::Never && mode != SnapshotMode::Recovery;
@@ -79,26 +80,26 @@ impl Reader<'_> {
             return Ok(());
         }
         // What follows is no part of the snapshot.
-        let place = LogPlace { snapshot: None, ..place };
-        self.follow(place, schemas, &mut queries, recorder, (out, &changes)).await
+        let position = BinlogPosition { snapshot: None, ..position };
+        self.follow(position, schemas, &mut queries, recorder, (out, &changes)).await
     }
 
     /// Follows the log. What a blocking snapshot has to read comes first, also after a restart.
     async fn follow(
         &self,
-        mut place: LogPlace,
+        mut position: BinlogPosition,
         mut schemas: Schemas,
         queries: &mut Conn,
         recorder: &mut Recorder,
-        (out, changes): (&mut Outbox<LogPlace>, &ChangeSchemas),
-    ) -> Result<(), MyError> {
-        let mut incremental = Incremental::restore(place.incremental.as_deref());
+        (out, changes): (&mut Outbox<BinlogPosition>, &ChangeSchemas),
+    ) -> Result<(), MySqlError> {
+        let mut incremental = Incremental::restore(position.incremental.as_deref());
         loop {
             if incremental.is_blocked() {
                 let jobs = incremental.take_blocking();
-                let rest = LogPlace { incremental: incremental.state(), ..place.clone() };
-                self.read_again([place, rest.clone()], jobs, queries, recorder, out).await?;
-                place = rest;
+                let rest = BinlogPosition { incremental: incremental.state(), ..position.clone() };
+                self.read_again([position, rest.clone()], jobs, queries, recorder, out).await?;
+                position = rest;
             }
             let mut stream = Stream {
                 env: self.env,
@@ -111,8 +112,8 @@ impl Reader<'_> {
                 changes,
                 schemas,
                 tables: HashMap::new(),
-                skip: place.clone(),
-                place,
+                skip: position.clone(),
+                position,
                 incremental,
                 transaction: None,
                 gtid: None,
@@ -120,21 +121,22 @@ impl Reader<'_> {
                 numbers: HashMap::new(),
             };
             stream.follow().await?;
-            (place, schemas, incremental) = (stream.place, stream.schemas, stream.incremental);
+            (position, schemas, incremental) =
+                (stream.position, stream.schemas, stream.incremental);
         }
     }
 
     /// Reads the tables of a blocking snapshot as they are now, which the log tells only later.
     async fn read_again(
         &self,
-        [running, complete]: [LogPlace; 2],
-        jobs: Vec<Job>,
+        [running, complete]: [BinlogPosition; 2],
+        jobs: Vec<PendingTable>,
         queries: &mut Conn,
         recorder: &mut Recorder,
-        out: &mut Outbox<LogPlace>,
-    ) -> Result<(), MyError> {
+        out: &mut Outbox<BinlogPosition>,
+    ) -> Result<(), MySqlError> {
         let mut tables = Vec::new();
-        for Job { path: [database, table], .. } in &jobs {
+        for PendingTable { path: [database, table], .. } in &jobs {
             let mut schemas = Schemas::default();
             let ddl = table_ddl(queries, database, table).await;
             let Ok(Some(ddl)) = ddl else { continue };
@@ -160,7 +162,7 @@ impl Reader<'_> {
         };
         match rows.read(&tables).await {
             Err(error) if error.is_refusal() => {
-                tracing::warn!("the tables of a signal are not read again: {error}");
+                tracing::warn!("cannot run the signaled incremental snapshot: {error}");
                 rows.running = rows.complete.clone();
                 rows.tell("ABORTED", Vec::new()).await;
             }
@@ -172,7 +174,7 @@ impl Reader<'_> {
     fn snapshot<'a>(
         &'a self,
         connection: &'a mut Conn,
-        out: &'a mut Outbox<LogPlace>,
+        out: &'a mut Outbox<BinlogPosition>,
         recorder: &'a mut Recorder,
         changes: &'a ChangeSchemas,
     ) -> Snapshot<'a> {
@@ -184,69 +186,73 @@ impl Reader<'_> {
     async fn schemas(
         &self,
         queries: &mut Conn,
-        place: &LogPlace,
-        out: &mut Outbox<LogPlace>,
+        position: &BinlogPosition,
+        out: &mut Outbox<BinlogPosition>,
         recorder: &mut Recorder,
         changes: &ChangeSchemas,
-    ) -> Result<Schemas, MyError> {
-        let recovered = self.history.recover(place).await?;
+    ) -> Result<Schemas, MySqlError> {
+        let recovered = self.history.recover(position).await?;
         if recovered.records > 0 && self.config.options.snapshot != SnapshotMode::Recovery {
             return Ok(recovered.schemas);
         }
         if self.config.options.snapshot != SnapshotMode::Recovery {
-            return Err(MyError::Wrong(
-                "the topic of the schema history is empty, so the log cannot be read: nobody \
-                 knows how the tables looked. If no table was altered since the connector last \
-                 ran, set snapshot.mode to recovery once"
+            return Err(MySqlError::Wrong(
+                "the schema history topic is empty, so the binlog cannot be decoded. If no table \
+                 was altered since the connector last ran, restart it once with \
+                 snapshot.mode=recovery"
                     .to_owned(),
             ));
         }
         let mut snapshot = self.snapshot(queries, out, recorder, changes);
-        snapshot.definitions(place).await
+        snapshot.definitions(position).await
     }
 
     /// Whether the server still has the log after a place.
-    async fn is_there(&self, queries: &mut Conn, place: &LogPlace) -> Result<bool, MyError> {
-        if let (Flavor::MySql, Some(gtids)) = (self.config.flavor, &place.gtids) {
+    async fn is_there(
+        &self,
+        queries: &mut Conn,
+        position: &BinlogPosition,
+    ) -> Result<bool, MySqlError> {
+        if let (Flavor::MySql, Some(gtids)) = (self.config.flavor, &position.gtids) {
             let query = "SELECT GTID_SUBSET(@@GLOBAL.gtid_purged, ?)";
             let subset: Option<i64> = queries.exec_first(query, (gtids,)).await?;
             return Ok(subset != Some(0));
         }
-        Ok(files(queries).await?.contains(&place.file))
+        Ok(files(queries).await?.contains(&position.file))
     }
 }
 
 /// Lists the files of the log.
-async fn files(queries: &mut Conn) -> Result<Vec<String>, MyError> {
+async fn files(queries: &mut Conn) -> Result<Vec<String>, MySqlError> {
     let files: Vec<Row> = queries.query("SHOW BINARY LOGS").await?;
     Ok(files.iter().filter_map(|row| text(row, 0)).collect())
 }
 
-fn purged(place: &LogPlace) -> MyError {
-    MyError::Wrong(format!(
-        "the server no longer has its log from {}:{} on, so changes are missing. To read all rows \
-         again, set snapshot.mode to when_needed; to go on without them, delete the connector's \
-         offsets and set snapshot.mode to no_data",
-        place.file, place.position
+fn purged(position: &BinlogPosition) -> MySqlError {
+    MySqlError::Wrong(format!(
+        "the server has purged its binlog at {}:{}, so changes are missing. To take a new \
+         snapshot, set snapshot.mode to when_needed; to resume without the missing changes, \
+         delete the connector's offsets and set snapshot.mode to no_data",
+        position.file, position.position
     ))
 }
 
 /// Looks whether the log has whole rows.
-pub(crate) async fn check_log(queries: &mut Conn) -> Result<(), MyError> {
+pub(crate) async fn check_log(queries: &mut Conn) -> Result<(), MySqlError> {
     let query = "SELECT @@GLOBAL.log_bin, @@GLOBAL.binlog_format, @@GLOBAL.binlog_row_image";
     let row: Option<Row> = queries.query_first(query).await?;
     let value = |at| row.as_ref().and_then(|row| text(row, at)).unwrap_or_default();
     let hint = match (value(0).as_str(), value(1).as_str(), value(2).as_str()) {
-        ("0" | "OFF", ..) => "the server writes no binary log; start it with log_bin",
+        ("0" | "OFF", ..) => "the binlog is disabled; start the server with log_bin",
         (_, format, _) if !format.eq_ignore_ascii_case("ROW") => {
-            "the server's log has statements, not rows; set binlog_format = ROW"
+            "the binlog is not row-based; set binlog_format = ROW"
         }
         (_, _, image) if !image.eq_ignore_ascii_case("FULL") => {
-            "the server's log has only parts of rows; set binlog_row_image = FULL"
+            "the binlog has partial row images; set binlog_row_image = FULL"
         }
         _ => return Ok(()),
     };
-    Err(MyError::Wrong(hint.to_owned()))
+    Err(MySqlError::Wrong(hint.to_owned()))
 }
 
 /// Tells where the log ends now.
@@ -254,22 +260,22 @@ pub(crate) async fn end_of_log(
     queries: &mut Conn,
     flavor: Flavor,
     now: i64,
-) -> Result<LogPlace, MyError> {
+) -> Result<BinlogPosition, MySqlError> {
     // The newer words come first; MariaDB and MySQL before 8.2 have only the older.
     let row: Option<Row> = match queries.query_first("SHOW BINARY LOG STATUS").await {
         Ok(row) => row,
         Err(_) => queries.query_first("SHOW MASTER STATUS").await?,
     };
-    let row = row.ok_or_else(|| MyError::Wrong("the server writes no binary log".to_owned()))?;
+    let row = row.ok_or_else(|| MySqlError::Wrong("the binlog is disabled".to_owned()))?;
     let gtids = match flavor {
         Flavor::MySql => text(&row, 4).map(|gtids| gtids.replace(['\n', '\r'], "")),
         Flavor::MariaDb => connection::one(queries, "SELECT @@GLOBAL.gtid_binlog_pos").await?,
     };
-    Ok(LogPlace {
+    Ok(BinlogPosition {
         file: text(&row, 0).unwrap_or_default(),
         position: text(&row, 1).and_then(|position| position.parse().ok()).unwrap_or(4),
         gtids: gtids.filter(|gtids| !gtids.is_empty()),
         at: now,
-        ..LogPlace::default()
+        ..BinlogPosition::default()
     })
 }

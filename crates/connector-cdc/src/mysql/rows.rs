@@ -5,9 +5,9 @@ use mysql_async::Conn;
 use mysql_async::prelude::Queryable;
 
 use super::config::Config;
-use super::connection::{MyError, expect_one_statement, name};
+use super::connection::{MySqlError, expect_one_statement, name};
 use super::mapped::Mapped;
-use super::place::LogPlace;
+use super::position::BinlogPosition;
 use super::source::Origin;
 use crate::feed::Outbox;
 use crate::notifications::{INITIAL, Notice};
@@ -18,12 +18,12 @@ pub(crate) struct Rows<'a> {
     /// Inside a transaction that sees the moment.
     pub(crate) connection: &'a mut Conn,
     pub(crate) recorder: &'a mut Recorder,
-    pub(crate) out: &'a mut Outbox<LogPlace>,
-    pub(crate) at: LogPlace,
+    pub(crate) out: &'a mut Outbox<BinlogPosition>,
+    pub(crate) at: BinlogPosition,
     /// Where a new start goes on while rows are missing.
-    pub(crate) running: LogPlace,
+    pub(crate) running: BinlogPosition,
     /// The same when all are there.
-    pub(crate) complete: LogPlace,
+    pub(crate) complete: BinlogPosition,
     /// The signal that asked for it.
     pub(crate) signal: Option<String>,
     /// Tables as `database.table`, with the statements that read their rows.
@@ -31,18 +31,18 @@ pub(crate) struct Rows<'a> {
 }
 
 /// A row that is written when it is known whether another follows.
-struct Waiting {
+struct PendingRow {
     table: usize,
     row: RowValues,
     is_first: bool,
 }
 
 impl Rows<'_> {
-    pub(crate) async fn read(&mut self, tables: &[Mapped]) -> Result<(), MyError> {
+    pub(crate) async fn read(&mut self, tables: &[Mapped]) -> Result<(), MySqlError> {
         self.tell("STARTED", Vec::new()).await;
         let all: Vec<String> = tables.iter().map(|mapped| mapped.table.name()).collect();
         let all = ("data_collections", all.join(","));
-        let mut waiting: Option<Waiting> = None;
+        let mut waiting: Option<PendingRow> = None;
         let mut is_first = true;
         for (at, mapped) in tables.iter().enumerate() {
             let name = mapped.table.name();
@@ -57,7 +57,7 @@ impl Rows<'_> {
             let mut of_table = 0u64;
             while let Some(row) = result.next().await? {
                 let row = mapped.selected(&self.config.forms, &row.unwrap())?;
-                let next = Waiting { table: at, row, is_first: of_table == 0 };
+                let next = PendingRow { table: at, row, is_first: of_table == 0 };
                 of_table += 1;
                 if let Some(last) = waiting.replace(next) {
                     let marker = match (is_first, last.table != at, last.is_first) {
@@ -74,7 +74,7 @@ impl Rows<'_> {
                 }
             }
             drop(result);
-            tracing::info!("read {of_table} rows of {name}");
+            tracing::info!("snapshot read {of_table} rows of {name}");
             let data = vec![
                 all.clone(),
                 ("scanned_collection", name),
@@ -121,7 +121,7 @@ pub(super) fn query(statements: &[(String, String)], mapped: &Mapped) -> String 
 pub(super) fn records(
     config: &Config,
     recorder: &mut Recorder,
-    place: &LogPlace,
+    place: &BinlogPosition,
     (mapped, row): (&Mapped, RowValues),
     marker: &'static str,
 ) -> Vec<Record> {

@@ -7,16 +7,17 @@ use crate::settings as common;
 pub(crate) const PORT: Setting = common::PORT.default("3306");
 pub(crate) const SERVER_ID: Setting = Setting::long(
     "database.server.id",
-    "The number by which the server knows this reader of its log; no other replica may have it.",
+    "Server ID with which the connector reads the binlog. It must be unique among the server and \
+     its replicas.",
 )
 .between(1, u32::MAX as i64)
 .importance(Importance::High)
 .group("Connection")
-.display_name("Server id");
+.display_name("Server ID");
 pub(crate) const SSL_MODE: Setting = Setting::string(
     "database.ssl.mode",
-    "Whether the connection is encrypted: disabled, preferred, required, verify_ca (the \
-     certificate is checked), or verify_identity (and the host's name in it).",
+    "TLS mode. verify_ca verifies the server's certificate; verify_identity also verifies its \
+     host name.",
 )
 .default("preferred")
 .one_of(&[
@@ -34,14 +35,14 @@ pub(crate) const SSL_MODE: Setting = Setting::string(
 .display_name("Encryption");
 pub(crate) const SSL_ROOT_CERT: Setting = Setting::string(
     "database.ssl.truststore",
-    "A PEM file with the certificates that are trusted; without it, those of public authorities.",
+    "PEM file with the trusted CA certificates. Defaults to the public certificate authorities.",
 )
 .or_nothing()
 .group("Connection");
 
 pub(crate) const DATABASE_INCLUDE: Setting = Setting::list(
     "database.include.list",
-    "Only these databases: regular expressions for whole names, separated by commas.",
+    "Databases to capture: comma-separated regular expressions that match the whole name.",
 )
 .or_nothing()
 .importance(Importance::High)
@@ -49,47 +50,51 @@ pub(crate) const DATABASE_INCLUDE: Setting = Setting::list(
 .display_name("Databases")
 .dependents(&["table.include.list"]);
 pub(crate) const DATABASE_EXCLUDE: Setting =
-    Setting::list("database.exclude.list", "All databases but these.").or_nothing().group("Tables");
+    Setting::list("database.exclude.list", "Databases not to capture, as regular expressions.")
+        .or_nothing()
+        .group("Tables");
 
 pub(crate) const HISTORY_TOPIC: Setting = Setting::string(
     "schema.history.internal.kafka.topic",
-    "The topic that keeps how tables looked at each time. It needs one partition, and keeps its \
-     records for ever.",
+    "Topic that stores the schema history. It needs one partition and unlimited retention.",
 )
 .not_empty()
 .importance(Importance::High)
 .group("Schema history")
 .display_name("Topic");
-pub(crate) const HISTORY_SERVERS: Setting =
-    Setting::string("schema.history.internal.kafka.bootstrap.servers", "Where that topic is.")
-        .not_empty()
-        .importance(Importance::High)
-        .group("Schema history")
-        .display_name("Kafka");
+pub(crate) const HISTORY_SERVERS: Setting = Setting::string(
+    "schema.history.internal.kafka.bootstrap.servers",
+    "Bootstrap servers of the cluster that has the schema history topic.",
+)
+.not_empty()
+.importance(Importance::High)
+.group("Schema history")
+.display_name("Kafka");
 pub(crate) const SKIP_DDL: Setting = Setting::boolean(
     "schema.history.internal.skip.unparseable.ddl",
-    "Whether statements that cannot be understood are passed over. Rows of their tables may then \
-     be read wrongly.",
+    "Whether to skip DDL statements that cannot be parsed. Rows of the affected tables may then \
+     be decoded incorrectly.",
 )
 .default("false")
 .group("Schema history");
 pub(crate) const SCHEMA_CHANGES: Setting = Setting::boolean(
     "include.schema.changes",
-    "Whether statements that change tables are records too, in the topic named as the prefix.",
+    "Whether to write schema change events to the topic named by topic.prefix.",
 )
 .default("true")
 .group("Records");
 pub(crate) const UNSIGNED: Setting = Setting::string(
     "bigint.unsigned.handling.mode",
-    "How BIGINT UNSIGNED is written: long (large numbers turn negative) or precise.",
+    "Representation of BIGINT UNSIGNED: long (values from 2^63 become negative) or precise (a \
+     decimal).",
 )
 .default("long")
 .one_of(&["long", "precise"])
 .group("Records");
 pub(crate) const LOCKING: Setting = Setting::string(
     "snapshot.locking.mode",
-    "Whether tables are locked for the moment in which the snapshot begins: minimal, extended \
-     (until all rows are read) or none (for tables that nobody alters meanwhile).",
+    "How long a snapshot locks tables: minimal (only while it starts), extended (until all rows \
+     are read) or none (safe only if no table is altered meanwhile).",
 )
 .default("minimal")
 .one_of(&["minimal", "minimal_percona", "extended", "none"])

@@ -7,11 +7,11 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row};
 
 use super::config::Config;
-use super::connection::{MyError, name, text};
+use super::connection::{MySqlError, name, text};
 use super::ddl::{Schemas, TableId};
 use super::history::{History, changes_json};
 use super::mapped::Mapped;
-use super::place::LogPlace;
+use super::position::BinlogPosition;
 use super::reader::end_of_log;
 use super::rows::Rows;
 use super::schema_change::ChangeSchemas;
@@ -28,13 +28,16 @@ pub(crate) struct Snapshot<'a> {
     pub(crate) history: &'a History,
     pub(crate) connection: &'a mut Conn,
     pub(crate) recorder: &'a mut Recorder,
-    pub(crate) out: &'a mut Outbox<LogPlace>,
+    pub(crate) out: &'a mut Outbox<BinlogPosition>,
     pub(crate) changes: &'a ChangeSchemas,
 }
 
 impl Snapshot<'_> {
     /// Reads tables, and rows if they are wanted, as they were at one moment; returns that moment.
-    pub(crate) async fn read(&mut self, rows: bool) -> Result<(LogPlace, Schemas), MyError> {
+    pub(crate) async fn read(
+        &mut self,
+        rows: bool,
+    ) -> Result<(BinlogPosition, Schemas), MySqlError> {
         let now = self.env.clock().wall_ms() / 1000;
         let flavor = self.config.flavor;
         // Without a lock the place comes first: what changes in between is read twice.
@@ -59,11 +62,11 @@ impl Snapshot<'_> {
     }
 
     /// Stops all writing for a moment; returns whether the server allowed it.
-    async fn lock(&mut self) -> Result<bool, MyError> {
+    async fn lock(&mut self) -> Result<bool, MySqlError> {
         match self.connection.query_drop("FLUSH TABLES WITH READ LOCK").await {
             Ok(()) => Ok(true),
             Err(mysql_async::Error::Server(error)) => {
-                tracing::warn!("the snapshot begins without a lock: {error}");
+                tracing::warn!("starting the snapshot without a lock: {error}");
                 Ok(false)
             }
             Err(error) => Err(error.into()),
@@ -71,7 +74,10 @@ impl Snapshot<'_> {
     }
 
     /// Reads how tables look now, and stores it as their history from a place on.
-    pub(crate) async fn definitions(&mut self, place: &LogPlace) -> Result<Schemas, MyError> {
+    pub(crate) async fn definitions(
+        &mut self,
+        place: &BinlogPosition,
+    ) -> Result<Schemas, MySqlError> {
         let rows: Vec<Row> = self.connection.query(TABLES).await?;
         let names = rows.iter().filter_map(|row| Some((text(row, 0)?, text(row, 1)?)));
         // By the bytes of the names, whatever order the server has.
@@ -89,7 +95,7 @@ impl Snapshot<'_> {
                     tracing::warn!("{error}");
                     continue;
                 }
-                Err(error) => return Err(MyError::Wrong(error.to_string())),
+                Err(error) => return Err(MySqlError::Wrong(error.to_string())),
             };
             let now = self.env.clock().wall_ms();
             self.history.store(place, now, &database, &ddl, &changes).await?;
@@ -113,9 +119,9 @@ impl Snapshot<'_> {
     async fn rows(
         &mut self,
         schemas: &Schemas,
-        place: &LogPlace,
+        place: &BinlogPosition,
         has_rows: bool,
-    ) -> Result<(), MyError> {
+    ) -> Result<(), MySqlError> {
         let options = &self.config.options;
         let is_wanted = |id: &TableId| {
             let names = options.snapshot_tables.as_ref();
@@ -134,7 +140,7 @@ impl Snapshot<'_> {
             out: self.out,
             at: place.clone(),
             running: place.clone(),
-            complete: LogPlace { snapshot: Some(true), ..place.clone() },
+            complete: BinlogPosition { snapshot: Some(true), ..place.clone() },
             signal: None,
             statements: &options.statements,
         };
@@ -147,7 +153,7 @@ pub(crate) async fn table_ddl(
     connection: &mut Conn,
     database: &str,
     table: &str,
-) -> Result<Option<String>, MyError> {
+) -> Result<Option<String>, MySqlError> {
     let query = format!("SHOW CREATE TABLE {}.{}", name(database), name(table));
     let row: Option<Row> = connection.query_first(query).await?;
     Ok(row.and_then(|row| text(&row, 1)))

@@ -13,12 +13,12 @@ use mysql_async::{BinlogStream, BinlogStreamRequest, Conn, Sid, Value as Raw};
 use super::Flavor;
 use super::chunks;
 use super::config::Config;
-use super::connection::MyError;
+use super::connection::MySqlError;
 use super::ddl::{Change, Schemas, TableId};
 use super::event::{gtid_text, next, raw};
 use super::history::{History, changes_json};
 use super::mapped::Mapped;
-use super::place::{Gtids, LogPlace};
+use super::position::{BinlogPosition, Gtids};
 use super::schema_change::ChangeSchemas;
 use super::source::Origin;
 use crate::feed::Outbox;
@@ -36,15 +36,15 @@ pub(crate) struct Stream<'a> {
     pub(crate) history: &'a History,
     pub(crate) queries: &'a mut Conn,
     pub(crate) recorder: &'a mut Recorder,
-    pub(crate) out: &'a mut Outbox<LogPlace>,
+    pub(crate) out: &'a mut Outbox<BinlogPosition>,
     pub(crate) changes: &'a ChangeSchemas,
     pub(crate) schemas: Schemas,
     /// What is made of the schemas; `None` for tables that are not wanted.
     pub(crate) tables: HashMap<TableId, Option<Arc<Mapped>>>,
     /// What was handed over before; only its counts are used, and only for the first transaction.
-    pub(crate) skip: LogPlace,
-    pub(crate) place: LogPlace,
-    pub(crate) transaction: Option<Open>,
+    pub(crate) skip: BinlogPosition,
+    pub(crate) position: BinlogPosition,
+    pub(crate) transaction: Option<OpenTransaction>,
     pub(crate) incremental: Incremental<Mapped>,
     /// The transaction that comes next, where that is said before it begins.
     pub(crate) gtid: Option<String>,
@@ -57,7 +57,7 @@ pub(crate) struct Stream<'a> {
 }
 
 /// The transaction whose events come now.
-pub(crate) struct Open {
+pub(crate) struct OpenTransaction {
     id: String,
     gtid: Option<String>,
     thread: Option<u32>,
@@ -66,7 +66,7 @@ pub(crate) struct Open {
 
 impl Stream<'_> {
     /// Follows the log until something fails, or a signal wants to have tables read first.
-    pub(crate) async fn follow(&mut self) -> Result<(), MyError> {
+    pub(crate) async fn follow(&mut self) -> Result<(), MySqlError> {
         let mut log = self.start().await?;
         let heartbeat = self.config.options.heartbeat.as_ref().map(|heartbeat| heartbeat.every_ms);
         let every = std::time::Duration::from_millis(heartbeat.unwrap_or(86_400_000));
@@ -99,19 +99,23 @@ impl Stream<'_> {
             };
             match event {
                 Some(event) => self.event(&log, &event?).await?,
-                None => return Err(Error::Retry("the server ended the log".to_owned()).into()),
+                None => {
+                    return Err(
+                        Error::Retry("the server ended the binlog stream".to_owned()).into()
+                    );
+                }
             }
         }
     }
 
-    async fn start(&mut self) -> Result<BinlogStream, MyError> {
+    async fn start(&mut self) -> Result<BinlogStream, MySqlError> {
         let mut connection = self.config.address.connect().await?;
         // So the server says that it lives, and a broken connection is noticed.
         connection.query_drop("SET @master_heartbeat_period = 10000000000").await?;
         connection.query_drop("SET @source_heartbeat_period = 10000000000").await?;
-        let file = self.place.file.clone();
+        let file = self.position.file.clone();
         let request = BinlogStreamRequest::new(self.config.server_id);
-        let gtids = self.place.gtids.clone();
+        let gtids = self.position.gtids.clone();
         let request = match (self.config.flavor, &gtids) {
             (Flavor::MariaDb, Some(gtids)) => {
                 connection.query_drop("SET @mariadb_slave_capability = 4").await?;
@@ -127,30 +131,29 @@ impl Stream<'_> {
                 if flavor == Flavor::MariaDb {
                     connection.query_drop("SET @mariadb_slave_capability = 4").await?;
                 }
-                request.with_filename(file.as_bytes()).with_pos(self.place.position)
+                request.with_filename(file.as_bytes()).with_pos(self.position.position)
             }
         };
-        tracing::info!("following the log from {file}:{}", self.place.position);
+        tracing::info!("streaming the binlog from {file}:{}", self.position.position);
         let started = connection.get_binlog_stream(request).await;
-        started.map_err(MyError::from)
+        started.map_err(MySqlError::from)
     }
 
-    async fn event(&mut self, log: &BinlogStream, event: &Event) -> Result<(), MyError> {
+    async fn event(&mut self, log: &BinlogStream, event: &Event) -> Result<(), MySqlError> {
         let header = event.header();
         let (kind, end, size) =
             (header.event_type_raw(), u64::from(header.log_pos()), u64::from(header.event_size()));
         let start = end.saturating_sub(size);
         if header.timestamp() != 0 {
-            self.place.at = header.timestamp().into();
+            self.position.at = header.timestamp().into();
         }
         if kind == MARIADB_GTID {
-            self.place.server_id = header.server_id();
+            self.position.server_id = header.server_id();
             return self.mariadb_gtid(event, start);
         }
         if MARIADB_COMPRESSED.contains(&kind) && self.config.flavor == Flavor::MariaDb {
-            let text = "the server compresses its log, which is not supported; set \
-                        log_bin_compress = OFF";
-            return Err(MyError::Wrong(text.to_owned()));
+            let text = "binlog compression is not supported; set log_bin_compress = OFF";
+            return Err(MySqlError::Wrong(text.to_owned()));
         }
         match event.read_data()? {
             Some(EventData::RotateEvent(rotate)) => {
@@ -158,8 +161,8 @@ impl Stream<'_> {
                     self.finish();
                 }
                 let name = self.known_file(&rotate.name());
-                if self.place.file != name {
-                    (self.place.file, self.place.position) = (name, rotate.position());
+                if self.position.file != name {
+                    (self.position.file, self.position.position) = (name, rotate.position());
                 }
                 self.numbers.clear();
                 return Ok(());
@@ -172,7 +175,7 @@ impl Stream<'_> {
                 return Ok(());
             }
             Some(EventData::QueryEvent(query)) => {
-                self.place.server_id = header.server_id();
+                self.position.server_id = header.server_id();
                 self.query(&query, start, end).await?;
             }
             Some(EventData::TableMapEvent(map)) => self.table_map(&map),
@@ -184,7 +187,7 @@ impl Stream<'_> {
             _ => {}
         }
         if self.transaction.is_some() {
-            self.place.events += 1;
+            self.position.events += 1;
         }
         Ok(())
     }
@@ -197,7 +200,7 @@ impl Stream<'_> {
     }
 
     /// MariaDB begins each transaction with its name: number, domain, flags.
-    fn mariadb_gtid(&mut self, event: &Event, start: u64) -> Result<(), MyError> {
+    fn mariadb_gtid(&mut self, event: &Event, start: u64) -> Result<(), MySqlError> {
         let data = event.data();
         let (number, rest) = data.split_first_chunk::<8>().unwrap_or((&[0; 8], &[]));
         let (domain, _) = rest.split_first_chunk::<4>().unwrap_or((&[0; 4], &[]));
@@ -205,15 +208,15 @@ impl Stream<'_> {
         let gtid = format!("{domain}-{}-{number}", event.header().server_id());
         self.finish();
         self.begin(start, Some(gtid), None);
-        self.place.events = 1;
+        self.position.events = 1;
         Ok(())
     }
 
     fn begin(&mut self, start: u64, gtid: Option<String>, thread: Option<u32>) {
-        (self.place.position, self.place.events, self.place.rows) = (start, 0, 0);
+        (self.position.position, self.position.events, self.position.rows) = (start, 0, 0);
         let id = gtid.clone();
-        let id = id.unwrap_or_else(|| format!("file={},pos={start}", self.place.file));
-        self.transaction = Some(Open { id, gtid, thread, is_announced: false });
+        let id = id.unwrap_or_else(|| format!("file={},pos={start}", self.position.file));
+        self.transaction = Some(OpenTransaction { id, gtid, thread, is_announced: false });
     }
 
     /// Adds the last transaction to those that are complete.
@@ -221,15 +224,15 @@ impl Stream<'_> {
         let Some(open) = self.transaction.take() else { return };
         self.complete(open.gtid);
         // Only the first transaction may have been handed over in part.
-        self.skip = LogPlace::default();
-        (self.place.events, self.place.rows) = (0, 0);
+        self.skip = BinlogPosition::default();
+        (self.position.events, self.position.rows) = (0, 0);
     }
 
     fn complete(&mut self, gtid: Option<String>) {
         if let Some(gtid) = gtid {
-            let mut gtids = Gtids::read(self.place.gtids.as_deref().unwrap_or_default());
+            let mut gtids = Gtids::read(self.position.gtids.as_deref().unwrap_or_default());
             gtids.add(&gtid);
-            self.place.gtids = Some(gtids.to_string());
+            self.position.gtids = Some(gtids.to_string());
         }
     }
 
@@ -237,15 +240,20 @@ impl Stream<'_> {
         let open = self.transaction.as_ref().filter(|open| open.is_announced);
         let record = open.map(|open| open.id.clone());
         let record = record.and_then(|id| self.recorder.end(&id, self.at() / 1000));
-        self.place.events += 1;
+        self.position.events += 1;
         self.finish();
-        self.place.position = end;
+        self.position.position = end;
         if let Some(record) = record {
             self.push(vec![record], 64).await;
         }
     }
 
-    async fn query(&mut self, query: &QueryEvent<'_>, start: u64, end: u64) -> Result<(), MyError> {
+    async fn query(
+        &mut self,
+        query: &QueryEvent<'_>,
+        start: u64,
+        end: u64,
+    ) -> Result<(), MySqlError> {
         let (sql, database) = (query.query(), query.schema());
         let (sql, database) = (sql.trim(), database.as_ref());
         let word = sql.split_whitespace().next().unwrap_or_default().to_ascii_uppercase();
@@ -272,19 +280,19 @@ impl Stream<'_> {
             // Debezium has the times of statements in milliseconds.
             self.committed_at -= self.committed_at % 1000;
         }
-        if self.place.events >= self.skip.events || self.skip.file.is_empty() {
+        if self.position.events >= self.skip.events || self.skip.file.is_empty() {
             self.statement(sql, database, start).await?;
         }
         if self.config.flavor == Flavor::MySql {
-            self.place.events += 1;
+            self.position.events += 1;
             self.finish();
-            self.place.position = end;
+            self.position.position = end;
         }
         Ok(())
     }
 
     /// Follows a statement that changes tables: first in the history, then in a record.
-    async fn statement(&mut self, sql: &str, database: &str, start: u64) -> Result<(), MyError> {
+    async fn statement(&mut self, sql: &str, database: &str, start: u64) -> Result<(), MySqlError> {
         let changes = match self.schemas.apply(sql, database) {
             Ok(changes) => changes,
             Err(error) if self.config.skip_ddl => {
@@ -292,8 +300,8 @@ impl Stream<'_> {
                 return Ok(());
             }
             Err(error) => {
-                return Err(MyError::Wrong(format!(
-                    "{error}. To pass over such statements, set \
+                return Err(MySqlError::Wrong(format!(
+                    "{error}. To skip such statements, set \
                      schema.history.internal.skip.unparseable.ddl=true"
                 )));
             }
@@ -307,9 +315,9 @@ impl Stream<'_> {
         }
         let now = self.env.clock().wall_ms();
         let json = changes_json(&changes, &self.schemas);
-        let mut place = self.place.clone();
-        place.events = place.events.max(1);
-        self.history.store(&place, now, database, sql, &json).await?;
+        let mut position = self.position.clone();
+        position.events = position.events.max(1);
+        self.history.store(&position, now, database, sql, &json).await?;
         let table = changes.iter().find_map(|change| match change {
             Change::Created(id)
             | Change::Altered(id)
@@ -325,14 +333,14 @@ impl Stream<'_> {
             let of = table.map(|(_, table)| table.clone());
             let source = self.source([database, of.as_deref().unwrap_or_default()], start, 0);
             let record = self.changes.record(source, now, database, sql, &json);
-            self.place.events += 1;
+            self.position.events += 1;
             self.push(vec![record], sql.len()).await;
-            self.place.events -= 1;
+            self.position.events -= 1;
         }
         Ok(())
     }
 
-    async fn truncated(&mut self, id: TableId, start: u64) -> Result<(), MyError> {
+    async fn truncated(&mut self, id: TableId, start: u64) -> Result<(), MySqlError> {
         if let Some(mapped) = self.mapped(&id) {
             let source = self.source([&id.0, &id.1], start, 0);
             // MySQL has no transaction around a statement.
@@ -349,9 +357,9 @@ impl Stream<'_> {
                 &transaction,
                 &mut records,
             );
-            self.place.events += 1;
+            self.position.events += 1;
             self.push(records, 64).await;
-            self.place.events -= 1;
+            self.position.events -= 1;
         }
         Ok(())
     }
@@ -377,22 +385,22 @@ impl Stream<'_> {
         log: &BinlogStream,
         rows: &RowsEventData<'_>,
         start: u64,
-    ) -> Result<(), MyError> {
-        let is_skipped = !self.skip.file.is_empty() && self.place.events < self.skip.events;
+    ) -> Result<(), MySqlError> {
+        let is_skipped = !self.skip.file.is_empty() && self.position.events < self.skip.events;
         let Some(id) = self.numbers.get(&rows.table_id()).cloned() else { return Ok(()) };
         if is_skipped {
             return Ok(());
         }
         let seen = if self.skip.file.is_empty() { 0 } else { self.skip.rows as usize };
-        self.skip = LogPlace::default();
+        self.skip = BinlogPosition::default();
         if self.config.options.signals.as_ref() == Some(&format!("{}.{}", id.0, id.1)) {
             self.signals(log, rows, start).await?;
         }
         let Some(mapped) = self.mapped(&id) else {
             return match self.config.takes(&id.0, &id.1) {
-                true => Err(MyError::Wrong(format!(
-                    "the log has rows of {}.{}, which the history of schemas does not know; set \
-                     snapshot.mode to recovery once",
+                true => Err(MySqlError::Wrong(format!(
+                    "the binlog has rows of {}.{}, which is not in the schema history; restart \
+                     the connector once with snapshot.mode=recovery",
                     id.0, id.1
                 ))),
                 false => Ok(()),
@@ -427,10 +435,10 @@ impl Stream<'_> {
                 &transaction,
                 &mut records,
             );
-            self.place.rows = at as u64 + 1;
+            self.position.rows = at as u64 + 1;
             self.push(records, 256).await;
         }
-        self.place.rows = 0;
+        self.position.rows = 0;
         Ok(())
     }
 
@@ -440,7 +448,7 @@ impl Stream<'_> {
         log: &BinlogStream,
         rows: &RowsEventData<'_>,
         start: u64,
-    ) -> Result<(), MyError> {
+    ) -> Result<(), MySqlError> {
         let id = self.numbers.get(&rows.table_id());
         let definition = id.and_then(|id| self.schemas.0.get(id));
         let names: Vec<String> = match definition {
@@ -473,14 +481,14 @@ impl Stream<'_> {
         let state = self.incremental.state();
         let rows = chunk.as_ref().map_or(0, |chunk| chunk.rows.len());
         let Some(chunk) = chunk.filter(|_| rows > 0) else {
-            self.place.incremental = state;
+            self.position.incremental = state;
             return self.tell().await;
         };
         let table = &chunk.mapped.table;
         for (at, row) in chunk.rows.into_iter().enumerate() {
             if at + 1 == rows {
                 // Only now the whole chunk is handed over.
-                self.place.incremental.clone_from(&state);
+                self.position.incremental.clone_from(&state);
             }
             let path = [&*table.path[0], &*table.path[1]];
             let origin = Origin { snapshot: "incremental", ..self.origin(path, start, 0) };
@@ -494,14 +502,14 @@ impl Stream<'_> {
     }
 
     /// Reads a chunk if a signal asked for it and none is on its way.
-    async fn read_chunk(&mut self) -> Result<(), MyError> {
+    async fn read_chunk(&mut self) -> Result<(), MySqlError> {
         let Some(job) = self.incremental.due() else { return Ok(()) };
         let id = (job.path[0].clone(), job.path[1].clone());
         let definition = self.schemas.0.get(&id).filter(|_| self.config.takes(&id.0, &id.1));
         let Some(definition) = definition.filter(|_| self.config.options.signals.is_some()) else {
-            let reason = "it is not followed, or there are no signals any more";
+            let reason = "the table is not captured, or signaling is disabled";
             self.incremental.give_up(Outcome::UnknownSchema, reason);
-            self.place.incremental = self.incremental.state();
+            self.position.incremental = self.incremental.state();
             self.tell().await;
             return Ok(());
         };
@@ -509,7 +517,7 @@ impl Stream<'_> {
         let from = (self.env, self.config);
         chunks::read(&mut self.incremental, from, self.queries, (mapped, definition)).await?;
         // The table may have been given up.
-        self.place.incremental = self.incremental.state();
+        self.position.incremental = self.incremental.state();
         self.tell().await;
         Ok(())
     }
@@ -524,7 +532,7 @@ impl Stream<'_> {
 
     /// When the change was committed, in microseconds since 1970.
     fn at(&self) -> i64 {
-        if self.committed_at == 0 { self.place.at * 1_000_000 } else { self.committed_at }
+        if self.committed_at == 0 { self.position.at * 1_000_000 } else { self.committed_at }
     }
 
     /// Returns the name of the transaction, and the record of its begin if that is due.
@@ -551,9 +559,9 @@ impl Stream<'_> {
             snapshot: "false",
             database,
             table: Some(table).filter(|table| !table.is_empty()),
-            server_id: self.place.server_id,
+            server_id: self.position.server_id,
             gtid: open.and_then(|open| open.gtid.as_deref()),
-            file: &self.place.file,
+            file: &self.position.file,
             position: start,
             row,
             thread: open.and_then(|open| open.thread),
@@ -561,10 +569,10 @@ impl Stream<'_> {
     }
 
     async fn push(&mut self, records: Vec<Record>, size: usize) {
-        self.out.push(records, self.place.clone(), self.place.at * 1000, size).await;
+        self.out.push(records, self.position.clone(), self.position.at * 1000, size).await;
     }
 
-    async fn beat(&mut self) -> Result<(), MyError> {
+    async fn beat(&mut self) -> Result<(), MySqlError> {
         let query = self.config.options.heartbeat.as_ref().and_then(|beat| beat.query.clone());
         if let Some(query) = query {
             self.queries.query_drop(query).await?;

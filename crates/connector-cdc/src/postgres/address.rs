@@ -55,7 +55,8 @@ impl Address {
         let port = settings.integer(&s::PORT)?;
         Ok(Address {
             host: settings.required(&common::HOSTNAME)?.trim().to_owned(),
-            port: u16::try_from(port).map_err(|_| SettingError::new(s::PORT.name, "is no port"))?,
+            port: u16::try_from(port)
+                .map_err(|_| SettingError::new(s::PORT.name, "is not a valid port"))?,
             user: settings.required(&common::USER)?.to_owned(),
             password: settings.text(&common::PASSWORD)?.unwrap_or_default().to_owned(),
             database: settings.required(&s::DBNAME)?.to_owned(),
@@ -88,7 +89,9 @@ fn checked(env: &Env, settings: &Settings, with_name: bool) -> Result<Trust, Set
         None | Some("") => Ok(None),
         Some(path) => match env.files().read(path).map(String::from_utf8) {
             Ok(Ok(text)) => Ok(Some(text)),
-            Ok(Err(_)) => Err(SettingError::new(setting.name, format!("{path} is no PEM file"))),
+            Ok(Err(_)) => {
+                Err(SettingError::new(setting.name, format!("{path} is not a valid PEM file")))
+            }
             Err(error) => Err(SettingError::new(setting.name, format!("{path}: {error}"))),
         },
     };

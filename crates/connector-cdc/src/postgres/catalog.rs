@@ -79,7 +79,7 @@ pub(crate) fn text(row: &Row, at: usize) -> Option<String> {
 /// Returns a field as a number.
 pub(crate) fn number<T: std::str::FromStr>(row: &Row, at: usize) -> Result<T, PgError> {
     let number = text(row, at).and_then(|text| text.parse().ok());
-    number.ok_or_else(|| PgError::malformed("row of the catalogue"))
+    number.ok_or_else(|| PgError::malformed("catalog row"))
 }
 
 /// Returns whether a field is true.

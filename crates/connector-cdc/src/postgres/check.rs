@@ -8,7 +8,7 @@ use super::catalog::{self, CatalogTable, Types};
 use super::config::{Config, PublicationMode};
 use super::connection::Connection;
 use super::error::PgError;
-use super::place::PgPlace;
+use super::position::PgPosition;
 use super::relation::Describer;
 use super::setup;
 use super::{TABLES, snapshot};
@@ -31,7 +31,7 @@ const STEPS: [&str; 9] = [
 /// Tests a connector's settings. It changes nothing in the database.
 pub(super) async fn check(env: &Env, settings: &Settings) -> Report {
     let mut report = Report::default();
-    let tested = tokio::time::timeout(check::LIMIT, steps(env, settings, &mut report)).await;
+    let tested = tokio::time::timeout(check::TEST_TIMEOUT, steps(env, settings, &mut report)).await;
     check::complete(report, &STEPS, tested)
 }
 
@@ -39,7 +39,7 @@ pub(super) async fn check(env: &Env, settings: &Settings) -> Report {
 async fn steps(env: &Env, settings: &Settings, report: &mut Report) -> Result<(), String> {
     let text = |error: PgError| setup::explained(error).to_string();
     let config = Config::read(env, settings).map_err(|error| error.to_string())?;
-    report.good("settings", "they can be read");
+    report.good("settings", "the tables are readable");
     let address = &config.address;
     check::address(env, (&address.host, address.port), report).await?;
     let mut connection = Connection::open(env, address, false).await.map_err(text)?;
@@ -60,10 +60,10 @@ fn logged_in(connection: &Connection, address: &Address) -> String {
     let version = connection.version / 10_000;
     let encrypted = match (connection.is_encrypted(), &address.encryption) {
         (true, _) => "encrypted",
-        (false, Encryption::Never) => "not encrypted, as the settings say",
-        (false, _) => "not encrypted, since the server offers no TLS",
+        (false, Encryption::Never) => "not encrypted, as configured",
+        (false, _) => "not encrypted, because the server does not offer TLS",
     };
-    format!("{} to PostgreSQL {version}, {encrypted}", address.user)
+    format!("{} connected to PostgreSQL {version}, {encrypted}", address.user)
 }
 
 async fn wal_level(connection: &mut Connection, report: &mut Report) -> Result<(), PgError> {
@@ -88,10 +88,11 @@ async fn rights(connection: &mut Connection, report: &mut Report) -> Result<(), 
                  WHERE rolname = current_user";
     let rows = connection.query(query, &[]).await?;
     if !rows.first().is_some_and(|row| catalog::is_true(row, 0)) {
-        let text = "the user may not replicate; run ALTER ROLE … REPLICATION as a superuser";
+        let text =
+            "the user lacks the REPLICATION attribute; run ALTER ROLE … REPLICATION as a superuser";
         return Err(PgError::Value(text.to_owned()));
     }
-    report.good("rights", "the user may replicate");
+    report.good("rights", "the user has replication permission");
     Ok(())
 }
 
@@ -105,13 +106,13 @@ async fn slots(
     match slot {
         Some(slot) if slot.is_lost => report.warning(
             "slots",
-            format!("the server has thrown away changes that {name} needs; drop the slot"),
+            format!("the server has removed WAL that slot {name} needs; drop the slot"),
         ),
         Some(slot) if slot.is_active => report.warning(
             "slots",
-            format!("{name} is in use; two connectors cannot share one, so set slot.name"),
+            format!("{name} is in use; connectors cannot share a slot, so set another slot.name"),
         ),
-        Some(_) => report.good("slots", format!("{name} is there and free")),
+        Some(_) => report.good("slots", format!("{name} exists and is inactive")),
         None => {
             let query = "SELECT current_setting('max_replication_slots')::int - count(*) \
                          FROM pg_replication_slots";
@@ -119,11 +120,11 @@ async fn slots(
             let row = rows.first().ok_or_else(|| PgError::malformed("answer"))?;
             let free: i64 = catalog::number(row, 0)?;
             if free < 1 {
-                let text = "all are in use; drop one that nobody needs, or raise \
+                let text = "all replication slots are in use; drop an unused one, or raise \
                             max_replication_slots";
                 return Err(PgError::Value(text.to_owned()));
             }
-            report.good("slots", format!("{free} are free; {name} will be made"));
+            report.good("slots", format!("{free} slots are free; {name} will be created"));
         }
     }
     Ok(())
@@ -147,9 +148,12 @@ async fn publication(
         match missing {
             Some(table) => report.warning(
                 "publication",
-                format!("{name} is there, but lacks {table}: its changes will not come"),
+                format!(
+                    "{name} exists, but does not include {table}, whose changes will not be \
+                     captured"
+                ),
             ),
-            None => report.good("publication", format!("{name} has all tables")),
+            None => report.good("publication", format!("{name} includes all captured tables")),
         }
         return Ok(());
     }
@@ -158,18 +162,22 @@ async fn publication(
     let rows = connection.query(query, &[]).await?;
     let is = |at| rows.first().is_some_and(|row| catalog::is_true(row, at));
     let refused = match config.publication_mode {
-        PublicationMode::Disabled => Some("is not there, and the settings say not to make it"),
+        PublicationMode::Disabled => {
+            Some("does not exist, and publication.autocreate.mode is disabled")
+        }
         PublicationMode::AllTables if !is(0) => Some(
-            "can only be made for all tables by a superuser; set publication.autocreate.mode to \
-             filtered, or let a superuser run CREATE PUBLICATION",
+            "can be created for all tables only by a superuser; set publication.autocreate.mode \
+             to filtered, or run CREATE PUBLICATION as a superuser",
         ),
-        _ if !is(1) => Some("cannot be made; the user needs CREATE on the database"),
+        _ if !is(1) => {
+            Some("cannot be created; the user needs the CREATE privilege on the database")
+        }
         _ => None,
     };
     match refused {
         Some(reason) => Err(PgError::Value(format!("{name} {reason}"))),
         None => {
-            report.good("publication", format!("{name} will be made"));
+            report.good("publication", format!("{name} will be created"));
             Ok(())
         }
     }
@@ -184,7 +192,7 @@ async fn samples(
 ) -> Result<Vec<Record>, PgError> {
     let mut recorder = Recorder::new(env, std::sync::Arc::clone(&config.options));
     let (mut types, mut samples) = (Types::default(), Vec::new());
-    let place = PgPlace { at: env.clock().wall_ms() * 1000, ..PgPlace::default() };
+    let position = PgPosition { at: env.clock().wall_ms() * 1000, ..PgPosition::default() };
     // The user's own statements may call functions that write.
     connection.simple("BEGIN TRANSACTION READ ONLY").await?;
     for table in tables.iter().take(check::SAMPLE_TABLES) {
@@ -201,7 +209,7 @@ async fn samples(
         for row in connection.query(&format!("{query} LIMIT {wanted}"), &[]).await? {
             let row = mapped.selected(&config.forms, &row)?;
             let row = (&mapped, row);
-            samples.extend(snapshot::records(config, &mut recorder, &place, row, "true"));
+            samples.extend(snapshot::records(config, &mut recorder, &position, row, "true"));
         }
         if samples.len() >= check::SAMPLES {
             break;

@@ -8,7 +8,7 @@ use super::connection::Connection;
 use super::error::PgError;
 use super::quote;
 use super::relation::{Describer, Mapped};
-use crate::incremental::{COLUMNS, Incremental, Job, Outcome, Window};
+use crate::incremental::{COLUMNS, Incremental, Outcome, PendingTable, Window};
 
 /// Reads the next chunk, between two rows in the table `signals`.
 pub(crate) async fn read(
@@ -20,12 +20,12 @@ pub(crate) async fn read(
     let Some(job) = incremental.due() else { return Ok(()) };
     let [schema, name] = &job.path;
     let Some(table) = tables.iter().find(|t| t.schema == *schema && t.table == *name) else {
-        incremental.give_up(Outcome::UnknownSchema, "it is not followed");
+        incremental.give_up(Outcome::UnknownSchema, "the table is not captured");
         return Ok(());
     };
     let key = catalog::key(describer.connection, table.oid).await?;
     if key.is_empty() {
-        let reason = "it has no key, so it cannot be read in chunks";
+        let reason = "the table has no primary key, so it cannot be read in chunks";
         incremental.give_up(Outcome::NoPrimaryKey, reason);
         return Ok(());
     }
@@ -46,7 +46,7 @@ async fn fill(
     mut window: Window<Mapped>,
     (config, signals): (&Config, &str),
     connection: &mut Connection,
-    (job, key): (&Job, &[String]),
+    (job, key): (&PendingTable, &[String]),
 ) -> Result<Window<Mapped>, PgError> {
     mark(connection, signals, &window.opening()).await?;
     let chunk = config.options.chunk;
@@ -73,7 +73,7 @@ async fn fill(
 }
 
 /// Makes the query for a chunk; after the row's columns come those of the key as text.
-fn select(job: &Job, mapped: &Mapped, key: &[String], chunk: usize) -> (String, usize) {
+fn select(job: &PendingTable, mapped: &Mapped, key: &[String], chunk: usize) -> (String, usize) {
     let key: Vec<String> = key.iter().map(|name| quote::name(name)).collect();
     let names = mapped.names.iter().map(|name| quote::name(name));
     let names: Vec<String> = names

@@ -8,11 +8,11 @@ use env::Env;
 
 use super::address::Address;
 use super::catalog::CatalogTable;
-use super::form::Forms;
+use super::form::ColumnFormats;
 use super::quote;
 use super::settings as s;
 use super::source::Source;
-use crate::filter::{Choice, Names};
+use crate::filter::{IncludeExclude, Names};
 use crate::options::{Options, SnapshotMode};
 use crate::settings as common;
 
@@ -29,9 +29,9 @@ pub(crate) enum PublicationMode {
 pub(crate) struct Config {
     pub(crate) address: Address,
     pub(crate) options: Arc<Options>,
-    pub(crate) forms: Forms,
+    pub(crate) forms: ColumnFormats,
     pub(crate) source: Source,
-    pub(crate) schemas: Choice,
+    pub(crate) schemas: IncludeExclude,
     pub(crate) slot: String,
     pub(crate) drop_slot: bool,
     pub(crate) failover: bool,
@@ -42,7 +42,7 @@ pub(crate) struct Config {
     pub(crate) identities: Vec<(Names, String)>,
     pub(crate) status_interval: Duration,
     pub(crate) confirms: bool,
-    pub(crate) messages: Choice,
+    pub(crate) messages: IncludeExclude,
 }
 
 impl Config {
@@ -52,15 +52,20 @@ impl Config {
         let word = |setting| settings.required(setting).map(str::to_ascii_lowercase);
         word(&s::PLUGIN)?;
         if options.snapshot == SnapshotMode::Recovery {
-            let reason = "cannot be recovery: PostgreSQL needs no history of schemas";
+            let reason =
+                "cannot be recovery, because the PostgreSQL connector has no schema history";
             return Err(SettingError::new(common::SNAPSHOT_MODE.name, reason));
         }
         Ok(Config {
             source: Source::new(&options.prefix, &address.database),
             address,
             options: Arc::new(options),
-            forms: Forms::read(settings)?,
-            schemas: Choice::read(settings, &common::SCHEMA_INCLUDE, &common::SCHEMA_EXCLUDE)?,
+            forms: ColumnFormats::read(settings)?,
+            schemas: IncludeExclude::read(
+                settings,
+                &common::SCHEMA_INCLUDE,
+                &common::SCHEMA_EXCLUDE,
+            )?,
             slot: slot(settings)?,
             drop_slot: settings.boolean(&s::DROP_SLOT)?,
             failover: settings.boolean(&s::FAILOVER)?,
@@ -77,7 +82,7 @@ impl Config {
                 settings.integer(&s::STATUS_INTERVAL)?.unsigned_abs(),
             ),
             confirms: word(&s::FLUSH_MODE)? != "manual",
-            messages: Choice::read(settings, &s::MESSAGE_INCLUDE, &s::MESSAGE_EXCLUDE)?,
+            messages: IncludeExclude::read(settings, &s::MESSAGE_INCLUDE, &s::MESSAGE_EXCLUDE)?,
         })
     }
 
@@ -96,7 +101,8 @@ fn slot(settings: &Settings) -> Result<String, SettingError> {
     let slot = settings.required(&s::SLOT)?.trim();
     let fits = slot.bytes().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'_');
     if !fits || slot.len() > 63 {
-        let reason = format!("is {slot:?}; it may have small letters, digits and underscores");
+        let reason =
+            format!("is {slot:?}, but may contain only lower-case letters, digits and underscores");
         return Err(SettingError::new(s::SLOT.name, reason));
     }
     Ok(slot.to_owned())
@@ -107,7 +113,8 @@ fn identities(settings: &Settings) -> Result<Vec<(Names, String)>, SettingError>
     let wrong = |reason: String| SettingError::new(s::IDENTITIES.name, reason);
     let rule = |rule: &str| {
         let parts = rule.rsplit_once(':');
-        let (table, identity) = parts.ok_or_else(|| wrong(format!("has no colon in {rule:?}")))?;
+        let (table, identity) =
+            parts.ok_or_else(|| wrong(format!("is missing a colon in {rule:?}")))?;
         let words: Vec<&str> = identity.split_whitespace().collect();
         let identity = match words.as_slice() {
             [word]
@@ -119,7 +126,10 @@ fn identities(settings: &Settings) -> Result<Vec<(Names, String)>, SettingError>
                 format!("USING INDEX {}", quote::name(index))
             }
             _ => {
-                let reason = format!("has {identity:?}, not FULL, DEFAULT, NOTHING or INDEX name");
+                let reason = format!(
+                    "contains {identity:?}; valid identities are FULL, DEFAULT, NOTHING and INDEX \
+                     name"
+                );
                 return Err(wrong(reason));
             }
         };

@@ -77,13 +77,13 @@ impl Connection {
         replication: bool,
         encryption: &Encryption,
     ) -> Result<Self, PgError> {
-        let limit = address.timeout;
-        let stream = connector_io::connect(env, &address.host, address.port, limit).await?;
-        let stream = encrypted(stream, address, encryption, limit).await?;
+        let timeout = address.timeout;
+        let stream = connector_io::connect(env, &address.host, address.port, timeout).await?;
+        let stream = encrypted(stream, address, encryption, timeout).await?;
         let mut connection = Connection { stream, input: BytesMut::new(), version: 0 };
         let login = connection.log_in(address, replication);
-        let late = || PgError::Broken("no answer to the login in time".to_owned());
-        tokio::time::timeout(limit, login).await.unwrap_or_else(|_| Err(late()))?;
+        let late = || PgError::Broken("authentication timed out".to_owned());
+        tokio::time::timeout(timeout, login).await.unwrap_or_else(|_| Err(late()))?;
         Ok(connection)
     }
 
@@ -291,7 +291,7 @@ impl Connection {
         loop {
             match self.message().await?.tag {
                 b'W' => return Ok(()),
-                b'Z' => return Err(PgError::malformed("answer to START_REPLICATION")),
+                b'Z' => return Err(PgError::malformed("response to START_REPLICATION")),
                 _ => {}
             }
         }
@@ -306,7 +306,7 @@ async fn encrypted(
     mut stream: Stream,
     address: &Address,
     encryption: &Encryption,
-    limit: Duration,
+    timeout: Duration,
 ) -> Result<Stream, PgError> {
     let (trust, required) = match encryption {
         Encryption::Never | Encryption::IfRefused(_) => return Ok(stream),
@@ -317,9 +317,9 @@ async fn encrypted(
     frontend::ssl_request(&mut out);
     stream.write_all(&out).await?;
     stream.flush().await?;
-    let answer = tokio::time::timeout(limit, stream.read_u8()).await;
-    match answer.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?? {
-        b'S' => Ok(stream.secure(trust, &address.host, limit).await?),
+    let response = tokio::time::timeout(timeout, stream.read_u8()).await;
+    match response.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?? {
+        b'S' => Ok(stream.secure(trust, &address.host, timeout).await?),
         _ if required => Err(PgError::NoTls),
         _ => Ok(stream),
     }

@@ -3,15 +3,15 @@
 use bytes::Bytes;
 use connector::{Schema, Value};
 
-use super::form::{CatalogKind, CatalogType, Form, Forms};
+use super::form::{CatalogKind, CatalogType, ColumnFormat, ColumnFormats};
 
 /// Returns the default that a schema can have; `None` if there is none, or it cannot be known.
 ///
 /// For what the database computes, such as `now()`, the schema gets a zero, as Debezium's does.
 pub(crate) fn default(
-    forms: &Forms,
+    forms: &ColumnFormats,
     of: &CatalogType,
-    form: &Form,
+    form: &ColumnFormat,
     schema: &Schema,
     expression: &str,
 ) -> Option<Value> {
@@ -54,7 +54,7 @@ pub(crate) fn default(
         Literal::Unknown => return None,
     };
     let text = match form {
-        Form::Decimal(scale) => with_fraction(text, *scale),
+        ColumnFormat::Decimal(scale) => with_fraction(text, *scale),
         _ => text,
     };
     let value = forms.value(form, &Bytes::from(text))?;

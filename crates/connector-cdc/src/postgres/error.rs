@@ -11,16 +11,21 @@ pub(crate) enum PgError {
     #[error(transparent)]
     Unreachable(#[from] Unreachable),
     /// The connection broke.
-    #[error("the connection to PostgreSQL broke: {0}")]
+    #[error("lost the connection to PostgreSQL: {0}")]
     Broken(String),
     /// The server has no TLS, but the settings want it.
-    #[error("the server does not offer TLS; set database.sslmode=prefer or switch ssl on there")]
+    #[error(
+        "the server does not offer TLS; enable ssl on the server, or set database.sslmode=prefer"
+    )]
     NoTls,
     /// The server wants a login that is not supported, such as Kerberos.
-    #[error("the server wants a login of kind {0}; use a password with scram-sha-256 or md5")]
+    #[error(
+        "the server requests the unsupported authentication method {0}; use password \
+         authentication with scram-sha-256 or md5"
+    )]
     Login(u32),
     /// The server refuses a command.
-    #[error("PostgreSQL says: {message} (SQLSTATE {code})")]
+    #[error("PostgreSQL error: {message} (SQLSTATE {code})")]
     Server { code: String, message: String },
     /// The server sent what its protocol does not have.
     #[error("PostgreSQL sent a malformed {0}")]

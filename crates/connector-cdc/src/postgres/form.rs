@@ -30,7 +30,7 @@ pub(crate) enum CatalogKind {
 
 /// How the text of a value becomes a value.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Form {
+pub(crate) enum ColumnFormat {
     Boolean,
     Int16,
     Int32,
@@ -58,12 +58,12 @@ pub(crate) enum Form {
     Vector,
     HalfVector,
     SparseVector,
-    Array(Box<Form>),
+    Array(Box<ColumnFormat>),
 }
 
 /// What the settings say about values.
 #[derive(Clone, Debug)]
-pub(crate) struct Forms {
+pub(crate) struct ColumnFormats {
     pub(crate) modes: Modes,
     hstore_as_map: bool,
     intervals_as_text: bool,
@@ -72,9 +72,9 @@ pub(crate) struct Forms {
     pub(crate) placeholder: String,
 }
 
-impl Forms {
+impl ColumnFormats {
     pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
-        Ok(Forms {
+        Ok(ColumnFormats {
             modes: Modes::read(settings, &common::TIMES)?,
             hstore_as_map: settings.required(&s::HSTORE)?.eq_ignore_ascii_case("map"),
             intervals_as_text: settings.required(&s::INTERVALS)?.eq_ignore_ascii_case("string"),
@@ -85,21 +85,21 @@ impl Forms {
     }
 
     /// Finds the form of a column; `None` leaves the column out.
-    pub(crate) fn of(&self, column: &CatalogType, modifier: i32) -> Option<(Form, Schema)> {
+    pub(crate) fn of(&self, column: &CatalogType, modifier: i32) -> Option<(ColumnFormat, Schema)> {
         let known = match &column.kind {
             CatalogKind::Plain => self.plain(&column.name, modifier),
             CatalogKind::Enum(labels) => {
                 let schema = logical(Kind::String, "io.debezium.data.Enum");
-                Some((Form::Text, schema.parameter("allowed", labels.join(","))))
+                Some((ColumnFormat::Text, schema.parameter("allowed", labels.join(","))))
             }
             CatalogKind::Domain(base, modifier) => return self.of(base, *modifier),
             CatalogKind::Array(element) => self.array(element, modifier),
         };
-        let unknown = || (Form::Unknown, self.modes.binary.schema());
+        let unknown = || (ColumnFormat::Unknown, self.modes.binary.schema());
         known.or_else(|| self.with_unknown.then(unknown))
     }
 
-    fn array(&self, element: &CatalogType, modifier: i32) -> Option<(Form, Schema)> {
+    fn array(&self, element: &CatalogType, modifier: i32) -> Option<(ColumnFormat, Schema)> {
         const LEFT_OUT: &[&str] =
             &["money", "name", "interval", "varbit", "bit", "xml", "point", "refcursor"];
         let (form, schema) = match &element.kind {
@@ -110,108 +110,118 @@ impl Forms {
         };
         let is_enum = matches!(element.kind, CatalogKind::Enum(_));
         let schema = if is_enum { schema } else { schema.optional() };
-        Some((Form::Array(Box::new(form)), Schema::new(Kind::Array(schema.into()))))
+        Some((ColumnFormat::Array(Box::new(form)), Schema::new(Kind::Array(schema.into()))))
     }
 
-    fn plain(&self, name: &str, modifier: i32) -> Option<(Form, Schema)> {
+    fn plain(&self, name: &str, modifier: i32) -> Option<(ColumnFormat, Schema)> {
         let times = self.modes.times;
         let precision = u32::try_from(modifier).map_or(6, |precision| precision.min(6));
-        let text = |schema: &str| (Form::Text, logical(Kind::String, schema));
+        let text = |schema: &str| (ColumnFormat::Text, logical(Kind::String, schema));
         Some(match name {
-            "bool" => (Form::Boolean, Schema::new(Kind::Boolean)),
-            "int2" => (Form::Int16, Schema::new(Kind::Int16)),
-            "int4" => (Form::Int32, Schema::new(Kind::Int32)),
-            "int8" | "oid" => (Form::Int64, Schema::new(Kind::Int64)),
-            "float4" => (Form::Float32, Schema::new(Kind::Float32)),
-            "float8" => (Form::Float64, Schema::new(Kind::Float64)),
+            "bool" => (ColumnFormat::Boolean, Schema::new(Kind::Boolean)),
+            "int2" => (ColumnFormat::Int16, Schema::new(Kind::Int16)),
+            "int4" => (ColumnFormat::Int32, Schema::new(Kind::Int32)),
+            "int8" | "oid" => (ColumnFormat::Int64, Schema::new(Kind::Int64)),
+            "float4" => (ColumnFormat::Float32, Schema::new(Kind::Float32)),
+            "float8" => (ColumnFormat::Float64, Schema::new(Kind::Float64)),
             "text" | "varchar" | "bpchar" | "char" | "name" | "citext" | "inet" | "cidr"
             | "macaddr" | "macaddr8" | "int4range" | "int8range" | "numrange" | "tsrange"
-            | "tstzrange" | "daterange" | "isbn" => (Form::Text, Schema::new(Kind::String)),
+            | "tstzrange" | "daterange" | "isbn" => (ColumnFormat::Text, Schema::new(Kind::String)),
             "uuid" => text("io.debezium.data.Uuid"),
             "json" | "jsonb" => text("io.debezium.data.Json"),
             "xml" => text("io.debezium.data.Xml"),
             "ltree" => text("io.debezium.data.Ltree"),
             "tsvector" => text("io.debezium.data.Tsvector"),
-            "bytea" => (Form::Bytes, self.modes.binary.schema()),
+            "bytea" => (ColumnFormat::Bytes, self.modes.binary.schema()),
             "bit" | "varbit" => bits(name, modifier),
             "numeric" => self.numeric(modifier),
             "money" => self.money(),
-            "date" => (Form::Date, times.date_schema()),
-            "time" => (Form::Time(precision), times.time_schema(precision)),
-            "timetz" => (Form::ZonedTime, logical(Kind::String, "io.debezium.time.ZonedTime")),
-            "timestamp" => (Form::Timestamp(precision), times.timestamp_schema(precision)),
+            "date" => (ColumnFormat::Date, times.date_schema()),
+            "time" => (ColumnFormat::Time(precision), times.time_schema(precision)),
+            "timetz" => {
+                (ColumnFormat::ZonedTime, logical(Kind::String, "io.debezium.time.ZonedTime"))
+            }
+            "timestamp" => (ColumnFormat::Timestamp(precision), times.timestamp_schema(precision)),
             "timestamptz" => {
                 let schema = logical(Kind::String, "io.debezium.time.ZonedTimestamp");
-                (Form::ZonedTimestamp(precision), schema)
+                (ColumnFormat::ZonedTimestamp(precision), schema)
             }
             "interval" if self.intervals_as_text => {
-                (Form::Interval, logical(Kind::String, "io.debezium.time.Interval"))
+                (ColumnFormat::Interval, logical(Kind::String, "io.debezium.time.Interval"))
             }
-            "interval" => (Form::Interval, logical(Kind::Int64, "io.debezium.time.MicroDuration")),
+            "interval" => {
+                (ColumnFormat::Interval, logical(Kind::Int64, "io.debezium.time.MicroDuration"))
+            }
             "hstore" if self.hstore_as_map => {
                 let (key, value) =
                     (Schema::new(Kind::String), Schema::new(Kind::String).optional());
-                (Form::Hstore, Schema::new(Kind::Map(key.into(), value.into())))
+                (ColumnFormat::Hstore, Schema::new(Kind::Map(key.into(), value.into())))
             }
-            "hstore" => (Form::Hstore, logical(Kind::String, "io.debezium.data.Json")),
+            "hstore" => (ColumnFormat::Hstore, logical(Kind::String, "io.debezium.data.Json")),
             _ => return geometric(name),
         })
     }
 
-    fn numeric(&self, modifier: i32) -> (Form, Schema) {
+    fn numeric(&self, modifier: i32) -> (ColumnFormat, Schema) {
         let decimals = self.modes.decimals;
         if modifier < 4 {
-            return (Form::VariableDecimal, decimal::variable_schema(decimals));
+            return (ColumnFormat::VariableDecimal, decimal::variable_schema(decimals));
         }
         let (precision, scale) = ((modifier - 4) >> 16, (modifier - 4) & 0x7ff);
         // The scale has eleven bits, the first of which is its sign.
         let scale = if scale >= 1024 { scale - 2048 } else { scale };
         let schema = decimal::schema(decimals, Some(precision as u32), scale);
-        (Form::Decimal(scale), schema)
+        (ColumnFormat::Decimal(scale), schema)
     }
 
-    fn money(&self) -> (Form, Schema) {
+    fn money(&self) -> (ColumnFormat, Schema) {
         let digits = self.money_digits;
-        (Form::Money(digits), decimal::schema(self.modes.decimals, None, digits))
+        (ColumnFormat::Money(digits), decimal::schema(self.modes.decimals, None, digits))
     }
 
     /// Reads a value; `None` if the text is not of this form.
-    pub(crate) fn value(&self, form: &Form, bytes: &Bytes) -> Option<Value> {
+    pub(crate) fn value(&self, form: &ColumnFormat, bytes: &Bytes) -> Option<Value> {
         let text = std::str::from_utf8(bytes).ok()?;
         let modes = &self.modes;
         Some(match form {
-            Form::Boolean => Value::Boolean(match text {
+            ColumnFormat::Boolean => Value::Boolean(match text {
                 "t" | "true" => true,
                 "f" | "false" => false,
                 _ => return None,
             }),
-            Form::Int16 => Value::Int16(text.parse().ok()?),
-            Form::Int32 => Value::Int32(text.parse().ok()?),
-            Form::Int64 => Value::Int64(text.parse().ok()?),
-            Form::Float32 => Value::Float32(text.parse().ok()?),
-            Form::Float64 => Value::Float64(text.parse().ok()?),
-            Form::Text => Value::text(text),
-            Form::Bytes => modes.binary.value(text::bytea(text)?),
-            Form::Unknown => modes.binary.value(bytes.clone()),
-            Form::Bit => Value::Boolean(text == "1"),
-            Form::Bits => Value::Bytes(text::bits(text)?),
-            Form::Decimal(scale) => decimal::value(modes.decimals, text, *scale)?,
-            Form::VariableDecimal => decimal::variable_value(modes.decimals, text)?,
-            Form::Money(scale) => decimal::value(modes.decimals, &amount(text), *scale)?,
-            Form::Date => modes.times.date(text::date(text)?),
-            Form::Time(precision) => modes.times.time(*precision, text::time(text)?),
-            Form::ZonedTime => Value::text(format!("{}Z", iso_time(text::zoned_time(text)?, None))),
-            Form::Timestamp(precision) => modes.times.timestamp(*precision, text::timestamp(text)?),
-            Form::ZonedTimestamp(_) if text.ends_with("infinity") => Value::text(text),
-            Form::ZonedTimestamp(precision) => {
+            ColumnFormat::Int16 => Value::Int16(text.parse().ok()?),
+            ColumnFormat::Int32 => Value::Int32(text.parse().ok()?),
+            ColumnFormat::Int64 => Value::Int64(text.parse().ok()?),
+            ColumnFormat::Float32 => Value::Float32(text.parse().ok()?),
+            ColumnFormat::Float64 => Value::Float64(text.parse().ok()?),
+            ColumnFormat::Text => Value::text(text),
+            ColumnFormat::Bytes => modes.binary.value(text::bytea(text)?),
+            ColumnFormat::Unknown => modes.binary.value(bytes.clone()),
+            ColumnFormat::Bit => Value::Boolean(text == "1"),
+            ColumnFormat::Bits => Value::Bytes(text::bits(text)?),
+            ColumnFormat::Decimal(scale) => decimal::value(modes.decimals, text, *scale)?,
+            ColumnFormat::VariableDecimal => decimal::variable_value(modes.decimals, text)?,
+            ColumnFormat::Money(scale) => decimal::value(modes.decimals, &amount(text), *scale)?,
+            ColumnFormat::Date => modes.times.date(text::date(text)?),
+            ColumnFormat::Time(precision) => modes.times.time(*precision, text::time(text)?),
+            ColumnFormat::ZonedTime => {
+                Value::text(format!("{}Z", iso_time(text::zoned_time(text)?, None)))
+            }
+            ColumnFormat::Timestamp(precision) => {
+                modes.times.timestamp(*precision, text::timestamp(text)?)
+            }
+            ColumnFormat::ZonedTimestamp(_) if text.ends_with("infinity") => Value::text(text),
+            ColumnFormat::ZonedTimestamp(precision) => {
                 Value::text(iso_timestamp(text::timestamp(text)?, Some(*precision)))
             }
-            Form::Interval => self.interval(text)?,
-            Form::Hstore => self.hstore(text)?,
-            Form::Array(element) => self.elements(element, text)?,
-            Form::Point | Form::Geometry | Form::Vector | Form::HalfVector | Form::SparseVector => {
-                geometric_value(form, text)?
-            }
+            ColumnFormat::Interval => self.interval(text)?,
+            ColumnFormat::Hstore => self.hstore(text)?,
+            ColumnFormat::Array(element) => self.elements(element, text)?,
+            ColumnFormat::Point
+            | ColumnFormat::Geometry
+            | ColumnFormat::Vector
+            | ColumnFormat::HalfVector
+            | ColumnFormat::SparseVector => geometric_value(form, text)?,
         })
     }
 
@@ -235,7 +245,7 @@ impl Forms {
         Some(Value::Map(pairs.collect()))
     }
 
-    fn elements(&self, form: &Form, text: &str) -> Option<Value> {
+    fn elements(&self, form: &ColumnFormat, text: &str) -> Option<Value> {
         let elements = text::array(text)?.into_iter().map(|element| match element {
             None => Some(Value::Null),
             Some(text) => self.value(form, &Bytes::from(text)),
@@ -244,15 +254,15 @@ impl Forms {
     }
 
     /// Returns what stands for a large value that the server did not send.
-    pub(crate) fn unchanged(&self, form: &Form, schema: &Schema) -> Value {
+    pub(crate) fn unchanged(&self, form: &ColumnFormat, schema: &Schema) -> Value {
         let bytes = Bytes::copy_from_slice(self.placeholder.as_bytes());
         match (form, &schema.kind) {
-            (Form::Array(element), Kind::Array(of)) => match (&**element, &of.kind) {
+            (ColumnFormat::Array(element), Kind::Array(of)) => match (&**element, &of.kind) {
                 // The bytes of the text stand for it, one a number.
-                (Form::Int32, _) => {
+                (ColumnFormat::Int32, _) => {
                     Value::Array(bytes.iter().map(|byte| Value::Int32((*byte).into())).collect())
                 }
-                (Form::Int64, _) => {
+                (ColumnFormat::Int64, _) => {
                     Value::Array(bytes.iter().map(|byte| Value::Int64((*byte).into())).collect())
                 }
                 (_, Kind::String | Kind::Bytes) => Value::Array(vec![self.unchanged(element, of)]),
@@ -262,19 +272,19 @@ impl Forms {
                 let text = || Value::text(self.placeholder.as_str());
                 Value::Map(vec![(text(), text())])
             }
-            (Form::Hstore, Kind::String) => {
+            (ColumnFormat::Hstore, Kind::String) => {
                 let pair = BTreeMap::from([(&self.placeholder, &self.placeholder)]);
                 Value::text(serde_json::json!(pair).to_string())
             }
             (_, Kind::String) => Value::text(self.placeholder.as_str()),
-            (Form::Bytes | Form::Unknown, Kind::Bytes) => Value::Bytes(bytes),
+            (ColumnFormat::Bytes | ColumnFormat::Unknown, Kind::Bytes) => Value::Bytes(bytes),
             _ => zero(schema),
         }
     }
 
     /// Whether a number is one that only texts and floating points can express.
-    pub(crate) fn is_special_number(&self, form: &Form, bytes: &[u8]) -> bool {
-        matches!(form, Form::Decimal(_) | Form::VariableDecimal)
+    pub(crate) fn is_special_number(&self, form: &ColumnFormat, bytes: &[u8]) -> bool {
+        matches!(form, ColumnFormat::Decimal(_) | ColumnFormat::VariableDecimal)
             && self.modes.decimals == Decimals::Precise
             && matches!(bytes, b"NaN" | b"Infinity" | b"-Infinity")
     }
@@ -284,17 +294,17 @@ fn logical(kind: Kind, name: &str) -> Schema {
     Schema::new(kind).named(name).version(1)
 }
 
-fn bits(name: &str, modifier: i32) -> (Form, Schema) {
+fn bits(name: &str, modifier: i32) -> (ColumnFormat, Schema) {
     let length = if modifier < 0 { i32::MAX } else { modifier };
     if name == "bit" && length == 1 {
-        return (Form::Bit, Schema::new(Kind::Boolean));
+        return (ColumnFormat::Bit, Schema::new(Kind::Boolean));
     }
     let schema = logical(Kind::Bytes, "io.debezium.data.Bits");
-    (Form::Bits, schema.parameter("length", length.to_string()))
+    (ColumnFormat::Bits, schema.parameter("length", length.to_string()))
 }
 
 /// Types of shapes and vectors.
-fn geometric(name: &str) -> Option<(Form, Schema)> {
+fn geometric(name: &str) -> Option<(ColumnFormat, Schema)> {
     let system = || Schema::new(Kind::Int32).optional();
     let point = || {
         let number = || Schema::new(Kind::Float64);
@@ -311,50 +321,58 @@ fn geometric(name: &str) -> Option<(Form, Schema)> {
         "point" => {
             let schema = Schema::of_fields(point());
             let name = "io.debezium.data.geometry.Point";
-            (Form::Point, documented(schema, name, "Geometry (POINT)"))
+            (ColumnFormat::Point, documented(schema, name, "Geometry (POINT)"))
         }
         "geometry" => {
             let schema = Schema::of_fields(shape());
-            (Form::Geometry, documented(schema, "io.debezium.data.geometry.Geometry", "Geometry"))
+            (
+                ColumnFormat::Geometry,
+                documented(schema, "io.debezium.data.geometry.Geometry", "Geometry"),
+            )
         }
         "geography" => {
             let schema = Schema::of_fields(shape());
-            (Form::Geometry, documented(schema, "io.debezium.data.geometry.Geography", "Geography"))
+            (
+                ColumnFormat::Geometry,
+                documented(schema, "io.debezium.data.geometry.Geography", "Geography"),
+            )
         }
-        "vector" => (Form::Vector, array(Kind::Float64, "io.debezium.data.DoubleVector")),
-        "halfvec" => (Form::HalfVector, array(Kind::Float32, "io.debezium.data.FloatVector")),
+        "vector" => (ColumnFormat::Vector, array(Kind::Float64, "io.debezium.data.DoubleVector")),
+        "halfvec" => {
+            (ColumnFormat::HalfVector, array(Kind::Float32, "io.debezium.data.FloatVector"))
+        }
         "sparsevec" => {
             let (at, number) = (Schema::new(Kind::Int16), Schema::new(Kind::Float64));
             let vector = Schema::new(Kind::Map(at.into(), number.into()));
             let schema =
                 Schema::of_fields([("dimensions", Schema::new(Kind::Int16)), ("vector", vector)]);
             let name = "io.debezium.data.SparseDoubleVector";
-            (Form::SparseVector, documented(schema, name, "Sparse double vector"))
+            (ColumnFormat::SparseVector, documented(schema, name, "Sparse double vector"))
         }
         _ => return None,
     })
 }
 
-fn geometric_value(form: &Form, text: &str) -> Option<Value> {
+fn geometric_value(form: &ColumnFormat, text: &str) -> Option<Value> {
     Some(match form {
-        Form::Point => {
+        ColumnFormat::Point => {
             let (x, y) = text::point(text)?;
             let wkb = Value::Bytes(text::point_wkb(x, y));
             Value::Struct(vec![Value::Float64(x), Value::Float64(y), wkb, Value::Null])
         }
-        Form::Geometry => {
+        ColumnFormat::Geometry => {
             let (wkb, system) = text::geometry(text)?;
             Value::Struct(vec![Value::Bytes(wkb), system.map_or(Value::Null, Value::Int32)])
         }
-        Form::Vector | Form::HalfVector => {
+        ColumnFormat::Vector | ColumnFormat::HalfVector => {
             let numbers = text.strip_prefix('[')?.strip_suffix(']')?.split(',');
             let number = |number: &str| match form {
-                Form::Vector => number.trim().parse().ok().map(Value::Float64),
+                ColumnFormat::Vector => number.trim().parse().ok().map(Value::Float64),
                 _ => number.trim().parse().ok().map(Value::Float32),
             };
             Value::Array(numbers.map(number).collect::<Option<_>>()?)
         }
-        Form::SparseVector => {
+        ColumnFormat::SparseVector => {
             let (pairs, dimensions) = text.strip_prefix('{')?.split_once("}/")?;
             let pair = |pair: &str| {
                 let (at, number) = pair.split_once(':')?;

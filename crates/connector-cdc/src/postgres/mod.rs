@@ -6,12 +6,14 @@ mod check;
 mod chunks;
 mod config;
 mod connection;
+#[cfg(test)]
+mod decoding_tests;
 mod defaults;
 mod error;
 mod form;
 mod messages;
 mod pgoutput;
-mod place;
+mod position;
 mod quote;
 mod reader;
 mod relation;
@@ -35,7 +37,7 @@ use env::Env;
 
 use self::config::Config;
 use self::connection::Connection;
-use self::place::PgPlace;
+use self::position::PgPosition;
 use self::stream::Confirmed;
 use crate::feed::{Feed, Limits, Start};
 use crate::settings as common;
@@ -45,7 +47,8 @@ const DESCRIPTION: Description = Description {
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
     title: "PostgreSQL",
-    summary: "Follows the changes of tables in PostgreSQL, after reading their rows once.",
+    summary: "Change data capture (CDC) from PostgreSQL: takes a snapshot of the tables, then \
+              streams changes by logical replication.",
     example: &[
         ("database.hostname", "localhost"),
         ("database.port", "5432"),
@@ -109,17 +112,17 @@ impl connector::Source for PostgresSource {
         let config = Arc::new(Config::read(&self.env, &settings)?);
         let mut partition = JsonObject::new();
         partition.insert("server".to_owned(), (&*config.options.prefix).into());
-        let place = offsets.get(&partition).and_then(PgPlace::read);
+        let position = offsets.get(&partition).and_then(PgPosition::read);
         let options = &config.options;
         let limits = Limits::new(options.batch, options.queue, options.queue_bytes);
         let confirmed = Arc::new(Confirmed::default());
         let (env, config_of, confirmed_of) =
             (self.env.clone(), Arc::clone(&config), Arc::clone(&confirmed));
-        let start: Start<PgPlace> = Box::new(move |place, out| {
+        let start: Start<PgPosition> = Box::new(move |position, out| {
             let (config, confirmed) = (Arc::clone(&config_of), Arc::clone(&confirmed_of));
-            Box::pin(reader::read(env.clone(), config, place, out, confirmed))
+            Box::pin(reader::read(env.clone(), config, position, out, confirmed))
         });
-        let feed = Feed::new(partition, place, limits, start);
+        let feed = Feed::new(partition, position, limits, start);
         Ok(Box::new(Task { env: self.env.clone(), config, feed, confirmed }))
     }
 }
@@ -127,7 +130,7 @@ impl connector::Source for PostgresSource {
 struct Task {
     env: Env,
     config: Arc<Config>,
-    feed: Feed<PgPlace>,
+    feed: Feed<PgPosition>,
     confirmed: Arc<Confirmed>,
 }
 
@@ -139,14 +142,14 @@ impl SourceTask for Task {
 
     async fn committed(&mut self, offsets: &SourceOffsets) -> Result<(), Error> {
         for (_, offset) in offsets.iter() {
-            let Some(place) = PgPlace::read(offset) else { continue };
-            if place.snapshot.is_none()
-                && let Some(commit) = place.commit
+            let Some(position) = PgPosition::read(offset) else { continue };
+            if position.snapshot.is_none()
+                && let Some(commit) = position.commit
             {
                 self.confirmed.lsn.fetch_max(commit, Ordering::AcqRel);
             }
-            if let Some(place) = self.feed.place_of(offset) {
-                self.confirmed.all.store(place.number, Ordering::Release);
+            if let Some(position) = self.feed.place_of(offset) {
+                self.confirmed.all.store(position.number, Ordering::Release);
             }
             self.confirmed.changed.notify_one();
         }
@@ -162,7 +165,7 @@ impl SourceTask for Task {
                 setup::drop_slot(&mut connection, &self.config).await
             };
             if let Err(error) = dropped.await {
-                tracing::warn!("the slot {} could not be dropped: {error}", self.config.slot);
+                tracing::warn!("cannot drop replication slot {}: {error}", self.config.slot);
             }
         }
     }
@@ -170,47 +173,3 @@ impl SourceTask for Task {
 
 /// The setting whose values the database knows.
 const TABLES: &str = common::TABLE_INCLUDE.name;
-
-/// Reads a message of the log, for [`crate::foreign`].
-pub(crate) fn read_message(bytes: bytes::Bytes) {
-    let _ = pgoutput::read(bytes);
-}
-
-/// Reads a value as each type, for [`crate::foreign`].
-pub(crate) fn read_values(bytes: &bytes::Bytes) {
-    const TYPES: &[&str] = &[
-        "bool",
-        "int4",
-        "float8",
-        "text",
-        "bytea",
-        "bit",
-        "varbit",
-        "numeric",
-        "money",
-        "date",
-        "time",
-        "timetz",
-        "timestamp",
-        "timestamptz",
-        "interval",
-        "hstore",
-        "point",
-        "geometry",
-        "vector",
-        "sparsevec",
-    ];
-    let Ok(forms) = form::Forms::read(&Settings::from(std::collections::BTreeMap::new())) else {
-        return;
-    };
-    for name in TYPES {
-        let name = (*name).to_owned();
-        let plain = form::CatalogType { name, kind: form::CatalogKind::Plain };
-        let kind = form::CatalogKind::Array(Box::new(plain.clone()));
-        for of in [plain, form::CatalogType { name: "array".to_owned(), kind }] {
-            if let Some((form, _)) = forms.of(&of, -1) {
-                let _ = forms.value(&form, bytes);
-            }
-        }
-    }
-}

@@ -32,12 +32,12 @@ pub(crate) enum Change {
     },
     Update {
         relation: u32,
-        old: Option<Old>,
+        old: Option<OldRow>,
         new: Vec<Cell>,
     },
     Delete {
         relation: u32,
-        old: Old,
+        old: OldRow,
     },
     Truncate {
         relations: Vec<u32>,
@@ -54,7 +54,7 @@ pub(crate) enum Change {
 
 /// The row before a change.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Old {
+pub(crate) struct OldRow {
     /// Whether all columns are there, or only those that identify the row.
     pub(crate) complete: bool,
     pub(crate) cells: Vec<Cell>,
@@ -171,9 +171,9 @@ impl Reader {
         Some(Change::Update { relation, old, new: self.cells()? })
     }
 
-    fn old(&mut self, kind: u8) -> Option<Old> {
+    fn old(&mut self, kind: u8) -> Option<OldRow> {
         matches!(kind, b'O' | b'K').then_some(())?;
-        Some(Old { complete: kind == b'O', cells: self.cells()? })
+        Some(OldRow { complete: kind == b'O', cells: self.cells()? })
     }
 
     fn cells(&mut self) -> Option<Vec<Cell>> {
@@ -237,7 +237,7 @@ mod tests {
     #[test]
     fn an_update_has_the_old_key_and_unchanged_values() {
         let text = |text: &'static str| Cell::Text(Bytes::from_static(text.as_bytes()));
-        let old = Old { complete: false, cells: vec![text("1"), Cell::Null] };
+        let old = OldRow { complete: false, cells: vec![text("1"), Cell::Null] };
         let new = vec![text("2"), Cell::Unchanged];
         let change = Change::Update { relation: 7, old: Some(old), new };
         assert_eq!(read(update().into()).expect("well formed"), change);

@@ -11,23 +11,23 @@ use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
 use super::messages::MessageSchemas;
-use super::place::{PgPlace, SnapshotPlace, lsn_text};
+use super::position::{PgPosition, SnapshotPosition, lsn_text};
 use super::resume::Resume;
 use super::setup::{self, Slot};
 use super::snapshot::{self, Snapshot};
 use super::stream::{Confirmed, Stream};
 use crate::feed::Outbox;
-use crate::incremental::{Incremental, Job};
+use crate::incremental::{Incremental, PendingTable};
 use crate::options::SnapshotMode;
 use crate::records::Recorder;
 
 /// Where reading begins.
 #[derive(Debug, PartialEq)]
-enum Begin {
+enum StartPosition {
     /// With the rows that are there.
     Snapshot,
     /// With the changes after this place.
-    Changes(PgPlace),
+    Changes(PgPosition),
     /// With what comes from now on.
     Now,
 }
@@ -36,13 +36,13 @@ enum Begin {
 pub(crate) async fn read(
     env: Env,
     config: Arc<Config>,
-    place: Option<PgPlace>,
-    mut out: Outbox<PgPlace>,
+    position: Option<PgPosition>,
+    mut out: Outbox<PgPosition>,
     confirmed: Arc<Confirmed>,
 ) -> Result<(), Error> {
     let mut recorder = Recorder::new(&env, Arc::clone(&config.options));
     let reader = Reader { env: &env, config: &config, confirmed: &confirmed };
-    Ok(reader.run(place, &mut out, &mut recorder).await?)
+    Ok(reader.run(position, &mut out, &mut recorder).await?)
 }
 
 struct Reader<'a> {
@@ -54,13 +54,13 @@ struct Reader<'a> {
 impl Reader<'_> {
     async fn run(
         &self,
-        place: Option<PgPlace>,
-        out: &mut Outbox<PgPlace>,
+        position: Option<PgPosition>,
+        out: &mut Outbox<PgPosition>,
         recorder: &mut Recorder,
     ) -> Result<(), PgError> {
-        let is_read = |place: &PgPlace| place.snapshot != Some(SnapshotPlace::Running);
+        let is_read = |position: &PgPosition| position.snapshot != Some(SnapshotPosition::Running);
         if self.config.options.snapshot == SnapshotMode::InitialOnly
-            && place.as_ref().is_some_and(is_read)
+            && position.as_ref().is_some_and(is_read)
         {
             return Ok(());
         }
@@ -72,48 +72,49 @@ impl Reader<'_> {
         setup::identities(&mut queries, self.config, &tables).await?;
         let slot = setup::find_slot(&mut queries, self.config).await?;
         let mut types = Types::default();
-        let place = match self.begin(place, slot.as_ref())? {
-            Begin::Changes(place) => place,
-            Begin::Now => match &slot {
+        let position = match self.begin(position, slot.as_ref())? {
+            StartPosition::Changes(position) => position,
+            StartPosition::Now => match &slot {
                 Some(slot) => self.start_of(slot),
                 None => {
                     let slot = setup::create_slot(&mut changes, self.config).await?;
-                    PgPlace { lsn: slot.start, ..PgPlace::default() }
+                    PgPosition { lsn: slot.start, ..PgPosition::default() }
                 }
             },
-            Begin::Snapshot => {
+            StartPosition::Snapshot => {
                 let made = self.slot(slot, &mut queries, &mut changes).await?;
-                let place = self.snapshot(&mut queries, made, &tables, &mut types, recorder, out);
-                let place = place.await?;
+                let position =
+                    self.snapshot(&mut queries, made, &tables, &mut types, recorder, out);
+                let position = position.await?;
                 if self.config.options.snapshot == SnapshotMode::InitialOnly {
                     return Ok(());
                 }
-                place
+                position
             }
         };
-        self.follow(place, (queries, changes), tables, types, recorder, out).await
+        self.follow(position, (queries, changes), tables, types, recorder, out).await
     }
 
     /// Follows changes. What a blocking snapshot has to read comes first, also after a restart.
     async fn follow(
         &self,
-        mut place: PgPlace,
+        mut position: PgPosition,
         (mut queries, mut changes): (Connection, Connection),
         mut tables: Vec<CatalogTable>,
         mut types: Types,
         recorder: &mut Recorder,
-        out: &mut Outbox<PgPlace>,
+        out: &mut Outbox<PgPosition>,
     ) -> Result<(), PgError> {
-        let mut incremental = Incremental::restore(place.incremental.as_deref());
+        let mut incremental = Incremental::restore(position.incremental.as_deref());
         loop {
             if incremental.is_blocked() {
                 // The server would end a connection on which nobody listens for long.
                 drop(changes);
                 let jobs = incremental.take_blocking();
-                let rest = PgPlace { incremental: incremental.state(), ..place.clone() };
-                let places = [place, rest];
+                let rest = PgPosition { incremental: incremental.state(), ..position.clone() };
+                let places = [position, rest];
                 let read = self.read_again(places, jobs, &mut queries, &mut types, recorder, out);
-                place = read.await?;
+                position = read.await?;
                 changes = Connection::open(self.env, &self.config.address, true).await?;
             }
             let mut stream = Stream {
@@ -125,10 +126,10 @@ impl Reader<'_> {
                 recorder,
                 out,
                 confirmed: self.confirmed,
-                resume: Resume::after(&place),
-                handed_over: place.number,
-                seen: place.start(),
-                place,
+                resume: Resume::after(&position),
+                handed_over: position.number,
+                seen: position.start(),
+                position,
                 relations: HashMap::new(),
                 messages: MessageSchemas::new(&self.config.options, &self.config.source.schema),
                 transaction: None,
@@ -137,7 +138,7 @@ impl Reader<'_> {
                 tables,
             };
             stream.follow().await?;
-            place = PgPlace { number: stream.handed_over, ..stream.place };
+            position = PgPosition { number: stream.handed_over, ..stream.position };
             (incremental, tables) = (stream.incremental, stream.tables);
         }
     }
@@ -145,13 +146,13 @@ impl Reader<'_> {
     /// Reads the tables of a blocking snapshot. Returns where changes go on.
     async fn read_again(
         &self,
-        [running, complete]: [PgPlace; 2],
-        jobs: Vec<Job>,
+        [running, complete]: [PgPosition; 2],
+        jobs: Vec<PendingTable>,
         queries: &mut Connection,
         types: &mut Types,
         recorder: &mut Recorder,
-        out: &mut Outbox<PgPlace>,
-    ) -> Result<PgPlace, PgError> {
+        out: &mut Outbox<PgPosition>,
+    ) -> Result<PgPosition, PgError> {
         let is_wanted = |table: &&CatalogTable| {
             jobs.iter().any(|job| job.path == [table.schema.as_str(), table.table.as_str()])
         };
@@ -169,14 +170,14 @@ impl Reader<'_> {
             types,
             recorder,
             out,
-            running: PgPlace { number: number + 1, ..running },
-            complete: PgPlace { number: number + 2, ..complete.clone() },
+            running: PgPosition { number: number + 1, ..running },
+            complete: PgPosition { number: number + 2, ..complete.clone() },
             signal: jobs.first().map(|job| job.signal.clone()),
             statements: &statements,
         };
         let is_handed_over = match snapshot.read(&tables).await {
             Err(error) if error.is_refusal() => {
-                tracing::warn!("the tables of a signal are not read again: {error}");
+                tracing::warn!("cannot run the signaled incremental snapshot: {error}");
                 snapshot.running = snapshot.complete.clone();
                 snapshot.tell("ABORTED", Vec::new()).await;
                 // Some rows may have been handed over.
@@ -186,44 +187,54 @@ impl Reader<'_> {
         };
         queries.simple("ROLLBACK").await?;
         let number = if is_handed_over { number + 2 } else { number };
-        Ok(PgPlace { number, ..complete })
+        Ok(PgPosition { number, ..complete })
     }
 
-    fn start_of(&self, slot: &Slot) -> PgPlace {
-        PgPlace { lsn: slot.confirmed.unwrap_or_default(), ..PgPlace::default() }
+    fn start_of(&self, slot: &Slot) -> PgPosition {
+        PgPosition { lsn: slot.confirmed.unwrap_or_default(), ..PgPosition::default() }
     }
 
     /// Decides where to begin, and refuses to go on where changes would be missing.
-    fn begin(&self, place: Option<PgPlace>, slot: Option<&Slot>) -> Result<Begin, PgError> {
+    fn begin(
+        &self,
+        position: Option<PgPosition>,
+        slot: Option<&Slot>,
+    ) -> Result<StartPosition, PgError> {
         let mode = self.config.options.snapshot;
         let is_lost = slot.is_none_or(|slot| slot.is_lost);
-        let Some(place) = place.filter(|place| place.snapshot != Some(SnapshotPlace::Running))
+        let Some(position) =
+            position.filter(|position| position.snapshot != Some(SnapshotPosition::Running))
         else {
-            return Ok(if mode == SnapshotMode::Never { Begin::Now } else { Begin::Snapshot });
+            return Ok(if mode == SnapshotMode::Never {
+                StartPosition::Now
+            } else {
+                StartPosition::Snapshot
+            });
         };
-        if mode == SnapshotMode::Always && place.number == 0 {
-            return Ok(Begin::Snapshot);
+        if mode == SnapshotMode::Always && position.number == 0 {
+            return Ok(StartPosition::Snapshot);
         }
         if is_lost && mode == SnapshotMode::WhenNeeded {
-            return Ok(Begin::Snapshot);
+            return Ok(StartPosition::Snapshot);
         }
         if is_lost {
             let name = &self.config.slot;
             let lost = match slot {
-                None => format!("the replication slot {name} is gone"),
+                None => format!("replication slot {name} no longer exists"),
                 Some(_) => format!(
-                    "the server has thrown away changes that the slot {name} still needed \
+                    "the server has removed WAL that slot {name} still needed \
                      (max_slot_wal_keep_size)"
                 ),
             };
             return Err(PgError::Value(format!(
-                "{lost}, so changes after {} may be missing. To read all rows again, set \
-                 snapshot.mode to when_needed; to go on without them, drop the slot if it is \
-                 there, delete the connector's offsets, and set snapshot.mode to no_data",
-                lsn_text(place.start())
+                "{lost}, so changes after {} may be missing. To take a new snapshot, set \
+                 snapshot.mode to when_needed; to resume without the missing changes, drop the \
+                 slot if it exists, delete the connector's offsets, and set snapshot.mode to \
+                 no_data",
+                lsn_text(position.start())
             )));
         }
-        Ok(Begin::Changes(place))
+        Ok(StartPosition::Changes(position))
     }
 
     /// Finds a moment for the snapshot, from which on the slot has all changes.
@@ -238,7 +249,10 @@ impl Reader<'_> {
             return Ok(None);
         }
         if let Some(lost) = slot.as_ref().filter(|slot| slot.is_lost) {
-            tracing::warn!("the slot {} is lost ({lost:?}); it is made anew", self.config.slot);
+            tracing::warn!(
+                "replication slot {} is lost ({lost:?}); recreating it",
+                self.config.slot
+            );
             setup::drop_slot(queries, self.config).await?;
         }
         match slot.filter(|slot| !slot.is_lost) {
@@ -262,11 +276,11 @@ impl Reader<'_> {
         tables: &[CatalogTable],
         types: &mut Types,
         recorder: &mut Recorder,
-        out: &mut Outbox<PgPlace>,
-    ) -> Result<PgPlace, PgError> {
+        out: &mut Outbox<PgPosition>,
+    ) -> Result<PgPosition, PgError> {
         let now = self.env.clock().wall_ms() * 1000;
         let at = snapshot::moment(queries, start, now).await?;
-        let complete = PgPlace { snapshot: Some(SnapshotPlace::Complete), ..at.clone() };
+        let complete = PgPosition { snapshot: Some(SnapshotPosition::Complete), ..at.clone() };
         let options = &self.config.options;
         let is_wanted = |table: &&CatalogTable| {
             options.snapshot_tables.as_ref().is_none_or(|names| names.matches(&table.name()))

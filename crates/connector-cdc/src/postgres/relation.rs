@@ -9,7 +9,7 @@ use super::catalog::{self, CatalogColumn, Types};
 use super::connection::Connection;
 use super::defaults;
 use super::error::PgError;
-use super::form::{Form, Forms};
+use super::form::{ColumnFormat, ColumnFormats};
 use super::pgoutput::{Cell, Relation};
 use crate::options::Options;
 use crate::records::RowValues;
@@ -20,7 +20,7 @@ use crate::table::{Column, Table};
 pub(crate) struct Mapped {
     pub(crate) table: Table,
     /// For each column that the server sends, its place in the record and its form.
-    columns: Vec<Option<(usize, Form)>>,
+    columns: Vec<Option<(usize, ColumnFormat)>>,
     /// The names of the columns that are wanted, as the database has them.
     pub(crate) names: Vec<String>,
 }
@@ -29,7 +29,7 @@ pub(crate) struct Mapped {
 pub(crate) struct Describer<'a> {
     pub(crate) connection: &'a mut Connection,
     pub(crate) types: &'a mut Types,
-    pub(crate) forms: &'a Forms,
+    pub(crate) forms: &'a ColumnFormats,
     pub(crate) options: &'a Options,
     pub(crate) source: &'a Arc<Schema>,
 }
@@ -109,7 +109,7 @@ impl Mapped {
     /// Reads the rows of a query that selects [`names`](Self::names) in this order.
     pub(crate) fn selected(
         &self,
-        forms: &Forms,
+        forms: &ColumnFormats,
         row: &[Option<Bytes>],
     ) -> Result<RowValues, PgError> {
         let mut values = Vec::with_capacity(self.names.len());
@@ -129,7 +129,7 @@ impl Mapped {
     /// Reads the cells of a message. What did not change comes from the old row if that is there.
     pub(crate) fn row(
         &self,
-        forms: &Forms,
+        forms: &ColumnFormats,
         cells: &[Cell],
         old: Option<&[Cell]>,
     ) -> Result<RowValues, PgError> {
@@ -162,9 +162,9 @@ impl Mapped {
 
     fn value(
         &self,
-        forms: &Forms,
+        forms: &ColumnFormats,
         place: usize,
-        form: &Form,
+        form: &ColumnFormat,
         text: &Bytes,
     ) -> Result<Value, PgError> {
         let read = forms.value(form, text);
@@ -175,12 +175,12 @@ impl Mapped {
             let shown: String = String::from_utf8_lossy(text).chars().take(40).collect();
             PgError::Value(match forms.is_special_number(form, text) {
                 true => format!(
-                    "{table} has {shown} in column {column}, which exact numbers cannot express; \
+                    "{table} has {shown} in column {column}, which a decimal cannot represent; \
                      set decimal.handling.mode to string or double, or correct the row"
                 ),
                 false => format!(
-                    "{table} has a value in column {column} that cannot be read: {shown}; leave \
-                     the column out with column.exclude.list, or correct the row"
+                    "{table}: cannot decode the value {shown} of column {column}; exclude the \
+                     column with column.exclude.list, or correct the row"
                 ),
             })
         })

@@ -2,11 +2,11 @@
 //!
 //! The server sends the last transaction from its beginning if its end was not stored.
 
-use super::place::PgPlace;
+use super::position::PgPosition;
 
 /// What becomes of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum ResumeAction {
     New,
     /// It was handed over before.
     Seen,
@@ -18,49 +18,49 @@ pub(crate) enum Resume {
     /// Everything is new.
     Done,
     /// The next transaction may be the one.
-    Waiting { xid: u32, last_lsn: u64, changes_at_lsn: u32 },
+    PendingRow { xid: u32, last_lsn: u64, changes_at_lsn: u32 },
     /// Changes are left out up to the last one that was handed over.
     Inside { last_lsn: u64, changes_at_lsn: u32 },
 }
 
 impl Resume {
-    pub(crate) fn after(place: &PgPlace) -> Self {
-        match place.xid {
-            Some(xid) if place.is_inside_transaction() => Resume::Waiting {
+    pub(crate) fn after(position: &PgPosition) -> Self {
+        match position.xid {
+            Some(xid) if position.is_inside_transaction() => Resume::PendingRow {
                 // The server's messages have the lower half.
                 xid: xid as u32,
-                last_lsn: place.lsn,
-                changes_at_lsn: place.changes_at_lsn.unwrap_or(1),
+                last_lsn: position.lsn,
+                changes_at_lsn: position.changes_at_lsn.unwrap_or(1),
             },
             _ => Resume::Done,
         }
     }
 
     pub(crate) fn is_waiting(&self) -> bool {
-        matches!(self, Resume::Waiting { .. })
+        matches!(self, Resume::PendingRow { .. })
     }
 
     /// Transactions come in the order of their commits, so only the first can be the one.
     pub(crate) fn begin(&mut self, begun: u32) {
         *self = match *self {
-            Resume::Waiting { xid, last_lsn, changes_at_lsn } if xid == begun => {
+            Resume::PendingRow { xid, last_lsn, changes_at_lsn } if xid == begun => {
                 Resume::Inside { last_lsn, changes_at_lsn }
             }
             _ => Resume::Done,
         };
     }
 
-    pub(crate) fn change(&mut self, lsn: u64) -> Verdict {
-        let Resume::Inside { last_lsn, changes_at_lsn } = self else { return Verdict::New };
+    pub(crate) fn change(&mut self, lsn: u64) -> ResumeAction {
+        let Resume::Inside { last_lsn, changes_at_lsn } = self else { return ResumeAction::New };
         if lsn < *last_lsn {
-            return Verdict::Seen;
+            return ResumeAction::Seen;
         }
         if lsn == *last_lsn && *changes_at_lsn > 0 {
             *changes_at_lsn -= 1;
-            return Verdict::Seen;
+            return ResumeAction::Seen;
         }
         *self = Resume::Done;
-        Verdict::New
+        ResumeAction::New
     }
 
     pub(crate) fn commit(&mut self) {
@@ -73,13 +73,13 @@ mod tests {
     use super::*;
 
     fn after(lsn: u64, xid: i64, changes_at_lsn: Option<u32>) -> Resume {
-        Resume::after(&PgPlace {
+        Resume::after(&PgPosition {
             lsn,
             commit: Some(10),
             xid: Some(xid),
             message: Some("INSERT"),
             changes_at_lsn,
-            ..PgPlace::default()
+            ..PgPosition::default()
         })
     }
 
@@ -87,7 +87,7 @@ mod tests {
     fn a_transaction_goes_on_after_the_last_change() {
         let mut resume = after(20, 7, Some(2));
         resume.begin(7);
-        let verdicts = [15, 20, 20, 20, 25].map(|lsn| resume.change(lsn) == Verdict::New);
+        let verdicts = [15, 20, 20, 20, 25].map(|lsn| resume.change(lsn) == ResumeAction::New);
         assert_eq!(verdicts, [false, false, false, true, true]);
     }
 
@@ -95,9 +95,9 @@ mod tests {
     fn another_transaction_is_new() {
         let mut resume = after(20, 7, None);
         resume.begin(8);
-        assert_eq!(resume.change(15), Verdict::New);
+        assert_eq!(resume.change(15), ResumeAction::New);
         resume.commit();
         resume.begin(7);
-        assert_eq!(resume.change(15), Verdict::New);
+        assert_eq!(resume.change(15), ResumeAction::New);
     }
 }

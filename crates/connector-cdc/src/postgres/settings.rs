@@ -6,7 +6,7 @@ use crate::settings as common;
 
 pub(crate) const PORT: Setting = common::PORT.default("5432");
 pub(crate) const DBNAME: Setting =
-    Setting::string("database.dbname", "The database whose changes are read.")
+    Setting::string("database.dbname", "Database to capture changes from.")
         .not_empty()
         .importance(Importance::High)
         .group("Connection")
@@ -14,8 +14,8 @@ pub(crate) const DBNAME: Setting =
         .dependents(&["table.include.list", "schema.include.list"]);
 pub(crate) const SSL_MODE: Setting = Setting::string(
     "database.sslmode",
-    "Whether the connection is encrypted: disable, allow, prefer, require, verify-ca (the \
-     certificate is checked), or verify-full (and the host's name in it).",
+    "TLS mode. verify-ca verifies the server's certificate; verify-full also verifies its host \
+     name.",
 )
 .default("prefer")
 .one_of(&["disable", "allow", "prefer", "require", "verify-ca", "verify-full"])
@@ -23,22 +23,22 @@ pub(crate) const SSL_MODE: Setting = Setting::string(
 .display_name("Encryption");
 pub(crate) const SSL_ROOT_CERT: Setting = Setting::string(
     "database.sslrootcert",
-    "A PEM file with the certificates that are trusted; without it, those that this machine trusts.",
+    "PEM file with the trusted CA certificates. Defaults to the system's CA certificates.",
 )
 .or_nothing()
 .group("Connection");
 pub(crate) const SSL_CERT: Setting =
-    Setting::string("database.sslcert", "A PEM file with the certificate of the client.")
+    Setting::string("database.sslcert", "PEM file with the client certificate, for mTLS.")
         .or_nothing()
         .group("Connection");
 pub(crate) const SSL_KEY: Setting =
-    Setting::string("database.sslkey", "A PEM file with the key of the client's certificate.")
+    Setting::string("database.sslkey", "PEM file with the private key of the client certificate.")
         .or_nothing()
         .group("Connection");
 
 pub(crate) const PLUGIN: Setting = Setting::string(
     "plugin.name",
-    "The output plug-in of the replication slot: pgoutput, which every server has.",
+    "Logical decoding output plugin. Only pgoutput, which is built into PostgreSQL, is supported.",
 )
 .default("pgoutput")
 .one_of(&["pgoutput"])
@@ -46,8 +46,8 @@ pub(crate) const PLUGIN: Setting = Setting::string(
 .group("Replication");
 pub(crate) const SLOT: Setting = Setting::string(
     "slot.name",
-    "The replication slot, which is made if it is not there. The server keeps its log for it, so \
-     drop the slot when the connector is gone for good.",
+    "Replication slot, created if it does not exist. The server retains WAL for the slot, so drop \
+     it when you remove the connector.",
 )
 .default("debezium")
 .not_empty()
@@ -56,46 +56,49 @@ pub(crate) const SLOT: Setting = Setting::string(
 .display_name("Slot");
 pub(crate) const DROP_SLOT: Setting = Setting::boolean(
     "slot.drop.on.stop",
-    "Whether the slot is dropped when the connector stops. Changes until its next start are lost.",
+    "Whether to drop the slot when the connector stops. Changes made before the next start are \
+     then lost.",
 )
 .default("false")
 .group("Replication");
 pub(crate) const FAILOVER: Setting = Setting::boolean(
     "slot.failover",
-    "Whether standby servers have the slot too, from PostgreSQL 17 on.",
+    "Whether to create a failover slot, which is synchronized to standby servers. Requires \
+     PostgreSQL 17 or later.",
 )
 .default("false")
 .group("Replication");
 pub(crate) const PUBLICATION: Setting =
-    Setting::string("publication.name", "The publication that says which tables are followed.")
+    Setting::string("publication.name", "Publication that defines which tables are streamed.")
         .default("dbz_publication")
         .not_empty()
         .group("Replication")
         .display_name("Publication");
 pub(crate) const PUBLICATION_MODE: Setting = Setting::string(
     "publication.autocreate.mode",
-    "Who makes the publication: all_tables (for all, needs a superuser), filtered (for the chosen \
-     tables, needs their owner), no_tables (an empty one), or disabled (somebody else).",
+    "How the connector creates the publication: all_tables (requires a superuser), filtered (only \
+     captured tables; requires owning them), no_tables (empty) or disabled (it must already \
+     exist).",
 )
 .default("all_tables")
 .one_of(&["all_tables", "disabled", "filtered", "no_tables"])
 .group("Replication");
 pub(crate) const VIA_ROOT: Setting = Setting::boolean(
     "publish.via.partition.root",
-    "Whether changes in partitions count as changes of the partitioned table.",
+    "Whether changes to partitions are published as changes to the partitioned table.",
 )
 .default("false")
 .group("Replication");
 pub(crate) const IDENTITIES: Setting = Setting::string(
     "replica.identity.autoset.values",
-    "Replica identities to set at the start: `schema.table:FULL,…`; also DEFAULT, NOTHING, or \
-     INDEX name.",
+    "Replica identities to set at startup, as `schema.table:FULL,…`. DEFAULT, NOTHING and INDEX \
+     name are also valid.",
 )
 .or_nothing()
 .group("Replication");
 pub(crate) const STATUS_INTERVAL: Setting = Setting::int(
     "status.update.interval.ms",
-    "How often the server hears how far the connector is.",
+    "Interval between replication status updates to the server, in milliseconds.",
 )
 .default("10000")
 .between(100, 3_600_000)
@@ -103,7 +106,8 @@ pub(crate) const STATUS_INTERVAL: Setting = Setting::int(
 .group("Replication");
 pub(crate) const FLUSH_MODE: Setting = Setting::string(
     "lsn.flush.mode",
-    "Who tells the server what it may forget: connector, or manual (somebody else).",
+    "Who confirms the flushed LSN, which lets the server remove WAL: the connector, or an \
+     external process (manual).",
 )
 .default("connector")
 .one_of(&["connector", "manual", "connector_and_driver"])
@@ -111,44 +115,46 @@ pub(crate) const FLUSH_MODE: Setting = Setting::string(
 .group("Replication");
 
 pub(crate) const HSTORE: Setting =
-    Setting::string("hstore.handling.mode", "How hstore is written: json or map.")
+    Setting::string("hstore.handling.mode", "Representation of hstore values.")
         .default("json")
         .one_of(&["json", "map"])
         .group("Records");
 pub(crate) const INTERVALS: Setting = Setting::string(
     "interval.handling.mode",
-    "How intervals are written: numeric (microseconds, a month has 30.4375 days) or string.",
+    "Representation of intervals: numeric (microseconds, with 30.4375 days per month) or string.",
 )
 .default("numeric")
 .one_of(&["numeric", "string"])
 .group("Records");
 pub(crate) const MONEY_DIGITS: Setting =
-    Setting::short("money.fraction.digits", "Digits after the point of money.")
+    Setting::short("money.fraction.digits", "Number of fractional digits of the money type.")
         .default("2")
         .between(0, 18)
         .group("Records");
 pub(crate) const UNKNOWN_TYPES: Setting = Setting::boolean(
     "include.unknown.datatypes",
-    "Whether columns of types without a form of their own are there, as the bytes of their text.",
+    "Whether to include columns of unsupported types, as the bytes of their text representation.",
 )
 .default("false")
 .group("Records");
 pub(crate) const PLACEHOLDER: Setting = Setting::string(
     "unavailable.value.placeholder",
-    "Stands for a large value that did not change, since the server does not send those.",
+    "Placeholder for an unchanged TOAST value, which the server does not send.",
 )
 .default("__debezium_unavailable_value")
 .group("Records");
 pub(crate) const MESSAGE_INCLUDE: Setting = Setting::list(
     "message.prefix.include.list",
-    "Prefixes of the messages from pg_logical_emit_message that become records.",
+    "Prefixes of the logical decoding messages (pg_logical_emit_message) to capture.",
 )
 .or_nothing()
 .group("Records");
-pub(crate) const MESSAGE_EXCLUDE: Setting =
-    Setting::list("message.prefix.exclude.list", "Prefixes of messages that are left out.")
-        .or_nothing()
-        .group("Records");
+pub(crate) const MESSAGE_EXCLUDE: Setting = Setting::list(
+    "message.prefix.exclude.list",
+    "Prefixes of the logical decoding messages not to capture.",
+)
+.or_nothing()
+.group("Records");
 
 /// All settings in the order of a form.
 pub(crate) const ALL: &[Setting] = &{

@@ -4,7 +4,7 @@ use super::catalog::{self, CatalogTable};
 use super::config::{Config, PublicationMode};
 use super::connection::Connection;
 use super::error::PgError;
-use super::place::read_lsn;
+use super::position::read_lsn;
 use super::quote;
 
 /// A slot as the server has it.
@@ -63,8 +63,8 @@ pub(crate) async fn publication(
     let command = match (config.publication_mode, exists) {
         (PublicationMode::Disabled, false) => {
             let text = format!(
-                "there is no publication {}, and publication.autocreate.mode is disabled; create \
-                 it with CREATE PUBLICATION {name} FOR TABLE …",
+                "publication {} does not exist, and publication.autocreate.mode is disabled; \
+                 create it with CREATE PUBLICATION {name} FOR TABLE …",
                 config.publication
             );
             return Err(PgError::Value(text));
@@ -74,7 +74,7 @@ pub(crate) async fn publication(
         }
         (PublicationMode::NoTables, false) => format!("CREATE PUBLICATION {name}{root}"),
         (PublicationMode::Filtered, _) if tables.is_empty() => {
-            let text = "no table fits table.include.list, so there is nothing to follow";
+            let text = "no table matches table.include.list, so there is nothing to capture";
             return Err(PgError::Value(text.to_owned()));
         }
         (PublicationMode::Filtered, false) => {
@@ -89,7 +89,7 @@ pub(crate) async fn publication(
         // Somebody else made it in this moment.
         Err(error) if error.is("42710") => Ok(()),
         Err(error) if error.is("42501") => Err(PgError::Value(format!(
-            "the user may not make the publication {}: {error}. Let a superuser run it: {command}",
+            "the user cannot create publication {}: {error}. Run this as a superuser: {command}",
             config.publication
         ))),
         made => made.map(drop),
@@ -130,8 +130,8 @@ pub(crate) async fn find_slot(
     let (database, plugin) = (text(3), text(4));
     if database != config.address.database || plugin != "pgoutput" {
         return Err(PgError::Value(format!(
-            "the slot {} belongs to the database {database:?} and the plug-in {plugin:?}; give \
-             this connector a slot.name of its own",
+            "replication slot {} belongs to database {database:?} and plugin {plugin:?}; give \
+             this connector its own slot.name",
             config.slot
         )));
     }
@@ -176,11 +176,10 @@ pub(crate) fn explained(error: PgError) -> PgError {
             "set wal_level = logical in postgresql.conf and restart the server"
         }
         PgError::Server { code, .. } if code == "42501" => {
-            "give the user the right: ALTER ROLE … REPLICATION"
+            "grant the permission with ALTER ROLE … REPLICATION"
         }
         PgError::Server { code, .. } if code == "53400" => {
-            "all replication slots are in use: drop one that nobody needs, or raise \
-             max_replication_slots"
+            "all replication slots are in use; drop an unused one, or raise max_replication_slots"
         }
         _ => return error,
     };

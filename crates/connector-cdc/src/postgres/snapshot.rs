@@ -6,7 +6,7 @@ use super::catalog::{self, CatalogTable, Types};
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
-use super::place::{PgPlace, SnapshotPlace, read_lsn};
+use super::position::{PgPosition, SnapshotPosition, read_lsn};
 use super::quote;
 use super::relation::{Describer, Mapped};
 use super::source::Origin;
@@ -21,12 +21,12 @@ pub(crate) struct Snapshot<'a> {
     pub(crate) connection: &'a mut Connection,
     pub(crate) types: &'a mut Types,
     pub(crate) recorder: &'a mut Recorder,
-    pub(crate) out: &'a mut Outbox<PgPlace>,
-    pub(crate) at: PgPlace,
+    pub(crate) out: &'a mut Outbox<PgPosition>,
+    pub(crate) at: PgPosition,
     /// Where a new start goes on while rows are missing.
-    pub(crate) running: PgPlace,
+    pub(crate) running: PgPosition,
     /// The same when all are there.
-    pub(crate) complete: PgPlace,
+    pub(crate) complete: PgPosition,
     /// The signal that asked for it.
     pub(crate) signal: Option<String>,
     /// Tables as `schema.table`, with the statements that read their rows.
@@ -34,7 +34,7 @@ pub(crate) struct Snapshot<'a> {
 }
 
 /// A row that is written when it is known whether another follows.
-struct Waiting {
+struct PendingRow {
     table: usize,
     row: RowValues,
     is_first: bool,
@@ -59,21 +59,21 @@ pub(crate) async fn moment(
     connection: &mut Connection,
     start: Option<u64>,
     now_micros: i64,
-) -> Result<PgPlace, PgError> {
+) -> Result<PgPosition, PgError> {
     let query = "SELECT CASE WHEN pg_is_in_recovery() THEN 0 ELSE txid_current() END, \
                  CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
                  ELSE pg_current_wal_lsn() END";
     let rows = connection.query(query, &[]).await?;
     let row = rows.first().ok_or_else(|| PgError::malformed("answer"))?;
     let now = catalog::text(row, 1).and_then(|lsn| read_lsn(&lsn));
-    Ok(PgPlace {
+    Ok(PgPosition {
         lsn: start.or(now).ok_or_else(|| PgError::malformed("answer"))?,
         commit: None,
         xid: Some(catalog::number(row, 0)?),
         at: now_micros,
         message: None,
         changes_at_lsn: None,
-        snapshot: Some(SnapshotPlace::Running),
+        snapshot: Some(SnapshotPosition::Running),
         incremental: None,
         number: 0,
     })
@@ -86,7 +86,7 @@ impl Snapshot<'_> {
         let all: Vec<String> = tables.iter().map(|table| table.name()).collect();
         let all = ("data_collections", all.join(","));
         let mut described: Vec<Mapped> = Vec::with_capacity(tables.len());
-        let mut waiting: Option<Waiting> = None;
+        let mut waiting: Option<PendingRow> = None;
         let mut is_first = true;
         for table in tables {
             let mapped = self.describe(table).await?;
@@ -100,7 +100,7 @@ impl Snapshot<'_> {
             while let Some(row) = self.connection.next_row().await? {
                 let bytes = row.iter().flatten().map(|value| value.len() + 16).sum();
                 let row = described[at].selected(&self.config.forms, &row)?;
-                let next = Waiting { table: at, row, is_first: of_table == 0, bytes };
+                let next = PendingRow { table: at, row, is_first: of_table == 0, bytes };
                 if let Some(last) = waiting.replace(next) {
                     let marker = marker(is_first, last.is_first, last.table != at);
                     is_first = false;
@@ -108,7 +108,7 @@ impl Snapshot<'_> {
                 }
                 of_table += 1;
             }
-            tracing::info!("read {of_table} rows of {name}");
+            tracing::info!("snapshot read {of_table} rows of {name}");
             let data = vec![
                 all.clone(),
                 ("scanned_collection", name),
@@ -155,7 +155,7 @@ impl Snapshot<'_> {
         self.connection.begin_query(&query(self.statements, table, mapped), &[]).await
     }
 
-    async fn write(&mut self, mapped: &Mapped, waiting: Waiting, marker: &'static str) {
+    async fn write(&mut self, mapped: &Mapped, waiting: PendingRow, marker: &'static str) {
         let records = records(self.config, self.recorder, &self.at, (mapped, waiting.row), marker);
         self.out.push(records, self.running.clone(), self.at.at / 1000, waiting.bytes).await;
     }
@@ -187,16 +187,16 @@ pub(super) fn query(
 pub(super) fn records(
     config: &Config,
     recorder: &mut Recorder,
-    place: &PgPlace,
+    position: &PgPosition,
     (mapped, row): (&Mapped, RowValues),
     marker: &'static str,
 ) -> Vec<Record> {
     let source = config.source.value(&Origin {
-        at: place.at,
+        at: position.at,
         snapshot: marker,
         commit: None,
-        lsn: place.lsn,
-        xid: place.xid,
+        lsn: position.lsn,
+        xid: position.xid,
         path: &mapped.table.path,
         replicated: None,
     });

@@ -15,11 +15,11 @@ use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
 use super::messages::{MESSAGE_PATH, MessageSchemas};
-use super::pgoutput::{self, Cell, Change, Old, Relation};
-use super::place::{PgPlace, lsn_text};
+use super::pgoutput::{self, Cell, Change, OldRow, Relation};
+use super::position::{PgPosition, lsn_text};
 use super::quote;
 use super::relation::{Describer, Mapped};
-use super::resume::{Resume, Verdict};
+use super::resume::{Resume, ResumeAction};
 use super::source::Origin;
 use crate::feed::Outbox;
 use crate::filter::Names;
@@ -49,14 +49,14 @@ pub(crate) struct Stream<'a> {
     pub(crate) queries: &'a mut Connection,
     pub(crate) types: &'a mut Types,
     pub(crate) recorder: &'a mut Recorder,
-    pub(crate) out: &'a mut Outbox<PgPlace>,
+    pub(crate) out: &'a mut Outbox<PgPosition>,
     pub(crate) confirmed: &'a Confirmed,
     pub(crate) resume: Resume,
-    pub(crate) place: PgPlace,
+    pub(crate) position: PgPosition,
     /// Tables by the server's number; `None` for those that are not wanted.
     pub(crate) relations: HashMap<u32, Option<Arc<Mapped>>>,
     pub(crate) messages: MessageSchemas,
-    pub(crate) transaction: Option<Open>,
+    pub(crate) transaction: Option<OpenTransaction>,
     pub(crate) incremental: Incremental<Mapped>,
     /// The server's number of the table of signals, and the names of its columns.
     pub(crate) signal_table: Option<(u32, Vec<String>)>,
@@ -70,7 +70,7 @@ pub(crate) struct Stream<'a> {
 
 /// The transaction whose changes come now.
 #[derive(Debug)]
-pub(crate) struct Open {
+pub(crate) struct OpenTransaction {
     xid: u32,
     /// Where the server says that it begins.
     lsn: u64,
@@ -133,9 +133,13 @@ impl Stream<'_> {
             "START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', publication_names \
              {publication}{messages})",
             quote::name(&self.config.slot),
-            lsn_text(self.place.start()),
+            lsn_text(self.position.start()),
         );
-        tracing::info!("following {} from {}", self.config.slot, lsn_text(self.place.start()));
+        tracing::info!(
+            "streaming changes of {} from {}",
+            self.config.slot,
+            lsn_text(self.position.start())
+        );
         self.changes.copy_both(&command).await
     }
 
@@ -206,8 +210,8 @@ impl Stream<'_> {
             Change::Begin { committed_at, xid, .. } => {
                 let at = committed_at + EPOCH;
                 let (is_announced, replicated) = (false, None);
-                self.transaction = Some(Open { xid, lsn, at, is_announced, replicated });
-                self.place.changes_at_lsn = None;
+                self.transaction = Some(OpenTransaction { xid, lsn, at, is_announced, replicated });
+                self.position.changes_at_lsn = None;
                 self.resume.begin(xid);
             }
             Change::Commit { end_lsn } => self.commit(end_lsn).await,
@@ -264,7 +268,7 @@ impl Stream<'_> {
 
     fn mapped(&self, relation: u32) -> Result<Option<Arc<Mapped>>, PgError> {
         let known = self.relations.get(&relation);
-        known.cloned().ok_or_else(|| PgError::malformed("change of an unknown table"))
+        known.cloned().ok_or_else(|| PgError::malformed("change for an unknown table"))
     }
 
     async fn row(
@@ -272,7 +276,7 @@ impl Stream<'_> {
         lsn: u64,
         relation: u32,
         operation: Operation,
-        (old, new): (Option<Old>, Option<Vec<Cell>>),
+        (old, new): (Option<OldRow>, Option<Vec<Cell>>),
         size: usize,
     ) -> Result<(), PgError> {
         let Some(mapped) = self.mapped(relation)? else { return Ok(()) };
@@ -304,10 +308,10 @@ impl Stream<'_> {
         let mut records = Vec::with_capacity(1);
         self.incremental.changed(&mapped.table, &rows.0);
         self.incremental.changed(&mapped.table, &rows.1);
-        if self.step(lsn, operation_name(operation)) == Verdict::Seen {
+        if self.step(lsn, operation_name(operation)) == ResumeAction::Seen {
             // It still counts for the places of those that follow.
             self.announce(&mut records);
-            self.recorder.place(&mapped.table.name(), "");
+            self.recorder.position(&mapped.table.name(), "");
             return;
         }
         self.announce(&mut records);
@@ -318,16 +322,16 @@ impl Stream<'_> {
     }
 
     /// Moves on to a change, and tells whether it was handed over before.
-    fn step(&mut self, lsn: u64, message: &'static str) -> Verdict {
-        let same = self.place.lsn == lsn && self.place.message.is_some_and(|m| m != "COMMIT");
-        let before = if same { self.place.changes_at_lsn.unwrap_or_default() } else { 0 };
-        self.place.changes_at_lsn = Some(before + 1);
-        self.place.lsn = lsn;
-        self.place.message = Some(message);
-        self.place.snapshot = None;
+    fn step(&mut self, lsn: u64, message: &'static str) -> ResumeAction {
+        let same = self.position.lsn == lsn && self.position.message.is_some_and(|m| m != "COMMIT");
+        let before = if same { self.position.changes_at_lsn.unwrap_or_default() } else { 0 };
+        self.position.changes_at_lsn = Some(before + 1);
+        self.position.lsn = lsn;
+        self.position.message = Some(message);
+        self.position.snapshot = None;
         if let Some(open) = &self.transaction {
-            self.place.xid = Some(open.xid.into());
-            self.place.at = open.at;
+            self.position.xid = Some(open.xid.into());
+            self.position.at = open.at;
         }
         self.resume.change(lsn)
     }
@@ -341,8 +345,8 @@ impl Stream<'_> {
         Origin {
             at: open.map_or_else(|| self.env.clock().wall_ms() * 1000, |open| open.at),
             snapshot: "false",
-            commit: self.place.commit,
-            lsn: self.place.lsn,
+            commit: self.position.commit,
+            lsn: self.position.lsn,
             xid: open.map(|open| open.xid.into()),
             path,
             replicated: open.and_then(|open| open.replicated.as_ref()),
@@ -389,14 +393,14 @@ impl Stream<'_> {
         let state = self.incremental.state();
         let rows = chunk.as_ref().map_or(0, |chunk| chunk.rows.len());
         let Some(chunk) = chunk.filter(|_| rows > 0) else {
-            self.place.incremental = state;
+            self.position.incremental = state;
             self.tell().await;
             return Ok(());
         };
         for (at, row) in chunk.rows.into_iter().enumerate() {
             if at + 1 == rows {
                 // Only now the whole chunk is handed over.
-                self.place.incremental.clone_from(&state);
+                self.position.incremental.clone_from(&state);
             }
             let source = self.config.source.value(&Origin {
                 snapshot: "incremental",
@@ -436,7 +440,7 @@ impl Stream<'_> {
         let from = (self.env, self.config, signals.as_str());
         chunks::read(&mut self.incremental, from, &mut describer, &self.tables).await?;
         // The table may have been given up.
-        self.place.incremental = self.incremental.state();
+        self.position.incremental = self.incremental.state();
         self.tell().await;
         Ok(())
     }
@@ -445,34 +449,34 @@ impl Stream<'_> {
         self.resume.commit();
         let id = self.transaction_id(end_lsn);
         let Some(open) = self.transaction.take() else { return };
-        self.place.lsn = end_lsn;
-        self.place.commit = Some(end_lsn);
-        self.place.message = Some("COMMIT");
-        self.place.snapshot = None;
-        self.place.changes_at_lsn = None;
+        self.position.lsn = end_lsn;
+        self.position.commit = Some(end_lsn);
+        self.position.message = Some("COMMIT");
+        self.position.snapshot = None;
+        self.position.changes_at_lsn = None;
         self.seen = self.seen.max(end_lsn);
         if open.is_announced
             && let Some(end) = self.recorder.end(&id, open.at / 1000)
         {
-            self.place.at = open.at;
+            self.position.at = open.at;
             self.push(vec![end], 64).await;
         }
     }
 
     async fn message(&mut self, lsn: u64, transactional: bool, prefix: &Bytes, content: Bytes) {
         let name = String::from_utf8_lossy(prefix).into_owned();
-        if !self.config.messages.takes(&name) || self.step(lsn, "MESSAGE") == Verdict::Seen {
+        if !self.config.messages.takes(&name) || self.step(lsn, "MESSAGE") == ResumeAction::Seen {
             return;
         }
         let mut records = Vec::with_capacity(1);
         self.announce(&mut records);
         if !transactional {
             // Such a message comes between transactions.
-            (self.place.xid, self.place.commit) = (None, Some(lsn));
+            (self.position.xid, self.position.commit) = (None, Some(lsn));
         }
         let source = self.source(&MESSAGE_PATH.map(Arc::from));
         let block = match &self.transaction {
-            Some(_) => self.recorder.place("message", &self.transaction_id(lsn)),
+            Some(_) => self.recorder.position("message", &self.transaction_id(lsn)),
             None => Value::Null,
         };
         let size = content.len() + 64;
@@ -485,8 +489,8 @@ impl Stream<'_> {
     async fn push(&mut self, records: Vec<Record>, size: usize) {
         if !records.is_empty() {
             self.handed_over += 1;
-            let place = PgPlace { number: self.handed_over, ..self.place.clone() };
-            self.out.push(records, place, self.place.at / 1000, size).await;
+            let position = PgPosition { number: self.handed_over, ..self.position.clone() };
+            self.out.push(records, position, self.position.at / 1000, size).await;
         }
     }
 
@@ -500,9 +504,10 @@ impl Stream<'_> {
             return Ok(());
         }
         if !self.resume.is_waiting() {
-            let place = &mut self.place;
-            (place.lsn, place.commit) = (self.seen.max(place.lsn), Some(self.seen.max(place.lsn)));
-            (place.message, place.snapshot) = (Some("COMMIT"), None);
+            let position = &mut self.position;
+            (position.lsn, position.commit) =
+                (self.seen.max(position.lsn), Some(self.seen.max(position.lsn)));
+            (position.message, position.snapshot) = (Some("COMMIT"), None);
         }
         if let Some(record) = self.recorder.heartbeat() {
             self.push(vec![record], 64).await;

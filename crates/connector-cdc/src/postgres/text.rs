@@ -2,8 +2,6 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::civil;
-
 /// The days and microseconds that stand for infinity, as Debezium has them.
 const DATE_INFINITY: i64 = -2_147_472_692;
 const DATE_MINUS_INFINITY: i64 = -2_147_472_691;
@@ -31,7 +29,7 @@ pub(super) fn date(text: &str) -> Option<i64> {
     let fits =
         (0..10_000_000).contains(&year) && (1..=12).contains(&month) && (1..=31).contains(&day);
     (fits && parts.next().is_none()).then_some(())?;
-    Some(civil::days(if before_christ { 1 - year } else { year }, month, day))
+    Some(calendar::days(if before_christ { 1 - year } else { year }, month, day))
 }
 
 /// Reads `04:05:06.789` as microseconds since midnight.

@@ -7,7 +7,7 @@ use crate::zone::Zone;
 
 /// What is in a column. Databases give their values as text, whatever the type is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum ColumnFormat {
     Boolean,
     Int8,
     Int16,
@@ -43,87 +43,87 @@ pub(crate) enum Numbers {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ResultColumn {
     pub(crate) name: String,
-    pub(crate) form: Form,
+    pub(crate) form: ColumnFormat,
     pub(crate) optional: bool,
     /// Whether the database counts it up by itself.
     pub(crate) counts: bool,
 }
 
-impl Form {
+impl ColumnFormat {
     /// Chooses the type of an exact number.
     pub(crate) fn fitting(self, numbers: Numbers) -> Self {
-        let Form::Number { precision, scale } = self else { return self };
+        let ColumnFormat::Number { precision, scale } = self else { return self };
         let whole = match precision {
             0 | 19.. => None,
-            10.. => Some(Form::Int64),
-            5.. => Some(Form::Int32),
-            3.. => Some(Form::Int16),
-            1.. => Some(Form::Int8),
+            10.. => Some(ColumnFormat::Int64),
+            5.. => Some(ColumnFormat::Int32),
+            3.. => Some(ColumnFormat::Int16),
+            1.. => Some(ColumnFormat::Int8),
         };
         match (numbers, scale) {
             (Numbers::None, _) => self,
             (_, Some(..=0)) => whole.unwrap_or(self),
-            (Numbers::BestFit, _) if whole.is_some() => Form::Float64,
-            (Numbers::BestFitEagerDouble, _) => Form::Float64,
+            (Numbers::BestFit, _) if whole.is_some() => ColumnFormat::Float64,
+            (Numbers::BestFitEagerDouble, _) => ColumnFormat::Float64,
             _ => self,
         }
     }
 
     pub(crate) fn schema(self) -> Schema {
         Schema::new(match self {
-            Form::Boolean => Kind::Boolean,
-            Form::Int8 => Kind::Int8,
-            Form::Int16 => Kind::Int16,
-            Form::Int32 => Kind::Int32,
-            Form::Int64 => Kind::Int64,
-            Form::Float32 => Kind::Float32,
-            Form::Float64 => Kind::Float64,
-            Form::Number { scale: Some(scale), .. } => {
+            ColumnFormat::Boolean => Kind::Boolean,
+            ColumnFormat::Int8 => Kind::Int8,
+            ColumnFormat::Int16 => Kind::Int16,
+            ColumnFormat::Int32 => Kind::Int32,
+            ColumnFormat::Int64 => Kind::Int64,
+            ColumnFormat::Float32 => Kind::Float32,
+            ColumnFormat::Float64 => Kind::Float64,
+            ColumnFormat::Number { scale: Some(scale), .. } => {
                 let schema = Schema::new(Kind::Bytes).named(logical::DECIMAL).version(1);
                 return schema.parameter("scale", scale.to_string());
             }
-            Form::Date => return Schema::new(Kind::Int32).named(logical::DATE).version(1),
-            Form::Time => return Schema::new(Kind::Int32).named(logical::TIME).version(1),
-            Form::Timestamp => {
+            ColumnFormat::Date => return Schema::new(Kind::Int32).named(logical::DATE).version(1),
+            ColumnFormat::Time => return Schema::new(Kind::Int32).named(logical::TIME).version(1),
+            ColumnFormat::Timestamp => {
                 return Schema::new(Kind::Int64).named(logical::TIMESTAMP).version(1);
             }
             // A schema has one scale for all numbers, and none may lose digits.
-            Form::Number { scale: None, .. } | Form::Text => Kind::String,
-            Form::Bytes | Form::Hex => Kind::Bytes,
+            ColumnFormat::Number { scale: None, .. } | ColumnFormat::Text => Kind::String,
+            ColumnFormat::Bytes | ColumnFormat::Hex => Kind::Bytes,
         })
     }
 
     /// Reads a value. `None` if it is none of this form.
     pub(crate) fn value(self, bytes: &[u8], zone: &Zone) -> Option<Value> {
-        if self == Form::Bytes {
+        if self == ColumnFormat::Bytes {
             return Some(Value::Bytes(bytes.to_vec().into()));
         }
         let text = std::str::from_utf8(bytes).ok()?;
         Some(match self {
-            Form::Boolean => Value::Boolean(match text {
+            ColumnFormat::Boolean => Value::Boolean(match text {
                 "t" | "true" | "TRUE" | "1" => true,
                 "f" | "false" | "FALSE" | "0" => false,
                 _ => return None,
             }),
-            Form::Int8 => Value::Int8(text.parse().ok()?),
-            Form::Int16 => Value::Int16(text.parse().ok()?),
-            Form::Int32 => Value::Int32(text.parse().ok()?),
-            Form::Int64 => Value::Int64(text.parse().ok()?),
-            Form::Float32 => Value::Float32(text.parse().ok()?),
-            Form::Float64 => Value::Float64(text.parse().ok()?),
-            Form::Number { scale: Some(scale), .. } => {
+            ColumnFormat::Int8 => Value::Int8(text.parse().ok()?),
+            ColumnFormat::Int16 => Value::Int16(text.parse().ok()?),
+            ColumnFormat::Int32 => Value::Int32(text.parse().ok()?),
+            ColumnFormat::Int64 => Value::Int64(text.parse().ok()?),
+            ColumnFormat::Float32 => Value::Float32(text.parse().ok()?),
+            ColumnFormat::Float64 => Value::Float64(text.parse().ok()?),
+            ColumnFormat::Number { scale: Some(scale), .. } => {
                 let number = text.parse::<Decimal>().ok()?.with_scale(scale)?;
                 Value::Bytes(number.to_bytes().into())
             }
-            Form::Date => {
+            ColumnFormat::Date => {
                 let days = micros(text.get(..10)?, &Zone::utc())?.div_euclid(86_400_000_000);
                 Value::Int32(i32::try_from(days).ok()?)
             }
-            Form::Time => Value::Int32(time(text)?),
-            Form::Timestamp => Value::Int64(micros(text, zone)?.div_euclid(1_000)),
-            Form::Number { scale: None, .. } | Form::Text => Value::text(text),
-            Form::Hex => Value::Bytes(hex(text.strip_prefix("\\x")?)?.into()),
-            Form::Bytes => return None,
+            ColumnFormat::Time => Value::Int32(time(text)?),
+            ColumnFormat::Timestamp => Value::Int64(micros(text, zone)?.div_euclid(1_000)),
+            ColumnFormat::Number { scale: None, .. } | ColumnFormat::Text => Value::text(text),
+            ColumnFormat::Hex => Value::Bytes(hex(text.strip_prefix("\\x")?)?.into()),
+            ColumnFormat::Bytes => return None,
         })
     }
 }
@@ -187,32 +187,41 @@ mod tests {
 
     #[test]
     fn exact_numbers_get_the_type_that_the_settings_want() {
-        let number = |precision, scale| Form::Number { precision, scale: Some(scale) };
+        let number = |precision, scale| ColumnFormat::Number { precision, scale: Some(scale) };
         assert_eq!(number(5, 0).fitting(Numbers::None), number(5, 0));
-        assert_eq!(number(5, 0).fitting(Numbers::PrecisionOnly), Form::Int32);
+        assert_eq!(number(5, 0).fitting(Numbers::PrecisionOnly), ColumnFormat::Int32);
         assert_eq!(number(5, 2).fitting(Numbers::PrecisionOnly), number(5, 2));
-        assert_eq!(number(18, 0).fitting(Numbers::BestFit), Form::Int64);
-        assert_eq!(number(9, 2).fitting(Numbers::BestFit), Form::Float64);
+        assert_eq!(number(18, 0).fitting(Numbers::BestFit), ColumnFormat::Int64);
+        assert_eq!(number(9, 2).fitting(Numbers::BestFit), ColumnFormat::Float64);
         assert_eq!(number(30, 2).fitting(Numbers::BestFit), number(30, 2));
-        assert_eq!(number(30, 2).fitting(Numbers::BestFitEagerDouble), Form::Float64);
+        assert_eq!(number(30, 2).fitting(Numbers::BestFitEagerDouble), ColumnFormat::Float64);
     }
 
     #[test]
     fn texts_become_values() {
         let utc = Zone::utc();
-        let read = |form: Form, text: &str| form.value(text.as_bytes(), &utc);
-        let cents = Form::Number { precision: 5, scale: Some(2) };
+        let read = |form: ColumnFormat, text: &str| form.value(text.as_bytes(), &utc);
+        let cents = ColumnFormat::Number { precision: 5, scale: Some(2) };
         assert_eq!(read(cents, "1.5"), Some(Value::Bytes(vec![0, 150].into())));
         assert_eq!(read(cents, "1.555"), None);
-        assert_eq!(read(Form::Date, "1970-01-03"), Some(Value::Int32(2)));
-        assert_eq!(read(Form::Time, "00:00:01.5"), Some(Value::Int32(1_500)));
-        assert_eq!(read(Form::Time, "-01:00:00"), Some(Value::Int32(-3_600_000)));
-        assert_eq!(read(Form::Time, "800:00:00"), None);
-        assert_eq!(read(Form::Timestamp, "1970-01-01 00:00:01.5"), Some(Value::Int64(1_500)));
-        assert_eq!(read(Form::Timestamp, "1970-01-01 05:30:01+05:30"), Some(Value::Int64(1_000)));
-        assert_eq!(read(Form::Timestamp, "1969-12-31 23:00:01-01"), Some(Value::Int64(1_000)));
-        assert_eq!(read(Form::Timestamp, "soon"), None);
-        assert_eq!(read(Form::Hex, "\\x00ff"), Some(Value::Bytes(vec![0, 255].into())));
-        assert_eq!(read(Form::Int32, "x"), None);
+        assert_eq!(read(ColumnFormat::Date, "1970-01-03"), Some(Value::Int32(2)));
+        assert_eq!(read(ColumnFormat::Time, "00:00:01.5"), Some(Value::Int32(1_500)));
+        assert_eq!(read(ColumnFormat::Time, "-01:00:00"), Some(Value::Int32(-3_600_000)));
+        assert_eq!(read(ColumnFormat::Time, "800:00:00"), None);
+        assert_eq!(
+            read(ColumnFormat::Timestamp, "1970-01-01 00:00:01.5"),
+            Some(Value::Int64(1_500))
+        );
+        assert_eq!(
+            read(ColumnFormat::Timestamp, "1970-01-01 05:30:01+05:30"),
+            Some(Value::Int64(1_000))
+        );
+        assert_eq!(
+            read(ColumnFormat::Timestamp, "1969-12-31 23:00:01-01"),
+            Some(Value::Int64(1_000))
+        );
+        assert_eq!(read(ColumnFormat::Timestamp, "soon"), None);
+        assert_eq!(read(ColumnFormat::Hex, "\\x00ff"), Some(Value::Bytes(vec![0, 255].into())));
+        assert_eq!(read(ColumnFormat::Int32, "x"), None);
     }
 }

@@ -15,12 +15,12 @@ use connector::{
 };
 use env::Env;
 
-pub(crate) use form::{Form, ResultColumn};
+pub(crate) use form::{ColumnFormat, ResultColumn};
 pub(crate) use reading::{PartSender, Query};
 
 use crate::check::check_server;
 use reading::Reader;
-use settings::{ALL, INCLUDE, SourcePlan};
+use settings::{ALL, INCLUDE, SourceConfig};
 use task::{Task, tables};
 
 /// How long a test waits for rows to show.
@@ -31,8 +31,9 @@ const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.jdbc.JdbcSourceConnector",
     aliases: &["io.aiven.connect.jdbc.JdbcSourceConnector"],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Rows of tables",
-    summary: "Writes new rows of PostgreSQL, MySQL, MariaDB or SQLite to topics, one for each table.",
+    title: "JDBC source",
+    summary: "Polls PostgreSQL, MySQL, MariaDB or SQLite for new rows, and writes them to one \
+              topic per table.",
     example: &[
         ("connection.url", "jdbc:postgresql://localhost:5432/shop"),
         ("connection.user", "reader"),
@@ -61,12 +62,12 @@ impl Connector for JdbcSource {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        SourcePlan::read(settings).err().into_iter().collect()
+        SourceConfig::read(settings).err().into_iter().collect()
     }
 
     /// Shares out the tables that are named. One task reads all others, since it finds them itself.
     fn tasks(&self, settings: &Settings, tasks_max: usize) -> Result<Vec<Settings>, SettingError> {
-        let tables = SourcePlan::read(settings)?.include;
+        let tables = SourceConfig::read(settings)?.include;
         let count = tasks_max.clamp(1, tables.len().max(1));
         let part = |task: usize| {
             let mut values = settings.values().clone();
@@ -81,20 +82,21 @@ impl Connector for JdbcSource {
 
     async fn test(&self, settings: &Settings) -> Report {
         let mut report = Report::default();
-        let plan = match SourcePlan::read(settings) {
-            Ok(plan) => plan,
+        let config = match SourceConfig::read(settings) {
+            Ok(config) => config,
             Err(error) => {
                 report.bad("settings", error.to_string());
                 return report;
             }
         };
-        if !check_server(&self.env, &plan.address, &plan.zone, &mut report).await {
+        if !check_server(&self.env, &config.address, &config.zone, &mut report).await {
             return report;
         }
-        if plan.query.is_none() {
-            match tables(&mut Reader::new(&self.env, &plan.address, &plan.zone), &plan).await {
+        if config.query.is_none() {
+            match tables(&mut Reader::new(&self.env, &config.address, &config.zone), &config).await
+            {
                 Ok(found) if found.is_empty() => {
-                    report.bad("tables", "the database has none of them, or the user may see none");
+                    report.bad("tables", "no matching table exists or is visible to the user");
                     return report;
                 }
                 Ok(found) => {
@@ -108,18 +110,18 @@ impl Connector for JdbcSource {
             }
         }
         // One more than is shown, since a row may be held back until the next is known.
-        let plan = SourcePlan { rows: SAMPLES + 1, ..plan };
-        let mut task = Task::new(&self.env, plan, SourceOffsets::default());
+        let config = SourceConfig { rows: SAMPLES + 1, ..config };
+        let mut task = Task::new(&self.env, config, SourceOffsets::default());
         match tokio::time::timeout(SAMPLES_TIME, task.poll()).await {
             Ok(Ok(records)) => {
-                report.good("rows", "they can be read");
+                report.good("rows", "the tables are readable");
                 report.samples = records.into_iter().take(SAMPLES).map(|row| row.record).collect();
             }
             Ok(Err(error)) => report.bad("rows", error.to_string()),
             Err(_) => report.warning(
                 "rows",
-                "none came within three seconds: there are none yet, or the columns that are \
-                 followed lack an index",
+                "no rows arrived within three seconds: the tables are empty, or the incrementing \
+                 or timestamp columns have no index",
             ),
         }
         report
@@ -129,10 +131,10 @@ impl Connector for JdbcSource {
         if setting != INCLUDE.name {
             return Ok(Vec::new());
         }
-        let mut plan = SourcePlan::read(settings)?;
-        plan.include.clear();
-        let mut reader = Reader::new(&self.env, &plan.address, &plan.zone);
-        let found = tables(&mut reader, &plan).await?;
+        let mut config = SourceConfig::read(settings)?;
+        config.include.clear();
+        let mut reader = Reader::new(&self.env, &config.address, &config.zone);
+        let found = tables(&mut reader, &config).await?;
         Ok(found.iter().map(ToString::to_string).collect())
     }
 }
@@ -144,6 +146,6 @@ impl Source for JdbcSource {
         settings: Settings,
         offsets: SourceOffsets,
     ) -> Result<Box<dyn SourceTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, SourcePlan::read(&settings)?, offsets)))
+        Ok(Box::new(Task::new(&self.env, SourceConfig::read(&settings)?, offsets)))
     }
 }

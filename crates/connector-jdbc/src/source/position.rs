@@ -2,7 +2,7 @@
 
 use connector::JsonObject;
 
-use super::settings::{Mode, SourcePlan};
+use super::settings::{Mode, SourceConfig};
 use crate::dialect::Dialect;
 use crate::table::TableName;
 use crate::written::timestamp;
@@ -46,25 +46,25 @@ impl Position {
 /// The query for the rows of a table, or of the query of the settings, after a position. `counter`
 /// is the column that counts up.
 pub(crate) fn query(
-    plan: &SourcePlan,
+    config: &SourceConfig,
     table: Option<&TableName>,
     position: Position,
     counter: &str,
 ) -> String {
-    let sql = plan.address.dialect();
-    let mut text = match (table, &plan.query) {
+    let sql = config.address.dialect();
+    let mut text = match (table, &config.query) {
         (Some(table), _) => format!("SELECT * FROM {}", sql.table(table)),
-        (None, Some(query)) if plan.mode == Mode::Bulk => query.clone(),
+        (None, Some(query)) if config.mode == Mode::Bulk => query.clone(),
         (None, query) => {
             format!("SELECT * FROM ({}) AS read_rows", query.as_deref().unwrap_or_default())
         }
     };
     let counter = sql.quote(counter);
-    let time = time(sql, &plan.timestamps);
-    let known = position.time.map(|micros| sql.moment(plan.zone.local(micros)));
-    let before_now = format!("{time} < {}", sql.now(plan.delay_ms));
+    let time = time(sql, &config.timestamps);
+    let known = position.time.map(|micros| sql.moment(config.zone.local(micros)));
+    let before_now = format!("{time} < {}", sql.now(config.delay_ms));
     let after = position.counter.map(|number| format!("{counter} > {number}"));
-    let (conditions, order) = match plan.mode {
+    let (conditions, order) = match config.mode {
         Mode::Bulk => (vec![], None),
         Mode::Incrementing => (vec![after], Some(counter)),
         Mode::Timestamp => {
@@ -86,8 +86,8 @@ pub(crate) fn query(
     if let Some(order) = order {
         text.push_str(&format!(" ORDER BY {order}"));
     }
-    if !plan.suffix.is_empty() {
-        text.push_str(&format!(" {}", plan.suffix));
+    if !config.suffix.is_empty() {
+        text.push_str(&format!(" {}", config.suffix));
     }
     text
 }
@@ -179,11 +179,11 @@ mod tests {
 
     use super::*;
 
-    fn plan(values: &[(&str, &str)]) -> SourcePlan {
+    fn config(values: &[(&str, &str)]) -> SourceConfig {
         let common = [("connection.url", "jdbc:postgresql:shop"), ("topic.prefix", "shop-")];
         let values = common.iter().chain(values);
         let values = values.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        SourcePlan::read(&Settings::from(values.collect::<BTreeMap<_, _>>())).expect("good ones")
+        SourceConfig::read(&Settings::from(values.collect::<BTreeMap<_, _>>())).expect("good ones")
     }
 
     #[test]
@@ -203,7 +203,7 @@ mod tests {
         let both = [("mode", "timestamp+incrementing"), ("timestamp.column.name", "changed,made")];
         let position = Position { counter: Some(7), time: Some(1_000_000) };
         assert_eq!(
-            query(&plan(&both), Some(&table), position, "id"),
+            query(&config(&both), Some(&table), position, "id"),
             "SELECT * FROM \"s\".\"a\"\"b\" WHERE (COALESCE(\"changed\", \"made\") > \
              '1970-01-01 00:00:01' OR (COALESCE(\"changed\", \"made\") = '1970-01-01 00:00:01' AND \
              \"id\" > 7)) AND COALESCE(\"changed\", \"made\") < CURRENT_TIMESTAMP - INTERVAL '0 \
@@ -215,9 +215,9 @@ mod tests {
             ("incrementing.column.name", "A.Id"),
             ("quote.sql.identifiers", "never"),
         ];
-        let plan = plan(&of_query);
+        let config = config(&of_query);
         assert_eq!(
-            query(&plan, None, Position::default(), &plan.counter),
+            query(&config, None, Position::default(), &config.counter),
             "SELECT * FROM (SELECT * FROM a WHERE b = 1) AS read_rows ORDER BY \"id\""
         );
     }

@@ -1,11 +1,12 @@
 //! Results that come while somebody takes them.
 
+use connector_io::Error as RemoteError;
 use env::Env;
 use tokio::sync::mpsc;
 
 use super::form::ResultColumn;
 use crate::address::Address;
-use crate::database::{Trouble, connect};
+use crate::database::connect;
 use crate::table::TableName;
 use crate::zone::Zone;
 
@@ -31,7 +32,7 @@ pub(crate) enum Part {
     Columns(Vec<ResultColumn>),
     Rows(Vec<Row>),
     /// Always the last one.
-    End(Result<(), Trouble>),
+    End(Result<(), RemoteError>),
 }
 
 /// A connection that runs one query after the other on a task of its own, since a driver's result
@@ -94,7 +95,7 @@ impl Reader {
 
     /// Waits for the next part. Nothing is lost if this is dropped.
     pub(crate) async fn part(&mut self) -> Part {
-        let ended = || Part::End(Err(Trouble::Away("the connection has ended".to_owned())));
+        let ended = || Part::End(Err(RemoteError::Retriable("the connection ended".to_owned())));
         let Some(connection) = &mut self.connection else { return ended() };
         let part = connection.parts.recv().await;
         if part.is_none() {
@@ -106,7 +107,10 @@ impl Reader {
     }
 
     /// Returns the columns of a table.
-    pub(crate) async fn columns(&mut self, table: TableName) -> Result<Vec<ResultColumn>, Trouble> {
+    pub(crate) async fn columns(
+        &mut self,
+        table: TableName,
+    ) -> Result<Vec<ResultColumn>, RemoteError> {
         let text = format!("SELECT * FROM {} WHERE 1 = 0", self.address.dialect().table(&table));
         self.ask(Query { text, table: Some(table), rows: 1 });
         let mut found = Vec::new();
@@ -120,7 +124,7 @@ impl Reader {
     }
 
     /// Returns all rows of a small result.
-    pub(crate) async fn all(&mut self, text: String) -> Result<Vec<Row>, Trouble> {
+    pub(crate) async fn all(&mut self, text: String) -> Result<Vec<Row>, RemoteError> {
         self.ask(Query { text, table: None, rows: 1_000 });
         let mut all = Vec::new();
         loop {
@@ -146,11 +150,11 @@ impl PartSender {
         PartSender { sender: sender.clone(), rows: Vec::new(), bytes: 0, rows_max }
     }
 
-    pub(crate) async fn columns(&mut self, columns: Vec<ResultColumn>) -> Result<(), Trouble> {
+    pub(crate) async fn columns(&mut self, columns: Vec<ResultColumn>) -> Result<(), RemoteError> {
         self.send(Part::Columns(columns)).await
     }
 
-    pub(crate) async fn row(&mut self, row: Row) -> Result<(), Trouble> {
+    pub(crate) async fn row(&mut self, row: Row) -> Result<(), RemoteError> {
         self.bytes += row.iter().flatten().map(Vec::len).sum::<usize>();
         self.rows.push(row);
         match self.rows.len() >= self.rows_max || self.bytes >= PART_BYTES {
@@ -160,18 +164,18 @@ impl PartSender {
     }
 
     /// Sends the last rows.
-    pub(crate) async fn end(mut self) -> Result<(), Trouble> {
+    pub(crate) async fn end(mut self) -> Result<(), RemoteError> {
         self.rows().await
     }
 
-    async fn rows(&mut self) -> Result<(), Trouble> {
+    async fn rows(&mut self) -> Result<(), RemoteError> {
         self.bytes = 0;
         let rows = std::mem::take(&mut self.rows);
         if rows.is_empty() { Ok(()) } else { self.send(Part::Rows(rows)).await }
     }
 
-    async fn send(&self, part: Part) -> Result<(), Trouble> {
-        let unread = |_| Trouble::Away("nobody reads the result any more".to_owned());
+    async fn send(&self, part: Part) -> Result<(), RemoteError> {
+        let unread = |_| RemoteError::Retriable("the query was canceled".to_owned());
         self.sender.send(part).await.map_err(unread)
     }
 }

@@ -19,7 +19,7 @@ pub(crate) enum Mode {
 
 /// What a task does.
 #[derive(Clone, Debug)]
-pub(crate) struct SourcePlan {
+pub(crate) struct SourceConfig {
     pub(crate) address: Address,
     pub(crate) zone: Zone,
     pub(crate) mode: Mode,
@@ -44,120 +44,122 @@ pub(crate) struct SourcePlan {
     pub(crate) refuses_null: bool,
 }
 
-const USER: Setting = Setting::string("connection.user", "The user who reads.")
+const USER: Setting = Setting::string("connection.user", "Database user.")
     .or_nothing()
     .importance(Importance::High)
     .group("Connection");
 const ZONE: Setting = Setting::string(
     "db.timezone",
-    "The zone of times that the database has without one, such as UTC or Europe/Berlin.",
+    "Time zone of database timestamps without one, such as UTC or Europe/Berlin.",
 )
 .default("UTC")
 .group("Connection");
 pub(crate) const INCLUDE: Setting =
-    Setting::list("table.whitelist", "The only tables to read, as table or schema.table.")
+    Setting::list("table.whitelist", "Tables to read, as table or schema.table.")
         .or_nothing()
         .importance(Importance::High)
         .group("Tables");
 const EXCLUDE: Setting =
-    Setting::list("table.blacklist", "Tables not to read, as table or schema.table.")
+    Setting::list("table.blacklist", "Tables to exclude, as table or schema.table.")
         .or_nothing()
         .group("Tables");
-const SCHEMA: Setting = Setting::string("schema.pattern", "The only schema to read tables of.")
-    .or_nothing()
-    .group("Tables");
-const TYPES: Setting = Setting::list("table.types", "TABLE, or also VIEW.")
+const SCHEMA: Setting =
+    Setting::string("schema.pattern", "Schema to read tables from.").or_nothing().group("Tables");
+const TYPES: Setting = Setting::list("table.types", "Table types to read: TABLE, VIEW or both.")
     .default("TABLE")
     .importance(Importance::Low)
     .group("Tables");
-const QUERY: Setting = Setting::string(
-    "query",
-    "Reads the result of this query instead of tables. It may have conditions of its own.",
-)
-.or_nothing()
-.group("Tables");
-const SUFFIX: Setting = Setting::string("query.suffix", "Is added to the end of each query.")
+const QUERY: Setting =
+    Setting::string("query", "Query to read instead of tables. It may have its own WHERE clause.")
+        .or_nothing()
+        .group("Tables");
+const SUFFIX: Setting = Setting::string("query.suffix", "Text appended to each query.")
     .default("")
     .importance(Importance::Low)
     .group("Tables");
 const MODE: Setting = Setting::string(
     "mode",
-    "How new rows are found: bulk reads all each time; incrementing follows a column that counts up, \
-     timestamp one with the time of the last change; timestamp+incrementing follows both.",
+    "How new rows are detected: bulk reads all rows on every poll, incrementing uses a strictly \
+     increasing column, timestamp uses a last-modified column, and timestamp+incrementing uses \
+     both.",
 )
 .one_of(&["bulk", "incrementing", "timestamp", "timestamp+incrementing"])
 .importance(Importance::High)
 .group("Rows");
 const COUNTER: Setting = Setting::string(
     "incrementing.column.name",
-    "The column that counts up. Without one it is that which the database itself counts up.",
+    "Strictly increasing column. Defaults to the table's auto-increment column.",
 )
 .default("")
 .group("Rows");
 const TIMESTAMPS: Setting = Setting::list(
     "timestamp.column.name",
-    "The column with the time of the last change. Of several, the first that is not null counts.",
+    "Last-modified timestamp columns. The first one that is not null is used.",
 )
 .or_nothing()
 .group("Rows");
 const DELAY: Setting = Setting::long(
     "timestamp.delay.interval.ms",
-    "How old a change has to be, so that transactions that began earlier are over.",
+    "How old a row's timestamp must be before it is read, so that earlier transactions can \
+     commit, in milliseconds.",
 )
 .default("0")
 .between(0, 1_000_000_000_000)
 .group("Rows");
 const BEGIN: Setting = Setting::long(
     "timestamp.initial",
-    "The time from which changes are read, in milliseconds since 1970; -1 is now.",
+    "Timestamp to start from, in milliseconds since the Unix epoch. -1 means the current time.",
 )
 .or_nothing()
 .between(-1, 10_000_000_000_000)
 .group("Rows");
 const REFUSES_NULL: Setting = Setting::boolean(
     "validate.non.null",
-    "Whether the task refuses columns to follow that may be null, since their rows could be missed.",
+    "Whether the task fails if an incrementing or timestamp column is nullable, since rows with \
+     null would be missed.",
 )
 .default("true")
 .group("Rows");
 const QUOTE: Setting = Setting::string(
     "quote.sql.identifiers",
-    "never: the columns to follow are named as in a statement without quotes.",
+    "With never, the incrementing and timestamp column names are treated as unquoted SQL \
+     identifiers.",
 )
 .default("always")
 .one_of(&["always", "never"])
 .group("Rows");
 const PREFIX: Setting = Setting::string(
     "topic.prefix",
-    "Stands before a table's name in that of its topic; for a query it is the topic.",
+    "Prefix added to a table name to form its topic name. With query, the whole topic name.",
 )
 .importance(Importance::High)
 .group("Records");
 const NUMBERS: Setting = Setting::string(
     "numeric.mapping",
-    "Exact numbers are written as decimal numbers (none), or in the smallest type that fits: whole \
-     ones alone (precision_only), or all (best_fit).",
+    "Mapping of NUMERIC values: none keeps decimals, precision_only maps integers to the smallest \
+     type that fits, and best_fit does so for all values.",
 )
 .default("none")
 .one_of(&["none", "precision_only", "best_fit", "best_fit_eager_double"])
 .group("Records");
-const OLD_NUMBERS: Setting = Setting::boolean(
-    "numeric.precision.mapping",
-    "The older form of numeric.mapping=precision_only.",
-)
-.default("false")
-.importance(Importance::Low)
-.group("Records");
-const INTERVAL: Setting = Setting::int("poll.interval.ms", "How often each table is read.")
-    .default("5000")
-    .between(1, i32::MAX as i64)
-    .group("Rows");
-const TABLES_INTERVAL: Setting =
-    Setting::long("table.poll.interval.ms", "How often new tables are looked for.")
-        .default("60000")
+const OLD_NUMBERS: Setting =
+    Setting::boolean("numeric.precision.mapping", "Former name of numeric.mapping=precision_only.")
+        .default("false")
+        .importance(Importance::Low)
+        .group("Records");
+const INTERVAL: Setting =
+    Setting::int("poll.interval.ms", "Interval between polls of each table, in milliseconds.")
+        .default("5000")
         .between(1, i32::MAX as i64)
-        .group("Tables");
-const ROWS: Setting = Setting::int("batch.max.rows", "The most rows that are read at once.")
+        .group("Rows");
+const TABLES_INTERVAL: Setting = Setting::long(
+    "table.poll.interval.ms",
+    "Interval between checks for new tables, in milliseconds.",
+)
+.default("60000")
+.between(1, i32::MAX as i64)
+.group("Tables");
+const ROWS: Setting = Setting::int("batch.max.rows", "Maximum number of rows in a batch.")
     .default("100")
     .between(1, 100_000)
     .group("Rows");
@@ -195,7 +197,7 @@ const FIXED: &[(&str, &str)] = &[
     ("table.monitoring.startup.polling.limit.ms", "10000"),
 ];
 
-impl SourcePlan {
+impl SourceConfig {
     /// Reads the settings.
     ///
     /// # Errors
@@ -203,7 +205,7 @@ impl SourcePlan {
     pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
         for (name, only) in FIXED {
             if settings.given(name).is_some_and(|value| !value.eq_ignore_ascii_case(only)) {
-                return Err(SettingError::new(*name, format!("is supported only as {only}")));
+                return Err(SettingError::new(*name, format!("supports only the value {only}")));
             }
         }
         let address = Address::read(settings, &URL, &USER, &PASSWORD)?;
@@ -216,7 +218,7 @@ impl SourcePlan {
         let owned = |texts: Vec<&str>| texts.into_iter().map(str::to_owned).collect::<Vec<_>>();
         let number = |setting| settings.integer(setting).map(|number: i64| number.unsigned_abs());
         let types = settings.list(&TYPES)?;
-        let plan = SourcePlan {
+        let config = SourceConfig {
             zone: Zone::read(settings, &ZONE)?,
             mode: mode(settings)?,
             counter: column(settings.required(&COUNTER)?.trim()),
@@ -243,26 +245,29 @@ impl SourcePlan {
             refuses_null: settings.boolean(&REFUSES_NULL)?,
             address,
         };
-        plan.check()?;
-        Ok(plan)
+        config.check()?;
+        Ok(config)
     }
 
     fn check(&self) -> Result<(), SettingError> {
         let wrong = |setting: &Setting, reason: &str| Err(SettingError::new(setting.name, reason));
         if self.query.is_some() && !(self.include.is_empty() && self.exclude.is_empty()) {
-            return wrong(&QUERY, "cannot stand beside table.whitelist or table.blacklist");
+            return wrong(
+                &QUERY,
+                "cannot be used together with table.whitelist or table.blacklist",
+            );
         }
         if !self.include.is_empty() && !self.exclude.is_empty() {
-            return wrong(&EXCLUDE, "cannot stand beside table.whitelist");
+            return wrong(&EXCLUDE, "cannot be used together with table.whitelist");
         }
         if self.follows_time() && self.timestamps.is_empty() {
-            return wrong(&TIMESTAMPS, "is missing, which this mode follows");
+            return wrong(&TIMESTAMPS, "is required in this mode");
         }
         if self.query.is_some() && self.follows_counter() && self.counter.is_empty() {
-            return wrong(&COUNTER, "is missing: a query has no column that counts by itself");
+            return wrong(&COUNTER, "is required with query, which has no auto-increment column");
         }
         if self.query.is_some() && self.topic_prefix.is_empty() {
-            return wrong(&PREFIX, "is empty, but it is the topic for the query");
+            return wrong(&PREFIX, "is required with query, where it is the topic name");
         }
         Ok(())
     }

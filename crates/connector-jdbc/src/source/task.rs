@@ -8,28 +8,28 @@ use async_trait::async_trait;
 use connector::{
     Data, Error, JsonObject, Record, Schema, SourceOffsets, SourceRecord, SourceTask, Value,
 };
+use connector_io::Error as RemoteError;
 use env::{Env, Instant};
 
 use super::form::{ResultColumn, micros};
 use super::position::{Position, query};
 use super::reading::{Part, Query, Reader, Row};
-use super::settings::{Mode, SourcePlan};
-use crate::database::Trouble;
+use super::settings::{Mode, SourceConfig};
 use crate::table::TableName;
 
 pub(super) struct Task {
     env: Env,
-    plan: SourcePlan,
+    config: SourceConfig,
     offsets: SourceOffsets,
     reader: Reader,
-    places: Vec<Place>,
+    tables_to_poll: Vec<PolledTable>,
     /// When tables are looked for again.
     list_at: Instant,
     current: Option<Current>,
 }
 
 /// A table, or the query of the settings.
-struct Place {
+struct PolledTable {
     table: Option<TableName>,
     partition: Arc<JsonObject>,
     topic: Arc<str>,
@@ -52,55 +52,44 @@ struct Shape {
 
 /// A result that is being read.
 struct Current {
-    place: usize,
+    polled: usize,
     /// The last row, if others with the same time may follow: only the last of them may say that all
     /// of that time are read.
     held: Option<(Value, i64)>,
 }
 
-impl From<Trouble> for Error {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Away(reason) => Error::Retry(reason),
-            Trouble::Refused(reason) | Trouble::Tls(reason) | Trouble::Hopeless(reason) => {
-                Error::Failed(reason)
-            }
-        }
-    }
-}
-
 impl Task {
-    pub(super) fn new(env: &Env, plan: SourcePlan, offsets: SourceOffsets) -> Self {
-        let reader = Reader::new(env, &plan.address, &plan.zone);
+    pub(super) fn new(env: &Env, config: SourceConfig, offsets: SourceOffsets) -> Self {
+        let reader = Reader::new(env, &config.address, &config.zone);
         let now = env.now();
         let mut task = Task {
             env: env.clone(),
             reader,
             offsets,
-            places: Vec::new(),
+            tables_to_poll: Vec::new(),
             list_at: now,
             current: None,
-            plan,
+            config,
         };
-        if task.plan.query.is_some() {
+        if task.config.query.is_some() {
             let partition = BTreeMap::from([("query", "query")]);
-            let place = task.place(None, &partition, task.plan.topic_prefix.clone());
-            task.places.push(place);
+            let polled = task.polled(None, &partition, task.config.topic_prefix.clone());
+            task.tables_to_poll.push(polled);
         }
         task
     }
 
-    fn place(
+    fn polled(
         &self,
         table: Option<TableName>,
         partition: &BTreeMap<&str, &str>,
         topic: String,
-    ) -> Place {
+    ) -> PolledTable {
         let pairs = partition.iter().map(|(name, value)| ((*name).to_owned(), (*value).into()));
         let partition = JsonObject::from_iter(pairs);
         let known = self.offsets.get(&partition).or_else(|| self.older_offset(table.as_ref()?));
-        let begin = || Position { counter: None, time: self.plan.begin.map(|at| self.begin(at)) };
-        Place {
+        let begin = || Position { counter: None, time: self.config.begin.map(|at| self.begin(at)) };
+        PolledTable {
             position: known.map_or_else(begin, Position::read),
             partition: Arc::new(partition),
             topic: topic.into(),
@@ -134,116 +123,122 @@ impl Task {
 
     /// Finds the tables to read. What is known of those from before stays.
     async fn find_tables(&mut self) -> Result<(), Error> {
-        let mut found = tables(&mut self.reader, &self.plan).await?;
-        self.places.retain(|place| place.table.as_ref().is_none_or(|table| found.contains(table)));
-        found.retain(|table| !self.places.iter().any(|place| place.table.as_ref() == Some(table)));
+        let mut found = tables(&mut self.reader, &self.config).await?;
+        self.tables_to_poll
+            .retain(|polled| polled.table.as_ref().is_none_or(|table| found.contains(table)));
+        found.retain(|table| {
+            !self.tables_to_poll.iter().any(|polled| polled.table.as_ref() == Some(table))
+        });
         for table in found {
             let name = table.to_string();
             let partition = BTreeMap::from([("protocol", "1"), ("table", &name)]);
-            let topic = format!("{}{}", self.plan.topic_prefix, table.name);
-            let place = self.place(Some(table), &partition, topic);
-            self.places.push(place);
+            let topic = format!("{}{}", self.config.topic_prefix, table.name);
+            let polled = self.polled(Some(table), &partition, topic);
+            self.tables_to_poll.push(polled);
         }
-        self.list_at = self.env.now() + Duration::from_millis(self.plan.tables_interval_ms);
-        match self.places.is_empty() {
-            true => Err(Error::Retry("the database has none of the tables yet".to_owned())),
+        self.list_at = self.env.now() + Duration::from_millis(self.config.tables_interval_ms);
+        match self.tables_to_poll.is_empty() {
+            true => Err(Error::Retry("no matching table exists yet".to_owned())),
             false => Ok(()),
         }
     }
 
     /// Waits until a table is due, and asks for its new rows.
     async fn begin_next(&mut self) -> Result<(), Error> {
-        let looks = self.places.is_empty() || self.env.now() >= self.list_at;
-        if self.plan.query.is_none() && looks {
+        let looks = self.tables_to_poll.is_empty() || self.env.now() >= self.list_at;
+        if self.config.query.is_none() && looks {
             self.find_tables().await?;
         }
-        let due = self.places.iter().enumerate().min_by_key(|(_, place)| place.next_at);
-        let Some((at, next_at)) = due.map(|(at, place)| (at, place.next_at)) else { return Ok(()) };
+        let due = self.tables_to_poll.iter().enumerate().min_by_key(|(_, polled)| polled.next_at);
+        let Some((at, next_at)) = due.map(|(at, polled)| (at, polled.next_at)) else {
+            return Ok(());
+        };
         self.env.sleep_until(next_at).await;
-        if self.places[at].counter.is_none() {
+        if self.tables_to_poll[at].counter.is_none() {
             let counter = self.counter(at).await?;
-            self.places[at].counter = Some(counter);
+            self.tables_to_poll[at].counter = Some(counter);
         }
-        let Place { table, position, counter, .. } = &self.places[at];
+        let PolledTable { table, position, counter, .. } = &self.tables_to_poll[at];
         let counter = counter.as_deref().unwrap_or_default();
-        let text = query(&self.plan, table.as_ref(), *position, counter);
+        let text = query(&self.config, table.as_ref(), *position, counter);
         tracing::debug!("{text}");
-        self.reader.ask(Query { text, table: table.clone(), rows: self.plan.rows });
-        self.current = Some(Current { place: at, held: None });
+        self.reader.ask(Query { text, table: table.clone(), rows: self.config.rows });
+        self.current = Some(Current { polled: at, held: None });
         Ok(())
     }
 
     /// Finds the column that counts up, and checks that no row of the table can be missed.
     async fn counter(&mut self, at: usize) -> Result<String, Error> {
-        let given = self.plan.counter.clone();
-        let Some(table) = self.places[at].table.clone() else { return Ok(given) };
-        if self.plan.mode == Mode::Bulk {
+        let given = self.config.counter.clone();
+        let Some(table) = self.tables_to_poll[at].table.clone() else { return Ok(given) };
+        if self.config.mode == Mode::Bulk {
             return Ok(given);
         }
         let columns = self.reader.columns(table.clone()).await?;
         let find = |name: &str| {
             let found = columns.iter().find(|column| column.name.eq_ignore_ascii_case(name));
-            found.ok_or_else(|| Error::Failed(format!("the table {table} has no column {name}")))
+            found.ok_or_else(|| Error::Failed(format!("table {table} has no column {name}")))
         };
         let unsafe_column = |name: &str| {
             Error::Failed(format!(
-                "{name} of the table {table} may be null, and such rows would be missed: change the \
-                 column, or set validate.non.null=false"
+                "column {name} of table {table} is nullable, and rows with null would be missed; \
+                 make it NOT NULL, or set validate.non.null=false"
             ))
         };
         let mut counter = given;
-        if self.plan.follows_counter() {
+        if self.config.follows_counter() {
             let column = match counter.is_empty() {
                 false => find(&counter)?,
                 true => columns.iter().find(|column| column.counts).ok_or_else(|| {
                     Error::Failed(format!(
-                        "the table {table} has no column that counts by itself: name one in \
-                         incrementing.column.name"
+                        "table {table} has no auto-increment column; set incrementing.column.name"
                     ))
                 })?,
             };
-            if self.plan.refuses_null && column.optional {
+            if self.config.refuses_null && column.optional {
                 return Err(unsafe_column(&column.name));
             }
             counter.clone_from(&column.name);
         }
-        if self.plan.follows_time() {
-            let columns = self.plan.timestamps.iter().map(|name| find(name));
+        if self.config.follows_time() {
+            let columns = self.config.timestamps.iter().map(|name| find(name));
             let columns = columns.collect::<Result<Vec<_>, _>>()?;
-            if self.plan.refuses_null && columns.iter().all(|column| column.optional) {
-                return Err(unsafe_column(&self.plan.timestamps.join(", ")));
+            if self.config.refuses_null && columns.iter().all(|column| column.optional) {
+                return Err(unsafe_column(&self.config.timestamps.join(", ")));
             }
         }
         Ok(counter)
     }
 
     fn shape(&mut self, at: usize, columns: Vec<ResultColumn>) -> Result<(), Error> {
-        let place = &mut self.places[at];
-        if place.shape.as_ref().is_some_and(|shape| *shape.columns == *columns) {
+        let polled = &mut self.tables_to_poll[at];
+        if polled.shape.as_ref().is_some_and(|shape| *shape.columns == *columns) {
             return Ok(());
         }
         let find = |name: &str| {
             let at = columns.iter().position(|column| column.name.eq_ignore_ascii_case(name));
-            at.ok_or_else(|| Error::Failed(format!("the result has no column {name}")))
+            at.ok_or_else(|| Error::Failed(format!("the query result has no column {name}")))
         };
-        let counter = match self.plan.follows_counter() {
-            true => Some(find(place.counter.as_deref().unwrap_or_default())?),
+        let counter = match self.config.follows_counter() {
+            true => Some(find(polled.counter.as_deref().unwrap_or_default())?),
             false => None,
         };
-        let times = match self.plan.follows_time() {
-            true => self.plan.timestamps.iter().map(|name| find(name)).collect::<Result<_, _>>()?,
+        let times = match self.config.follows_time() {
+            true => {
+                self.config.timestamps.iter().map(|name| find(name)).collect::<Result<_, _>>()?
+            }
             false => Vec::new(),
         };
         let fields = columns.iter().map(|column| {
-            let schema = column.form.fitting(self.plan.numbers).schema();
+            let schema = column.form.fitting(self.config.numbers).schema();
             (&*column.name, if column.optional { schema.optional() } else { schema })
         });
         let mut schema = Schema::of_fields(fields);
-        if let Some(table) = &place.table {
+        if let Some(table) = &polled.table {
             schema = schema.named(&*table.name);
         }
         let (columns, schema) = (columns.into(), Arc::new(schema));
-        place.shape = Some(Shape { columns, schema, counter, times: times.into() });
+        polled.shape = Some(Shape { columns, schema, counter, times: times.into() });
         Ok(())
     }
 
@@ -254,23 +249,25 @@ impl Task {
         rows: Vec<Row>,
     ) -> Result<Vec<SourceRecord>, Error> {
         let mut records = Vec::with_capacity(rows.len());
-        let Some(shape) = self.places[current.place].shape.clone() else { return Ok(records) };
+        let Some(shape) = self.tables_to_poll[current.polled].shape.clone() else {
+            return Ok(records);
+        };
         for row in rows {
-            let place = &mut self.places[current.place];
-            let position = self.plan.position(place, &shape, &row)?;
-            let value = self.plan.value(place, &shape, row)?;
-            match (self.plan.mode, position.time) {
+            let polled = &mut self.tables_to_poll[current.polled];
+            let position = self.config.position(polled, &shape, &row)?;
+            let value = self.config.value(polled, &shape, row)?;
+            match (self.config.mode, position.time) {
                 (Mode::Timestamp, Some(time)) => {
                     if let Some((value, before)) = current.held.replace((value, time)) {
                         if before != time {
-                            place.position.time = Some(before);
+                            polled.position.time = Some(before);
                         }
-                        records.push(place.record(&shape, value, Some(before)));
+                        records.push(polled.record(&shape, value, Some(before)));
                     }
                 }
                 _ => {
-                    place.position = position;
-                    records.push(place.record(&shape, value, position.time));
+                    polled.position = position;
+                    records.push(polled.record(&shape, value, position.time));
                 }
             }
         }
@@ -279,28 +276,31 @@ impl Task {
 
     /// Ends a result: the row that was held back was the last of its time.
     fn end(&mut self, current: Current) -> Vec<SourceRecord> {
-        let place = &mut self.places[current.place];
-        place.next_at = self.env.now() + Duration::from_millis(self.plan.interval_ms);
-        let Some(((value, time), shape)) = current.held.zip(place.shape.clone()) else {
+        let polled = &mut self.tables_to_poll[current.polled];
+        polled.next_at = self.env.now() + Duration::from_millis(self.config.interval_ms);
+        let Some(((value, time), shape)) = current.held.zip(polled.shape.clone()) else {
             return Vec::new();
         };
-        place.position.time = Some(time);
-        vec![place.record(&shape, value, Some(time))]
+        polled.position.time = Some(time);
+        vec![polled.record(&shape, value, Some(time))]
     }
 }
 
-impl SourcePlan {
-    fn position(&self, place: &Place, shape: &Shape, row: &Row) -> Result<Position, Error> {
+impl SourceConfig {
+    fn position(&self, polled: &PolledTable, shape: &Shape, row: &Row) -> Result<Position, Error> {
         let text = |at: usize| std::str::from_utf8(row.get(at)?.as_ref()?).ok();
         let wrong = |at: usize, what: &str| {
             let (name, value) = (&shape.columns[at].name, text(at).unwrap_or("null"));
-            Error::Failed(format!("{}: {name} is {value}, which is no {what}", place.topic))
+            Error::Failed(format!(
+                "{}: {name} is {value}, which is not a valid {what}",
+                polled.topic
+            ))
         };
         let counter = match shape.counter {
             None => None,
             Some(at) => {
                 let number = text(at).and_then(|text| text.parse().ok());
-                Some(number.ok_or_else(|| wrong(at, "whole number"))?)
+                Some(number.ok_or_else(|| wrong(at, "integer"))?)
             }
         };
         let time = match shape.times.iter().find(|at| row[**at].is_some()) {
@@ -313,20 +313,20 @@ impl SourcePlan {
         Ok(Position { counter, time })
     }
 
-    fn value(&self, place: &Place, shape: &Shape, row: Row) -> Result<Value, Error> {
+    fn value(&self, polled: &PolledTable, shape: &Shape, row: Row) -> Result<Value, Error> {
         let values = shape.columns.iter().zip(row).map(|(column, bytes)| {
             let Some(bytes) = bytes else { return Ok(Value::Null) };
             column.form.fitting(self.numbers).value(&bytes, &self.zone).ok_or_else(|| {
                 let text: String = String::from_utf8_lossy(&bytes).chars().take(100).collect();
-                let (topic, name, form) = (&place.topic, &column.name, column.form);
-                Error::Failed(format!("{topic}: {name} is {text:?}, which is no {form:?}"))
+                let (topic, name, form) = (&polled.topic, &column.name, column.form);
+                Error::Failed(format!("{topic}: {name} is {text:?}, which is not a valid {form:?}"))
             })
         });
         Ok(Value::Struct(values.collect::<Result<_, _>>()?))
     }
 }
 
-impl Place {
+impl PolledTable {
     fn record(&self, shape: &Shape, value: Value, time: Option<i64>) -> SourceRecord {
         SourceRecord {
             record: Record {
@@ -347,9 +347,9 @@ impl Place {
 /// Returns the tables that the settings name and the database has.
 pub(super) async fn tables(
     reader: &mut Reader,
-    plan: &SourcePlan,
-) -> Result<Vec<TableName>, Trouble> {
-    let rows = reader.all(plan.address.dialect().tables(plan.has_views)).await?;
+    config: &SourceConfig,
+) -> Result<Vec<TableName>, RemoteError> {
+    let rows = reader.all(config.address.dialect().tables(config.has_views)).await?;
     let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
     let tables = rows.into_iter().filter_map(|row| {
         let mut names = row.into_iter();
@@ -366,9 +366,9 @@ pub(super) async fn tables(
         })
     };
     let is_wanted = |table: &TableName| {
-        (plan.include.is_empty() || is_named(table, &plan.include))
-            && !is_named(table, &plan.exclude)
-            && (plan.schema.is_none() || plan.schema == table.schema || table.schema.is_none())
+        (config.include.is_empty() || is_named(table, &config.include))
+            && !is_named(table, &config.exclude)
+            && (config.schema.is_none() || config.schema == table.schema || table.schema.is_none())
     };
     Ok(tables.filter(is_wanted).collect())
 }
@@ -384,7 +384,7 @@ impl SourceTask for Task {
             let Some(mut current) = self.current.take() else { continue };
             let records = match part {
                 Part::Columns(columns) => {
-                    self.shape(current.place, columns)?;
+                    self.shape(current.polled, columns)?;
                     self.current = Some(current);
                     continue;
                 }
@@ -394,7 +394,7 @@ impl SourceTask for Task {
                     records
                 }
                 Part::End(Ok(())) => self.end(current),
-                Part::End(Err(trouble)) => return Err(trouble.into()),
+                Part::End(Err(error)) => return Err(error.into()),
             };
             if !records.is_empty() {
                 return Ok(records);

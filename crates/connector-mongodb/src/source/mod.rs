@@ -12,12 +12,13 @@ use connector::{
     Connector, Description, Error, Report, Setting, SettingError, Settings, Source, SourceOffsets,
     SourceTask,
 };
+use connector_io::Error as RemoteError;
 use env::Env;
-
-use crate::server::{Server, Trouble};
-use settings::{ALL, Begin, SourcePlan};
+use settings::{ALL, SourceConfig, StartPosition};
 use stream::{Stop, start};
 use task::Task;
+
+use crate::server::Server;
 
 /// How long a test waits for the stream to open.
 const OPEN_MAX: Duration = Duration::from_secs(4);
@@ -29,8 +30,8 @@ const DESCRIPTION: Description = Description {
     class: "com.mongodb.kafka.connect.MongoSourceConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Changes in MongoDB",
-    summary: "Writes each change of documents in MongoDB to topics, as it happens.",
+    title: "MongoDB source",
+    summary: "Change data capture (CDC) from MongoDB: writes a change stream to topics.",
     example: &[
         ("connection.uri", "mongodb://reader:secret@localhost:27017/?authSource=admin"),
         ("database", "shop"),
@@ -56,7 +57,7 @@ impl Connector for MongoSource {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        SourcePlan::read(settings).err().into_iter().collect()
+        SourceConfig::read(settings).err().into_iter().collect()
     }
 
     /// A stream of changes is one.
@@ -66,45 +67,48 @@ impl Connector for MongoSource {
 
     async fn test(&self, settings: &Settings) -> Report {
         let mut report = Report::default();
-        let plan = match SourcePlan::read(settings) {
-            Ok(plan) => plan,
+        let config = match SourceConfig::read(settings) {
+            Ok(config) => config,
             Err(error) => {
                 report.bad("settings", error.to_string());
                 return report;
             }
         };
-        match Server::connect(&self.env, &plan.address).await {
-            Ok(_) => report.good("login", "the server takes it"),
-            Err(trouble) => {
-                let step = match trouble {
-                    Trouble::Away(_) => "address",
-                    Trouble::Tls(_) => "TLS",
-                    Trouble::Hopeless(_) => "login",
+        match Server::connect(&self.env, &config.address).await {
+            Ok(_) => report.good("login", "authentication succeeded"),
+            Err(error) => {
+                let step = match error {
+                    RemoteError::Retriable(_) => "address",
+                    RemoteError::Tls(_) => "TLS",
+                    RemoteError::Auth(_) | RemoteError::Rejected(_) | RemoteError::Fatal(_) => {
+                        "login"
+                    }
                 };
-                report.bad(step, trouble.to_string());
+                report.bad(step, error.to_string());
                 report.skipped(&["changes"]);
                 return report;
             }
         }
-        let begin = if plan.begin == Begin::Copy { Begin::Latest } else { plan.begin };
-        let mut batches = start(&self.env, &SourcePlan { begin, ..plan.clone() }, None);
+        let begin =
+            if config.begin == StartPosition::Copy { StartPosition::Latest } else { config.begin };
+        let mut batches = start(&self.env, &SourceConfig { begin, ..config.clone() }, None);
         match tokio::time::timeout(OPEN_MAX, batches.recv()).await {
-            Ok(Some(Err(Stop::Away(reason) | Stop::Hopeless(reason)))) => {
+            Ok(Some(Err(Stop::Retriable(reason) | Stop::Fatal(reason)))) => {
                 report.bad("changes", reason);
                 report.skipped(&["samples"]);
                 return report;
             }
-            _ => report.good("changes", "they can be followed"),
+            _ => report.good("changes", "a change stream can be opened"),
         }
-        let plan = SourcePlan { begin: Begin::Copy, batch: SAMPLES, ..plan };
-        let task = Task::new(&self.env, plan, &SourceOffsets::default());
+        let config = SourceConfig { begin: StartPosition::Copy, batch: SAMPLES, ..config };
+        let task = Task::new(&self.env, config, &SourceOffsets::default());
         match tokio::time::timeout(SAMPLES_TIME, task.first_documents()).await {
             Ok(Ok(records)) => {
-                report.good("samples", format!("{} documents were read", records.len()));
+                report.good("samples", format!("read {} sample documents", records.len()));
                 report.samples = records;
             }
             Ok(Err(error)) => report.bad("samples", error.to_string()),
-            Err(_) => report.warning("samples", "no document came within two seconds"),
+            Err(_) => report.warning("samples", "no document arrived within two seconds"),
         }
         report
     }
@@ -117,6 +121,6 @@ impl Source for MongoSource {
         settings: Settings,
         offsets: SourceOffsets,
     ) -> Result<Box<dyn SourceTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, SourcePlan::read(&settings)?, &offsets)))
+        Ok(Box::new(Task::new(&self.env, SourceConfig::read(&settings)?, &offsets)))
     }
 }

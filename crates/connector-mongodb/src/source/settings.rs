@@ -11,7 +11,7 @@ use crate::server::Address;
 
 /// Where a stream begins if there is no offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Begin {
+pub(crate) enum StartPosition {
     Latest,
     At(Timestamp),
     /// With all documents that are there, as if they were inserted.
@@ -26,7 +26,7 @@ pub(crate) enum Output {
 }
 
 #[derive(Clone)]
-pub(crate) struct SourcePlan {
+pub(crate) struct SourceConfig {
     pub(crate) address: Address,
     /// The name under which offsets are stored.
     pub(crate) partition: String,
@@ -41,7 +41,7 @@ pub(crate) struct SourcePlan {
     pub(crate) key: Output,
     pub(crate) value: Output,
     pub(crate) style: Style,
-    pub(crate) begin: Begin,
+    pub(crate) begin: StartPosition,
     pub(crate) copy_pipeline: Vec<Bson>,
     pub(crate) copy_only: Option<Pattern>,
     pub(crate) batch: i32,
@@ -62,42 +62,45 @@ pub(crate) struct Topics {
 
 const URI: Setting = Setting::string(
     "connection.uri",
-    "The servers, which are a replica set: mongodb://user:password@host:27017/?authSource=admin.",
+    "Connection string of a replica set, such as \
+     mongodb://user:password@host:27017/?authSource=admin.",
 )
 .default("mongodb://localhost:27017")
 .importance(Importance::High)
 .group("Connection");
-const DATABASE: Setting =
-    Setting::string("database", "The database to follow; all if it is empty.")
-        .default("")
-        .importance(Importance::High)
-        .group("Changes");
+const DATABASE: Setting = Setting::string("database", "Database to watch. All databases if empty.")
+    .default("")
+    .importance(Importance::High)
+    .group("Changes");
 const COLLECTION: Setting =
-    Setting::string("collection", "The collection to follow; all if it is empty.")
+    Setting::string("collection", "Collection to watch. All collections if empty.")
         .default("")
         .importance(Importance::High)
         .group("Changes");
 const PIPELINE: Setting = Setting::string(
     "pipeline",
-    "Stages through which changes go, as a list in JSON, such as [{\"$match\": {…}}].",
+    "Aggregation pipeline for the change stream, as a JSON array, such as [{\"$match\": {…}}].",
 )
 .default("[]")
 .group("Changes");
-const FULL_DOCUMENT: Setting =
-    Setting::string("change.stream.full.document", "Whether updates have the whole document, too.")
-        .default("")
-        .one_of(&["", "default", "updateLookup", "whenAvailable", "required"])
-        .group("Changes");
+const FULL_DOCUMENT: Setting = Setting::string(
+    "change.stream.full.document",
+    "Whether update events include the full document.",
+)
+.default("")
+.one_of(&["", "default", "updateLookup", "whenAvailable", "required"])
+.group("Changes");
 const BEFORE_CHANGE: Setting = Setting::string(
     "change.stream.full.document.before.change",
-    "Whether changes have the document as it was before.",
+    "Whether events include the document as it was before the change (the pre-image).",
 )
 .default("")
 .one_of(&["", "default", "off", "whenAvailable", "required"])
 .group("Changes");
 const BEGIN: Setting = Setting::string(
     "startup.mode",
-    "Where to begin: with the next change, at a time, or with all documents that are there.",
+    "Where to start when there is no offset: at the next change, at a timestamp, or by copying \
+     existing documents.",
 )
 .default("latest")
 .one_of(&["latest", "timestamp", "copy_existing"])
@@ -105,108 +108,118 @@ const BEGIN: Setting = Setting::string(
 .group("Changes");
 const BEGIN_AT: Setting = Setting::string(
     "startup.mode.timestamp.start.at.operation.time",
-    "The time for startup.mode=timestamp: seconds since 1970, or 2020-01-02T03:04:05Z.",
+    "Start time for startup.mode=timestamp: seconds since the Unix epoch, or ISO 8601 such as \
+     2020-01-02T03:04:05Z.",
 )
 .default("")
 .group("Changes");
 const COPY: Setting =
-    Setting::boolean("copy.existing", "The older form of startup.mode=copy_existing.")
+    Setting::boolean("copy.existing", "Former name of startup.mode=copy_existing.")
         .default("false")
         .importance(Importance::Low)
         .group("Changes");
 const COPY_PIPELINE: Setting = Setting::string(
     "startup.mode.copy.existing.pipeline",
-    "Stages for the documents that are copied, as a list in JSON.",
+    "Aggregation pipeline for copied documents, as a JSON array.",
 )
 .default("")
 .importance(Importance::Low)
 .group("Changes");
 const COPY_ONLY: Setting = Setting::string(
     "startup.mode.copy.existing.namespace.regex",
-    "Only collections are copied whose name, as database.collection, has this expression in it.",
+    "Regular expression that selects the namespaces (database.collection) to copy. It may match \
+     any part of the name.",
 )
 .default("")
 .importance(Importance::Low)
 .group("Changes");
 const ONLY_DOCUMENT: Setting = Setting::boolean(
     "publish.full.document.only",
-    "Whether records have the changed document alone, without what is told of the change.",
+    "Whether to publish only the changed document instead of the whole change event.",
 )
 .default("false")
 .importance(Importance::High)
 .group("Records");
 const TOMBSTONES: Setting = Setting::boolean(
     "publish.full.document.only.tombstone.on.delete",
-    "Whether a deletion is then a record without a value.",
+    "Whether to publish a tombstone for a delete when publish.full.document.only is true.",
 )
 .default("false")
 .group("Records");
 const DOCUMENT_KEY: Setting = Setting::boolean(
     "change.stream.document.key.as.key",
-    "Whether a record's key is that of the document, or that of the change.",
+    "Whether the record key is the document key instead of the change event's ID.",
 )
 .default("true")
 .group("Records");
-const KEY: Setting = Setting::string("output.format.key", "What keys are.")
+const KEY: Setting = Setting::string("output.format.key", "Format of record keys.")
     .default("json")
     .one_of(&["json", "bson"])
     .group("Records");
-const VALUE: Setting = Setting::string("output.format.value", "What values are.")
+const VALUE: Setting = Setting::string("output.format.value", "Format of record values.")
     .default("json")
     .one_of(&["json", "bson"])
     .group("Records");
 const STYLE: Setting = Setting::class(
     "output.json.formatter",
-    "How JSON has types of its own: com.mongodb.kafka.connect.source.json.formatter.… DefaultJson, \
+    "JSON formatter class, in com.mongodb.kafka.connect.source.json.formatter: DefaultJson, \
      ExtendedJson or SimplifiedJson.",
 )
 .default("com.mongodb.kafka.connect.source.json.formatter.DefaultJson")
 .group("Records");
-const PREFIX: Setting = Setting::string("topic.prefix", "Stands before database and collection.")
-    .default("")
-    .importance(Importance::High)
-    .group("Topics");
-const SUFFIX: Setting = Setting::string("topic.suffix", "Stands after database and collection.")
-    .default("")
-    .group("Topics");
+const PREFIX: Setting =
+    Setting::string("topic.prefix", "Prefix of topic names, before the database and collection.")
+        .default("")
+        .importance(Importance::High)
+        .group("Topics");
+const SUFFIX: Setting =
+    Setting::string("topic.suffix", "Suffix of topic names, after the database and collection.")
+        .default("")
+        .group("Topics");
 const SEPARATOR: Setting =
-    Setting::string("topic.separator", "What stands between them.").default(".").group("Topics");
+    Setting::string("topic.separator", "Separator between the parts of a topic name.")
+        .default(".")
+        .group("Topics");
 const NAMES: Setting = Setting::string(
     "topic.namespace.map",
-    "Topics of single collections or databases, in JSON: {\"shop.orders\": \"orders\", \"*\": \"rest\"}.",
+    "Namespace-to-topic mapping, as JSON: {\"shop.orders\": \"orders\", \"*\": \"rest\"}.",
 )
 .default("")
 .group("Topics");
 const BATCH: Setting =
-    Setting::int("poll.max.batch.size", "The most changes that are read at once.")
+    Setting::int("poll.max.batch.size", "Maximum number of change events in a batch.")
         .default("1000")
         .between(1, 100_000)
         .importance(Importance::Low)
         .group("Changes");
-const WAIT: Setting = Setting::long("poll.await.time.ms", "How long the server waits for changes.")
-    .default("5000")
-    .between(1, 30_000)
-    .importance(Importance::Low)
-    .group("Changes");
+const WAIT: Setting = Setting::long(
+    "poll.await.time.ms",
+    "How long the server waits for new changes before it returns an empty batch, in milliseconds.",
+)
+.default("5000")
+.between(1, 30_000)
+.importance(Importance::Low)
+.group("Changes");
 const PARTITION: Setting = Setting::string(
     "offset.partition.name",
-    "The name under which offsets are stored; a new one begins anew.",
+    "Name under which offsets are stored. A new name starts without an offset.",
 )
 .default("")
 .importance(Importance::Low)
 .group("Changes");
 const HEARTBEAT: Setting = Setting::long(
     "heartbeat.interval.ms",
-    "How often a record is written while nothing changes, so that the place in the log stays known; 0 is \
-     never.",
+    "Interval between heartbeat records, which keep the resume token current while nothing \
+     changes, in milliseconds. 0 disables heartbeats.",
 )
 .default("0")
 .between(0, i64::MAX)
 .group("Changes");
-const HEARTBEAT_TOPIC: Setting = Setting::string("heartbeat.topic.name", "The topic for those.")
-    .default("__mongodb_heartbeats")
-    .importance(Importance::Low)
-    .group("Changes");
+const HEARTBEAT_TOPIC: Setting =
+    Setting::string("heartbeat.topic.name", "Topic for heartbeat records.")
+        .default("__mongodb_heartbeats")
+        .importance(Importance::Low)
+        .group("Changes");
 
 pub(crate) const ALL: &[Setting] = &[
     URI,
@@ -237,7 +250,7 @@ pub(crate) const ALL: &[Setting] = &[
     NAMES,
 ];
 
-impl SourcePlan {
+impl SourceConfig {
     /// Reads the settings.
     ///
     /// # Errors
@@ -250,7 +263,7 @@ impl SourcePlan {
         };
         let (database, collection) = (named(&DATABASE)?, named(&COLLECTION)?);
         if database.is_none() && collection.is_some() {
-            return Err(SettingError::new(COLLECTION.name, "needs a database beside it"));
+            return Err(SettingError::new(COLLECTION.name, "requires the database setting"));
         }
         let only_document = settings.boolean(&ONLY_DOCUMENT)?;
         let full_document = named(&FULL_DOCUMENT)?.filter(|mode| mode != "default");
@@ -263,7 +276,7 @@ impl SourcePlan {
             Ok(if is_bson { Output::Bson } else { Output::Json })
         };
         let copy_only = named(&COPY_ONLY)?.map(|text| Pattern::new(&format!(".*(?:{text}).*")));
-        Ok(SourcePlan {
+        Ok(SourceConfig {
             address,
             partition,
             database,
@@ -308,7 +321,7 @@ fn stages(settings: &Settings, setting: &Setting) -> Result<Vec<Bson>, SettingEr
     let json: serde_json::Value = serde_json::from_str(text).map_err(|e| wrong(e.to_string()))?;
     match Bson::try_from(json).map_err(|error| wrong(error.to_string()))? {
         Bson::Array(stages) => Ok(stages),
-        _ => Err(wrong("is no list of stages".to_owned())),
+        _ => Err(wrong("must be a JSON array of pipeline stages".to_owned())),
     }
 }
 
@@ -318,19 +331,19 @@ fn style(settings: &Settings) -> Result<Style, SettingError> {
         Some("DefaultJson") => Ok(Style::Default),
         Some("ExtendedJson") => Ok(Style::Extended),
         Some("SimplifiedJson") => Ok(Style::Simplified),
-        _ => Err(SettingError::new(STYLE.name, format!("is {class}, which is not known here"))),
+        _ => Err(SettingError::new(STYLE.name, format!("has the unknown class {class}"))),
     }
 }
 
-fn begin(settings: &Settings) -> Result<Begin, SettingError> {
+fn begin(settings: &Settings) -> Result<StartPosition, SettingError> {
     let mode = settings.required(&BEGIN)?.to_ascii_lowercase();
     let copies = settings.given(BEGIN.name).is_none() && settings.boolean(&COPY)?;
     if mode == "copy_existing" || copies {
-        return Ok(Begin::Copy);
+        return Ok(StartPosition::Copy);
     }
     let text = settings.required(&BEGIN_AT)?.trim();
     if mode != "timestamp" || text.is_empty() {
-        return Ok(Begin::Latest);
+        return Ok(StartPosition::Latest);
     }
     let seconds = match text.parse::<u32>() {
         Ok(seconds) => Some(seconds),
@@ -338,8 +351,9 @@ fn begin(settings: &Settings) -> Result<Begin, SettingError> {
             text.parse::<jiff::Timestamp>().ok().and_then(|at| at.as_second().try_into().ok())
         }
     };
-    let wrong = || SettingError::new(BEGIN_AT.name, format!("is {text:?}, which is no time"));
-    Ok(Begin::At(Timestamp { time: seconds.ok_or_else(wrong)?, increment: 0 }))
+    let wrong =
+        || SettingError::new(BEGIN_AT.name, format!("is {text:?}, which is not a valid timestamp"));
+    Ok(StartPosition::At(Timestamp { time: seconds.ok_or_else(wrong)?, increment: 0 }))
 }
 
 impl Topics {
@@ -351,10 +365,13 @@ impl Topics {
         let wrong = |reason: &str| SettingError::new(NAMES.name, reason);
         let names = match names.trim() {
             "" => Document::new(),
-            text => super::json::read(text).ok_or_else(|| wrong("is no object of JSON"))?,
+            text => super::json::read(text).ok_or_else(|| wrong("must be a JSON object"))?,
         };
         if names.keys().any(|name| name.starts_with('/')) {
-            return Err(wrong("has expressions, which are not supported: name the collections"));
+            return Err(wrong(
+                "contains regular expressions, which are not supported; list the collections by \
+                 name",
+            ));
         }
         Ok(Topics {
             prefix: if prefix.is_empty() { String::new() } else { format!("{prefix}{separator}") },
@@ -388,20 +405,20 @@ mod tests {
 
     use super::*;
 
-    fn plan(values: &[(&str, &str)]) -> Result<SourcePlan, SettingError> {
+    fn config(values: &[(&str, &str)]) -> Result<SourceConfig, SettingError> {
         let values = values.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        SourcePlan::read(&Settings::from(values.collect::<BTreeMap<_, _>>()))
+        SourceConfig::read(&Settings::from(values.collect::<BTreeMap<_, _>>()))
     }
 
     #[test]
     fn topics_and_offsets_have_the_names_of_mongodbs_connector() {
         let names = r#"{"shop.orders": "orders", "shop": "store", "*": "rest"}"#;
-        let plan = |more: &[(&str, &str)]| plan(more).unwrap_or_else(|error| panic!("{error}"));
-        let mapped = plan(&[("topic.namespace.map", names), ("topic.prefix", "p")]).topics;
+        let config = |more: &[(&str, &str)]| config(more).unwrap_or_else(|error| panic!("{error}"));
+        let mapped = config(&[("topic.namespace.map", names), ("topic.prefix", "p")]).topics;
         assert_eq!(mapped.of("shop", "orders"), "p.orders");
         assert_eq!(mapped.of("shop", "items"), "p.store.items");
         assert_eq!(mapped.of("other", "x"), "p.rest");
-        let usual = plan(&[("database", "shop"), ("collection", "orders")]);
+        let usual = config(&[("database", "shop"), ("collection", "orders")]);
         assert_eq!(usual.topics.of("shop", "orders"), "shop.orders");
         assert_eq!(usual.partition, "mongodb://localhost:27017/shop.orders");
     }
@@ -414,7 +431,7 @@ mod tests {
             ("collection", "alone"),
             ("topic.namespace.map", "[]"),
         ] {
-            assert_eq!(plan(&[(name, value)]).err().expect("it is wrong").name, name);
+            assert_eq!(config(&[(name, value)]).err().expect("it is wrong").name, name);
         }
     }
 }

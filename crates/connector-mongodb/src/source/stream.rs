@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 
 use bson::{Bson, Document, doc};
 use connector::Error;
+use connector_io::Error as RemoteError;
 use env::Env;
 use tokio::sync::mpsc;
 
-use super::settings::{Begin, SourcePlan};
-use crate::server::{Server, Trouble};
-use crate::wire::{Refusal, whole};
+use super::settings::{SourceConfig, StartPosition};
+use crate::server::Server;
+use crate::wire::{CommandError, whole};
 
 /// Batches that wait to be taken; beyond that the server is not asked for more.
 const BATCHES_MAX: usize = 2;
@@ -26,15 +27,15 @@ pub(crate) enum Batch {
 /// Why there is no more.
 #[derive(Clone, Debug)]
 pub(crate) enum Stop {
-    Away(String),
-    Hopeless(String),
+    Retriable(String),
+    Fatal(String),
 }
 
-impl From<Trouble> for Stop {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Away(reason) => Stop::Away(reason),
-            Trouble::Tls(reason) | Trouble::Hopeless(reason) => Stop::Hopeless(reason),
+impl From<RemoteError> for Stop {
+    fn from(error: RemoteError) -> Self {
+        match error {
+            RemoteError::Retriable(reason) => Stop::Retriable(reason),
+            other => Stop::Fatal(other.to_string()),
         }
     }
 }
@@ -42,8 +43,8 @@ impl From<Trouble> for Stop {
 impl From<Stop> for Error {
     fn from(stop: Stop) -> Self {
         match stop {
-            Stop::Away(reason) => Error::Retry(reason),
-            Stop::Hopeless(reason) => Error::Failed(reason),
+            Stop::Retriable(reason) => Error::Retry(reason),
+            Stop::Fatal(reason) => Error::Failed(reason),
         }
     }
 }
@@ -51,13 +52,13 @@ impl From<Stop> for Error {
 pub(crate) type Batches = mpsc::Receiver<Result<Batch, Stop>>;
 
 /// Starts to read after a token, or where the settings say.
-pub(crate) fn start(env: &Env, plan: &SourcePlan, after: Option<Document>) -> Batches {
+pub(crate) fn start(env: &Env, config: &SourceConfig, after: Option<Document>) -> Batches {
     let (sender, batches) = mpsc::channel(BATCHES_MAX);
-    let (own, plan) = (env.clone(), plan.clone());
+    let (own, config) = (env.clone(), config.clone());
     drop(env.spawn("mongodb changes", async move {
-        let mut reader = match Server::connect(&own, &plan.address).await {
-            Ok(server) => Reader { server, plan, sender },
-            Err(trouble) => return drop(sender.send(Err(trouble.into())).await),
+        let mut reader = match Server::connect(&own, &config.address).await {
+            Ok(server) => Reader { server, config, sender },
+            Err(error) => return drop(sender.send(Err(error.into())).await),
         };
         if let Err(stop) = reader.read(after).await {
             // Who asked may have gone.
@@ -69,7 +70,7 @@ pub(crate) fn start(env: &Env, plan: &SourcePlan, after: Option<Document>) -> Ba
 
 struct Reader {
     server: Server,
-    plan: SourcePlan,
+    config: SourceConfig,
     sender: mpsc::Sender<Result<Batch, Stop>>,
 }
 
@@ -84,8 +85,8 @@ struct Cursor {
 
 impl Reader {
     async fn read(&mut self, after: Option<Document>) -> Result<(), Stop> {
-        let mut cursor = match (after, self.plan.begin) {
-            (None, Begin::Copy) => {
+        let mut cursor = match (after, self.config.begin) {
+            (None, StartPosition::Copy) => {
                 // Changes while documents are copied come after them.
                 let mut first = self.watch(None).await?;
                 self.copy().await?;
@@ -110,9 +111,9 @@ impl Reader {
                 return Ok(());
             }
             if cursor.id == 0 {
-                return Err(Stop::Away("the server has ended the stream of changes".to_owned()));
+                return Err(Stop::Retriable("the server closed the change stream".to_owned()));
             }
-            cursor = self.more(&cursor, Some(self.plan.wait_ms)).await?;
+            cursor = self.more(&cursor, Some(self.config.wait_ms)).await?;
         }
     }
 
@@ -121,32 +122,32 @@ impl Reader {
         self.sender.send(Ok(batch)).await.is_ok()
     }
 
-    async fn ask(&mut self, command: Document) -> Result<Document, Stop> {
-        self.server.run(command, None).await?.map_err(|refusal| refused(&refusal))
+    async fn request(&mut self, command: Document) -> Result<Document, Stop> {
+        self.server.run(command, None).await?.map_err(|command_error| refused(&command_error))
     }
 
     /// Opens the stream of changes.
     async fn watch(&mut self, after: Option<Document>) -> Result<Cursor, Stop> {
-        let plan = &self.plan;
+        let config = &self.config;
         let mut stage = Document::new();
-        if let Some(mode) = &plan.full_document {
+        if let Some(mode) = &config.full_document {
             stage.insert("fullDocument", mode);
         }
-        if let Some(mode) = &plan.before_change {
+        if let Some(mode) = &config.before_change {
             stage.insert("fullDocumentBeforeChange", mode);
         }
-        match (after, plan.begin) {
+        match (after, config.begin) {
             (Some(token), _) => _ = stage.insert("startAfter", token),
-            (None, Begin::At(at)) => _ = stage.insert("startAtOperationTime", at),
+            (None, StartPosition::At(at)) => _ = stage.insert("startAtOperationTime", at),
             (None, _) => {}
         }
-        if plan.database.is_none() {
+        if config.database.is_none() {
             stage.insert("allChangesForCluster", true);
         }
         let mut pipeline = vec![Bson::from(doc! { "$changeStream": stage })];
-        pipeline.extend(plan.pipeline.iter().cloned());
-        let collection = plan.collection.as_ref().map_or(Bson::Int32(1), Bson::from);
-        let database = plan.database.clone().unwrap_or_else(|| "admin".to_owned());
+        pipeline.extend(config.pipeline.iter().cloned());
+        let collection = config.collection.as_ref().map_or(Bson::Int32(1), Bson::from);
+        let database = config.database.clone().unwrap_or_else(|| "admin".to_owned());
         self.aggregate(&database, collection, pipeline).await
     }
 
@@ -159,32 +160,32 @@ impl Reader {
         let command = doc! {
             "aggregate": collection,
             "pipeline": pipeline,
-            "cursor": { "batchSize": self.plan.batch },
+            "cursor": { "batchSize": self.config.batch },
             "$db": database,
         };
-        let answer = self.ask(command).await?;
-        cursor(&answer, "firstBatch")
+        let response = self.request(command).await?;
+        cursor(&response, "firstBatch")
     }
 
     async fn more(&mut self, cursor: &Cursor, wait_ms: Option<i64>) -> Result<Cursor, Stop> {
         let mut command = doc! {
             "getMore": cursor.id,
             "collection": &cursor.collection,
-            "batchSize": self.plan.batch,
+            "batchSize": self.config.batch,
             "$db": &cursor.database,
         };
         if let Some(wait_ms) = wait_ms {
             command.insert("maxTimeMS", wait_ms);
         }
-        let answer = self.ask(command).await?;
-        self::cursor(&answer, "nextBatch")
+        let response = self.request(command).await?;
+        self::cursor(&response, "nextBatch")
     }
 
     /// Reads all documents that are there.
     async fn copy(&mut self) -> Result<(), Stop> {
         let mut places = self.places().await?;
         while let Some((database, collection)) = places.pop_front() {
-            let mut pipeline = self.plan.copy_pipeline.clone();
+            let mut pipeline = self.config.copy_pipeline.clone();
             pipeline.push(Bson::from(doc! { "$replaceRoot": { "newRoot": {
                 "_id": { "_id": "$_id", "copyingData": true },
                 "operationType": "insert",
@@ -192,7 +193,7 @@ impl Reader {
                 "fullDocument": "$$ROOT",
                 "ns": { "db": { "$literal": &database }, "coll": { "$literal": &collection } },
             } } }));
-            pipeline.extend(self.plan.pipeline.iter().cloned());
+            pipeline.extend(self.config.pipeline.iter().cloned());
             let mut cursor = self.aggregate(&database, Bson::from(&collection), pipeline).await?;
             loop {
                 let documents = std::mem::take(&mut cursor.documents);
@@ -210,23 +211,23 @@ impl Reader {
 
     /// The collections to copy.
     async fn places(&mut self) -> Result<VecDeque<(String, String)>, Stop> {
-        let databases = match &self.plan.database {
+        let databases = match &self.config.database {
             Some(database) => vec![database.clone()],
             None => {
                 let command = doc! { "listDatabases": 1, "nameOnly": true, "$db": "admin" };
-                let answer = self.ask(command).await?;
+                let response = self.request(command).await?;
                 let own = ["admin", "config", "local"];
-                let names = names(answer.get_array("databases").map_or(&[][..], Vec::as_slice));
+                let names = names(response.get_array("databases").map_or(&[][..], Vec::as_slice));
                 names.into_iter().filter(|name| !own.contains(&name.as_str())).collect()
             }
         };
         let mut places = VecDeque::new();
         for database in databases {
-            let collections = match &self.plan.collection {
+            let collections = match &self.config.collection {
                 Some(collection) => vec![collection.clone()],
                 None => {
                     let command = doc! { "listCollections": 1, "nameOnly": true, "$db": &database };
-                    let found = cursor(&self.ask(command).await?, "firstBatch")?;
+                    let found = cursor(&self.request(command).await?, "firstBatch")?;
                     let documents: Vec<Bson> =
                         found.documents.into_iter().map(Bson::from).collect();
                     names(&documents)
@@ -235,7 +236,7 @@ impl Reader {
             let own = collections.into_iter().filter(|name| !name.starts_with("system."));
             places.extend(own.map(|name| (database.clone(), name)));
         }
-        if let Some(pattern) = &mut self.plan.copy_only {
+        if let Some(pattern) = &mut self.config.copy_only {
             places.retain(|(database, collection)| {
                 pattern.matches(&format!("{database}.{collection}"))
             });
@@ -249,9 +250,9 @@ fn names(documents: &[Bson]) -> Vec<String> {
     documents.iter().filter_map(name).collect()
 }
 
-fn cursor(answer: &Document, batch: &str) -> Result<Cursor, Stop> {
-    let wrong = |_| Stop::Hopeless("MongoDB answers without a cursor".to_owned());
-    let cursor = answer.get_document("cursor").map_err(wrong)?;
+fn cursor(response: &Document, batch: &str) -> Result<Cursor, Stop> {
+    let wrong = |_| Stop::Fatal("MongoDB's response has no cursor".to_owned());
+    let cursor = response.get_document("cursor").map_err(wrong)?;
     let place = cursor.get_str("ns").unwrap_or_default();
     let (database, collection) = place.split_once('.').unwrap_or((place, ""));
     let documents = cursor.get_array(batch).map_err(wrong)?.iter();
@@ -265,17 +266,17 @@ fn cursor(answer: &Document, batch: &str) -> Result<Cursor, Stop> {
 }
 
 /// What a refusal means for the one who runs the connector.
-fn refused(refusal: &Refusal) -> Stop {
-    let text = format!("MongoDB says: {}", refusal.text);
-    match refusal.code {
+fn refused(command_error: &CommandError) -> Stop {
+    let text = format!("MongoDB error: {}", command_error.text);
+    match command_error.code {
         // The token is no longer good: changes are lost, and only a person may accept that.
-        260 | 280 | 286 => Stop::Hopeless(format!(
-            "{text}. Changes since the last offset are lost: with another offset.partition.name the \
-             connector begins anew"
+        260 | 280 | 286 => Stop::Fatal(format!(
+            "{text}. Changes since the last offset are lost; set a new offset.partition.name to \
+             restart without the offset"
         )),
         // The cursor has gone.
-        43 | 237 => Stop::Away(text),
-        40_573 | 40_324 => Stop::Hopeless(format!("{text}. Streams of changes need a replica set")),
-        _ => Stop::Hopeless(text),
+        43 | 237 => Stop::Retriable(text),
+        40_573 | 40_324 => Stop::Fatal(format!("{text}. Change streams require a replica set")),
+        _ => Stop::Fatal(text),
     }
 }

@@ -11,12 +11,12 @@ use connector::{
 use env::{Env, Instant};
 
 use super::json::{Style, read};
-use super::settings::{Output, SourcePlan};
+use super::settings::{Output, SourceConfig};
 use super::stream::{Batch, Batches, Stop, start};
 
 pub(super) struct Task {
     env: Env,
-    plan: SourcePlan,
+    config: SourceConfig,
     partition: Arc<JsonObject>,
     /// The token of the last change that was returned.
     after: Option<Document>,
@@ -27,8 +27,8 @@ pub(super) struct Task {
 }
 
 impl Task {
-    pub(super) fn new(env: &Env, plan: SourcePlan, offsets: &SourceOffsets) -> Self {
-        let partition = JsonObject::from_iter([("ns".to_owned(), plan.partition.clone().into())]);
+    pub(super) fn new(env: &Env, config: SourceConfig, offsets: &SourceOffsets) -> Self {
+        let partition = JsonObject::from_iter([("ns".to_owned(), config.partition.clone().into())]);
         // A copy that was not finished begins anew.
         let offset = offsets.get(&partition).filter(|offset| !offset.contains_key("copy"));
         let after = offset.and_then(|offset| read(offset.get("_id")?.as_str()?));
@@ -37,17 +37,17 @@ impl Task {
             partition: Arc::new(partition),
             after,
             batches: None,
-            heartbeat_at: env.now() + Duration::from_millis(plan.heartbeat_ms.unsigned_abs()),
+            heartbeat_at: env.now() + Duration::from_millis(config.heartbeat_ms.unsigned_abs()),
             text: Arc::new(Schema::new(Kind::String)),
             bytes: Arc::new(Schema::new(Kind::Bytes)),
-            plan,
+            config,
         }
     }
 
     fn data(&self, output: Output, document: &Document) -> Result<Data, Error> {
         match output {
             Output::Json => {
-                let text = self.plan.style.document(document);
+                let text = self.config.style.document(document);
                 Ok(Data::new(Arc::clone(&self.text), Value::text(text)))
             }
             Output::Bson => {
@@ -68,20 +68,20 @@ impl Task {
         let place = change.get_document("ns").ok();
         let part =
             |name: &str| place.and_then(|place| place.get_str(name).ok()).unwrap_or_default();
-        let topic = self.plan.topics.of(part("db"), part("coll"));
+        let topic = self.config.topics.of(part("db"), part("coll"));
         if topic.is_empty() {
             return Ok(None);
         }
         let document = change.get_document("fullDocument").ok();
-        let value = match (self.plan.only_document, document) {
-            (false, _) => self.data(self.plan.value, change)?,
-            (true, Some(document)) => self.data(self.plan.value, document)?,
-            (true, None) if self.plan.has_tombstones => Data::NULL,
+        let value = match (self.config.only_document, document) {
+            (false, _) => self.data(self.config.value, change)?,
+            (true, Some(document)) => self.data(self.config.value, document)?,
+            (true, None) if self.config.has_tombstones => Data::NULL,
             (true, None) => return Ok(None),
         };
-        let key = change.get_document("documentKey").ok().filter(|_| self.plan.key_from_document);
+        let key = change.get_document("documentKey").ok().filter(|_| self.config.key_from_document);
         let of_change = bson::doc! { "_id": token };
-        let key = self.data(self.plan.key, key.unwrap_or(&of_change))?;
+        let key = self.data(self.config.key, key.unwrap_or(&of_change))?;
         let happened_at =
             change.get_timestamp("clusterTime").ok().map(|at| i64::from(at.time) * 1_000);
         Ok(Some(self.source_record(topic.into(), (key, value), offset, happened_at)))
@@ -105,7 +105,7 @@ impl Task {
 
     /// Returns the records for the first documents that are there, if the plan begins with a copy.
     pub(super) async fn first_documents(&self) -> Result<Vec<Record>, Error> {
-        match start(&self.env, &self.plan, None).recv().await {
+        match start(&self.env, &self.config, None).recv().await {
             Some(Ok(Batch::Copied(documents))) => {
                 let records = documents.iter().map(|document| self.record(document, true));
                 records.filter_map(Result::transpose).map(|it| Ok(it?.record)).collect()
@@ -117,12 +117,12 @@ impl Task {
 
     /// A record that only says how far the stream is.
     fn heartbeat(&mut self, token: Option<Document>) -> Option<SourceRecord> {
-        if self.plan.heartbeat_ms == 0 || self.env.now() < self.heartbeat_at {
+        if self.config.heartbeat_ms == 0 || self.env.now() < self.heartbeat_at {
             return None;
         }
         let token = token.filter(|token| self.after.as_ref() != Some(token))?;
         self.heartbeat_at =
-            self.env.now() + Duration::from_millis(self.plan.heartbeat_ms.unsigned_abs());
+            self.env.now() + Duration::from_millis(self.config.heartbeat_ms.unsigned_abs());
         let text = Style::Default.document(&token);
         let offset = JsonObject::from_iter([
             ("_id".to_owned(), text.clone().into()),
@@ -130,7 +130,7 @@ impl Task {
         ]);
         self.after = Some(token);
         let key = Data::new(Arc::clone(&self.text), Value::text(text));
-        let topic = Arc::clone(&self.plan.heartbeat_topic);
+        let topic = Arc::clone(&self.config.heartbeat_topic);
         Some(self.source_record(topic, (key, Data::NULL), offset, None))
     }
 }
@@ -141,8 +141,8 @@ impl SourceTask for Task {
         loop {
             let batches = self
                 .batches
-                .get_or_insert_with(|| start(&self.env, &self.plan, self.after.clone()));
-            let ended = || Err(Stop::Away("the stream of changes has ended".to_owned()));
+                .get_or_insert_with(|| start(&self.env, &self.config, self.after.clone()));
+            let ended = || Err(Stop::Retriable("the change stream ended".to_owned()));
             let batch = match batches.recv().await.unwrap_or_else(ended) {
                 Ok(batch) => batch,
                 Err(stop) => {

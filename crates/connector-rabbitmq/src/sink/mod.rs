@@ -10,23 +10,23 @@ use async_trait::async_trait;
 use connector::{
     Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink, SinkTask,
 };
+use connector_io::Error as RemoteError;
 use env::Env;
+use settings::{ALL, Config};
+use task::Task;
 
 use crate::check::{connect, passive};
 use crate::connection::Connection;
 use crate::frame::name;
 use crate::properties::Properties;
 use crate::settings::Address;
-use crate::trouble::{PRECONDITION, Trouble};
-use settings::{ALL, Plan};
-use task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.rabbitmq.sink.RabbitMQSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
     title: "RabbitMQ",
-    summary: "Publishes each record to an exchange or a queue of RabbitMQ.",
+    summary: "Publishes records to a RabbitMQ exchange or queue.",
     example: &[
         ("topics", "orders"),
         ("rabbitmq.host", "localhost"),
@@ -57,24 +57,24 @@ impl Connector for RabbitSink {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plan::read(settings).err().into_iter().collect()
+        Config::read(settings).err().into_iter().collect()
     }
 
     async fn test(&self, settings: &Settings) -> Report {
         let mut report = Report::default();
-        let plan = match Plan::read(settings) {
-            Ok(plan) => plan,
+        let config = match Config::read(settings) {
+            Ok(config) => config,
             Err(error) => {
                 report.bad("settings", error.to_string());
                 return report;
             }
         };
         let topics = settings.given("topics").unwrap_or_default().split(',').map(str::trim);
-        let mut routes: Vec<_> = topics.map(|topic| plan.route(topic)).collect();
+        let mut routes: Vec<_> = topics.map(|topic| config.route(topic)).collect();
         routes.sort_unstable();
         routes.dedup();
         let connected =
-            connect(&self.env, &plan.address, &mut report, &["exchange", "rights"]).await;
+            connect(&self.env, &config.address, &mut report, &["exchange", "rights"]).await;
         let Some(mut connection) = connected else { return report };
         for (exchange, routing_key) in &routes {
             let found = match *exchange {
@@ -84,25 +84,25 @@ impl Connector for RabbitSink {
                 }
                 exchange => {
                     let arguments = passive(exchange, Some(""));
-                    let answer = name::EXCHANGE_DECLARE_OK;
-                    connection.call(name::EXCHANGE_DECLARE, &arguments, answer).await
+                    let response = name::EXCHANGE_DECLARE_OK;
+                    connection.call(name::EXCHANGE_DECLARE, &arguments, response).await
                 }
             };
-            if let Err(trouble) = found {
-                report.bad("exchange", trouble.to_string());
+            if let Err(error) = found {
+                report.bad("exchange", error.to_string());
                 report.skipped(&["rights"]);
                 return report;
             }
         }
         connection.close().await;
-        report.good("exchange", "what the settings name is there");
+        report.good("exchange", "the configured exchange or queue exists");
         for (exchange, routing_key) in routes {
-            if let Err(trouble) = may_write(&self.env, &plan.address, exchange, routing_key).await {
-                report.bad("rights", trouble.to_string());
+            if let Err(error) = may_write(&self.env, &config.address, exchange, routing_key).await {
+                report.bad("rights", error.to_string());
                 return report;
             }
         }
-        report.good("rights", "the user may write");
+        report.good("rights", "the user has write permission");
         report
     }
 }
@@ -114,14 +114,14 @@ async fn may_write(
     address: &Address,
     exchange: &str,
     routing_key: &str,
-) -> Result<(), Trouble> {
-    let mut connection = Connection::open(env, &address.impatient()).await?;
+) -> Result<(), RemoteError> {
+    let mut connection = Connection::open(env, &address.with_short_timeouts()).await?;
     let properties = Properties { expiration: Some("never".into()), ..Properties::default() };
     // Without headers every message has a form.
     _ = connection.publish(exchange, routing_key, &properties, &[]);
     match connection.call(name::CONFIRM_SELECT, &[0], name::CONFIRM_SELECT_OK).await {
-        Err(Trouble::Refused { code: PRECONDITION, .. }) | Ok(_) => Ok(()),
-        Err(trouble) => Err(trouble),
+        Err(RemoteError::Rejected(_)) | Ok(_) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 
@@ -132,7 +132,7 @@ impl Sink for RabbitSink {
         settings: Settings,
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, Plan::read(&settings)?, errors)))
+        Ok(Box::new(Task::new(&self.env, Config::read(&settings)?, errors)))
     }
 }
 
@@ -190,7 +190,7 @@ mod tests {
             task.put(&records).await.expect("the rest is written");
             assert_eq!(server.queue().messages, ["a", ""]);
             let reported = errors.0.lock().expect("not poisoned");
-            let text = "RabbitMQ has returned the message: 312 NO_ROUTE, no queue is bound to exchange shop \
+            let text = "RabbitMQ returned the message: 312 NO_ROUTE, no queue is bound to exchange shop \
                         for routing key \"new\"";
             assert!(reported.contains(&(1, text.to_owned())), "{reported:?}");
             assert!(reported.iter().any(|(offset, text)| *offset == 2 && text.contains("value.converter")));

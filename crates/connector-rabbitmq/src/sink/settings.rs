@@ -9,13 +9,13 @@ use crate::settings::{self as common, Address, map, short};
 
 const EXCHANGE: Setting = Setting::string(
     "rabbitmq.exchange",
-    "The exchange to write to. If it is empty, rabbitmq.routing.key names a queue.",
+    "Exchange to publish to. If empty, rabbitmq.routing.key is the name of a queue.",
 )
 .default("")
 .importance(Importance::High)
 .group("Sink");
 const ROUTING_KEY: Setting =
-    Setting::string("rabbitmq.routing.key", "The routing key of all messages.")
+    Setting::string("rabbitmq.routing.key", "Routing key of all messages.")
         .default("")
         .importance(Importance::High)
         .group("Sink");
@@ -27,7 +27,7 @@ const QUEUES: Setting = Setting::string(
 .group("Sink");
 const DELIVERY_MODE: Setting = Setting::string(
     "rabbitmq.delivery.mode",
-    "Whether messages in durable queues outlive a restart of RabbitMQ.",
+    "Delivery mode. Persistent messages in durable queues survive a restart of RabbitMQ.",
 )
 .default("PERSISTENT")
 .one_of(&["PERSISTENT", "TRANSIENT"])
@@ -35,34 +35,36 @@ const DELIVERY_MODE: Setting = Setting::string(
 .group("Sink");
 const KEY: Setting = Setting::boolean(
     "rabbitmq.forward.kafka.key",
-    "Whether a message has the record's key as its correlation id.",
+    "Whether to use the record key as the message's correlation ID.",
 )
 .default("false")
 .group("Sink");
 const METADATA: Setting = Setting::boolean(
     "rabbitmq.forward.kafka.metadata",
-    "Whether a message has the headers KAFKA_TOPIC, KAFKA_PARTITION and KAFKA_OFFSET.",
+    "Whether to add the headers KAFKA_TOPIC, KAFKA_PARTITION and KAFKA_OFFSET to each message.",
 )
 .default("false")
 .group("Sink");
 const HEADERS: Setting = Setting::boolean(
     "rabbitmq.forward.kafka.headers",
-    "Whether a message has the record's headers.",
+    "Whether to copy the record's headers to the message.",
 )
 .default("false")
 .group("Sink");
 const BATCH: Setting = Setting::int(
     "rabbitmq.publish.max.batch.size",
-    "How many messages may be on their way before RabbitMQ confirms them.",
+    "Maximum number of messages awaiting a publisher confirm.",
 )
 .default("100")
 .between(1, 10_000)
 .group("Sink");
-const CONFIRM: Setting =
-    Setting::int("rabbitmq.publish.ack.timeout", "How many milliseconds that may take.")
-        .default("10000")
-        .between(1, 3_600_000)
-        .group("Sink");
+const CONFIRM: Setting = Setting::int(
+    "rabbitmq.publish.ack.timeout",
+    "Timeout for publisher confirms, in milliseconds.",
+)
+.default("10000")
+.between(1, 3_600_000)
+.group("Sink");
 
 pub(super) const ALL: &[Setting] = &[
     EXCHANGE,
@@ -90,7 +92,7 @@ pub(super) const ALL: &[Setting] = &[
 ];
 
 /// What a task does.
-pub(super) struct Plan {
+pub(super) struct Config {
     pub(super) address: Address,
     exchange: String,
     routing_key: String,
@@ -101,10 +103,10 @@ pub(super) struct Plan {
     pub(super) has_metadata: bool,
     pub(super) has_headers: bool,
     pub(super) unconfirmed_max: usize,
-    pub(super) confirm_limit: Duration,
+    pub(super) confirm_timeout: Duration,
 }
 
-impl Plan {
+impl Config {
     /// Reads the settings.
     ///
     /// # Errors
@@ -114,11 +116,12 @@ impl Plan {
         let routing_key = short(ROUTING_KEY.name, settings.required(&ROUTING_KEY)?)?;
         let queues = map(settings, &QUEUES)?;
         if exchange.is_empty() && routing_key.is_empty() && queues.is_empty() {
-            let reason = "names no exchange, and rabbitmq.routing.key no queue: one is needed";
+            let reason =
+                "is empty, and so is rabbitmq.routing.key; set an exchange or a queue name";
             return Err(SettingError::new(EXCHANGE.name, reason));
         }
         let is_persistent = settings.required(&DELIVERY_MODE)?.eq_ignore_ascii_case("PERSISTENT");
-        Ok(Plan {
+        Ok(Config {
             address: Address::read(settings)?,
             exchange,
             routing_key,
@@ -128,7 +131,7 @@ impl Plan {
             has_metadata: settings.boolean(&METADATA)?,
             has_headers: settings.boolean(&HEADERS)?,
             unconfirmed_max: usize::try_from(settings.integer(&BATCH)?).unwrap_or(1),
-            confirm_limit: Duration::from_millis(settings.integer(&CONFIRM)?.unsigned_abs()),
+            confirm_timeout: Duration::from_millis(settings.integer(&CONFIRM)?.unsigned_abs()),
         })
     }
 

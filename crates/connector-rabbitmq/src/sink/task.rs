@@ -5,20 +5,21 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{Error, Errors, Progress, Refused, SinkRecord, SinkTask, TopicPartition};
+use connector_io::Error as RemoteError;
 use env::Env;
 
 use super::message::{body, id, properties};
-use super::settings::Plan;
+use super::settings::Config;
 use crate::connection::{Connection, Event, Message};
+use crate::error::protocol_error;
 use crate::frame::name;
-use crate::trouble::{PRECONDITION, Trouble};
 use crate::values::Input;
 
 /// No more messages are added while so many bytes wait to be sent.
 const WAITING_BYTES_MAX: usize = 1 << 20;
 
 /// A record whose message is on its way.
-struct Waiting {
+struct Pending {
     tag: u64,
     /// The place of the record in the batch.
     at: usize,
@@ -27,7 +28,7 @@ struct Waiting {
 
 pub(super) struct Task {
     env: Env,
-    plan: Plan,
+    config: Config,
     errors: Arc<dyn Errors>,
     connection: Option<Connection>,
     progress: Progress,
@@ -36,16 +37,16 @@ pub(super) struct Task {
 }
 
 impl Task {
-    pub(super) fn new(env: &Env, plan: Plan, errors: Arc<dyn Errors>) -> Self {
+    pub(super) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Self {
         let (env, progress) = (env.clone(), Progress::default());
-        Task { env, plan, errors, connection: None, progress, bytes_max: usize::MAX }
+        Task { env, config, errors, connection: None, progress, bytes_max: usize::MAX }
     }
 
-    async fn connect(&mut self) -> Result<Connection, Trouble> {
+    async fn connect(&mut self) -> Result<Connection, RemoteError> {
         if let Some(connection) = self.connection.take() {
             return Ok(connection);
         }
-        let mut connection = Connection::open(&self.env, &self.plan.address).await?;
+        let mut connection = Connection::open(&self.env, &self.config.address).await?;
         connection.call(name::CONFIRM_SELECT, &[0], name::CONFIRM_SELECT_OK).await?;
         Ok(connection)
     }
@@ -59,12 +60,13 @@ impl Task {
         let published = body(record).and_then(|body| {
             if body.len() > self.bytes_max {
                 let (size, most) = (body.len(), self.bytes_max);
-                let text =
-                    format!("its {size} bytes are more than RabbitMQ's max_message_size, {most}");
+                let text = format!(
+                    "the message has {size} bytes, more than RabbitMQ's max_message_size of {most}"
+                );
                 return Err(Refused(text));
             }
-            let (exchange, routing_key) = self.plan.route(&record.record.topic);
-            let properties = properties(&self.plan, record)?;
+            let (exchange, routing_key) = self.config.route(&record.record.topic);
+            let properties = properties(&self.config, record)?;
             connection.publish(exchange, routing_key, &properties, body)
         });
         match published {
@@ -80,14 +82,14 @@ impl Task {
         records: &[SinkRecord],
         mut next: usize,
     ) -> Result<(), Error> {
-        let mut waiting = VecDeque::<Waiting>::new();
+        let mut waiting = VecDeque::<Pending>::new();
         loop {
             while next < records.len()
-                && waiting.len() < self.plan.unconfirmed_max
+                && waiting.len() < self.config.unconfirmed_max
                 && connection.waiting() < WAITING_BYTES_MAX
             {
                 let tag = self.publish(connection, &records[next]).await?;
-                waiting.extend(tag.map(|tag| Waiting { tag, at: next, is_done: false }));
+                waiting.extend(tag.map(|tag| Pending { tag, at: next, is_done: false }));
                 next += 1;
             }
             while waiting.front().is_some_and(|first| first.is_done) {
@@ -105,14 +107,14 @@ impl Task {
                     let end = waiting.partition_point(|waiting| waiting.tag <= tag);
                     let begin = if with_earlier { 0 } else { end.saturating_sub(1) };
                     if !is_taken && waiting.range(begin..end).any(|waiting| !waiting.is_done) {
-                        let text = "RabbitMQ does not take messages now: a queue is full or fails";
+                        let text = "RabbitMQ nacked a message: a queue is full or has failed";
                         return Err(Error::Retry(text.to_owned()));
                     }
                     waiting.range_mut(begin..end).for_each(|waiting| waiting.is_done = true);
                 }
                 Event::Returned(message) => {
                     let wanted = message.properties.message_id.as_deref();
-                    let is_it = |waiting: &&mut Waiting| {
+                    let is_it = |waiting: &&mut Pending| {
                         !waiting.is_done && Some(&*id(&records[waiting.at])) == wanted
                     };
                     if let Some(found) = waiting.iter_mut().find(is_it) {
@@ -120,28 +122,28 @@ impl Task {
                         found.is_done = true;
                     }
                 }
-                _ => return Err(Trouble::strange().into()),
+                _ => return Err(protocol_error().into()),
             }
         }
     }
 
     async fn event(&mut self, connection: &mut Connection) -> Result<Event, Error> {
-        let limit = self.plan.confirm_limit;
-        match tokio::time::timeout(limit, connection.event()).await {
-            Ok(Err(Trouble::Refused { code: PRECONDITION, text })) => {
+        let timeout = self.config.confirm_timeout;
+        match tokio::time::timeout(timeout, connection.event()).await {
+            Ok(Err(RemoteError::Rejected(text))) => {
                 // "message size 20 is larger than configured max size 10"
                 let most = text.rsplit_once("max size ").and_then(|(_, most)| most.parse().ok());
                 match most {
                     Some(most) => self.bytes_max = most,
-                    None => return Err(Trouble::Refused { code: PRECONDITION, text }.into()),
+                    None => return Err(RemoteError::Rejected(text).into()),
                 }
-                Err(Error::Retry(format!("RabbitMQ says: {text}")))
+                Err(Error::Retry(text))
             }
             Ok(event) => Ok(event?),
             Err(_) => {
-                let why = connection.blocked.as_deref().unwrap_or("no answer");
-                let ms = limit.as_millis();
-                let text = format!("RabbitMQ has confirmed nothing within {ms} ms: {why}");
+                let why = connection.blocked.as_deref().unwrap_or("no response");
+                let ms = timeout.as_millis();
+                let text = format!("no publisher confirm from RabbitMQ within {ms} ms: {why}");
                 Err(Error::Retry(text))
             }
         }
@@ -149,16 +151,16 @@ impl Task {
 }
 
 /// Why a message came back.
-fn returned(message: &Message) -> Result<Refused, Trouble> {
+fn returned(message: &Message) -> Result<Refused, RemoteError> {
     let mut input = Input(&message.arguments);
     let (code, text) = (input.u16()?, input.short()?);
     let (exchange, routing_key) = (input.short()?, input.short()?);
     Ok(Refused(match &*exchange {
         "" => format!(
-            "RabbitMQ has returned the message: {code} {text}, there is no queue {routing_key}"
+            "RabbitMQ returned the message: {code} {text}, queue {routing_key} does not exist"
         ),
         _ => format!(
-            "RabbitMQ has returned the message: {code} {text}, no queue is bound to exchange \
+            "RabbitMQ returned the message: {code} {text}, no queue is bound to exchange \
              {exchange} for routing key {routing_key:?}"
         ),
     }))

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use bytes::BufMut;
 use connector::Value;
+use connector_io::Error as RemoteError;
 use env::{Env, Task};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
-use super::settings::Plan;
+use super::settings::Config;
 use crate::connection::{Connection, Event, Message};
+use crate::error::protocol_error;
 use crate::frame::name;
-use crate::trouble::Trouble;
 use crate::values::{put_short, put_table};
 
 /// How many bytes of messages may wait to be taken, and one message more.
@@ -28,24 +29,24 @@ pub(super) struct Delivery {
 
 /// Messages as they come, and the way back for acknowledgements.
 pub(super) struct Messages {
-    received: mpsc::UnboundedReceiver<Result<Delivery, Trouble>>,
+    received: mpsc::UnboundedReceiver<Result<Delivery, RemoteError>>,
     acknowledged: mpsc::UnboundedSender<u64>,
     task: Task<()>,
 }
 
 impl Messages {
-    pub(super) fn start(env: &Env, plan: &Plan) -> Self {
+    pub(super) fn start(env: &Env, config: &Config) -> Self {
         let (sender, received) = mpsc::unbounded_channel();
         let (acknowledged, tags) = mpsc::unbounded_channel();
-        let (own, plan) = (env.clone(), plan.clone());
+        let (own, config) = (env.clone(), config.clone());
         let task = env.spawn("rabbitmq messages", async move {
             let read = async {
-                let connection = consume(&own, &plan).await?;
+                let connection = consume(&own, &config).await?;
                 forward(connection, &sender, tags).await
             };
-            if let Err(trouble) = read.await {
+            if let Err(error) = read.await {
                 // Who asked may have gone.
-                _ = sender.send(Err(trouble));
+                _ = sender.send(Err(error));
             }
         });
         Messages { received, acknowledged, task }
@@ -53,9 +54,10 @@ impl Messages {
 
     /// Waits for the next message. After a connection is lost, what still waits here is dropped:
     /// RabbitMQ sends it again.
-    pub(super) async fn next(&mut self) -> Result<Delivery, Trouble> {
+    pub(super) async fn next(&mut self) -> Result<Delivery, RemoteError> {
         loop {
-            let ended = || Err(Trouble::Away("the connection to RabbitMQ has ended".to_owned()));
+            let ended =
+                || Err(RemoteError::Retriable("the connection to RabbitMQ ended".to_owned()));
             let result = self.received.recv().await.unwrap_or_else(ended);
             if result.is_err() || !self.acknowledged.is_closed() {
                 return result;
@@ -64,7 +66,7 @@ impl Messages {
     }
 
     /// Returns a message that has come already.
-    pub(super) fn ready(&mut self) -> Option<Result<Delivery, Trouble>> {
+    pub(super) fn ready(&mut self) -> Option<Result<Delivery, RemoteError>> {
         if self.acknowledged.is_closed() { None } else { self.received.try_recv().ok() }
     }
 
@@ -82,13 +84,13 @@ impl Messages {
 }
 
 /// Asks for the messages of all queues. The tag of each consumer is the name of its queue.
-async fn consume(env: &Env, plan: &Plan) -> Result<Connection, Trouble> {
-    let mut connection = Connection::open(env, &plan.address).await?;
+async fn consume(env: &Env, config: &Config) -> Result<Connection, RemoteError> {
+    let mut connection = Connection::open(env, &config.address).await?;
     let mut arguments = vec![0; 4];
-    arguments.put_u16(plan.prefetch);
-    arguments.put_u8(plan.is_prefetch_global.into());
+    arguments.put_u16(config.prefetch);
+    arguments.put_u8(config.is_prefetch_global.into());
     connection.call(name::QOS, &arguments, name::QOS_OK).await?;
-    for queue in &plan.queues {
+    for queue in &config.queues {
         connection.send(name::CONSUME, &consumer(queue, None));
     }
     Ok(connection)
@@ -107,9 +109,9 @@ pub(super) fn consumer(queue: &str, priority: Option<&Value>) -> Vec<u8> {
 
 async fn forward(
     mut connection: Connection,
-    messages: &mpsc::UnboundedSender<Result<Delivery, Trouble>>,
+    messages: &mpsc::UnboundedSender<Result<Delivery, RemoteError>>,
     mut tags: mpsc::UnboundedReceiver<u64>,
-) -> Result<(), Trouble> {
+) -> Result<(), RemoteError> {
     let room = Arc::new(Semaphore::new(BYTES_MAX as usize));
     let mut held: Option<Message> = None;
     loop {
@@ -144,7 +146,7 @@ async fn forward(
             event = event => match event? {
                 Event::Delivered(message) => held = Some(message),
                 Event::Answer(name::CONSUME_OK, _) => {}
-                _ => return Err(Trouble::strange()),
+                _ => return Err(protocol_error()),
             },
         }
     }

@@ -11,24 +11,24 @@ use connector::{
     Connector, Description, Error, Report, Setting, SettingError, Settings, Source, SourceOffsets,
     SourceTask, Value,
 };
+use connector_io::Error as RemoteError;
 use env::Env;
+use messages::consumer;
+use settings::{ALL, Config, share};
+use task::Task;
 
 use crate::check::{connect, passive};
 use crate::connection::Connection;
 use crate::frame::name;
 use crate::settings::Address;
-use crate::trouble::{PRECONDITION, Trouble};
 use crate::values::{Input, Malformed};
-use messages::consumer;
-use settings::{ALL, Plan, share};
-use task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.rabbitmq.RabbitMQSourceConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Messages of RabbitMQ",
-    summary: "Moves messages from queues of RabbitMQ into a topic.",
+    title: "RabbitMQ source",
+    summary: "Consumes messages from RabbitMQ queues and writes them to a topic.",
     example: &[
         ("kafka.topic", "orders"),
         ("rabbitmq.host", "localhost"),
@@ -57,7 +57,7 @@ impl Connector for RabbitSource {
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Plan::read(settings).err().into_iter().collect()
+        Config::read(settings).err().into_iter().collect()
     }
 
     fn tasks(&self, settings: &Settings, tasks_max: usize) -> Result<Vec<Settings>, SettingError> {
@@ -66,41 +66,45 @@ impl Connector for RabbitSource {
 
     async fn test(&self, settings: &Settings) -> Report {
         let mut report = Report::default();
-        let plan = match Plan::read(settings) {
-            Ok(plan) => plan,
+        let config = match Config::read(settings) {
+            Ok(config) => config,
             Err(error) => {
                 report.bad("settings", error.to_string());
                 return report;
             }
         };
-        let connected = connect(&self.env, &plan.address, &mut report, &["queue", "rights"]).await;
+        let connected =
+            connect(&self.env, &config.address, &mut report, &["queue", "rights"]).await;
         let Some(mut connection) = connected else { return report };
         let mut messages = 0;
-        for queue in &plan.queues {
+        for queue in &config.queues {
             match count(&mut connection, queue).await {
                 Ok(count) => messages += u64::from(count),
-                Err(trouble) => {
-                    report.bad("queue", trouble.to_string());
+                Err(error) => {
+                    report.bad("queue", error.to_string());
                     report.skipped(&["rights"]);
                     return report;
                 }
             }
         }
         connection.close().await;
-        report.good("queue", format!("{messages} messages wait in {}", plan.queues.join(", ")));
-        for queue in &plan.queues {
-            if let Err(trouble) = may_read(&self.env, &plan.address, queue).await {
-                report.bad("rights", trouble.to_string());
+        report.good(
+            "queue",
+            format!("{messages} messages are ready in {}", config.queues.join(", ")),
+        );
+        for queue in &config.queues {
+            if let Err(error) = may_read(&self.env, &config.address, queue).await {
+                report.bad("rights", error.to_string());
                 return report;
             }
         }
-        report.good("rights", "the user may read");
+        report.good("rights", "the user has read permission");
         report
     }
 }
 
 /// Returns how many messages wait in a queue.
-async fn count(connection: &mut Connection, queue: &str) -> Result<u32, Trouble> {
+async fn count(connection: &mut Connection, queue: &str) -> Result<u32, RemoteError> {
     let arguments = passive(queue, None);
     let found = connection.call(name::QUEUE_DECLARE, &arguments, name::QUEUE_DECLARE_OK).await?;
     let read = || -> Result<u32, Malformed> {
@@ -113,12 +117,12 @@ async fn count(connection: &mut Connection, queue: &str) -> Result<u32, Trouble>
 
 /// Asks for the messages of a queue with a priority that is no number: RabbitMQ looks at the rights
 /// first and then refuses, so that no message leaves the queue.
-async fn may_read(env: &Env, address: &Address, queue: &str) -> Result<(), Trouble> {
-    let mut connection = Connection::open(env, &address.impatient()).await?;
+async fn may_read(env: &Env, address: &Address, queue: &str) -> Result<(), RemoteError> {
+    let mut connection = Connection::open(env, &address.with_short_timeouts()).await?;
     let arguments = consumer(queue, Some(&Value::text("none")));
     match connection.call(name::CONSUME, &arguments, name::CONSUME_OK).await {
-        Err(Trouble::Refused { code: PRECONDITION, .. }) | Ok(_) => Ok(()),
-        Err(trouble) => Err(trouble),
+        Err(RemoteError::Rejected(_)) | Ok(_) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 
@@ -129,7 +133,7 @@ impl Source for RabbitSource {
         settings: Settings,
         _: SourceOffsets,
     ) -> Result<Box<dyn SourceTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, Plan::read(&settings)?)))
+        Ok(Box::new(Task::new(&self.env, Config::read(&settings)?)))
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{HashMap, VecDeque};
 /// More marks are not kept; messages may then come twice after the connection was lost.
 const MARKS_MAX: usize = 200_000;
 
-struct Waiting {
+struct Pending {
     /// The number of the record after which this message is safe.
     number: u64,
     /// By which RabbitMQ knows the message on this connection.
@@ -16,8 +16,8 @@ struct Waiting {
 
 /// Knows which messages may be acknowledged, and which came before on a connection that was lost.
 #[derive(Default)]
-pub(super) struct Open {
-    waiting: VecDeque<Waiting>,
+pub(super) struct Unacknowledged {
+    waiting: VecDeque<Pending>,
     /// How many messages of each mark were not acknowledged when a connection was lost. Their
     /// records are in the topic or on their way there, and RabbitMQ will send them again.
     again: HashMap<u64, u32>,
@@ -25,7 +25,7 @@ pub(super) struct Open {
     safe: u64,
 }
 
-impl Open {
+impl Unacknowledged {
     /// Notes a message. Returns the number of its record; `None` if there is one already.
     pub(super) fn add(&mut self, tag: u64, mark: u64, is_redelivered: bool) -> Option<u64> {
         let is_known = is_redelivered && self.again.contains_key(&mark);
@@ -37,7 +37,7 @@ impl Open {
             self.again.remove(&mark);
         }
         // A message that is known has an earlier record, which is safe when the last one is.
-        self.waiting.push_back(Waiting { number: self.last, tag, mark });
+        self.waiting.push_back(Pending { number: self.last, tag, mark });
         (!is_known).then_some(self.last)
     }
 
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn only_what_is_safe_is_acknowledged() {
-        let mut open = Open::default();
+        let mut open = Unacknowledged::default();
         assert_eq!([1, 2, 3].map(|tag| open.add(tag, tag, false)), [Some(1), Some(2), Some(3)]);
         assert_eq!(open.acknowledge(), None);
         open.is_safe_to(2);
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn what_comes_again_makes_no_second_record() {
-        let mut open = Open::default();
+        let mut open = Unacknowledged::default();
         // Two messages are the same; they are two all the same.
         for (tag, mark) in [(1, 7), (2, 7), (3, 8)] {
             open.add(tag, mark, false);

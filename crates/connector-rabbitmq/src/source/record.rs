@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use connector::{Data, Header, Record, Value};
 
-use super::settings::Plan;
+use super::settings::Config;
 use crate::connection::Message;
 use crate::properties::Properties;
 use crate::values::{Input, Malformed, time, typed};
@@ -45,7 +45,7 @@ impl Envelope {
 
 /// The record of a message. Its key is the message's id. Its time is that of its arrival: with the
 /// message's own, `retention.ms` could delete what waited long in a queue.
-pub(super) fn record(plan: &Plan, envelope: Envelope, message: Message) -> Record {
+pub(super) fn record(config: &Config, envelope: Envelope, message: Message) -> Record {
     let Envelope { queue, tag, is_redelivered, exchange, routing_key } = envelope;
     let Message { properties, body, .. } = message;
     let text = |text: &Option<Arc<str>>| typed(text.clone().map_or(Value::Null, Value::String));
@@ -58,7 +58,7 @@ pub(super) fn record(plan: &Plan, envelope: Envelope, message: Message) -> Recor
         Some(seconds) => time(seconds),
         None => Data { value: Value::Null, ..time(0) },
     };
-    let topic = Arc::clone(plan.topic(&queue));
+    let topic = Arc::clone(config.topic(&queue));
     let Properties { headers: own, .. } = &properties;
     let known = [
         ("consumer.tag", typed(Value::String(queue))),

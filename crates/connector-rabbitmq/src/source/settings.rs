@@ -7,12 +7,12 @@ use connector::{Importance, Setting, SettingError, Settings};
 
 use crate::settings::{self as common, Address, map, short};
 
-const TOPIC: Setting = Setting::string("kafka.topic", "The topic to write to.")
+const TOPIC: Setting = Setting::string("kafka.topic", "Topic to write to.")
     .not_empty()
     .importance(Importance::High)
     .group("Kafka");
 pub(super) const QUEUE: Setting =
-    Setting::list("rabbitmq.queue", "The queues to read; tasks share them.")
+    Setting::list("rabbitmq.queue", "Queues to consume from. All tasks share them.")
         .not_empty()
         .importance(Importance::High)
         .group("Source");
@@ -24,14 +24,14 @@ const TOPICS: Setting = Setting::string(
 .group("Kafka");
 const PREFETCH: Setting = Setting::int(
     "rabbitmq.prefetch.count",
-    "How many messages of a queue may be on their way into the topic; 0 leaves it to the connector.",
+    "Maximum number of unacknowledged messages per queue. 0 uses the connector's default.",
 )
 .default("0")
 .between(0, 65_535)
 .group("Source");
 const PREFETCH_GLOBAL: Setting = Setting::boolean(
     "rabbitmq.prefetch.global",
-    "Whether that number is for all queues of a task together.",
+    "Whether the prefetch count applies to all queues of a task together.",
 )
 .default("false")
 .group("Source");
@@ -62,7 +62,7 @@ const PREFETCH_USUAL: u16 = 2_000;
 
 /// What a task does.
 #[derive(Clone)]
-pub(super) struct Plan {
+pub(super) struct Config {
     pub(super) address: Address,
     pub(super) queues: Vec<String>,
     topic: Arc<str>,
@@ -71,7 +71,7 @@ pub(super) struct Plan {
     pub(super) is_prefetch_global: bool,
 }
 
-impl Plan {
+impl Config {
     /// Reads the settings.
     ///
     /// # Errors
@@ -85,11 +85,11 @@ impl Plan {
             }
         }
         if queues.is_empty() {
-            return Err(SettingError::new(QUEUE.name, "names no queue"));
+            return Err(SettingError::new(QUEUE.name, "must list at least one queue"));
         }
         let topics = map(settings, &TOPICS)?;
         let prefetch = u16::try_from(settings.integer(&PREFETCH)?).unwrap_or(u16::MAX);
-        Ok(Plan {
+        Ok(Config {
             address: Address::read(settings)?,
             queues,
             topic: settings.required(&TOPIC)?.into(),
@@ -107,7 +107,7 @@ impl Plan {
 
 /// Shares queues among tasks. Where there are more tasks than queues, several read the same one.
 pub(super) fn share(settings: &Settings, tasks_max: usize) -> Result<Vec<Settings>, SettingError> {
-    let queues = Plan::read(settings)?.queues;
+    let queues = Config::read(settings)?.queues;
     let tasks = (0..tasks_max.max(1)).map(|task| {
         let own = queues.iter().skip(task % queues.len()).step_by(tasks_max.max(1));
         let own: Vec<&str> = own.map(String::as_str).collect();

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{Error, JsonObject, SourceOffsets, SourceRecord, SourceTask};
+use connector_io::Error as RemoteError;
 use env::{Env, Instant};
 
 use super::messages::{Delivery, Messages};
-use super::open::Open;
+use super::open::Unacknowledged;
 use super::record::{Envelope, record};
-use super::settings::Plan;
-use crate::trouble::Trouble;
+use super::settings::Config;
 
 /// How many records a poll returns at most.
 const RECORDS_MAX: usize = 1_000;
@@ -22,34 +22,34 @@ const NUMBER: &str = "message";
 
 pub(super) struct Task {
     env: Env,
-    plan: Plan,
+    config: Config,
     partition: Arc<JsonObject>,
     messages: Option<Messages>,
-    open: Open,
+    open: Unacknowledged,
     /// When the runtime is asked to make the records safe, if some are not.
     commit_at: Option<Instant>,
     wants_commit: bool,
     /// What went wrong after the records that were returned last.
-    failed: Option<Trouble>,
+    failed: Option<RemoteError>,
 }
 
 impl Task {
-    pub(super) fn new(env: &Env, plan: Plan) -> Self {
-        let queues = plan.queues.join(",");
+    pub(super) fn new(env: &Env, config: Config) -> Self {
+        let queues = config.queues.join(",");
         Task {
             env: env.clone(),
             partition: Arc::new(JsonObject::from_iter([("queue".to_owned(), queues.into())])),
             messages: None,
-            open: Open::default(),
+            open: Unacknowledged::default(),
             commit_at: None,
             wants_commit: false,
             failed: None,
-            plan,
+            config,
         }
     }
 
     /// Makes a record, unless the message has one.
-    fn take(&mut self, delivery: Delivery) -> Result<Option<SourceRecord>, Trouble> {
+    fn take(&mut self, delivery: Delivery) -> Result<Option<SourceRecord>, RemoteError> {
         let message = delivery.message;
         let envelope = Envelope::read(&message.arguments)?;
         let mark = envelope.mark(&message);
@@ -57,7 +57,7 @@ impl Task {
         let Some(number) = self.open.add(envelope.tag, mark, envelope.is_redelivered) else {
             return Ok(None);
         };
-        let record = record(&self.plan, envelope, message);
+        let record = record(&self.config, envelope, message);
         Ok(Some(SourceRecord {
             happened_at: sent_at.map(|seconds| seconds.saturating_mul(1_000)),
             record,
@@ -76,8 +76,9 @@ impl Task {
         }
     }
 
-    async fn receive(&mut self) -> Result<Vec<SourceRecord>, Trouble> {
-        let messages = self.messages.get_or_insert_with(|| Messages::start(&self.env, &self.plan));
+    async fn receive(&mut self) -> Result<Vec<SourceRecord>, RemoteError> {
+        let messages =
+            self.messages.get_or_insert_with(|| Messages::start(&self.env, &self.config));
         let due = self.commit_at;
         let mut next = tokio::select! {
             biased;
@@ -88,10 +89,10 @@ impl Task {
         while let Some(delivery) = next {
             match delivery.and_then(|delivery| self.take(delivery)) {
                 Ok(record) => records.extend(record),
-                Err(trouble) if records.is_empty() => return Err(trouble),
+                Err(error) if records.is_empty() => return Err(error),
                 // Messages whose records are returned now are known when they come again.
-                Err(trouble) => {
-                    self.failed = Some(trouble);
+                Err(error) => {
+                    self.failed = Some(error);
                     break;
                 }
             }
@@ -107,7 +108,7 @@ impl Task {
     /// Decides whether the runtime should commit now, and when it should at the latest.
     fn look_at_clock(&mut self) {
         let now = self.env.now();
-        let half = usize::from(self.plan.prefetch / 2).max(1);
+        let half = usize::from(self.config.prefetch / 2).max(1);
         let is_late = self.commit_at.is_some_and(|at| now >= at);
         self.wants_commit = is_late || self.open.len() >= half;
         if is_late || self.commit_at.is_none() {
@@ -120,7 +121,7 @@ impl Task {
 impl SourceTask for Task {
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         let received = match self.failed.take() {
-            Some(trouble) => Err(trouble),
+            Some(error) => Err(error),
             None => self.receive().await,
         };
         if received.is_err() {

@@ -73,7 +73,7 @@ pub(super) struct File {
 impl File {
     pub(super) fn begin(_: &Schema, codec: Codec) -> Result<Self, Refused> {
         let plugin = ConverterPlugin::find("io.confluent.connect.avro.AvroConverter")
-            .ok_or_else(|| Refused("there is no converter for Avro".to_owned()))?;
+            .ok_or_else(|| Refused("AvroConverter is not available".to_owned()))?;
         let settings = [("schema.registry.url", "http://localhost")];
         let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let settings = Settings::from(std::collections::BTreeMap::from(settings));
@@ -96,25 +96,26 @@ impl File {
         for _ in 0..2 {
             match self.converter.write(&record.record.topic, &record.record.value) {
                 Ok(written) => {
-                    let bytes = written.ok_or_else(|| Refused("the value is null".to_owned()))?;
+                    let bytes =
+                        written.ok_or_else(|| Refused("the record value is null".to_owned()))?;
                     return Ok(bytes.get(PREFIX..).unwrap_or_default().to_vec());
                 }
                 Err(Error::Missing(question)) => {
                     let Question::Id { schema, .. } = &*question else { break };
                     self.schema.clone_from(schema);
-                    let answer = Answer {
+                    let response = Answer {
                         schema: schema.clone(),
                         question: *question,
                         id: 1,
                         schema_type: SchemaType::Avro,
                         references: Vec::new(),
                     };
-                    self.converter.learn(answer).map_err(|error| Refused(error.to_string()))?;
+                    self.converter.learn(response).map_err(|error| Refused(error.to_string()))?;
                 }
                 Err(error) => return Err(Refused(error.to_string())),
             }
         }
-        Err(Refused("the value has no schema of Avro".to_owned()))
+        Err(Refused("the record value has no Avro schema".to_owned()))
     }
 
     fn header(&mut self) {

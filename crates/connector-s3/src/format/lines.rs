@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use connector::{Data, Refused, Settings, SinkRecord, Value};
-use convert::{Converter, ConverterPlugin, Side};
+use connector::{Data, Refused, SinkRecord, Value};
+use convert::JsonCodec;
 
 use super::Writer;
 use super::compress::{Compression, Compressor};
@@ -67,31 +67,24 @@ impl Layout {
 /// An object of lines.
 pub(super) struct Lines {
     layout: Arc<Layout>,
-    json: Box<dyn Converter>,
+    json: JsonCodec,
     output: Compressor,
     records: u64,
 }
 
 impl Lines {
     pub(super) fn begin(layout: &Layout, compression: Compression) -> Result<Self, String> {
-        let settings = [("schemas.enable", "false"), ("decimal.format", "NUMERIC")];
-        let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let plugin = ConverterPlugin::find("org.apache.kafka.connect.json.JsonConverter")
-            .ok_or("there is no converter for JSON")?;
-        let json =
-            (plugin.make)(&Settings::from(std::collections::BTreeMap::from(settings)), Side::Value);
         Ok(Lines {
             layout: Arc::new(layout.clone()),
-            json: json.map_err(|error| error.to_string())?,
+            json: JsonCodec::new(false),
             output: Compressor::new(compression).map_err(|error| error.to_string())?,
             records: 0,
         })
     }
 
     fn json(&mut self, data: &Data) -> Result<String, Refused> {
-        let written = self.json.write("", data).map_err(|error| Refused(error.to_string()))?;
-        let text = written.map_or_else(|| b"null".to_vec(), |bytes| bytes.to_vec());
-        String::from_utf8(text).map_err(|error| Refused(error.to_string()))
+        let json = self.json.write(data).map_err(Refused)?;
+        String::from_utf8(json.to_vec()).map_err(|error| Refused(error.to_string()))
     }
 
     fn part(&mut self, record: &SinkRecord, field: Field) -> Result<String, Refused> {
@@ -148,7 +141,7 @@ impl Lines {
             Field::Value if record.record.value.value.is_null() => String::new(),
             Field::Value if base64 => BASE64_STANDARD.encode(bytes(&record.record.value.value)?),
             Field::Value => String::from_utf8(bytes(&record.record.value.value)?)
-                .map_err(|_| Refused("the value is no text in UTF-8".to_owned()))?,
+                .map_err(|_| Refused("the record value is not valid UTF-8".to_owned()))?,
             Field::Offset => record.offset.to_string(),
             Field::Timestamp => record.record.timestamp.map(iso).unwrap_or_default(),
             Field::Headers => {
@@ -177,8 +170,8 @@ fn bytes(value: &Value) -> Result<Vec<u8>, Refused> {
         Value::Bytes(bytes) => Ok(bytes.to_vec()),
         Value::String(text) => Ok(text.as_bytes().to_vec()),
         _ => {
-            let reason = "the value is neither bytes nor text: use ByteArrayConverter or \
-                          StringConverter for this format";
+            let reason =
+                "this format requires bytes or a string; use ByteArrayConverter or StringConverter";
             Err(Refused(reason.to_owned()))
         }
     }

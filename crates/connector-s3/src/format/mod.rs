@@ -67,8 +67,8 @@ impl Format {
     pub(crate) fn begin(&self, first: &SinkRecord) -> Result<Box<dyn Writer>, Refused> {
         let schema = || -> Result<&std::sync::Arc<Schema>, Refused> {
             first.record.value.schema.as_ref().ok_or_else(|| {
-                let reason = "the value has no schema, which this format needs: use a converter \
-                              with schemas";
+                let reason = "this format requires a schema, but the record value has none; use a \
+                              converter with schemas";
                 Refused(reason.to_owned())
             })
         };

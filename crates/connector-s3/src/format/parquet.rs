@@ -86,7 +86,7 @@ pub(super) struct File {
 impl File {
     pub(super) fn begin(schema: &Schema, codec: Codec) -> Result<Self, Refused> {
         if schema.fields().is_empty() {
-            return Err(Refused("the value has no fields, which Parquet needs".to_owned()));
+            return Err(Refused("Parquet requires a struct with at least one field".to_owned()));
         }
         let compression = match codec {
             Codec::None => Compression::UNCOMPRESSED,
@@ -373,7 +373,11 @@ impl Column {
             (Values::Bytes(values), ColumnWriter::ByteArrayColumnWriter(writer)) => {
                 writer.write_batch(values, definitions, repetitions)?
             }
-            _ => return Err(ParquetError::General("a column has another type".to_owned())),
+            _ => {
+                return Err(ParquetError::General(
+                    "a value does not match the type of its Parquet column".to_owned(),
+                ));
+            }
         };
         self.values.truncate(0);
         self.definitions.clear();
@@ -395,7 +399,7 @@ fn size(value: &Value) -> usize {
 impl Writer for File {
     fn add(&mut self, record: &SinkRecord) -> Result<(), Refused> {
         let Value::Struct(values) = &record.record.value.value else {
-            return Err(Refused("the value is no struct".to_owned()));
+            return Err(Refused("the value is not a struct".to_owned()));
         };
         let before: Vec<(usize, usize)> = self
             .columns
@@ -415,7 +419,7 @@ impl Writer for File {
                 column.definitions.truncate(levels);
                 column.repetitions.truncate(levels);
             }
-            return Err(Refused("the value does not fit its schema".to_owned()));
+            return Err(Refused("the value does not match its schema".to_owned()));
         }
         self.rows += 1;
         self.bytes += size(&record.record.value.value);

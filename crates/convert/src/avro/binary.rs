@@ -46,11 +46,13 @@ pub(super) fn write(out: &mut BytesMut, schema: &Schema, value: &Value) -> Resul
             }
         }
         (Kind::Int8 | Kind::Int16 | Kind::Int32 | Kind::Int64, value) => {
-            let wrong = || Error::data("the value does not fit its schema, a whole number");
+            let wrong = || Error::data("the value does not match its schema: expected an integer");
             number(out, value.as_integer().ok_or_else(wrong)?);
         }
         (kind, _) => {
-            return Err(Error::Data(format!("the value does not fit its schema, {kind:?}")));
+            return Err(Error::Data(format!(
+                "the value does not match its schema: expected {kind:?}"
+            )));
         }
     }
     Ok(())
@@ -91,7 +93,7 @@ pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
         Form::Boolean => match take(rest, 1)?[0] {
             0 => Value::Boolean(false),
             1 => Value::Boolean(true),
-            _ => return Err(Error::data("a boolean is neither 0 nor 1")),
+            _ => return Err(Error::data("invalid Avro data: a boolean is neither 0 nor 1")),
         },
         Form::Int => {
             let number = take_number(rest)?;
@@ -100,7 +102,7 @@ pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
                 Kind::Int16 => i16::try_from(number).map(Value::Int16),
                 _ => i32::try_from(number).map(Value::Int32),
             };
-            value.map_err(|_| Error::Data(format!("{number} is too large for its schema")))?
+            value.map_err(|_| Error::Data(format!("{number} is out of range for its schema")))?
         }
         Form::Long => Value::Int64(take_number(rest)?),
         Form::Float => Value::Float32(f32::from_le_bytes(fixed(rest)?)),
@@ -110,12 +112,16 @@ pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
         Form::String => {
             let content = take_bytes(rest)?;
             let text = std::str::from_utf8(&content);
-            Value::text(text.map_err(|_| Error::data("a string is no UTF-8"))?)
+            Value::text(
+                text.map_err(|_| Error::data("invalid Avro data: a string is not valid UTF-8"))?,
+            )
         }
         Form::Enum(symbols) => {
             let at = usize::try_from(take_number(rest)?).ok();
             let symbol = at.and_then(|at| symbols.get(at));
-            Value::String(symbol.ok_or_else(|| Error::data("an enum has no such symbol"))?.clone())
+            Value::String(
+                symbol.ok_or_else(|| Error::data("the enum symbol is not in the schema"))?.clone(),
+            )
         }
         Form::Array(element) => {
             let mut values = Vec::new();
@@ -141,7 +147,7 @@ pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
         Form::Optional(nodes) => {
             let at = usize::try_from(take_number(rest)?).ok();
             let node = at.and_then(|at| nodes.get(at));
-            read(rest, node.ok_or_else(|| Error::data("a union has no such branch"))?)?
+            read(rest, node.ok_or_else(|| Error::data("the union branch is not in the schema"))?)?
         }
         Form::Union(nodes) => read_union(rest, nodes)?,
     })
@@ -151,7 +157,7 @@ pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
 /// is there has a value.
 fn read_union(rest: &mut Bytes, nodes: &[Node]) -> Result<Value, Error> {
     let at = usize::try_from(take_number(rest)?).ok().filter(|at| *at < nodes.len());
-    let at = at.ok_or_else(|| Error::data("a union has no such branch"))?;
+    let at = at.ok_or_else(|| Error::data("the union branch is not in the schema"))?;
     let value = read(rest, &nodes[at])?;
     if matches!(nodes[at].form, Form::Null) {
         return Ok(Value::Null);
@@ -185,7 +191,9 @@ fn blocks(
             item(rest)?;
             empty += i64::from(rest.len() == before);
             if empty > EMPTY_ITEMS_MAX {
-                return Err(Error::data("a list has too many items without content"));
+                return Err(Error::data(
+                    "invalid Avro data: an array has too many zero-length items",
+                ));
             }
         }
     }
@@ -193,7 +201,7 @@ fn blocks(
 
 fn take(rest: &mut Bytes, length: usize) -> Result<Bytes, Error> {
     if rest.len() < length {
-        return Err(Error::data("the data ends too early"));
+        return Err(Error::data("invalid Avro data: unexpected end of input"));
     }
     Ok(rest.split_to(length))
 }
@@ -206,7 +214,7 @@ fn fixed<const N: usize>(rest: &mut Bytes) -> Result<[u8; N], Error> {
 
 fn take_bytes(rest: &mut Bytes) -> Result<Bytes, Error> {
     let length = usize::try_from(take_number(rest)?);
-    take(rest, length.map_err(|_| Error::data("a length is negative"))?)
+    take(rest, length.map_err(|_| Error::data("invalid Avro data: negative length"))?)
 }
 
 fn take_number(rest: &mut Bytes) -> Result<i64, Error> {
@@ -218,5 +226,5 @@ fn take_number(rest: &mut Bytes) -> Result<i64, Error> {
             return Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed());
         }
     }
-    Err(Error::data("a number is too long"))
+    Err(Error::data("invalid Avro data: a varint is too long"))
 }

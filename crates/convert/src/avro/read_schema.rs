@@ -52,7 +52,7 @@ pub(super) fn read(text: &str, references: &[(String, String)]) -> Result<Node, 
 }
 
 fn parse(text: &str) -> Result<Json, Error> {
-    read_json(text, Dialect::Avro).map_err(|error| Error::Data(format!("the schema: {error}")))
+    read_json(text, Dialect::Avro).map_err(|error| Error::Data(format!("invalid schema: {error}")))
 }
 
 /// Types by their full names; `None` while a type is being read, which only contains itself then.
@@ -60,7 +60,7 @@ fn parse(text: &str) -> Result<Json, Error> {
 struct Names(HashMap<String, Option<Node>>);
 
 fn wrong(what: &str) -> Error {
-    Error::Data(format!("the schema: {what}"))
+    Error::Data(format!("invalid schema: {what}"))
 }
 
 fn simple(kind: Kind, form: Form) -> Node {
@@ -89,12 +89,12 @@ impl Names {
                 };
                 with_details(node, json)
             }
-            _ => Err(wrong("a type is neither a name nor an object")),
+            _ => Err(wrong("a type must be a name or an object")),
         }
     }
 
     fn inner(&mut self, json: &Json, name: &str, space: &str) -> Result<Node, Error> {
-        let inner = json.get(name).ok_or_else(|| wrong("an array or a map has no type inside"))?;
+        let inner = json.get(name).ok_or_else(|| wrong("an array or map has no item type"))?;
         self.node(inner, space)
     }
 
@@ -111,9 +111,9 @@ impl Names {
             other => match self.0.get(&full(other, space)).or_else(|| self.0.get(other)) {
                 Some(Some(node)) => node.clone(),
                 Some(None) => {
-                    return Err(wrong("a record contains itself, which cannot be converted"));
+                    return Err(wrong("recursive records cannot be converted"));
                 }
-                None => return Err(wrong(&format!("the type {other} is not known"))),
+                None => return Err(wrong(&format!("unknown type {other}"))),
             },
         })
     }
@@ -175,7 +175,7 @@ impl Names {
         let (name, _) = self.begin(json, space)?;
         let size = json.get("size").and_then(Json::as_number).and_then(|size| size.as_i64());
         let size = size.and_then(|size| usize::try_from(size).ok());
-        let size = size.ok_or_else(|| wrong("a fixed has no size"))?;
+        let size = size.ok_or_else(|| wrong("a fixed type has no size"))?;
         let schema = Schema::new(Kind::Bytes).parameter("connect.fixed.size", size.to_string());
         self.end(name, Node { schema: schema.into(), form: Form::Fixed(size) }, json)
     }
@@ -276,8 +276,9 @@ fn with_details(mut node: Node, json: &Json) -> Result<Node, Error> {
     for (name, value) in
         json.get("connect.parameters").and_then(Json::as_object).into_iter().flatten()
     {
-        let value =
-            value.as_text().ok_or_else(|| wrong("connect.parameters has more than texts"))?;
+        let value = value
+            .as_text()
+            .ok_or_else(|| wrong("connect.parameters must have only string values"))?;
         schema.parameters.insert(name.clone(), value.to_owned());
     }
     if let Some(default) = json.get("connect.default").and_then(|json| default_of(&node, json)) {

@@ -37,7 +37,7 @@ impl Writer {
     fn schema(&mut self, schema: &Schema, space: &str, level: usize) -> Result<(), Error> {
         if level > LEVELS_MAX {
             return Err(Error::data(format!(
-                "more than {LEVELS_MAX} schemas are inside each other"
+                "the schema is nested more than {LEVELS_MAX} levels deep"
             )));
         }
         match (schema.optional, &schema.default) {
@@ -165,7 +165,11 @@ impl Writer {
         if is_decimal {
             let number = |name: &str, default: &str| -> Result<i32, Error> {
                 let text = schema.parameters.get(name).map_or(default, String::as_str);
-                text.parse().map_err(|_| Error::Data(format!("{name} of a decimal is {text:?}")))
+                text.parse().map_err(|_| {
+                    Error::Data(format!(
+                        "the decimal parameter {name} has the invalid value {text:?}"
+                    ))
+                })
             };
             let (scale, precision) = (number("scale", "0")?, number(PRECISION, PRECISION_DEFAULT)?);
             let _ = write!(self.out, ",\"scale\":{scale},\"precision\":{precision}");
@@ -227,7 +231,7 @@ impl Writer {
             Value::Map(pairs) if pairs.is_empty() => self.out.push_str("{}"),
             Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
                 return Err(Error::data(
-                    "a default of a list, map or struct cannot be written in Avro",
+                    "default values of arrays, maps and structs are not supported in Avro schemas",
                 ));
             }
             other => plain(&mut self.out, other),

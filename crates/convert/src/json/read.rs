@@ -75,11 +75,12 @@ fn map(key: &Schema, element: &Schema, json: &Json, options: Options) -> Result<
                     let name = value(Some(key), Some(name), options)?;
                     Ok((name, value(Some(element), Some(json), options)?))
                 }
-                _ => Err(Error::data("an entry of a map is not a pair")),
+                _ => Err(Error::data("a map entry is not a key-value pair")),
             })
             .collect::<Result<_, Error>>()?,
         _ => {
-            let what = "maps are objects if their keys are strings, else arrays of pairs; found";
+            let what = "a map must be an object if its keys are strings, and otherwise an array \
+                        of pairs; found";
             return Err(Error::data(format!("{what} {}", json.kind())));
         }
     };
@@ -93,7 +94,7 @@ fn schemaless(json: &Json) -> Result<Value, Error> {
         JsonValue::Text(text) => Value::text(text.as_str()),
         JsonValue::Number(Number::Int(number)) => Value::Int64(*number),
         JsonValue::Number(Number::Big(digits)) => {
-            return Err(Error::data(format!("{digits} does not fit into 64 bits")));
+            return Err(Error::data(format!("{digits} is out of range for a 64-bit integer")));
         }
         JsonValue::Number(number) => Value::Float64(number.as_f64()),
         JsonValue::Array(values) => {

@@ -112,7 +112,7 @@ pub(super) fn read(json: &Json, options: Options) -> Result<Option<Arc<Schema>>,
         Some("map") => Kind::Map(inner("keys")?, inner("values")?),
         Some("struct") => {
             let fields = json.get("fields").and_then(Json::as_array);
-            let fields = fields.ok_or_else(|| Error::data("a struct's schema has no fields"))?;
+            let fields = fields.ok_or_else(|| Error::data("a struct schema has no fields"))?;
             Kind::Struct(fields.iter().map(|json| field(json, options)).collect::<Result<_, _>>()?)
         }
         Some(other) => return Err(Error::data(format!("Unknown schema type: {other}"))),
@@ -138,7 +138,7 @@ pub(super) fn read(json: &Json, options: Options) -> Result<Option<Arc<Schema>>,
 
 fn field(json: &Json, options: Options) -> Result<Field, Error> {
     let name = json.get("field").and_then(Json::as_text);
-    let name = name.ok_or_else(|| Error::data("a field of a struct has no name"))?;
+    let name = name.ok_or_else(|| Error::data("a struct field has no name"))?;
     let schema = read(json, options)?.ok_or_else(|| Error::data("a field has no schema"))?;
     Ok(Field { name: name.into(), schema })
 }

@@ -73,7 +73,9 @@ pub(crate) fn value(
         | (Kind::Int64, Value::Int64(_))
         | (Kind::Float32, Value::Float32(_))
         | (Kind::Float64, Value::Float64(_)) => schemaless(out, value),
-        (kind, _) => Err(Error::data(format!("the value does not fit its schema, {kind:?}"))),
+        (kind, _) => {
+            Err(Error::data(format!("the value does not match its schema: expected {kind:?}")))
+        }
     }
 }
 
@@ -133,7 +135,7 @@ fn object(
     out.push('{');
     for (at, (key, value)) in pairs.iter().enumerate() {
         out.push_str(if at > 0 { "," } else { "" });
-        write_text(out, key.as_text().ok_or_else(|| Error::data("a key of a map is no text"))?);
+        write_text(out, key.as_text().ok_or_else(|| Error::data("a map key is not a string"))?);
         out.push(':');
         write(out, value)?;
     }

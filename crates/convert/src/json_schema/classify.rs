@@ -40,7 +40,7 @@ pub(super) enum Type {
 }
 
 /// Keywords that tell a type where `type` is missing.
-const TELLING: &[(Type, &[&str])] = &[
+const TYPE_KEYWORDS: &[(Type, &[&str])] = &[
     (Type::Text, &["minLength", "maxLength", "pattern", "format"]),
     (Type::Array, &["items", "additionalItems", "minItems", "maxItems", "uniqueItems", "contains"]),
     (
@@ -100,7 +100,7 @@ fn forms<'a>(part: &Part<'a>, object: &'a Object) -> Vec<Form<'a>> {
         }
         _ => {
             let told = |names: &&[&str]| names.iter().any(|name| object.contains_key(*name));
-            let types = TELLING.iter().filter(|(_, names)| told(names));
+            let types = TYPE_KEYWORDS.iter().filter(|(_, names)| told(names));
             forms.extend(types.map(|(of, _)| Form::Typed(*of)));
         }
     }

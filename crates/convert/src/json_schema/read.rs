@@ -49,7 +49,7 @@ pub(super) fn value(
                 let parts = entry.as_object().filter(|entry| entry.len() == 2);
                 let parts = parts.and_then(|entry| Some((entry.get("key")?, entry.get("value")?)));
                 let (name, json) = parts.ok_or_else(|| {
-                    Error::data("an entry of a map is no object of key and value")
+                    Error::data("a map entry is not an object with key and value")
                 })?;
                 Ok((value(key, Some(name), options)?, value(element, Some(json), options)?))
             });
@@ -70,8 +70,8 @@ fn union(fields: &[Field], json: &Json, options: Options) -> Result<Value, Error
         matches.rev().max_by_key(|(_, count)| *count).map(|(at, _)| at)
     };
     let at = simple.or_else(best);
-    let at = at
-        .ok_or_else(|| Error::Data(format!("{} is none of the types of the union", json.kind())))?;
+    let at =
+        at.ok_or_else(|| Error::Data(format!("{} matches no type of the union", json.kind())))?;
     let mut values = vec![Value::Null; fields.len()];
     values[at] = value(&fields[at].schema, Some(json), options)?;
     Ok(Value::Struct(values))

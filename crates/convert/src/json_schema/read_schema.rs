@@ -28,7 +28,7 @@ pub(super) fn is_union(schema: &Schema) -> bool {
 
 pub(super) fn read(schema: &JsonSchema, options: Options) -> Result<Schema, Error> {
     let mut reader = Reader { options, known: HashMap::new(), unions: 0 };
-    reader.schema(schema.part()).map_err(|error| error.inside("the schema"))
+    reader.schema(schema.part()).map_err(|error| error.inside("invalid schema"))
 }
 
 struct Reader {
@@ -47,7 +47,7 @@ impl Reader {
         match self.known.get(&address) {
             Some(Some(known)) => return Ok(known.clone()),
             Some(None) => {
-                return Err(Error::data("an object contains itself, which cannot be converted"));
+                return Err(Error::data("recursive objects cannot be converted"));
             }
             None => {}
         }
@@ -70,11 +70,13 @@ impl Reader {
                     "it allows any value, for which Kafka Connect has no type",
                 ));
             }
-            Form::Nothing => return Err(Error::data("it allows no value at all")),
+            Form::Nothing => return Err(Error::data("it allows no value")),
             Form::Reference(reference) => {
                 let target = shape.part.referred(reference);
-                return self
-                    .schema(target.ok_or_else(|| Error::data("it refers to JSON Schema itself"))?);
+                return self.schema(
+                    target
+                        .ok_or_else(|| Error::data("it refers to the JSON Schema meta-schema"))?,
+                );
             }
             Form::All(shapes) => return self.all(shapes),
             Form::One(shapes) => match &shapes[..] {
@@ -165,7 +167,7 @@ impl Reader {
             (Type::Array, connect_type) => {
                 let items = json.get("items").filter(|items| items.as_array().is_none());
                 let items = items.ok_or_else(|| {
-                    Error::data("an array does not say what its items are, all of one type")
+                    Error::data("an array must declare a single type for its items")
                 })?;
                 let part = |name: &str| items.get("properties")?.get(name);
                 match part("key").zip(part("value")).filter(|_| connect_type == Some("map")) {

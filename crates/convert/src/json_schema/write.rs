@@ -41,7 +41,7 @@ fn write(
             for (at, (name, value)) in pairs.iter().enumerate() {
                 out.push_str(if at > 0 { "," } else { "" });
                 let name = name.as_text();
-                write_text(out, name.ok_or_else(|| Error::data("a key of a map is no text"))?);
+                write_text(out, name.ok_or_else(|| Error::data("a map key is not a string"))?);
                 out.push(':');
                 item(out, element, value, options)?;
             }

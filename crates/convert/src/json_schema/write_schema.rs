@@ -41,7 +41,7 @@ impl Writer {
     ) -> Result<(), Error> {
         self.level += 1;
         if self.level > LEVELS_MAX {
-            let what = format!("more than {LEVELS_MAX} schemas are inside each other");
+            let what = format!("the schema is nested more than {LEVELS_MAX} levels deep");
             return Err(Error::Data(what));
         }
         if is_union(schema) || (schema.optional && !is_branch) {

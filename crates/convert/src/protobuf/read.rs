@@ -15,7 +15,7 @@ pub(super) fn record(record: &Record, message: &Bytes) -> Result<Value, Error> {
 }
 
 fn no_message() -> Error {
-    Error::data("the bytes are no message of their schema")
+    Error::data("the bytes are not a valid Protobuf message for their schema")
 }
 
 /// Reads a message of any kind.

@@ -72,9 +72,9 @@ pub(super) fn read(
 ) -> Result<Record, Error> {
     let name = schema.message_name(place);
     let name =
-        name.ok_or_else(|| Error::data("the schema has no message at the record's place"))?;
+        name.ok_or_else(|| Error::data("the schema has no message at the record's message index"))?;
     let message = schema.message_type(&name);
-    let message = message.map_err(|error| Error::Data(format!("the schema: {error}")))?;
+    let message = message.map_err(|error| Error::Data(format!("invalid schema: {error}")))?;
     let mut reader = Reader { options, known: HashMap::new() };
     let (schema, of) = reader.message(&message)?;
     Ok(Record { schema: schema.into(), of })
@@ -88,7 +88,7 @@ struct Reader {
 
 /// A struct that does not have all its fields yet.
 #[derive(Default)]
-struct Unfinished {
+struct PartialStruct {
     schemas: Vec<(String, Schema)>,
     message: Message,
 }
@@ -101,7 +101,7 @@ impl Reader {
         if let Some((schema, message)) = self.known.get(&of.full_name) {
             return Ok((schema.clone(), Of::Message(Arc::clone(message))));
         }
-        let mut made = Unfinished::default();
+        let mut made = PartialStruct::default();
         for (at, oneof) in of.oneofs.iter().enumerate() {
             let members = of.fields.iter().filter(|field| field.oneof == Some(at));
             if self.options.flatten {
@@ -130,7 +130,7 @@ impl Reader {
     /// A oneof is a struct of which only one field has a value.
     fn union(
         &mut self,
-        made: &mut Unfinished,
+        made: &mut PartialStruct,
         message: &MessageType,
         (index, oneof): (usize, &str),
         members: Vec<&FieldType>,
@@ -159,7 +159,7 @@ impl Reader {
 
     fn field(
         &mut self,
-        made: &mut Unfinished,
+        made: &mut PartialStruct,
         message: &MessageType,
         field: &FieldType,
     ) -> Result<(), Error> {
@@ -215,8 +215,7 @@ impl Reader {
         Ok(match &field.of {
             ValueType::Scalar(word) => {
                 let scalar = Scalar::named(word);
-                let scalar =
-                    scalar.ok_or_else(|| Error::Data(format!("there is no type {word}")))?;
+                let scalar = scalar.ok_or_else(|| Error::Data(format!("unknown type {word}")))?;
                 let kind = match (scalar.kind(), param("connect.type")) {
                     (Kind::Int32, Some("int8")) => Kind::Int8,
                     (Kind::Int32, Some("int16")) => Kind::Int16,

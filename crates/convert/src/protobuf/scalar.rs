@@ -105,7 +105,8 @@ impl Scalar {
             (Scalar::Bool, Raw::Number(number)) => return Ok(Some(Value::Boolean(number != 0))),
             (Scalar::String, Raw::Bytes(bytes)) => {
                 let text = std::str::from_utf8(bytes);
-                let text = text.map_err(|_| Error::data("a string is no UTF-8"))?;
+                let text = text
+                    .map_err(|_| Error::data("invalid Avro data: a string is not valid UTF-8"))?;
                 return Ok(Some(Value::text(text)));
             }
             (Scalar::Bytes, Raw::Bytes(bytes)) => {
@@ -122,7 +123,7 @@ impl Scalar {
             _ => return Ok(None),
         };
         let value = whole(kind, number);
-        let wrong = || Error::Data(format!("{number} is too large for its schema"));
+        let wrong = || Error::Data(format!("{number} is out of range for its schema"));
         value.ok_or_else(wrong).map(Some)
     }
 
@@ -146,7 +147,7 @@ impl Scalar {
             (Scalar::String, Value::String(text)) => out.extend(text.as_bytes()),
             (Scalar::Bytes, Value::Bytes(bytes)) => out.extend(&bytes[..]),
             (_, value) => {
-                let wrong = || Error::Data(format!("the value does not fit into {}", self.word()));
+                let wrong = || Error::Data(format!("the value is not a valid {}", self.word()));
                 let number = value.as_integer().ok_or_else(wrong)?;
                 self.write_number(out, number).ok_or_else(wrong)?;
             }

@@ -5,7 +5,6 @@ use connector::{Decimal, Schema, Value, logical};
 
 use super::scalar::Scalar;
 use crate::Error;
-use crate::date_format::{days_of, year_month_day};
 
 const SECOND_MS: i64 = 1_000;
 const MS_NANOS: i64 = 1_000_000;
@@ -47,7 +46,7 @@ impl Special {
     pub(super) fn read(self, message: &[u8], scale: i32) -> Result<Value, Error> {
         let (mut numbers, mut unscaled) = ([0_i64; 5], &[][..]);
         for field in Fields::new(message) {
-            match field.ok_or_else(|| Error::data("the bytes are no message"))? {
+            match field.ok_or_else(|| Error::data("the bytes are not a valid Protobuf message"))? {
                 (number @ 1..=4, Raw::Number(value)) => {
                     numbers[number as usize] = value.cast_signed();
                 }
@@ -56,22 +55,23 @@ impl Special {
             }
         }
         let [_, first, second, third, fourth] = numbers;
-        let wrong = |what: &str| Error::Data(format!("the message is no {what}"));
+        let wrong = |what: &str| Error::Data(format!("the message is not a valid {what}"));
         Ok(match self {
             Special::Decimal => {
-                let own_scale = i32::try_from(third).map_err(|_| wrong("decimal number"))?;
+                let own_scale = i32::try_from(third).map_err(|_| wrong("decimal"))?;
                 let number = Decimal::from_bytes(unscaled, own_scale);
-                let number = number.ok_or_else(|| wrong("decimal number"))?;
+                let number = number.ok_or_else(|| wrong("decimal"))?;
                 let fitting = number.with_scale(scale).ok_or_else(|| {
                     Error::Data(format!(
-                        "{number} has more than {scale} digits after the point, which the schema \
-                         says in the params of (confluent.field_meta)"
+                        "{number} has more fractional digits than the scale of {scale} in the \
+                         params of (confluent.field_meta)"
                     ))
                 })?;
                 Value::Bytes(fitting.to_bytes().into())
             }
             Special::Date => {
-                let days = days_of(first, second, third).and_then(|days| days.try_into().ok());
+                let days = calendar::checked_days(first, second, third)
+                    .and_then(|days| days.try_into().ok());
                 Value::Int32(days.ok_or_else(|| wrong("date"))?)
             }
             Special::Time => {
@@ -94,7 +94,8 @@ impl Special {
 
     /// Appends the message for a value; `scale` is that of its schema.
     pub(super) fn write(self, out: &mut Vec<u8>, value: &Value, scale: i32) -> Result<(), Error> {
-        let wrong = || Error::Data(format!("the value does not fit its schema, {self:?}"));
+        let wrong =
+            || Error::Data(format!("the value does not match its schema: expected {self:?}"));
         let numbers = match (self, value) {
             (Special::Decimal, Value::Bytes(bytes)) => {
                 let number = Decimal::from_bytes(bytes, scale).ok_or_else(wrong)?;
@@ -106,7 +107,7 @@ impl Special {
                 [0, i64::try_from(digits).map_err(|_| wrong())?, scale.into(), 0]
             }
             (Special::Date, Value::Int32(days)) => {
-                let (year, month, day) = year_month_day((*days).into());
+                let (year, month, day) = calendar::date((*days).into());
                 [year, month, day, 0]
             }
             (Special::Time, Value::Int32(ms)) if (0..86_400_000).contains(ms) => {

@@ -74,7 +74,7 @@ fn content(out: &mut Vec<u8>, of: &Of, value: &Value) -> Result<(), Error> {
         }
         (Of::Wrapper(scalar), value) => write_field(out, 1, &Of::Scalar(*scalar), value, false),
         (Of::Special(special, scale), value) => special.write(out, value, *scale),
-        _ => Err(Error::data("the value does not fit its schema, a struct")),
+        _ => Err(Error::data("the value does not match its schema: expected a struct")),
     }
 }
 
@@ -99,7 +99,9 @@ fn write_field(
             }
         }
         (Of::List(_) | Of::Map(_), _) => {
-            return Err(Error::data("the value does not fit its schema, a list or a map"));
+            return Err(Error::data(
+                "the value does not match its schema: expected an array or a map",
+            ));
         }
         (Of::Scalar(_) | Of::Enum(_), _) => {
             let (mut bytes, wire_type) = (Vec::new(), wire_type(of));
@@ -126,7 +128,9 @@ fn write_field(
 /// Numbers stand one after another in one piece.
 fn list(out: &mut Vec<u8>, number: u32, item: &Of, values: &[Value]) -> Result<(), Error> {
     if values.iter().any(Value::is_null) {
-        return Err(Error::data("a list has null in it, which a list of Protobuf cannot have"));
+        return Err(Error::data(
+            "an array contains null, which a repeated Protobuf field cannot represent",
+        ));
     }
     if !matches!(item, Of::Scalar(_) | Of::Enum(_)) || wire_type(item) == WireType::Bytes {
         return values.iter().try_for_each(|value| write_field(out, number, item, value, true));
@@ -155,7 +159,7 @@ fn scalar(out: &mut Vec<u8>, of: &Of, value: &Value) -> Result<bool, Error> {
         (Of::Scalar(scalar), value) => scalar.write(out, value),
         (Of::Enum(constants), Value::String(name)) => {
             let constant = constants.iter().find(|(known, _)| **known == **name);
-            let unknown = || Error::Data(format!("the enum has no {name:?}"));
+            let unknown = || Error::Data(format!("the enum has no constant {name:?}"));
             let (_, number) = constant.ok_or_else(unknown)?;
             Scalar::Int32.write(out, &Value::Int32(*number))
         }

@@ -59,7 +59,7 @@ pub(super) fn write(schema: &Schema, options: Options) -> Result<Written, Error>
 fn canonical(text: &str) -> Result<Arc<str>, Error> {
     let schema = ProtobufSchema::parse(text, &[], Checks::New);
     let schema = schema
-        .map_err(|error| Error::Data(format!("the schema cannot be in Protobuf: {error}")))?;
+        .map_err(|error| Error::Data(format!("cannot convert the schema to Protobuf: {error}")))?;
     Ok(schema.canonical().into())
 }
 
@@ -92,7 +92,7 @@ fn wrapper(schema: &Schema) -> Result<Written, Error> {
     let scalar = scalar_of(&schema.kind).filter(|_| Special::of_schema(schema).is_none());
     let at = WRAPPED.iter().position(|row| Some(row.1) == scalar);
     let at = at.ok_or_else(|| {
-        Error::data("a record in Protobuf is a struct, or one text, number, boolean or bytes")
+        Error::data("a Protobuf record must be a struct, string, number, boolean or bytes")
     })?;
     let mut text = WRAPPERS.to_owned();
     for (name, _, word) in WRAPPED {
@@ -133,13 +133,13 @@ struct Body {
     oneofs: String,
     /// Messages and enums inside it.
     types: String,
-    known: Vec<Known>,
+    known: Vec<DefinedType>,
     message: Message,
     next: u32,
 }
 
 /// A message or an enum that is defined.
-struct Known {
+struct DefinedType {
     name: String,
     kind: Kind,
     of: Of,
@@ -174,7 +174,8 @@ impl Writer {
         }
         if !self.options.scrub || name.is_empty() {
             return Err(Error::Data(format!(
-                "{name:?} cannot be a name in Protobuf; scrub.invalid.names=true changes such names"
+                "{name:?} is not a valid Protobuf name; set scrub.invalid.names=true to replace \
+                 invalid characters"
             )));
         }
         let mut out = String::new();
@@ -194,7 +195,7 @@ impl Writer {
     fn message(&mut self, name: &str, schema: &Schema) -> Result<(String, Message), Error> {
         self.level += 1;
         if self.level > LEVELS_MAX {
-            let what = format!("more than {LEVELS_MAX} schemas are inside each other");
+            let what = format!("the schema is nested more than {LEVELS_MAX} levels deep");
             return Err(Error::Data(what));
         }
         let mut body = Body { next: 1, ..Body::default() };
@@ -247,7 +248,7 @@ impl Writer {
         };
         let (label, item) = match &schema.kind {
             Kind::Array(item) if matches!(item.kind, Kind::Array(_) | Kind::Map(..)) => {
-                return Err(Error::data("a list of lists or maps cannot be in Protobuf"));
+                return Err(Error::data("Protobuf cannot represent an array of arrays or maps"));
             }
             Kind::Array(item) => ("repeated ", &**item),
             Kind::Map(..) => ("repeated ", schema),
@@ -276,7 +277,8 @@ impl Writer {
             self.import(path);
             let number = |name: &str| -> Result<Option<i32>, Error> {
                 let text = schema.parameters.get(name).filter(|_| special == Special::Decimal);
-                let wrong = |_| Error::Data(format!("{name} of a decimal is no number"));
+                let wrong =
+                    |_| Error::Data(format!("the decimal parameter {name} is not a number"));
                 text.map(|text| text.parse().map_err(wrong)).transpose()
             };
             let (precision, scale) = (number(PRECISION)?, number("scale")?);
@@ -342,7 +344,7 @@ impl Writer {
         let constants = schema.parameters.iter().filter_map(|(key, value)| {
             let name = key.strip_prefix(prefix)?.strip_prefix('.')?;
             let number = value.parse::<i32>();
-            let number = number.map_err(|_| Error::data("a constant of an enum has no number"));
+            let number = number.map_err(|_| Error::data("an enum constant has no number"));
             Some(self.identifier(name).and_then(|name| Ok((name, number?))))
         });
         let constants: Vec<(String, i32)> = constants.collect::<Result<_, Error>>()?;
@@ -357,7 +359,7 @@ impl Writer {
             let _ = writeln!(body.types, "enum {name} {{\n{}}}", constants.collect::<String>());
         }
         let kind = schema.kind.clone();
-        body.known.push(Known { name: name.clone(), kind, of: of.clone() });
+        body.known.push(DefinedType { name: name.clone(), kind, of: of.clone() });
         Ok(Some((name, of)))
     }
 
@@ -397,13 +399,13 @@ impl Writer {
         };
         body.types.push_str(&text);
         let kind = schema.kind.clone();
-        body.known.push(Known { name: name.clone(), kind, of: of.clone() });
+        body.known.push(DefinedType { name: name.clone(), kind, of: of.clone() });
         Ok((name, of))
     }
 }
 
 fn two_types(name: &str) -> Error {
-    Error::Data(format!("two different types in one struct are called {name:?}"))
+    Error::Data(format!("two different types in one struct are named {name:?}"))
 }
 
 /// Options of a field with which Connect remembers more than Protobuf says.

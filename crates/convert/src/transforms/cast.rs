@@ -18,8 +18,8 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
 
 const SPEC: Setting = Setting::list(
     "spec",
-    "field:type for each field, or one type for the whole. Types: int8, int16, int32, int64, float32, \
-     float64, boolean, string.",
+    "Casts to apply, as field:type pairs, or a single type for the whole key or value. Types: \
+     int8, int16, int32, int64, float32, float64, boolean and string.",
 )
 .not_empty()
 .importance(Importance::High);
@@ -37,7 +37,7 @@ fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingEr
     for entry in settings.list(&SPEC)? {
         let (field, name) = entry.rsplit_once(':').map_or((None, entry), |(f, n)| (Some(f), n));
         let kind = kind(name.trim()).ok_or_else(|| {
-            SettingError::new(SPEC.name, format!("{name:?} is none of the types of Cast"))
+            SettingError::new(SPEC.name, format!("{name:?} is not a type that Cast supports"))
         })?;
         match field {
             Some(field) => fields.push((field.trim().to_owned(), kind)),
@@ -45,7 +45,7 @@ fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingEr
         }
     }
     if whole.is_some() && !fields.is_empty() {
-        let reason = "has a type for the whole and others for fields; only one of both can be";
+        let reason = "cannot combine a cast of the whole value with casts of fields";
         return Err(SettingError::new(SPEC.name, reason));
     }
     let replace_null = settings.boolean(&REPLACE_NULL)?;
@@ -142,7 +142,7 @@ fn cast(schema: Option<&Schema>, value: Value, kind: &Kind) -> Result<Value, Tra
     if *kind == Kind::String {
         return text(schema, &value).map(Value::text);
     }
-    let wrong = || TransformError::new("Cast takes only numbers, booleans and texts");
+    let wrong = || TransformError::new("Cast supports only numbers, booleans and strings");
     let range = || TransformError::new("Value was out of range for requested data type");
     // The three forms from which all others follow.
     let (whole, float) = match &value {
@@ -193,7 +193,7 @@ fn text(schema: Option<&Schema>, value: &Value) -> Result<String, TransformError
     match value {
         Value::Bytes(bytes) => Ok(BASE64_STANDARD.encode(bytes)),
         Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
-            Err(TransformError::new("Cast takes only numbers, booleans, texts and bytes"))
+            Err(TransformError::new("Cast supports only numbers, booleans, strings and bytes"))
         }
         other => {
             let mut out = String::new();

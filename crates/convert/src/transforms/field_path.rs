@@ -7,7 +7,8 @@ use connector::{Data, Schema, Setting, SettingError, Settings, Value};
 /// `field.syntax.version`
 pub(super) const SYNTAX: Setting = Setting::string(
     "field.syntax.version",
-    "V1 knows only the fields of the record itself; V2 also fields inside others, as in a.b or `a.b`.c.",
+    "Field path syntax. V1 addresses only top-level fields; V2 also addresses nested fields, as \
+     in a.b or `a.b`.c.",
 )
 .default("V1")
 .one_of(&["V1", "V2"]);
@@ -40,7 +41,7 @@ impl FieldPath {
                     Some((step, after)) => (step.to_owned(), Some(after)),
                 },
                 Some(quoted) => quoted_step(quoted).ok_or_else(|| {
-                    format!("{text:?} has a backtick without a partner; \\` stands for a backtick itself")
+                    format!("{text:?} has an unmatched backtick; write \\` for a literal backtick")
                 })?,
             };
             steps.push(step);

@@ -15,7 +15,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
 };
 
 const DELIMITER: Setting =
-    Setting::string("delimiter", "Stands between the names of a field and of what it was in.")
+    Setting::string("delimiter", "Delimiter between the parts of a flattened field name.")
         .default(".");
 
 struct Flatten {
@@ -71,7 +71,8 @@ impl Flatten {
         flat: &mut Vec<(Value, Value)>,
     ) -> Result<(), TransformError> {
         for (key, value) in pairs(value, "flattening")? {
-            let key = key.as_text().ok_or_else(|| TransformError::new("a key is no text"))?;
+            let key =
+                key.as_text().ok_or_else(|| TransformError::new("a map key is not a string"))?;
             let name = join(prefix, &self.delimiter, key);
             match value {
                 Value::Map(_) => self.objects(&name, value, flat)?,

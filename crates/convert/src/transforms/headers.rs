@@ -37,18 +37,19 @@ pub(super) const INSERT_HEADER: TransformPlugin = TransformPlugin {
 };
 
 const HEADERS: Setting =
-    Setting::list("headers", "The names of the headers.").not_empty().importance(Importance::High);
-const FIELDS: Setting = Setting::list("fields", "The fields, in the order of the headers.")
-    .not_empty()
-    .importance(Importance::High);
+    Setting::list("headers", "Names of the headers.").not_empty().importance(Importance::High);
+const FIELDS: Setting =
+    Setting::list("fields", "Names of the fields, in the same order as the headers.")
+        .not_empty()
+        .importance(Importance::High);
 const OPERATION: Setting =
-    Setting::string("operation", "Whether the fields stay (copy) or go (move).")
+    Setting::string("operation", "Whether to copy the fields to the headers or move them.")
         .one_of(&["move", "copy"])
         .importance(Importance::High);
 const HEADER: Setting =
-    Setting::string("header", "The name of the header.").importance(Importance::High);
+    Setting::string("header", "Name of the header.").importance(Importance::High);
 const LITERAL: Setting =
-    Setting::string("value.literal", "The value that all records get; numbers are recognised.")
+    Setting::string("value.literal", "Literal value of the header. Numbers are parsed as such.")
         .importance(Importance::High);
 
 fn owned(texts: Vec<&str>) -> Vec<String> {
@@ -94,7 +95,7 @@ fn header_from(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, Se
     let fields = owned(settings.list(&FIELDS)?);
     let headers: Vec<Arc<str>> = settings.list(&HEADERS)?.into_iter().map(Into::into).collect();
     if headers.len() != fields.len() {
-        let reason = "has not as many names as 'fields'";
+        let reason = "must have as many entries as 'fields'";
         return Err(SettingError::new(HEADERS.name, reason));
     }
     Ok(Box::new(HeaderFrom {

@@ -16,33 +16,29 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
 };
 
 const TOPIC: Setting =
-    Setting::string("topic.field", "The field for the topic; with ! at its end it is required.")
+    Setting::string("topic.field", "Field for the topic name. A trailing ! makes it required.")
         .or_nothing();
-const PARTITION: Setting = Setting::string(
-    "partition.field",
-    "The field for the partition; with ! at its end it is required.",
-)
-.or_nothing();
+const PARTITION: Setting =
+    Setting::string("partition.field", "Field for the partition. A trailing ! makes it required.")
+        .or_nothing();
 const OFFSET: Setting = Setting::string(
     "offset.field",
-    "The field for the offset, which only sinks know; with ! at its end it is required.",
+    "Field for the offset, in sink connectors only. A trailing ! makes it required.",
 )
 .or_nothing();
 const TIMESTAMP: Setting = Setting::string(
     "timestamp.field",
-    "The field for the record's time; with ! at its end it is required.",
+    "Field for the record timestamp. A trailing ! makes it required.",
 )
 .or_nothing();
-const STATIC_FIELD: Setting = Setting::string(
-    "static.field",
-    "The field for static.value; with ! at its end it is required.",
-)
-.or_nothing();
+const STATIC_FIELD: Setting =
+    Setting::string("static.field", "Field for static.value. A trailing ! makes it required.")
+        .or_nothing();
 const STATIC_VALUE: Setting =
-    Setting::string("static.value", "The text that all records get.").or_nothing();
+    Setting::string("static.value", "Value of static.field.").or_nothing();
 
 #[derive(Clone, Copy, PartialEq)]
-enum What {
+enum InsertedValue {
     Topic,
     Partition,
     Offset,
@@ -51,7 +47,7 @@ enum What {
 }
 
 struct Inserted {
-    what: What,
+    what: InsertedValue,
     name: String,
     optional: bool,
 }
@@ -67,11 +63,11 @@ struct InsertField {
 fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingError> {
     let mut inserted = Vec::new();
     for (setting, what) in [
-        (TOPIC, What::Topic),
-        (PARTITION, What::Partition),
-        (OFFSET, What::Offset),
-        (TIMESTAMP, What::Timestamp),
-        (STATIC_FIELD, What::Static),
+        (TOPIC, InsertedValue::Topic),
+        (PARTITION, InsertedValue::Partition),
+        (OFFSET, InsertedValue::Offset),
+        (TIMESTAMP, InsertedValue::Timestamp),
+        (STATIC_FIELD, InsertedValue::Static),
     ] {
         let Some(name) = settings.text(&setting)? else { continue };
         let optional = !name.ends_with('!');
@@ -82,11 +78,11 @@ fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingEr
     if inserted.is_empty() {
         return Err(SettingError::new(
             TOPIC.name,
-            "and all others are missing: no field is inserted",
+            "or another field setting is required; there is no field to insert",
         ));
     }
-    if text.is_none() && inserted.iter().any(|inserted| inserted.what == What::Static) {
-        return Err(SettingError::new(STATIC_VALUE.name, "is missing for static.field"));
+    if text.is_none() && inserted.iter().any(|inserted| inserted.what == InsertedValue::Static) {
+        return Err(SettingError::new(STATIC_VALUE.name, "is required when static.field is set"));
     }
     let text = text.map_or(Value::Null, Value::text);
     let replace_null = settings.boolean(&REPLACE_NULL)?;
@@ -111,13 +107,16 @@ impl Transform for InsertField {
         let mut found = Vec::new();
         for Inserted { what, .. } in &self.inserted {
             found.push(match what {
-                What::Topic => Value::String(Arc::clone(&record.topic)),
-                What::Partition => record.partition.map_or(Value::Null, Value::Int32),
-                What::Offset => offset.map(Value::Int64).ok_or_else(|| {
-                    TransformError::new("offset.field: records of sources have no offset yet")
+                InsertedValue::Topic => Value::String(Arc::clone(&record.topic)),
+                InsertedValue::Partition => record.partition.map_or(Value::Null, Value::Int32),
+                InsertedValue::Offset => offset.map(Value::Int64).ok_or_else(|| {
+                    TransformError::new(
+                        "offset.field works only in sink connectors: source records have no \
+                         offset yet",
+                    )
                 })?,
-                What::Timestamp => record.timestamp.map_or(Value::Null, Value::Int64),
-                What::Static => self.text.clone(),
+                InsertedValue::Timestamp => record.timestamp.map_or(Value::Null, Value::Int64),
+                InsertedValue::Static => self.text.clone(),
             });
         }
         let data = data_of_mut(&mut record, self.part);
@@ -151,10 +150,10 @@ impl Transform for InsertField {
 
 fn field(inserted: &Inserted) -> Field {
     let schema = match inserted.what {
-        What::Topic | What::Static => Schema::new(Kind::String),
-        What::Partition => Schema::new(Kind::Int32),
-        What::Offset => Schema::new(Kind::Int64),
-        What::Timestamp => Schema::new(Kind::Int64).named(logical::TIMESTAMP).version(1),
+        InsertedValue::Topic | InsertedValue::Static => Schema::new(Kind::String),
+        InsertedValue::Partition => Schema::new(Kind::Int32),
+        InsertedValue::Offset => Schema::new(Kind::Int64),
+        InsertedValue::Timestamp => Schema::new(Kind::Int64).named(logical::TIMESTAMP).version(1),
     };
     let schema = Schema { optional: inserted.optional, ..schema };
     Field { name: inserted.name.as_str().into(), schema: Arc::new(schema) }

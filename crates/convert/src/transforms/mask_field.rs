@@ -15,10 +15,10 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
 };
 
 const FIELDS: Setting =
-    Setting::list("fields", "The fields that are masked.").not_empty().importance(Importance::High);
+    Setting::list("fields", "Fields to mask.").not_empty().importance(Importance::High);
 const REPLACEMENT: Setting = Setting::string(
     "replacement",
-    "What fields with numbers and texts get; without it 0 or an empty text.",
+    "Replacement for numeric and string fields. Defaults to 0 or an empty string.",
 )
 .or_nothing()
 .importance(Importance::Low);
@@ -33,7 +33,7 @@ struct MaskField {
 fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingError> {
     let replacement = settings.text(&REPLACEMENT)?;
     if replacement.is_some_and(|text| text.trim().is_empty()) {
-        return Err(SettingError::new(REPLACEMENT.name, "is empty"));
+        return Err(SettingError::new(REPLACEMENT.name, "must not be empty"));
     }
     Ok(Box::new(MaskField {
         part,

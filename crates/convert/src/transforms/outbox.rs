@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use connector::debezium::{Envelope, Operation};
 use connector::{
     Data, Field, Header, Kind, Record, Schema, Setting, SettingError, Settings, Value,
 };
 
 use super::data::schema_like;
-use super::unwrap::is_envelope;
 use crate::{Part, Pattern, Transform, TransformError, TransformPlugin};
 
 pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
@@ -31,59 +31,60 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     make,
 };
 
-const ID: Setting = Setting::string(
-    "table.field.event.id",
-    "The column with the event's id, which becomes a header.",
-)
-.default("id");
+const ID: Setting =
+    Setting::string("table.field.event.id", "Column with the event ID, which becomes a header.")
+        .default("id");
 const KEY: Setting =
-    Setting::string("table.field.event.key", "The column that becomes the record's key.")
+    Setting::string("table.field.event.key", "Column that becomes the record key.")
         .default("aggregateid");
 const PAYLOAD: Setting =
-    Setting::string("table.field.event.payload", "The column that becomes the record's value.")
+    Setting::string("table.field.event.payload", "Column that becomes the record value.")
         .default("payload");
 const TIMESTAMP: Setting = Setting::string(
     "table.field.event.timestamp",
-    "The column that becomes the record's time, instead of when the change was read.",
+    "Column that becomes the record timestamp. Defaults to the time of the change event.",
 )
 .or_nothing();
 const VERSION: Setting = Setting::string(
     "table.field.event.schema.version",
-    "The column with the version of the value's schema.",
+    "Column with the version of the value schema.",
 )
 .or_nothing();
 const ADDITIONAL: Setting = Setting::list(
     "table.fields.additional.placement",
-    "Other columns and where they go: column:header, column:envelope:name, or column:partition.",
+    "Additional columns and their placement: column:header, column:envelope:name or \
+     column:partition.",
 )
 .default("");
-const MISSING: Setting = Setting::string(
-    "table.field.additional.missing",
-    "What happens if such a column is not there: error or ignore.",
+const MISSING: Setting =
+    Setting::string("table.field.additional.missing", "How to handle a missing additional column.")
+        .default("error")
+        .one_of(&["error", "ignore"]);
+const ROUTE: Setting =
+    Setting::string("route.by.field", "Column that selects the topic.").default("aggregatetype");
+const REGEX: Setting = Setting::string(
+    "route.topic.regex",
+    "Regular expression that must match the whole value of route.by.field.",
 )
-.default("error")
-.one_of(&["error", "ignore"]);
-const ROUTE: Setting = Setting::string("route.by.field", "The column that chooses the topic.")
-    .default("aggregatetype");
-const REGEX: Setting =
-    Setting::string("route.topic.regex", "An expression for the whole value of that column.")
-        .default("(?<routedByValue>.*)");
-const REPLACEMENT: Setting =
-    Setting::string("route.topic.replacement", "The name of the topic, made of the expression.")
-        .default("outbox.event.${routedByValue}");
+.default("(?<routedByValue>.*)");
+const REPLACEMENT: Setting = Setting::string(
+    "route.topic.replacement",
+    "Topic name, which may refer to the groups of route.topic.regex.",
+)
+.default("outbox.event.${routedByValue}");
 const TOMBSTONE: Setting = Setting::boolean(
     "route.tombstone.on.empty.payload",
-    "Whether an event without a payload becomes a tombstone.",
+    "Whether an event with an empty payload becomes a tombstone.",
 )
 .default("false");
 const EXPAND: Setting = Setting::boolean(
     "table.expand.json.payload",
-    "Not supported: whether JSON in the payload becomes a struct.",
+    "Whether to expand a JSON payload into a struct. Only false is supported.",
 )
 .default("false");
 const UNEXPECTED: Setting = Setting::string(
     "table.op.invalid.behavior",
-    "What happens if a row of the outbox is updated: warn, error (both leave it out), or fatal.",
+    "How to handle an update of an outbox row: warn and error skip it; fatal fails the record.",
 )
 .default("warn")
 .one_of(&["warn", "error", "fatal"]);
@@ -122,7 +123,7 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
         Ok(settings.text(setting)?.map(|text| text.trim().to_owned()).filter(|t| !t.is_empty()))
     };
     if settings.boolean(&EXPAND)? {
-        let reason = "is not supported: the value stays the text that the column has";
+        let reason = "is not supported; the payload stays a string";
         return Err(SettingError::new(EXPAND.name, reason));
     }
     let regex = Pattern::new(settings.required(&REGEX)?);
@@ -146,8 +147,9 @@ fn additional(settings: &Settings) -> Result<Vec<Additional>, SettingError> {
     let read = |text: &str| {
         let parts: Vec<&str> = text.split(':').map(str::trim).collect();
         let wrong = || {
-            let reason =
-                format!("has {text:?}; it has to be column:header|envelope|partition:name");
+            let reason = format!(
+                "contains {text:?}, but must have the form column:header|envelope|partition:name"
+            );
             SettingError::new(ADDITIONAL.name, reason)
         };
         let [column, target, name @ ..] = parts.as_slice() else { return Err(wrong()) };
@@ -165,7 +167,7 @@ fn additional(settings: &Settings) -> Result<Vec<Additional>, SettingError> {
 
 fn column(row: &Data, name: &str) -> Result<(Value, Arc<Schema>), TransformError> {
     let found = row.field(name).and_then(|(value, schema)| Some((value.clone(), schema?.clone())));
-    found.ok_or_else(|| TransformError(format!("the outbox has no column {name}")))
+    found.ok_or_else(|| TransformError(format!("the outbox table has no column {name}")))
 }
 
 impl EventRouter {
@@ -179,7 +181,7 @@ impl EventRouter {
             Some("io.debezium.time.Timestamp" | connector::logical::TIMESTAMP) => Ok(Some(number)),
             Some("io.debezium.time.MicroTimestamp") => Ok(Some(number / 1_000)),
             Some("io.debezium.time.NanoTimestamp") => Ok(Some(number / 1_000_000)),
-            _ => Err(TransformError(format!("the column {name} is no timestamp without a zone"))),
+            _ => Err(TransformError(format!("column {name} is not a timestamp without time zone"))),
         }
     }
 
@@ -221,18 +223,18 @@ impl Transform for EventRouter {
         if record.value.value.is_null() {
             return Ok(None);
         }
-        if !is_envelope(&record.value) {
+        let Some(event) = Envelope::by_schema_name(&record.value) else {
             return Ok(Some(record));
-        }
-        let change = std::mem::replace(&mut record.value, Data::NULL);
-        match change.field("op").and_then(|(value, _)| value.as_text()) {
-            Some("u") if self.updates_are_fatal => {
-                let text = "a row of the outbox was updated, but its events are only inserted";
+        };
+        match event.operation() {
+            Some(Operation::Update) if self.updates_are_fatal => {
+                let text = "an outbox row was updated, but the outbox table must be insert-only";
                 return Err(TransformError(text.to_owned()));
             }
-            Some("c" | "r") => {}
+            Some(Operation::Create | Operation::Read) => {}
             _ => return Ok(None),
         }
+        let change = std::mem::replace(&mut record.value, Data::NULL);
         let (after, schema) = column(&change, "after")?;
         let row = Data::new(schema, after);
         record.timestamp = self.time(&row, &change)?;
@@ -241,7 +243,7 @@ impl Transform for EventRouter {
         let (payload, payload_schema) = column(&row, &self.payload)?;
         let beside = self.place(&row, &mut record)?;
         let (topic, _) = column(&row, &self.route)?;
-        let wrong = || TransformError(format!("the column {} is no text", self.route));
+        let wrong = || TransformError(format!("column {} is not a string", self.route));
         let topic = topic.as_text().ok_or_else(wrong)?.to_owned();
         let key = column(&row, &self.key).ok();
         record.key = key.map_or(Data::NULL, |(value, schema)| Data::new(schema, value));

@@ -13,11 +13,11 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     make,
 };
 
-const EXCLUDE: Setting = Setting::list("exclude", "Fields that go.").default("");
+const EXCLUDE: Setting = Setting::list("exclude", "Fields to exclude.").default("");
 const INCLUDE: Setting =
-    Setting::list("include", "Fields that stay; all if none is named.").default("");
+    Setting::list("include", "Fields to include. All fields if empty.").default("");
 const RENAMES: Setting =
-    Setting::list("renames", "old:new for each field with a new name.").default("");
+    Setting::list("renames", "Fields to rename, as old:new pairs.").default("");
 
 struct ReplaceField {
     part: Part,

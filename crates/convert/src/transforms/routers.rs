@@ -32,25 +32,22 @@ pub(super) const TIMESTAMP_ROUTER: TransformPlugin = TransformPlugin {
 };
 
 const REGEX: Setting =
-    Setting::string("regex", "The expression that the whole name of a topic has to match.")
+    Setting::string("regex", "Regular expression that must match the whole topic name.")
         .importance(Importance::High);
-const REPLACEMENT: Setting = Setting::string(
-    "replacement",
-    "The new name; $1 stands for what the first parentheses matched.",
-)
-.importance(Importance::High);
+const REPLACEMENT: Setting =
+    Setting::string("replacement", "New topic name. $1 refers to the first capture group.")
+        .importance(Importance::High);
 const TOPIC_FORMAT: Setting = Setting::string(
     "topic.format",
-    "The new name, with ${topic} for the old one and ${timestamp} for the record's time.",
+    "New topic name, with ${topic} for the original name and ${timestamp} for the record \
+     timestamp.",
 )
 .default("${topic}-${timestamp}")
 .importance(Importance::High);
-const TIMESTAMP_FORMAT: Setting = Setting::string(
-    "timestamp.format",
-    "The form of the time, as java.text.SimpleDateFormat has it.",
-)
-.default("yyyyMMdd")
-.importance(Importance::High);
+const TIMESTAMP_FORMAT: Setting =
+    Setting::string("timestamp.format", "SimpleDateFormat pattern for the timestamp.")
+        .default("yyyyMMdd")
+        .importance(Importance::High);
 
 struct RegexRouter {
     pattern: Pattern,

@@ -15,10 +15,9 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     make,
 };
 
-const NAME: Setting = Setting::string("schema.name", "The new name of the schema.")
-    .or_nothing()
-    .importance(Importance::High);
-const VERSION: Setting = Setting::int("schema.version", "The new version of the schema.")
+const NAME: Setting =
+    Setting::string("schema.name", "Schema name to set.").or_nothing().importance(Importance::High);
+const VERSION: Setting = Setting::int("schema.version", "Schema version to set.")
     .or_nothing()
     .importance(Importance::High);
 
@@ -37,7 +36,7 @@ fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingEr
         Some(_) => i32::try_from(settings.integer(&VERSION)?).ok(),
     };
     if name.is_none() && version.is_none() {
-        return Err(SettingError::new(NAME.name, "and schema.version are missing"));
+        return Err(SettingError::new(NAME.name, "or schema.version is required"));
     }
     let replace_null = settings.boolean(&REPLACE_NULL)?;
     let schemas = SchemaCache::default();

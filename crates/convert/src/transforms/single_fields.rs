@@ -50,8 +50,8 @@ pub(super) const FILTER: TransformPlugin = TransformPlugin {
     make: |_, _| Ok(Box::new(Filter)),
 };
 
-const FIELD: Setting = Setting::string("field", "The name of the field.");
-const FIELDS: Setting = Setting::list("fields", "The fields of the value that make the key.")
+const FIELD: Setting = Setting::string("field", "Name of the field.");
+const FIELDS: Setting = Setting::list("fields", "Value fields that form the record key.")
     .not_empty()
     .importance(Importance::High);
 

@@ -209,10 +209,10 @@ fn wrong_settings_are_named() {
         let made = (plugin.expect("it exists").make)(&settings(given), Part::Value);
         made.err().expect("the settings are wrong").to_string()
     };
-    assert_eq!(error("Cast", &[("spec", "a:b")]), "spec: \"b\" is none of the types of Cast");
+    assert_eq!(error("Cast", &[("spec", "a:b")]), "spec: \"b\" is not a type that Cast supports");
     assert_eq!(error("ReplaceField", &[("renames", "a")]), "renames: Invalid rename mapping: a");
     assert_eq!(
         error("InsertField", &[]),
-        "topic.field: and all others are missing: no field is inserted"
+        "topic.field: or another field setting is required; there is no field to insert"
     );
 }

@@ -18,16 +18,17 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     make,
 };
 
-const FIELD: Setting = Setting::string("field", "The field with the time; none for the whole.")
-    .default("")
-    .importance(Importance::High);
-const TARGET: Setting = Setting::string("target.type", "What the time becomes.")
+const FIELD: Setting =
+    Setting::string("field", "Field that holds the timestamp. If empty, the whole key or value.")
+        .default("")
+        .importance(Importance::High);
+const TARGET: Setting = Setting::string("target.type", "Type to convert the timestamp to.")
     .one_of(&["string", "unix", "Date", "Time", "Timestamp"])
     .importance(Importance::High);
 const FORMAT: Setting =
-    Setting::string("format", "The form of texts, as java.text.SimpleDateFormat has it.")
+    Setting::string("format", "SimpleDateFormat pattern for parsing and formatting strings.")
         .default("");
-const PRECISION: Setting = Setting::string("unix.precision", "The unit of numbers.")
+const PRECISION: Setting = Setting::string("unix.precision", "Unit of Unix timestamps.")
     .default("milliseconds")
     .one_of(&["nanoseconds", "microseconds", "milliseconds", "seconds"])
     .importance(Importance::Low);
@@ -70,7 +71,7 @@ fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingEr
     };
     let format = match settings.required(&FORMAT)?.trim() {
         "" if target == Target::Text => {
-            return Err(SettingError::new(FORMAT.name, "is missing, which string needs"));
+            return Err(SettingError::new(FORMAT.name, "is required when target.type is string"));
         }
         "" => None,
         pattern => Some(
@@ -178,7 +179,11 @@ impl TimestampConverter {
             Value::Null => return Ok(Value::Null),
             _ if logical_time(schema, &value).is_some() => logical_time(schema, &value),
             Value::String(text) => match &self.format {
-                None => return Err(TransformError::new("a time is a text, and format is not set")),
+                None => {
+                    return Err(TransformError::new(
+                        "cannot parse a string timestamp, because format is not set",
+                    ));
+                }
                 Some(format) => format.read(text),
             },
             Value::Int64(number) => match self.precision {
@@ -187,14 +192,15 @@ impl TimestampConverter {
             },
             _ => {
                 return Err(TransformError::new(
-                    "TimestampConverter takes only texts, int64 and times",
+                    "TimestampConverter supports only strings, int64 and the Date, Time and \
+                     Timestamp types",
                 ));
             }
         };
         let wrong =
             || TransformError::new("Could not parse timestamp: value does not match pattern");
         let ms = ms.ok_or_else(wrong)?;
-        let range = || TransformError::new("the time is out of the range of its new type");
+        let range = || TransformError::new("the timestamp is out of range for the target type");
         Ok(match self.target {
             Target::Text => match &self.format {
                 Some(format) => Value::text(format.show(ms)),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use connector::debezium::Envelope;
 use connector::{
     Data, Field, Header, Kind, Record, Schema, Setting, SettingError, Settings, Value,
 };
@@ -18,27 +19,27 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
 
 const DELETES: Setting = Setting::string(
     "delete.tombstone.handling.mode",
-    "What becomes of deletions: drop, tombstone (one record without a value), rewrite (the old row \
-     with __deleted=true), rewrite-with-tombstone (both), or delete-to-tombstone.",
+    "How to handle delete events: drop, tombstone (one record with a null value), rewrite (the \
+     old row with __deleted=true), rewrite-with-tombstone (both) or delete-to-tombstone.",
 )
 .default("tombstone")
 .one_of(&["drop", "tombstone", "rewrite", "rewrite-with-tombstone", "delete-to-tombstone"]);
 const ROUTE: Setting =
-    Setting::string("route.by.field", "A column whose value is the name of the topic.").default("");
+    Setting::string("route.by.field", "Column whose value becomes the topic name.").default("");
 const FIELDS: Setting = Setting::list(
     "add.fields",
-    "Parts of the change that become fields, such as op, table, source.ts_ms or lsn:position.",
+    "Change event metadata to add as fields, such as op, table, source.ts_ms or lsn:position.",
 )
 .default("");
 const FIELDS_PREFIX: Setting =
-    Setting::string("add.fields.prefix", "Begins the names of those fields.").default("__");
+    Setting::string("add.fields.prefix", "Prefix of the added fields.").default("__");
 const HEADERS: Setting =
-    Setting::list("add.headers", "Parts of the change that become headers.").default("");
+    Setting::list("add.headers", "Change event metadata to add as headers.").default("");
 const HEADERS_PREFIX: Setting =
-    Setting::string("add.headers.prefix", "Begins the names of those headers.").default("__");
+    Setting::string("add.headers.prefix", "Prefix of the added headers.").default("__");
 const REPLACE_NULL: Setting = Setting::boolean(
     "replace.null.with.default",
-    "Whether fields that are null get the default of their schema when a row is rewritten.",
+    "Whether to replace null fields with their schema's default value when a row is rewritten.",
 )
 .default("true");
 
@@ -171,7 +172,7 @@ impl Unwrap {
         part: &str,
         deleted: Option<bool>,
     ) -> Result<Data, TransformError> {
-        let wrong = || TransformError(format!("a change has no struct {part}"));
+        let wrong = || TransformError(format!("the change event has no struct {part}"));
         let (row, schema) = change.field(part).ok_or_else(wrong)?;
         let (Value::Struct(values), Some(schema)) = (row, schema) else { return Err(wrong()) };
         let replace = self.replace_null && deleted.is_some();
@@ -203,7 +204,7 @@ impl Unwrap {
             return Ok(());
         }
         let topic = record.value.field(&self.route).and_then(|(value, _)| value.as_text());
-        let wrong = || TransformError(format!("the column {} is no text", self.route));
+        let wrong = || TransformError(format!("column {} is not a string", self.route));
         let topic = topic.ok_or_else(wrong)?;
         if !topic.trim().is_empty() {
             record.topic = topic.into();
@@ -218,20 +219,19 @@ impl Transform for Unwrap {
         mut record: Record,
         _: Option<i64>,
     ) -> Result<Option<Record>, TransformError> {
-        let is_change = is_envelope(&record.value);
         if record.value.value.is_null() {
             self.add_headers(&mut record);
             let kept = self.deletes == Deletes::Rewrite { with_tombstone: true };
             return Ok(kept.then_some(record));
         }
-        if !is_change {
+        let Some(event) = Envelope::by_schema_name(&record.value) else {
             return Ok(Some(record));
-        }
+        };
+        let (has_after, has_before) = (event.has_after(), event.has_before());
         self.add_headers(&mut record);
         let change = std::mem::replace(&mut record.value, Data::NULL);
-        let has = |part: &str| change.field(part).is_some_and(|(value, _)| !value.is_null());
         let rewrites = matches!(self.deletes, Deletes::Rewrite { .. });
-        match (has("after"), has("before"), self.deletes) {
+        match (has_after, has_before, self.deletes) {
             (true, ..) => record.value = self.row(&change, "after", rewrites.then_some(false))?,
             // A truncated table has neither.
             (false, false, _) | (false, true, Deletes::Drop) => return Ok(None),
@@ -248,12 +248,6 @@ impl Transform for Unwrap {
         self.route(&mut record)?;
         Ok(Some(record))
     }
-}
-
-/// Whether a value is a change as Debezium writes it.
-pub(super) fn is_envelope(data: &Data) -> bool {
-    let name = data.schema.as_ref().and_then(|schema| schema.name.as_deref());
-    !data.value.is_null() && name.is_some_and(|name| name.ends_with(".Envelope"))
 }
 
 #[cfg(test)]

@@ -6,10 +6,11 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 
 use clap::{Arg, Args, Command};
+use connector_exec::Programs;
 use env::{Env, OsOptions};
 
 use crate::launch::server_start;
-use crate::services::connectors;
+use crate::services::connect_worker::catalogue;
 
 /// Writes man pages for all commands and tools.
 ///
@@ -34,7 +35,8 @@ pub struct ManualArguments {
 pub fn run(arguments: &ManualArguments, ottla: Command) -> io::Result<()> {
     let ottla = ottla.disable_help_subcommand(true);
     if arguments.connectors {
-        let page = connectors::markdown(&Env::os(&OsOptions::default())?);
+        let catalogue = catalogue(&Env::os(&OsOptions::default())?, &Programs::default());
+        let page = connectors::reference_page(catalogue.connectors());
         return io::stdout().write_all(page.as_bytes());
     }
     match &arguments.folder {

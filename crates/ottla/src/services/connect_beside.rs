@@ -21,7 +21,7 @@ use wire::Str;
 
 use crate::services::connect_loggers::ConnectLoggers;
 use crate::services::connect_users::{is_signed, with_login};
-use crate::services::connectors::{catalogue, programs};
+use crate::services::connect_worker::catalogue;
 use crate::services::embedded::{Host, Service};
 use crate::services::http_access::Access;
 use crate::services::products::{Running, start_error};
@@ -104,7 +104,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
         return Err(StartError::Unsupported("connect.group.id is empty".to_owned()));
     };
     let topic = Str::copy_from(&group.configs.name);
-    let programs = programs(env, &values).await;
+    let programs = Programs::for_worker(env, &values).await;
     let idle = Worker::new(env, String::new(), alone, catalogue(env, &programs)).await;
     let idle = idle.map_err(start_error)?.with_loggers(loggers.clone());
     let idle = Api::new(&Herder::start(&idle).await.map_err(start_error)?);

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use broker::Loggers;
 use config::Mapping;
 use connect::{Api, Attached, ConnectorFile, Herder, Worker, WorkerSettings};
+use connector_exec::Programs;
 use env::{Env, OsOptions};
 use node::StartError;
 
 use crate::launch::logging;
 use crate::launch::start::{environment, log_format_of, read, variable};
 use crate::services::connect_loggers::ConnectLoggers;
-use crate::services::connectors::{catalogue, programs};
 use crate::services::products::{Running, start_error};
 
 /// The names of the programs.
@@ -175,7 +175,7 @@ async fn open(
         host.clone().unwrap_or(own_host),
         port.unwrap_or_else(|| own_port.to_string())
     );
-    let catalogue = catalogue(env, &programs(env, &values).await);
+    let catalogue = catalogue(env, &Programs::for_worker(env, &values).await);
     let settings = WorkerSettings::new(values).map_err(start_error)?;
     let attached = settings.attached.clone();
     let worker = Worker::new(env, id, settings, catalogue).await;
@@ -186,4 +186,10 @@ async fn open(
     let hosts: Vec<String> = host.into_iter().collect();
     running.listen_at(env, ("listeners", &listeners), (&hosts, &origins), &handler).await?;
     Ok((herder, running))
+}
+
+/// Returns every plugin that a worker can run: the built-in connectors and the external ones.
+pub(crate) fn catalogue(env: &Env, programs: &Programs) -> connect::Catalogue {
+    let built_in = connect::file_connectors(env).into_iter().chain(connectors::plugins(env));
+    connect::Catalogue::new(built_in.chain(programs.plugins()).collect(), &[])
 }

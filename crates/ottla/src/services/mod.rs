@@ -4,7 +4,6 @@ pub(crate) mod connect_beside;
 pub(crate) mod connect_loggers;
 pub(crate) mod connect_users;
 pub mod connect_worker;
-pub(crate) mod connectors;
 pub mod console;
 pub(crate) mod embedded;
 pub(crate) mod http_access;

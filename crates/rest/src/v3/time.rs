@@ -25,7 +25,7 @@ pub(super) fn read(text: &str) -> Option<i64> {
     }
     let digits: String = fraction.chars().chain("000".chars()).take(3).collect();
     let seconds = (hour * 60 + minute - offset_minutes) * 60 + second;
-    Some(days(year, month, day) * DAY_MS + seconds * 1_000 + number(&digits)?)
+    Some(calendar::days(year, month, day) * DAY_MS + seconds * 1_000 + number(&digits)?)
 }
 
 fn number(text: &str) -> Option<i64> {
@@ -36,30 +36,11 @@ fn number(text: &str) -> Option<i64> {
 /// Writes ms since 1970 in UTC.
 pub(super) fn write(ms: i64) -> String {
     let (days, rest) = (ms.div_euclid(DAY_MS), ms.rem_euclid(DAY_MS));
-    let (year, month, day) = date(days);
+    let (year, month, day) = calendar::date(days);
     let (seconds, ms) = (rest / 1_000, rest % 1_000);
     let (hour, minute, second) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
     let fraction = if ms == 0 { String::new() } else { format!(".{ms:03}") };
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z")
-}
-
-/// Days since 1970. Years begin in March here, so that a leap day is the last one.
-fn days(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
-}
-
-fn date(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let (era, of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let month = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    (year + era * 400 + i64::from(month <= 2), month, day)
 }
 
 #[cfg(test)]

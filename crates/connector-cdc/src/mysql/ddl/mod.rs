@@ -32,8 +32,8 @@ pub(crate) enum Change {
 
 /// The statement changes a table in a way that is not understood.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("cannot follow this statement: {0}")]
-pub(crate) struct NotUnderstood(String);
+#[error("cannot parse the DDL statement: {0}")]
+pub(crate) struct UnsupportedDdl(String);
 
 impl Schemas {
     /// Applies a statement that ran while `database` was the default. Statements that change no
@@ -42,8 +42,8 @@ impl Schemas {
         &mut self,
         sql: &str,
         database: &str,
-    ) -> Result<Vec<Change>, NotUnderstood> {
-        let wrong = || NotUnderstood(sql.chars().take(200).collect());
+    ) -> Result<Vec<Change>, UnsupportedDdl> {
+        let wrong = || UnsupportedDdl(sql.chars().take(200).collect());
         let mut cursor = Cursor::new(tokens::read(sql).ok_or_else(wrong)?);
         // SET STATEMENT a=b FOR …
         if cursor.take_all(&["SET", "STATEMENT"]) {

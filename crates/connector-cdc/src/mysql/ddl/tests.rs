@@ -86,5 +86,56 @@ fn tables_come_and_go() {
 fn what_is_not_understood_says_so() {
     let error =
         schemas(&[]).apply("CREATE TABLE t SELECT * FROM u", "shop").expect_err("no columns");
-    assert_eq!(error.to_string(), "cannot follow this statement: CREATE TABLE t SELECT * FROM u");
+    assert_eq!(error.to_string(), "cannot parse the DDL statement: CREATE TABLE t SELECT * FROM u");
+}
+
+/// Scripts, and the table with the columns that each leaves behind.
+const SCRIPTS: [(&str, &str, &[&str]); 4] = [
+    (
+        "CREATE TABLE t (id int(11) NOT NULL, e enum('a','b''c') DEFAULT 'a', PRIMARY KEY (id))",
+        "t",
+        &["id INT", "e ENUM"],
+    ),
+    (
+        "CREATE TABLE t (a int); ALTER TABLE t ADD (b int, c decimal(5,2)), CHANGE a `d``e` bigint",
+        "t",
+        &["d`e BIGINT", "b INT", "c DECIMAL"],
+    ),
+    (
+        "CREATE TABLE t (a int, b int, UNIQUE KEY k (a(10) DESC)); ALTER TABLE t DROP a, RENAME TO u",
+        "u",
+        &["b INT"],
+    ),
+    (
+        "CREATE TABLE t (a int); RENAME TABLE `shop`.t TO c -- y\n; \
+         SET STATEMENT a=b FOR DROP TABLE IF EXISTS t, u",
+        "c",
+        &["a INT"],
+    ),
+];
+
+#[test]
+fn a_corrupt_statement_is_rejected_by_name_or_reports_its_changes() {
+    for (script, table, expected) in SCRIPTS {
+        let valid = schemas(&script.split(';').collect::<Vec<_>>());
+        assert_eq!(columns(&valid, table), expected);
+        let mut rejected = 0;
+        for bytes in crate::mutations::mutations(script.as_bytes()) {
+            let mut schemas = Schemas::default();
+            for statement in String::from_utf8_lossy(&bytes).split(';') {
+                let before = schemas.0.clone();
+                match schemas.apply(statement, "shop") {
+                    Ok(changes) => {
+                        let is_unchanged = schemas.0 == before;
+                        assert!(is_unchanged || !changes.is_empty(), "unreported: {statement}");
+                    }
+                    Err(error) => {
+                        assert!(!error.0.is_empty() && statement.starts_with(&error.0), "{error}");
+                        rejected += 1;
+                    }
+                }
+            }
+        }
+        assert!(rejected > 100, "{script}: only {rejected} corruptions were rejected");
+    }
 }

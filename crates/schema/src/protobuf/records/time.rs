@@ -11,7 +11,7 @@ pub(super) fn timestamp(seconds: i64, nanoseconds: i64) -> Option<String> {
         return None;
     }
     let (days, second) = (seconds.div_euclid(DAY), seconds.rem_euclid(DAY));
-    let (year, month, day) = date(days);
+    let (year, month, day) = calendar::date(days);
     let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
     let fraction = fraction(nanoseconds);
     Some(format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z"))
@@ -35,27 +35,6 @@ fn fraction(nanoseconds: i64) -> String {
     }
 }
 
-/// Year, month and day of a count of days from 1970 on. Years are counted from March on, so that the
-/// leap day is their last.
-fn date(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
-    let month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    (year + era * 400 + i64::from(month <= 2), month, day)
-}
-
-/// The count of days from 1970 on.
-fn days(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let (era, year_of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let day_of_year = (153 * (if month > 2 { month - 3 } else { month + 9 }) + 2) / 5 + day - 1;
-    era * 146_097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719_468
-}
-
 /// Seconds and nanoseconds of a point in time with its zone.
 pub(super) fn read_timestamp(text: &str) -> Option<(i64, i64)> {
     let part = |from: usize, to: usize| digits(text.get(from..to)?);
@@ -65,10 +44,7 @@ pub(super) fn read_timestamp(text: &str) -> Option<(i64, i64)> {
     }
     let (year, month, day) = (part(0, 4)?, part(5, 7)?, part(8, 10)?);
     let (hour, minute, second) = (part(11, 13)?, part(14, 16)?, part(17, 19)?);
-    let day_count = days(year, month, day);
-    if !(1..=12).contains(&month) || date(day_count) != (year, month, day) {
-        return None;
-    }
+    let day_count = calendar::checked_days(year, month, day)?;
     if hour > 23 || minute > 59 || second > 59 {
         return None;
     }

@@ -1,0 +1,187 @@
+//! Where a connector stands in MySQL's log, as Debezium stores it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use connector::JsonObject;
+use serde_json::Value as Json;
+
+use crate::feed::SourcePosition;
+use crate::incremental;
+
+/// A place in the log: a transaction, and how much of it was handed over.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct BinlogPosition {
+    pub(crate) file: String,
+    /// Where the transaction begins.
+    pub(crate) position: u64,
+    /// How many of its events were handled.
+    pub(crate) events: u64,
+    /// How many rows of the next event were handed over.
+    pub(crate) rows: u64,
+    /// The transactions before this one.
+    pub(crate) gtids: Option<String>,
+    pub(crate) server_id: u32,
+    /// In seconds since 1970.
+    pub(crate) at: i64,
+    /// Whether it is of a snapshot, and whether that is complete.
+    pub(crate) snapshot: Option<bool>,
+    /// What a snapshot by signal still has to read.
+    pub(crate) incremental: Option<Arc<str>>,
+}
+
+impl BinlogPosition {
+    /// Reads a stored offset; `None` if it has no place.
+    pub(crate) fn read(offset: &JsonObject) -> Option<Self> {
+        let number = |name: &str| offset.get(name).and_then(Json::as_i64).unwrap_or_default();
+        let is = |name: &str| {
+            matches!(offset.get(name), Some(Json::Bool(true)))
+                || offset.get(name).and_then(Json::as_str) == Some("true")
+        };
+        let gtids = offset.get("gtids").and_then(Json::as_str);
+        let in_snapshot =
+            matches!(offset.get("snapshot"), Some(Json::String(_) | Json::Bool(true)));
+        Some(BinlogPosition {
+            file: offset.get("file")?.as_str()?.to_owned(),
+            position: number("pos").unsigned_abs(),
+            events: number("event").unsigned_abs(),
+            rows: number("row").unsigned_abs(),
+            gtids: gtids.filter(|gtids| !gtids.is_empty()).map(str::to_owned),
+            server_id: u32::try_from(number("server_id")).unwrap_or_default(),
+            at: number("ts_sec"),
+            snapshot: in_snapshot.then(|| is("snapshot_completed")),
+            incremental: offset.get(incremental::OFFSET).and_then(Json::as_str).map(Arc::from),
+        })
+    }
+}
+
+impl SourcePosition for BinlogPosition {
+    fn offset(&self) -> JsonObject {
+        let mut offset = JsonObject::new();
+        let mut put = |name: &str, value: Json| offset.insert(name.to_owned(), value);
+        put("ts_sec", self.at.into());
+        put("file", self.file.as_str().into());
+        put("pos", self.position.into());
+        if let Some(gtids) = &self.gtids {
+            put("gtids", gtids.as_str().into());
+        }
+        if self.events != 0 {
+            put("event", self.events.into());
+        }
+        if self.rows != 0 {
+            put("row", self.rows.into());
+        }
+        if self.server_id != 0 {
+            put("server_id", self.server_id.into());
+        }
+        if let Some(state) = &self.incremental {
+            put(incremental::OFFSET, (**state).into());
+        }
+        if let Some(complete) = self.snapshot {
+            put("snapshot", "INITIAL".into());
+            put("snapshot_completed", complete.into());
+        }
+        offset
+    }
+}
+
+/// Transactions that were handled, in the words of MySQL (`uuid:1-5`) or MariaDB (`0-2-55`).
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Gtids {
+    /// MySQL's: by server and tag, ranges from the first to the last.
+    ranges: BTreeMap<String, Vec<(u64, u64)>>,
+    /// MariaDB's: by domain, the last one.
+    domains: BTreeMap<u32, String>,
+}
+
+impl Gtids {
+    /// Reads a set; parts that are none are left out.
+    pub(crate) fn read(text: &str) -> Self {
+        let mut gtids = Gtids::default();
+        for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
+            gtids.add(part);
+        }
+        gtids
+    }
+
+    /// Adds a transaction, or several of one server.
+    pub(crate) fn add(&mut self, gtid: &str) {
+        if !gtid.contains(':') {
+            if let Some(domain) = gtid.split('-').next().and_then(|domain| domain.parse().ok()) {
+                self.domains.insert(domain, gtid.to_owned());
+            }
+            return;
+        }
+        let mut parts = gtid.split(':');
+        let server = parts.next().unwrap_or_default().to_ascii_lowercase();
+        let mut name = server.clone();
+        for part in parts {
+            let (first, last) = part.split_once('-').unwrap_or((part, part));
+            match (first.trim().parse(), last.trim().parse()) {
+                (Ok(first), Ok(last)) => {
+                    insert(self.ranges.entry(name.clone()).or_default(), first, last)
+                }
+                // What is no number is a tag.
+                _ => name = format!("{server}:{}", part.trim()),
+            }
+        }
+    }
+}
+
+/// Adds a range, and joins those that touch.
+fn insert(ranges: &mut Vec<(u64, u64)>, first: u64, last: u64) {
+    ranges.push((first, last));
+    ranges.sort_unstable();
+    let mut joined: Vec<(u64, u64)> = Vec::with_capacity(ranges.len());
+    for (first, last) in ranges.drain(..) {
+        match joined.last_mut() {
+            Some(before) if first <= before.1.saturating_add(1) => before.1 = before.1.max(last),
+            _ => joined.push((first, last)),
+        }
+    }
+    *ranges = joined;
+}
+
+impl std::fmt::Display for Gtids {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut parts: Vec<String> = self.domains.values().cloned().collect();
+        parts.extend(self.ranges.iter().map(|(name, ranges)| {
+            let ranges = ranges.iter().map(|(first, last)| match first == last {
+                true => format!(":{first}"),
+                false => format!(":{first}-{last}"),
+            });
+            format!("{name}{}", ranges.collect::<String>())
+        }));
+        f.write_str(&parts.join(","))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// This text is what Debezium 3.6.1 stored.
+    #[test]
+    fn offsets_of_debezium_are_understood() {
+        let text = r#"{"transaction_id":"0-2-55","ts_sec":1798045021,"file":"mariadb-bin.000001",
+            "pos":18889,"transaction_data_collection_order_m1.empty_table":1,"gtids":"0-2-54",
+            "server_id":2,"event":3}"#;
+        let offset: JsonObject = serde_json::from_str(text).expect("an object");
+        let position = BinlogPosition::read(&offset).expect("a place");
+        assert_eq!((position.position, position.events, position.rows), (18_889, 3, 0));
+        assert_eq!(position.gtids.as_deref(), Some("0-2-54"));
+        assert_eq!(BinlogPosition::read(&position.offset()), Some(position));
+    }
+
+    #[test]
+    fn transactions_are_added_to_sets() {
+        let mut gtids = Gtids::read("0-2-54,1-1-3");
+        gtids.add("0-3-55");
+        assert_eq!(gtids.to_string(), "0-3-55,1-1-3");
+        let server = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
+        let mut gtids = Gtids::read(&format!("{server}:1-5:7"));
+        gtids.add(&format!("{server}:6"));
+        gtids.add(&format!("{server}:tag:1"));
+        assert_eq!(gtids.to_string(), format!("{server}:1-7,{server}:tag:1"));
+    }
+}

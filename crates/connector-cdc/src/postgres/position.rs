@@ -1,0 +1,175 @@
+//! Where a connector stands in PostgreSQL's log, as Debezium stores it.
+
+use std::sync::Arc;
+
+use connector::JsonObject;
+use serde_json::Value as Json;
+
+use crate::feed::SourcePosition;
+use crate::incremental;
+
+/// How many changes of the last position were handed over, if it has several: a multi-row insert
+/// logs its rows at one place. Debezium neither writes nor minds this key.
+const CHANGES_AT_LSN: &str = "changes_at_lsn";
+
+/// A place in the log.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct PgPosition {
+    /// Of the last change.
+    pub(crate) lsn: u64,
+    /// The end of the last transaction that was handed over completely.
+    pub(crate) commit: Option<u64>,
+    pub(crate) xid: Option<i64>,
+    /// When it was committed, in microseconds since 1970.
+    pub(crate) at: i64,
+    /// What the last message was, such as INSERT.
+    pub(crate) message: Option<&'static str>,
+    /// How many changes of this place have been handed over; `None` if that is not known.
+    pub(crate) changes_at_lsn: Option<u32>,
+    pub(crate) snapshot: Option<SnapshotPosition>,
+    /// What a snapshot by signal still has to read.
+    pub(crate) incremental: Option<Arc<str>>,
+    /// Counts what the reader handed over since it started; it is not stored.
+    pub(crate) number: u64,
+}
+
+/// A record of a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SnapshotPosition {
+    /// More follow; after an interruption it begins again.
+    Running,
+    Complete,
+}
+
+const MESSAGES: &[&str] =
+    &["BEGIN", "COMMIT", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE", "NOOP"];
+
+impl PgPosition {
+    /// Reads a stored offset; `None` if it has no place.
+    pub(crate) fn read(offset: &JsonObject) -> Option<Self> {
+        let number = |name: &str| offset.get(name).and_then(Json::as_i64);
+        let is = |name: &str| offset.get(name).and_then(Json::as_bool) == Some(true);
+        let message = offset.get("messageType").and_then(Json::as_str);
+        let snapshot = match offset.get("snapshot") {
+            // Older versions wrote `true` here.
+            Some(Json::String(_) | Json::Bool(true)) => {
+                let complete = is("last_snapshot_record") || is("snapshot_completed");
+                Some(if complete { SnapshotPosition::Complete } else { SnapshotPosition::Running })
+            }
+            _ => None,
+        };
+        let commit = number("lsn_commit").or_else(|| number("lsn_proc"));
+        Some(PgPosition {
+            lsn: number("lsn")?.cast_unsigned(),
+            commit: commit.map(i64::cast_unsigned),
+            xid: number("txId"),
+            at: number("ts_usec").unwrap_or_default(),
+            message: MESSAGES.iter().copied().find(|known| message == Some(*known)),
+            changes_at_lsn: number(CHANGES_AT_LSN).and_then(|count| u32::try_from(count).ok()),
+            snapshot,
+            incremental: offset.get(incremental::OFFSET).and_then(Json::as_str).map(Arc::from),
+            number: 0,
+        })
+    }
+
+    /// Whether the last transaction was handed over only in part.
+    pub(crate) fn is_inside_transaction(&self) -> bool {
+        self.snapshot.is_none()
+            && self.xid.is_some()
+            && !matches!(self.message, None | Some("COMMIT"))
+    }
+
+    /// Where the server has to start so that nothing is missing.
+    pub(crate) fn start(&self) -> u64 {
+        self.commit.unwrap_or(self.lsn)
+    }
+}
+
+impl SourcePosition for PgPosition {
+    fn offset(&self) -> JsonObject {
+        let mut offset = JsonObject::new();
+        let mut put = |name: &str, value: Json| offset.insert(name.to_owned(), value);
+        put("lsn", self.lsn.cast_signed().into());
+        put("ts_usec", self.at.into());
+        if let Some(xid) = self.xid {
+            put("txId", xid.into());
+        }
+        if let Some(snapshot) = self.snapshot {
+            let complete = snapshot == SnapshotPosition::Complete;
+            put("snapshot", "INITIAL".into());
+            put("last_snapshot_record", complete.into());
+            put("snapshot_completed", complete.into());
+            return offset;
+        }
+        put("lsn_proc", self.lsn.cast_signed().into());
+        if let Some(commit) = self.commit {
+            put("lsn_commit", commit.cast_signed().into());
+        }
+        if let Some(message) = self.message {
+            put("messageType", message.into());
+        }
+        if let Some(state) = &self.incremental {
+            put(incremental::OFFSET, (**state).into());
+        }
+        if let Some(count @ 2..) = self.changes_at_lsn {
+            put(CHANGES_AT_LSN, count.into());
+        }
+        offset
+    }
+}
+
+/// Writes a place as PostgreSQL does, such as `16/B374D848`.
+pub(crate) fn lsn_text(lsn: u64) -> String {
+    format!("{:X}/{:X}", lsn >> 32, lsn & 0xffff_ffff)
+}
+
+/// Reads `16/B374D848`.
+pub(crate) fn read_lsn(text: &str) -> Option<u64> {
+    let (high, low) = text.split_once('/')?;
+    let part = |part: &str| u32::from_str_radix(part, 16).ok().map(u64::from);
+    Some(part(high)? << 32 | part(low)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(text: &str) -> PgPosition {
+        let offset: JsonObject = serde_json::from_str(text).expect("an object");
+        PgPosition::read(&offset).expect("a place")
+    }
+
+    /// These texts are what Debezium 3.6.1 stored.
+    #[test]
+    fn offsets_of_debezium_are_understood() {
+        let position = read(
+            r#"{"last_snapshot_record":true,"lsn":33029136,"txId":840,"ts_usec":1798043937134394,
+                "snapshot":"INITIAL","snapshot_completed":true}"#,
+        );
+        assert_eq!(position.snapshot, Some(SnapshotPosition::Complete));
+        assert_eq!((position.start(), position.is_inside_transaction()), (33_029_136, false));
+        let position = read(
+            r#"{"transaction_id":"880","lsn_proc":33082832,"messageType":"COMMIT",
+                "lsn_commit":33082832,"lsn":33082832,"txId":880,"ts_usec":1798043969502795}"#,
+        );
+        assert_eq!((position.start(), position.is_inside_transaction()), (33_082_832, false));
+    }
+
+    #[test]
+    fn an_offset_survives_being_stored() {
+        let position = PgPosition {
+            lsn: 200,
+            commit: Some(100),
+            xid: Some(7),
+            at: 5,
+            message: Some("INSERT"),
+            changes_at_lsn: Some(3),
+            snapshot: None,
+            incremental: None,
+            number: 0,
+        };
+        assert_eq!(PgPosition::read(&position.offset()), Some(position.clone()));
+        assert!(position.is_inside_transaction());
+        assert_eq!(read_lsn(&lsn_text(0x16_B374_D848)), Some(0x16_B374_D848));
+    }
+}

@@ -1,0 +1,152 @@
+//! Sink connectors for Elasticsearch and OpenSearch, with the class names and settings of
+//! Confluent's Elasticsearch sink and Aiven's OpenSearch sink.
+
+mod document;
+mod mapping;
+mod server;
+mod settings;
+mod task;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use connector::{
+    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
+    SinkTask,
+};
+use connector_io::{Method, Unreachable};
+use env::Env;
+
+use crate::server::Server;
+use crate::settings::Config;
+use crate::task::Task;
+
+const ELASTICSEARCH: Description = Description {
+    class: "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector",
+    aliases: &[],
+    version: env!("CARGO_PKG_VERSION"),
+    title: "Elasticsearch",
+    summary: "Writes records as documents to Elasticsearch indices or data streams.",
+    example: &[
+        ("topics", "orders"),
+        ("connection.url", "http://localhost:9200"),
+        ("connection.username", "elastic"),
+        ("connection.password", "secret"),
+        ("behavior.on.null.values", "delete"),
+    ],
+    tested_with: "OpenSearch 2.19 only, not with Elasticsearch itself",
+};
+
+const OPENSEARCH: Description = Description {
+    class: "io.aiven.kafka.connect.opensearch.OpensearchSinkConnector",
+    title: "OpenSearch",
+    summary: "Writes records as documents to OpenSearch indices.",
+    example: &[
+        ("topics", "orders"),
+        ("connection.url", "http://localhost:9200"),
+        ("connection.username", "admin"),
+        ("connection.password", "secret"),
+        ("behavior.on.null.values", "delete"),
+    ],
+    tested_with: "OpenSearch 2.19",
+    ..ELASTICSEARCH
+};
+
+/// A family of settings for the same task.
+struct SearchSink {
+    env: Env,
+    description: &'static Description,
+    settings: &'static [Setting],
+    read: fn(&Settings) -> Result<Config, SettingError>,
+}
+
+/// Returns the connectors of this crate.
+pub fn plugins(env: &Env) -> Vec<Plugin> {
+    let sink = |description, settings, read| {
+        Plugin::Sink(Box::new(SearchSink { env: env.clone(), description, settings, read }))
+    };
+    vec![
+        sink(&ELASTICSEARCH, settings::ELASTICSEARCH, settings::elasticsearch),
+        sink(&OPENSEARCH, settings::OPENSEARCH, settings::opensearch),
+    ]
+}
+
+#[async_trait]
+impl Connector for SearchSink {
+    fn description(&self) -> &Description {
+        self.description
+    }
+
+    fn settings(&self) -> &'static [Setting] {
+        self.settings
+    }
+
+    fn validate(&self, settings: &Settings) -> Vec<SettingError> {
+        (self.read)(settings).err().into_iter().collect()
+    }
+
+    async fn test(&self, settings: &Settings) -> Report {
+        let mut report = Report::default();
+        match (self.read)(settings) {
+            Ok(config) => check(&self.env, &config, settings, &mut report).await,
+            Err(error) => report.bad("settings", error.to_string()),
+        }
+        report
+    }
+}
+
+#[async_trait]
+impl Sink for SearchSink {
+    async fn start(
+        &self,
+        settings: Settings,
+        errors: Arc<dyn Errors>,
+    ) -> Result<Box<dyn SinkTask>, Error> {
+        Ok(Box::new(Task::new(&self.env, (self.read)(&settings)?, errors)?))
+    }
+}
+
+/// Looks whether a task could write with these settings. It changes nothing.
+async fn check(env: &Env, config: &Config, settings: &Settings, report: &mut Report) {
+    let mut server = match Server::new(env, config) {
+        Ok(server) => server,
+        Err(error) => return report.bad("TLS", error),
+    };
+    match server.connect().await {
+        Ok(place) => report.good("address", format!("connected to {place}")),
+        Err(error) => {
+            let step = if matches!(error, Unreachable::Tls { .. }) { "TLS" } else { "address" };
+            report.bad(step, error.to_string());
+            report.skipped(&["login", "indices"]);
+            return;
+        }
+    }
+    match server.call(Method::GET, "/".to_owned(), None).await {
+        Ok(about) => {
+            let version = about.pointer("/version/number").and_then(|version| version.as_str());
+            let kind = about.pointer("/version/distribution").and_then(|kind| kind.as_str());
+            let kind = if kind == Some("opensearch") { "OpenSearch" } else { "Elasticsearch" };
+            report.good("login", format!("{kind} {}", version.unwrap_or_default()));
+        }
+        Err(error) => {
+            report.bad("login", error.to_string());
+            report.skipped(&["indices"]);
+            return;
+        }
+    }
+    let topics = settings.given("topics").unwrap_or_default();
+    let topics = topics.split(',').map(str::trim).filter(|topic| !topic.is_empty());
+    let mut indices = Vec::new();
+    for topic in topics.take(20) {
+        let index = config.index(topic);
+        match server.mapping(&index).await {
+            Ok(Some(_)) => indices.push(format!("{index} exists")),
+            Ok(None) => indices.push(format!("{index} will be created")),
+            Err(error) => return report.bad("indices", error.to_string()),
+        }
+    }
+    match indices.is_empty() {
+        true => report.warning("indices", "they cannot be checked until records arrive"),
+        false => report.good("indices", indices.join(", ")),
+    }
+}

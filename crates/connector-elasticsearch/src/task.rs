@@ -1,0 +1,226 @@
+//! A task: bulk requests, of which each document has an outcome of its own.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use connector::{Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
+use connector_io::{Error as RemoteError, Method, Retries, encode};
+use convert::JsonCodec;
+use env::Env;
+use serde_json::json;
+
+use super::document;
+use super::mapping::mapping;
+use super::server::{Outcome, Server};
+use super::settings::{Config, Malformed};
+
+pub(crate) struct Task {
+    config: Arc<Config>,
+    server: Server,
+    writer: JsonCodec,
+    errors: Arc<dyn Errors>,
+    retries: Retries,
+    /// Indices that are there.
+    known: HashSet<String>,
+    /// Records of the current batch that need nothing more if it is repeated.
+    done: HashSet<(TopicPartition, i64)>,
+}
+
+/// Lines for some records.
+#[derive(Default)]
+struct Bulk<'a> {
+    records: Vec<&'a SinkRecord>,
+    lines: Vec<Vec<u8>>,
+    bytes: usize,
+}
+
+/// Why a batch is not written.
+enum Failed {
+    Remote(RemoteError),
+    Reported(Error),
+}
+
+impl From<RemoteError> for Failed {
+    fn from(error: RemoteError) -> Self {
+        Failed::Remote(error)
+    }
+}
+
+impl Task {
+    pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Result<Self, Error> {
+        Ok(Task {
+            server: Server::new(env, &config).map_err(Error::Failed)?,
+            writer: JsonCodec::new(false),
+            errors,
+            retries: Retries::new(env, config.retries),
+            known: HashSet::new(),
+            done: HashSet::new(),
+            config: Arc::new(config),
+        })
+    }
+
+    /// Creates the index of a record if it is not there, with the types of its schema.
+    async fn prepare(&mut self, index: &str, record: &SinkRecord) -> Result<(), RemoteError> {
+        if self.known.contains(index) {
+            return Ok(());
+        }
+        let config = Arc::clone(&self.config);
+        let topic = &record.record.topic;
+        let ignores =
+            config.ignore_schemas || config.schemaless.iter().any(|known| **known == **topic);
+        let schema = record.record.value.schema.as_ref().filter(|_| !ignores);
+        let types = schema.and_then(|schema| mapping(schema, config.compact_maps));
+        let path = encode(index, b"");
+        let made = match (self.server.mapping(index).await?, types) {
+            (None, _) if config.stream.is_some() => {
+                self.server.call(Method::PUT, format!("/_data_stream/{path}"), None).await
+            }
+            (None, types) => {
+                let body = types.map_or_else(|| json!({}), |types| json!({ "mappings": types }));
+                let body = Some(body.to_string().into());
+                self.server.call(Method::PUT, format!("/{path}"), body).await
+            }
+            (Some(known), Some(types)) if known.get("properties").is_none() => {
+                let body = Some(types.to_string().into());
+                self.server.call(Method::PUT, format!("/{path}/_mapping"), body).await
+            }
+            (Some(_), _) => Ok(json!(null)),
+        };
+        match made {
+            // Another task was faster.
+            Err(RemoteError::Rejected(text)) if text.contains("already_exists") => {}
+            made => drop(made?),
+        }
+        self.known.insert(index.to_owned());
+        Ok(())
+    }
+
+    /// Notes that a record needs nothing more.
+    fn finish(&mut self, record: &SinkRecord) {
+        self.done.insert((record.origin.clone(), record.offset));
+    }
+
+    async fn refuse(&mut self, record: &SinkRecord, reason: String) -> Result<(), Failed> {
+        let TopicPartition { topic, partition } = &record.origin;
+        match self.config.malformed {
+            Malformed::Ignore => {}
+            Malformed::Warn => {
+                let offset = record.offset;
+                tracing::warn!(%topic, partition, offset, "skipping rejected document: {reason}");
+            }
+            Malformed::Report => {
+                self.errors.report(record, Refused(reason)).await.map_err(Failed::Reported)?;
+            }
+        }
+        self.finish(record);
+        Ok(())
+    }
+
+    async fn write(&mut self, records: &[SinkRecord]) -> Result<(), Failed> {
+        let config = Arc::clone(&self.config);
+        let mut bulk = Bulk::default();
+        for record in records {
+            if self.done.contains(&(record.origin.clone(), record.offset)) {
+                continue;
+            }
+            let index = config.index(&record.record.topic);
+            let mut lines = Vec::new();
+            match document::append(&mut lines, &config, &index, record, &mut self.writer) {
+                Ok(true) => {}
+                Ok(false) => continue,
+                Err(Refused(reason)) => {
+                    self.refuse(record, reason).await?;
+                    continue;
+                }
+            }
+            match self.prepare(&index, record).await {
+                Err(RemoteError::Rejected(reason)) => {
+                    self.refuse(record, reason).await?;
+                    continue;
+                }
+                prepared => prepared?,
+            }
+            let is_full = bulk.records.len() >= config.batch_records
+                || bulk.bytes.saturating_add(lines.len()) > config.batch_bytes;
+            if is_full && !bulk.records.is_empty() {
+                self.send(std::mem::take(&mut bulk)).await?;
+            }
+            bulk.bytes += lines.len();
+            bulk.records.push(record);
+            bulk.lines.push(lines);
+        }
+        match bulk.records.is_empty() {
+            true => Ok(()),
+            false => self.send(bulk).await,
+        }
+    }
+
+    /// Sends a bulk request. One that is refused as a whole, as for its size, is halved until it is
+    /// taken or has a single document.
+    async fn send(&mut self, bulk: Bulk<'_>) -> Result<(), Failed> {
+        let mut waiting = vec![(0, bulk.records.len())];
+        let mut later = None;
+        while let Some((from, to)) = waiting.pop() {
+            let body = Bytes::from(bulk.lines[from..to].concat());
+            let outcomes = match self.server.bulk(body).await {
+                Err(RemoteError::Rejected(reason)) if to - from == 1 => {
+                    vec![Outcome::Refused(reason)]
+                }
+                Err(RemoteError::Rejected(_)) => {
+                    let middle = from + (to - from) / 2;
+                    waiting.extend([(middle, to), (from, middle)]);
+                    continue;
+                }
+                outcomes => outcomes?,
+            };
+            for (record, outcome) in bulk.records[from..to].iter().zip(outcomes) {
+                match outcome {
+                    Outcome::Done => self.finish(record),
+                    Outcome::Later(reason) => later = Some(reason),
+                    Outcome::Refused(reason) => self.refuse(record, reason).await?,
+                }
+            }
+        }
+        match later {
+            Some(reason) => Err(RemoteError::Retriable(reason).into()),
+            None => Ok(()),
+        }
+    }
+}
+
+#[async_trait]
+impl SinkTask for Task {
+    async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
+        if records.is_empty() {
+            return Ok(());
+        }
+        self.retries.wait().await;
+        match self.write(records).await {
+            Ok(()) => {
+                self.retries.reset();
+                self.done.clear();
+                Ok(())
+            }
+            Err(Failed::Reported(error)) => Err(error),
+            Err(Failed::Remote(RemoteError::Retriable(reason))) => {
+                // Somebody may have deleted an index meanwhile.
+                self.known.clear();
+                Err(self.retries.failed(reason))
+            }
+            Err(Failed::Remote(other)) => Err(Error::Failed(other.to_string())),
+        }
+    }
+
+    async fn flush(
+        &mut self,
+        read: &BTreeMap<TopicPartition, i64>,
+    ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
+        Ok(read.clone())
+    }
+}
+
+#[cfg(test)]
+#[path = "tests.rs"]
+mod tests;

@@ -1,0 +1,174 @@
+//! Tasks against a simulated server.
+
+use connector::{Data, Kind, Schema, Value, logical};
+use connector_testkit::{Reported, Server as Mock, record, settings};
+
+use super::*;
+use crate::settings::{elasticsearch, opensearch};
+
+const URL: (&str, &str) = ("connection.url", "server:80");
+
+fn number(offset: i64) -> SinkRecord {
+    record("Orders", offset, &format!(r#"{{"n": {offset}}}"#))
+}
+
+fn items(statuses: &[(u16, &str)]) -> (u16, String) {
+    let items = statuses.iter().map(|(status, reason)| {
+        json!({"index": {"status": status, "error": {"type": "mapper", "reason": reason}}})
+    });
+    (200, json!({ "items": items.collect::<Vec<_>>() }).to_string())
+}
+
+#[test]
+fn documents_have_ids_versions_and_the_types_of_their_schema() {
+    let server = Mock::new(|seen| match seen.line.as_str() {
+        "POST /_bulk" => items(&[(201, ""), (200, "")]),
+        line if line.starts_with("GET") => (200, "{}".to_owned()),
+        _ => (200, String::new()),
+    });
+    server.run(async |env| {
+        let errors = Arc::<Reported>::default();
+        let given = [URL, ("behavior.on.null.values", "delete")];
+        let config = elasticsearch(&settings(&given)).expect("a plan");
+        let mut task = Task::new(&env, config, errors).expect("a task");
+        let schema = Schema::of_fields([
+            ("name", Schema::new(Kind::String)),
+            ("at", Schema::new(Kind::Int64).named(logical::TIMESTAMP)),
+        ]);
+        let (mut first, mut gone) = (number(7), number(8));
+        let values = vec![Value::text("a\n\"b"), Value::Int64(5)];
+        first.record.value = Data::new(schema.into(), Value::Struct(values));
+        gone.record.value = Data::NULL;
+        task.put(&[first, gone]).await.expect("written");
+        let seen = server.seen();
+        assert_eq!(seen[0].line, "GET /orders/_mapping?ignore_unavailable=true");
+        assert_eq!(seen[1].line, "PUT /orders");
+        let types = r#""at":{"type":"date"}"#;
+        assert!(seen[1].body.contains(types), "{}", seen[1].body);
+        let target = |version| {
+            format!(
+                r#"{{"_id":"k","_index":"orders","version":{version},"version_type":"external"}}"#
+            )
+        };
+        let lines = [
+            format!(r#"{{"index":{}}}"#, target(7)),
+            r#"{"name":"a\n\"b","at":5}"#.to_owned(),
+            format!(r#"{{"delete":{}}}"#, target(8)),
+        ];
+        assert_eq!(seen[2].body.lines().collect::<Vec<_>>(), lines);
+        assert!(seen[2].body.ends_with('\n'));
+        assert_eq!(seen[2].headers["content-type"], "application/x-ndjson");
+    });
+}
+
+#[test]
+fn each_document_is_taken_refused_or_tried_again_by_itself() {
+    let mut bulks = 0;
+    let server = Mock::new(move |seen| {
+        if seen.line != "POST /_bulk" {
+            return (200, r#"{"orders": {"mappings": {}}}"#.to_owned());
+        }
+        bulks += 1;
+        match bulks {
+            1 => items(&[(201, ""), (400, "no date"), (429, "full"), (409, "old")]),
+            _ => items(&[(201, "")]),
+        }
+    });
+    server.run(async |env| {
+        let errors = Arc::<Reported>::default();
+        let config = opensearch(&settings(&[URL, ("key.ignore", "true")])).expect("a plan");
+        let mut task = Task::new(&env, config, Arc::<Reported>::clone(&errors)).expect("a task");
+        let records: Vec<SinkRecord> = (1..=4).map(number).collect();
+        let error = task.put(&records).await.expect_err("one is left");
+        assert!(matches!(&error, Error::Retry(text) if text == "mapper: full"), "{error}");
+        task.put(&records).await.expect("written");
+        assert_eq!(errors.take(), [(2, "mapper: no date".to_owned())]);
+        let mut bulks = server.seen().into_iter().filter(|seen| seen.line == "POST /_bulk");
+        let last = bulks.next_back().expect("a request").body;
+        let lines = [r#"{"index":{"_id":"Orders+0+3","_index":"orders"}}"#, r#"{"n":3}"#];
+        assert_eq!(last.lines().collect::<Vec<_>>(), lines);
+    });
+}
+
+#[test]
+fn what_is_too_large_together_is_sent_apart() {
+    let server = Mock::new(|seen| match seen.line.as_str() {
+        "POST /_bulk" if seen.body.contains("\"n\":2") && seen.body.contains("\"n\":3") => {
+            (413, String::new())
+        }
+        "POST /_bulk" => items(&vec![(201, ""); seen.body.lines().count() / 2]),
+        _ => (200, r#"{"orders": {"mappings": {}}}"#.to_owned()),
+    });
+    server.run(async |env| {
+        let errors = Arc::<Reported>::default();
+        let config = elasticsearch(&settings(&[URL, ("write.method", "upsert")])).expect("a plan");
+        let mut task = Task::new(&env, config, Arc::<Reported>::clone(&errors)).expect("a task");
+        task.put(&(1..=4).map(number).collect::<Vec<_>>()).await.expect("written");
+        assert_eq!(errors.take(), []);
+        let seen = server.seen();
+        let sizes: Vec<usize> = seen[1..].iter().map(|seen| seen.body.lines().count()).collect();
+        assert_eq!(sizes, [8, 4, 4]);
+        assert!(seen[1].body.contains(r#"{"doc_as_upsert":true,"doc":{"n":1}}"#));
+    });
+}
+
+#[test]
+fn documents_of_data_streams_have_a_time() {
+    let server = Mock::new(|seen| match seen.line.as_str() {
+        "POST /_bulk" => items(&[(201, "")]),
+        line if line.starts_with("GET") => (200, "{}".to_owned()),
+        _ => (200, String::new()),
+    });
+    server.run(async |env| {
+        let errors = Arc::<Reported>::default();
+        let given = [
+            URL,
+            ("data.stream.type", "LOGS"),
+            ("data.stream.dataset", "shop"),
+            ("key.ignore", "true"),
+        ];
+        let config = elasticsearch(&settings(&given)).expect("a plan");
+        let mut task = Task::new(&env, config, errors).expect("a task");
+        task.put(&[number(1)]).await.expect("written");
+        let seen = server.seen();
+        assert_eq!(seen[1].line, "PUT /_data_stream/logs-shop-orders");
+        let lines = [
+            r#"{"create":{"_id":"Orders+0+1","_index":"logs-shop-orders"}}"#,
+            r#"{"@timestamp":1577836800000,"n":1}"#,
+        ];
+        assert_eq!(seen[2].body.lines().collect::<Vec<_>>(), lines);
+    });
+}
+
+#[test]
+fn maps_become_objects_or_lists() {
+    let map = |key| {
+        let (key, value) = (Schema::new(key).into(), Schema::new(Kind::Int32).into());
+        Schema::new(Kind::Map(key, value))
+    };
+    let schema = Schema::of_fields([("texts", map(Kind::String)), ("numbers", map(Kind::Int32))]);
+    let pairs = |key| Value::Map(vec![(key, Value::Int32(1))]);
+    let values = vec![pairs(Value::text("a")), pairs(Value::Int32(5))];
+    let mut record = number(1);
+    record.record.value = Data::new(schema.into(), Value::Struct(values));
+    let mut writer = convert::JsonCodec::new(false);
+    for (compact, texts) in [("true", r#"{"a":1}"#), ("false", r#"[{"key":"a","value":1}]"#)] {
+        let config = elasticsearch(&settings(&[URL, ("compact.map.entries", compact)]));
+        let mut out = Vec::new();
+        let written =
+            document::append(&mut out, &config.expect("a plan"), "i", &record, &mut writer);
+        assert!(written.expect("written"));
+        let text = String::from_utf8(out).expect("text");
+        let expected = format!(r#"{{"texts":{texts},"numbers":[{{"key":5,"value":1}}]}}"#);
+        assert_eq!(text.lines().last(), Some(expected.as_str()));
+    }
+}
+
+#[test]
+fn what_is_not_there_is_refused_by_name() {
+    let error = elasticsearch(&settings(&[URL, ("proxy.host", "p")])).err().expect("refused");
+    assert_eq!(error.to_string(), "proxy.host: proxies are not supported");
+    let config = opensearch(&settings(&[URL, ("topic.index.map", "a:b")])).expect("a plan");
+    let names = ["a", "_X", "..", "T"].map(|topic| config.index(topic));
+    assert_eq!(names, ["b", "x", "dotdot", "t"]);
+}

@@ -1,0 +1,106 @@
+//! What a task does, whichever family of settings says so.
+
+use std::time::Duration;
+
+use connector::{Setting, SettingError};
+use connector_io::{Auth, Method, RetryPolicy, TlsSettings};
+
+use crate::template::UrlTemplate;
+
+pub(crate) struct Config {
+    pub(crate) address: UrlTemplate,
+    pub(crate) tls: TlsSettings,
+    pub(crate) method: Method,
+    pub(crate) headers: Vec<(String, String)>,
+    pub(crate) auth: Auth,
+    pub(crate) timeout: Duration,
+    pub(crate) retries: RetryPolicy,
+    pub(crate) format: Format,
+    pub(crate) batch: Batch,
+    pub(crate) nulls: Nulls,
+    pub(crate) refusals: OnRejection,
+}
+
+/// How a value becomes text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Format {
+    /// Texts as they are, everything else as JSON.
+    TextOrJson,
+    /// As Java's `toString`.
+    JavaText,
+    /// Texts in quotes, too.
+    Json,
+}
+
+/// How records share a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Batch {
+    pub(crate) size: usize,
+    pub(crate) prefix: String,
+    pub(crate) separator: String,
+    pub(crate) suffix: String,
+}
+
+/// What is done with records that have no value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Nulls {
+    Ignore,
+    Log,
+    /// A DELETE request is sent.
+    Delete,
+    Refuse,
+}
+
+/// What is done with records that the server does not take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OnRejection {
+    /// They are dead letters, or the task fails.
+    Report,
+    Log,
+    Ignore,
+}
+
+impl Batch {
+    /// Each record has a request of its own, without anything around it.
+    pub(crate) fn single() -> Self {
+        let empty = String::new;
+        Batch { size: 1, prefix: empty(), separator: empty(), suffix: empty() }
+    }
+
+    /// Puts the values of some records into one body.
+    pub(crate) fn body(&self, values: &[bytes::Bytes]) -> bytes::Bytes {
+        if let [value] = values
+            && self.prefix.is_empty()
+            && self.suffix.is_empty()
+        {
+            return value.clone();
+        }
+        let mut body = self.prefix.clone().into_bytes();
+        for (at, value) in values.iter().enumerate() {
+            if at > 0 {
+                body.extend_from_slice(self.separator.as_bytes());
+            }
+            body.extend_from_slice(value);
+        }
+        body.extend_from_slice(self.suffix.as_bytes());
+        body.into()
+    }
+}
+
+/// Reads headers written as `name:value`.
+///
+/// # Errors
+/// One has no colon.
+pub(crate) fn headers<'a>(
+    setting: &Setting,
+    texts: impl Iterator<Item = &'a str>,
+) -> Result<Vec<(String, String)>, SettingError> {
+    let texts = texts.map(str::trim).filter(|text| !text.is_empty());
+    let each = texts.map(|text| {
+        let (name, value) = text.split_once(':').ok_or_else(|| {
+            SettingError::new(setting.name, "contains a header that is not in the form name:value")
+        })?;
+        Ok((name.trim().to_ascii_lowercase(), value.trim().to_owned()))
+    });
+    each.collect()
+}

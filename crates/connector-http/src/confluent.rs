@@ -1,0 +1,245 @@
+//! The settings of Confluent's sink.
+
+use std::time::Duration;
+
+use connector::{Importance, Setting, SettingError, Settings};
+use connector_io::{
+    Auth, Method, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, tls_settings, token_target,
+};
+use web::Credentials;
+use web::oauth::ClientCredentials;
+
+use super::aiven::needed;
+use super::config::{Batch, Config, Format, Nulls, OnRejection, headers};
+use crate::template::UrlTemplate;
+
+const URL: Setting = Setting::string(
+    "http.api.url",
+    "URL to send records to. ${topic}, ${key} and ${FIELD} are replaced with the record's topic, \
+     key and value fields.",
+)
+.not_empty()
+.importance(Importance::High)
+.group("Connection");
+const METHOD: Setting = Setting::string("request.method", "HTTP method of the requests.")
+    .default("POST")
+    .one_of(&["POST", "PUT", "PATCH"])
+    .importance(Importance::High)
+    .group("Connection");
+const NULLS: Setting = Setting::string(
+    "behavior.on.null.values",
+    "How to handle tombstones (records with a null value). `delete` sends a DELETE request.",
+)
+.default("ignore")
+.one_of(&["fail", "log", "ignore", "delete"])
+.importance(Importance::Low)
+.group("Connection");
+const ERRORS: Setting = Setting::string(
+    "behavior.on.error",
+    "How to handle records that the server rejects. `fail` sends them to the dead letter queue or \
+     fails the task, depending on errors.tolerance.",
+)
+.default("fail")
+.one_of(&["fail", "log", "ignore"])
+.importance(Importance::Low)
+.group("Connection");
+const HEADERS: Setting = Setting::string("headers", "Request headers, as name:value pairs.")
+    .default("")
+    .importance(Importance::High)
+    .group("Connection");
+const HEADER_SEPARATOR: Setting =
+    Setting::string("header.separator", "Separator between the entries of the headers setting.")
+        .default("|")
+        .not_empty()
+        .importance(Importance::High)
+        .group("Connection");
+const FORMAT: Setting =
+    Setting::string("request.body.format", "Format of record values in the request body.")
+        .default("string")
+        .one_of(&["string", "json"])
+        .group("Connection");
+const TIMEOUT: Setting =
+    Setting::int("http.request.timeout.ms", "Request timeout, in milliseconds.")
+        .default("30000")
+        .between(1, 86_400_000)
+        .group("Connection");
+const AUTH_TYPE: Setting = Setting::string("auth.type", "Authentication type.")
+    .default("NONE")
+    .one_of(&["NONE", "BASIC", "OAUTH2"])
+    .importance(Importance::High)
+    .group("Authentication");
+const USER: Setting = Setting::string("connection.user", "User name for basic authentication.")
+    .or_nothing()
+    .group("Authentication");
+const PASSWORD: Setting = Setting::password("connection.password", "Password for authentication.")
+    .or_nothing()
+    .group("Authentication");
+const TOKEN_URL: Setting =
+    Setting::string("oauth2.token.url", "URL of the OAuth 2 token endpoint.")
+        .or_nothing()
+        .group("Authentication");
+const CLIENT: Setting =
+    Setting::string("oauth2.client.id", "OAuth 2 client ID.").or_nothing().group("Authentication");
+const SECRET: Setting = Setting::password("oauth2.client.secret", "OAuth 2 client secret.")
+    .or_nothing()
+    .group("Authentication");
+const MODE: Setting = Setting::string(
+    "oauth2.client.auth.mode",
+    "Whether the client ID and secret are sent in a header or as request parameters.",
+)
+.default("header")
+.one_of(&["header", "url"])
+.group("Authentication");
+const SCOPE: Setting = Setting::string("oauth2.client.scope", "OAuth 2 scope to request.")
+    .or_nothing()
+    .group("Authentication");
+const PROPERTY: Setting = Setting::string(
+    "oauth2.token.property",
+    "Property of the token response that holds the access token.",
+)
+.default("access_token")
+.group("Authentication");
+const TRUST: Setting = Setting { name: "https.ssl.truststore.location", ..TRUSTSTORE };
+const TRUST_PASSWORD: Setting =
+    Setting { name: "https.ssl.truststore.password", ..TRUSTSTORE_PASSWORD };
+const SIZE: Setting = Setting::int("batch.max.size", "Maximum number of records in a request.")
+    .default("1")
+    .between(1, 1_000_000)
+    .importance(Importance::High)
+    .group("Batching");
+const PREFIX: Setting = Setting::string("batch.prefix", "Text before the first record of a batch.")
+    .default("")
+    .importance(Importance::High)
+    .group("Batching");
+const SUFFIX: Setting = Setting::string("batch.suffix", "Text after the last record of a batch.")
+    .default("")
+    .importance(Importance::High)
+    .group("Batching");
+const SEPARATOR: Setting =
+    Setting::string("batch.separator", "Separator between the records of a batch.")
+        .default(",")
+        .importance(Importance::High)
+        .group("Batching");
+const ARRAY: Setting =
+    Setting::boolean("batch.json.as.array", "Whether to send a batch of JSON records as an array.")
+        .default("false")
+        .importance(Importance::High)
+        .group("Batching");
+const RETRIES: Setting = Setting::int(
+    "max.retries",
+    "Maximum number of retries before the task fails. Unlimited if not set.",
+)
+.or_nothing()
+.between(0, i32::MAX as i64)
+.group("Retries");
+const BACKOFF: Setting =
+    Setting::int("retry.backoff.ms", "Minimum delay before a retry, in milliseconds.")
+        .default("3000")
+        .between(0, 86_400_000)
+        .group("Retries");
+
+pub(super) const ALL: &[Setting] = &[
+    URL,
+    METHOD,
+    NULLS,
+    ERRORS,
+    HEADERS,
+    HEADER_SEPARATOR,
+    FORMAT,
+    TIMEOUT,
+    AUTH_TYPE,
+    USER,
+    PASSWORD,
+    TOKEN_URL,
+    CLIENT,
+    SECRET,
+    MODE,
+    SCOPE,
+    PROPERTY,
+    TRUST,
+    TRUST_PASSWORD,
+    SIZE,
+    PREFIX,
+    SUFFIX,
+    SEPARATOR,
+    ARRAY,
+    RETRIES,
+    BACKOFF,
+];
+
+pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
+    let word = |setting| settings.required(setting).map(str::to_ascii_lowercase);
+    let (address, user) = UrlTemplate::read(&URL, settings.required(&URL)?, true)?;
+    let auth = match word(&AUTH_TYPE)?.as_str() {
+        "basic" => Auth::basic(
+            needed(settings, &USER, "BASIC")?,
+            settings.text(&PASSWORD)?.unwrap_or_default(),
+        ),
+        "oauth2" => Auth::OAuth(oauth(settings)?),
+        _ => user.map_or(Auth::None, |(user, password)| Auth::basic(&user, &password)),
+    };
+    let is_json = word(&FORMAT)? == "json";
+    let separator = settings.required(&HEADER_SEPARATOR)?;
+    let mut headers = headers(&HEADERS, settings.required(&HEADERS)?.split(separator))?;
+    if is_json && !headers.iter().any(|(name, _)| name == "content-type") {
+        headers.push(("content-type".to_owned(), "application/json".to_owned()));
+    }
+    Ok(Config {
+        address,
+        tls: tls_settings(settings, "https."),
+        method: match word(&METHOD)?.as_str() {
+            "put" => Method::PUT,
+            "patch" => Method::PATCH,
+            _ => Method::POST,
+        },
+        headers,
+        auth,
+        timeout: Duration::from_millis(settings.integer(&TIMEOUT)?.unsigned_abs()),
+        retries: RetryPolicy::read(settings, &RETRIES, &BACKOFF)?,
+        format: if is_json { Format::Json } else { Format::JavaText },
+        batch: batch(settings, is_json)?,
+        nulls: match word(&NULLS)?.as_str() {
+            "fail" => Nulls::Refuse,
+            "log" => Nulls::Log,
+            "delete" => Nulls::Delete,
+            _ => Nulls::Ignore,
+        },
+        refusals: match word(&ERRORS)?.as_str() {
+            "log" => OnRejection::Log,
+            "ignore" => OnRejection::Ignore,
+            _ => OnRejection::Report,
+        },
+    })
+}
+
+fn batch(settings: &Settings, is_json: bool) -> Result<Batch, SettingError> {
+    let is_array = settings.boolean(&ARRAY)?;
+    if is_array && !is_json {
+        return Err(SettingError::new(ARRAY.name, "requires request.body.format=json"));
+    }
+    let text = |setting| settings.required(setting).map(str::to_owned);
+    let size = usize::try_from(settings.integer(&SIZE)?).unwrap_or(1);
+    Ok(match is_array {
+        true => Batch { size, prefix: "[".into(), separator: ",".into(), suffix: "]".into() },
+        false => Batch {
+            size,
+            prefix: text(&PREFIX)?,
+            separator: text(&SEPARATOR)?,
+            suffix: text(&SUFFIX)?,
+        },
+    })
+}
+
+fn oauth(settings: &Settings) -> Result<ClientCredentials, SettingError> {
+    let needed = |setting| needed(settings, setting, "OAUTH2");
+    Ok(ClientCredentials {
+        target: token_target(&TOKEN_URL, needed(&TOKEN_URL)?)?,
+        client: Credentials {
+            name: needed(&CLIENT)?.to_owned(),
+            password: needed(&SECRET)?.to_owned(),
+        },
+        in_header: settings.required(&MODE)?.eq_ignore_ascii_case("header"),
+        scope: settings.text(&SCOPE)?.map(str::to_owned),
+        property: settings.required(&PROPERTY)?.to_owned(),
+    })
+}

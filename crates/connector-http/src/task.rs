@@ -1,0 +1,218 @@
+//! A task: a request for each record, or for some of them together.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use connector::{Error, Errors, Progress, Refused, SinkRecord, SinkTask, TopicPartition, Value};
+use connector_io::{Authenticator, Error as RemoteError, Http, Method, Request, Response, Retries};
+use convert::JsonCodec;
+use convert::java_text;
+use env::Env;
+
+use super::config::{Config, Format, Nulls, OnRejection};
+
+/// How long a batch may be tried before the runtime hears of it. Its consumer would lose its place
+/// after `max.poll.interval.ms`, 5 minutes.
+const PUT_MAX: Duration = Duration::from_secs(60);
+
+pub(crate) struct Task {
+    config: Config,
+    http: Http,
+    authenticator: Authenticator,
+    json: JsonCodec,
+    errors: Arc<dyn Errors>,
+    progress: Progress,
+    retries: Retries,
+}
+
+/// What a record asks for.
+enum Action {
+    Nothing,
+    Refusal(Refused),
+    Deletion { target: String },
+    Request { target: String, value: Bytes },
+}
+
+impl Task {
+    pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Result<Self, Error> {
+        let http = config
+            .address
+            .endpoint
+            .client(env, &config.tls, config.timeout)
+            .map_err(Error::Failed)?;
+        let authenticator =
+            Authenticator::new(env, config.auth.clone(), &config.tls, config.timeout);
+        let (json, retries) = (JsonCodec::new(false), Retries::new(env, config.retries));
+        Ok(Task {
+            config,
+            http,
+            authenticator,
+            json,
+            errors,
+            progress: Progress::default(),
+            retries,
+        })
+    }
+
+    fn wanted(&mut self, record: &SinkRecord) -> Action {
+        match self.find_wanted(record) {
+            Ok(wanted) => wanted,
+            Err(refused) => Action::Refusal(refused),
+        }
+    }
+
+    fn find_wanted(&mut self, record: &SinkRecord) -> Result<Action, Refused> {
+        let data = &record.record.value;
+        if data.value.is_null() {
+            return match self.config.nulls {
+                Nulls::Ignore => Ok(Action::Nothing),
+                Nulls::Log => {
+                    let TopicPartition { topic, partition } = &record.origin;
+                    let offset = record.offset;
+                    tracing::info!(%topic, partition, offset, "skipping a tombstone");
+                    Ok(Action::Nothing)
+                }
+                Nulls::Delete => {
+                    Ok(Action::Deletion { target: self.config.address.target(record)? })
+                }
+                Nulls::Refuse => Err(Refused("the record has no value".to_owned())),
+            };
+        }
+        let target = self.config.address.target(record)?;
+        let value = match (&data.value, self.config.format) {
+            (Value::String(text), Format::TextOrJson) => Bytes::copy_from_slice(text.as_bytes()),
+            (Value::Bytes(bytes), Format::TextOrJson | Format::JavaText) => bytes.clone(),
+            (_, Format::JavaText) => java_text(data).into(),
+            _ => self.json.write(data).map_err(Refused)?,
+        };
+        Ok(Action::Request { target, value })
+    }
+
+    async fn request(
+        &mut self,
+        method: Method,
+        target: String,
+        body: Bytes,
+    ) -> Result<(), RemoteError> {
+        let mut request = Request { method, target, headers: self.config.headers.clone(), body };
+        let mut response = self.send(&mut request).await?;
+        // A token lasts for a while only.
+        if response.status == 401 && self.authenticator.invalidate() {
+            response = self.send(&mut request).await?;
+        }
+        RemoteError::from_status(&self.config.address.endpoint.host, &response).map_or(Ok(()), Err)
+    }
+
+    async fn send(&mut self, request: &mut Request) -> Result<Response, RemoteError> {
+        if let Some(value) = self.authenticator.header().await? {
+            request.headers.retain(|(name, _)| name != "authorization");
+            request.headers.push(("authorization".to_owned(), value));
+        }
+        Ok(self.http.send(request).await?)
+    }
+
+    /// Sends a request for some records, and says what the runtime should know.
+    async fn deliver(
+        &mut self,
+        method: Method,
+        target: String,
+        body: Bytes,
+        records: &[SinkRecord],
+    ) -> Result<(), Error> {
+        let reason = match self.request(method, target, body).await {
+            Ok(()) => {
+                self.retries.reset();
+                return Ok(());
+            }
+            Err(RemoteError::Retriable(reason)) => return Err(self.retries.failed(reason)),
+            Err(RemoteError::Rejected(reason)) => reason,
+            Err(error) => return Err(error.into()),
+        };
+        self.retries.reset();
+        match self.config.refusals {
+            OnRejection::Ignore => {}
+            OnRejection::Log => {
+                tracing::warn!(records = records.len(), "skipping a rejected document: {reason}")
+            }
+            OnRejection::Report => {
+                for record in records {
+                    self.errors.report(record, Refused(reason.clone())).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Does what the first of these records asks for, with as many others as fit into the same
+    /// request. Returns how many that are.
+    async fn take_some(&mut self, records: &[SinkRecord]) -> Result<usize, Error> {
+        let Some(first) = records.first() else { return Ok(0) };
+        match self.wanted(first) {
+            Action::Nothing => {}
+            Action::Refusal(refused) => self.errors.report(first, refused).await?,
+            Action::Deletion { target } => {
+                self.deliver(Method::DELETE, target, Bytes::new(), &records[..1]).await?;
+            }
+            Action::Request { target, value } => {
+                let mut values = vec![value];
+                while values.len() < self.config.batch.size
+                    && let Some(next) = records.get(values.len())
+                    && let Action::Request { target: other, value } = self.wanted(next)
+                    && other == target
+                {
+                    values.push(value);
+                }
+                let body = self.config.batch.body(&values);
+                let (method, together) = (self.config.method.clone(), &records[..values.len()]);
+                self.deliver(method, target, body, together).await?;
+                return Ok(values.len());
+            }
+        }
+        Ok(1)
+    }
+}
+
+#[async_trait]
+impl SinkTask for Task {
+    async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
+        let mut done = self.progress.begin(records);
+        if done < records.len() {
+            self.retries.wait().await;
+        }
+        let (mut failed_at, until) = (done, self.retries.now() + PUT_MAX);
+        while done < records.len() {
+            match self.take_some(&records[done..]).await {
+                Ok(count) => done += count,
+                // The other side took records since it was busy last, so it will soon take more. The
+                // runtime would wait longer each time.
+                Err(Error::Retry(_)) if done > failed_at && self.retries.now() < until => {
+                    failed_at = done;
+                    self.retries.wait().await;
+                }
+                Err(error) => return Err(error),
+            }
+            self.progress.reached(done);
+        }
+        self.progress.finish();
+        Ok(())
+    }
+
+    async fn flush(
+        &mut self,
+        read: &BTreeMap<TopicPartition, i64>,
+    ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
+        Ok(read.clone())
+    }
+
+    /// What comes next may begin alike and be another batch.
+    async fn close(&mut self, _: &[TopicPartition]) {
+        self.progress.finish();
+    }
+}
+
+#[cfg(test)]
+#[path = "tests.rs"]
+mod tests;

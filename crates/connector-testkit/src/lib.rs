@@ -1,0 +1,164 @@
+//! A mock HTTP server and sample records for the tests of sink connectors.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use async_trait::async_trait;
+use bytes::BytesMut;
+use connector::{
+    Data, Error, Errors, Original, Record, Refused, Settings, SinkRecord, TopicPartition, Value,
+};
+use env::{Env, ListenOptions, Sim, SimNode};
+
+/// A request as the server saw it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Seen {
+    /// Method and path.
+    pub line: String,
+    pub headers: BTreeMap<String, String>,
+    pub body: String,
+}
+
+/// What the server answers: a status, and a body.
+type Responder = dyn FnMut(&Seen) -> (u16, String) + Send;
+
+/// A simulated server on `server:80`, and the requests that came.
+pub struct Server {
+    pub sim: Sim,
+    pub node: SimNode,
+    responses: Arc<Mutex<Box<Responder>>>,
+    seen: Arc<Mutex<Vec<Seen>>>,
+}
+
+impl Server {
+    pub fn new(responses: impl FnMut(&Seen) -> (u16, String) + Send + 'static) -> Self {
+        let sim = Sim::new(1);
+        let node = sim.node("server");
+        let responses: Box<Responder> = Box::new(responses);
+        Server { sim, node, responses: Arc::new(Mutex::new(responses)), seen: Arc::default() }
+    }
+
+    /// Runs a test with the server and the environment of a client.
+    pub fn run(&self, test: impl AsyncFnOnce(Env)) {
+        let client = self.sim.node("client");
+        self.sim.block_on(async {
+            let env = self.node.start();
+            let address = ([0, 0, 0, 0], 80).into();
+            let port = env.network().bind(address, &ListenOptions::default()).expect("a port");
+            let listener = port.listen().expect("it listens");
+            let (responses, seen) = (Arc::clone(&self.responses), Arc::clone(&self.seen));
+            let inner = env.clone();
+            let serving = env.spawn("server", async move {
+                loop {
+                    let (socket, _) = listener.accept().await.expect("a connection");
+                    let (responses, seen) = (Arc::clone(&responses), Arc::clone(&seen));
+                    drop(inner.spawn("connection", serve(socket, responses, seen)));
+                }
+            });
+            test(client.start()).await;
+            drop(serving);
+        });
+    }
+
+    /// Returns the requests since the last call.
+    pub fn seen(&self) -> Vec<Seen> {
+        std::mem::take(&mut self.seen.lock().expect("not poisoned"))
+    }
+}
+
+async fn serve(
+    socket: env::Socket,
+    responses: Arc<Mutex<Box<Responder>>>,
+    seen: Arc<Mutex<Vec<Seen>>>,
+) {
+    let (mut reader, mut writer) = socket.split();
+    let mut input = BytesMut::new();
+    loop {
+        let request = loop {
+            if let Some(request) = take_request(&mut input) {
+                break request;
+            }
+            input.reserve(1 << 16);
+            if !matches!(reader.read(&mut input).await, Ok(1..)) {
+                return;
+            }
+        };
+        let (status, body) = (responses.lock().expect("not poisoned"))(&request);
+        seen.lock().expect("not poisoned").push(request);
+        // The body of a redirection is where to.
+        let place = if status == 307 { format!("location: {body}\r\n") } else { String::new() };
+        let length = body.len();
+        let head = format!("HTTP/1.1 {status} X\r\n{place}content-length: {length}\r\n\r\n");
+        if writer.write_all(format!("{head}{body}").as_bytes()).await.is_err() {
+            return;
+        }
+    }
+}
+
+fn take_request(input: &mut BytesMut) -> Option<Seen> {
+    let end = input.windows(4).position(|bytes| bytes == b"\r\n\r\n")? + 4;
+    let head = String::from_utf8_lossy(&input[..end]).into_owned();
+    let mut lines = head.lines();
+    let line = lines.next()?.trim_end_matches(" HTTP/1.1").to_owned();
+    let headers = lines.filter_map(|line| line.split_once(": "));
+    let headers: BTreeMap<_, _> =
+        headers.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect();
+    let length =
+        headers.get("content-length").map_or(0, |length| length.parse().expect("a number"));
+    if input.len() < end + length {
+        return None;
+    }
+    let whole = input.split_to(end + length);
+    let body = String::from_utf8_lossy(&whole[end..]).into_owned();
+    Some(Seen { line, headers, body })
+}
+
+/// Keeps what is reported.
+#[derive(Debug, Default)]
+pub struct Reported(Mutex<Vec<(i64, String)>>);
+
+impl Reported {
+    pub fn take(&self) -> Vec<(i64, String)> {
+        std::mem::take(&mut self.0.lock().expect("not poisoned"))
+    }
+}
+
+#[async_trait]
+impl Errors for Reported {
+    async fn report(&self, record: &SinkRecord, reason: Refused) -> Result<(), Error> {
+        self.0.lock().expect("not poisoned").push((record.offset, reason.0));
+        Ok(())
+    }
+}
+
+pub fn settings(values: &[(&str, &str)]) -> Settings {
+    let values = values.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    Settings::from(values.collect::<BTreeMap<_, _>>())
+}
+
+/// A record with the key `k` whose value is a flat object of JSON, without a schema.
+pub fn record(topic: &str, offset: i64, value: &str) -> SinkRecord {
+    let json: serde_json::Value = serde_json::from_str(value).expect("JSON");
+    let object = json.as_object().expect("an object");
+    let pairs = object.iter().map(|(name, value)| {
+        let value = match value {
+            serde_json::Value::String(text) => Value::text(text.as_str()),
+            other => Value::Int64(other.as_i64().expect("a number")),
+        };
+        (Value::text(name.as_str()), value)
+    });
+    let topic: Arc<str> = topic.into();
+    SinkRecord {
+        record: Record {
+            topic: Arc::clone(&topic),
+            partition: Some(0),
+            key: Data::plain(Value::text("k")),
+            value: Data::plain(Value::Map(pairs.collect())),
+            headers: Vec::new(),
+            timestamp: Some(1_577_836_800_000),
+        },
+        origin: TopicPartition { topic, partition: 0 },
+        offset,
+        original: Original::default(),
+    }
+}
