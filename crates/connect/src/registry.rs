@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use connector::Settings;
-use convert::{Answer, Question, SchemaType};
+use convert::{SchemaRequest, SchemaResponse, SchemaType};
 use env::Env;
 use schema_client::{Client, NewSchema, RequestError, SchemaRegistry};
 use web::Credentials;
@@ -66,14 +66,17 @@ impl Registry {
     }
 
     /// Serves a request of a converter.
-    pub(crate) async fn answer(&self, question: Question) -> Result<Answer, RequestError> {
-        let (id, found) = match &question {
-            Question::Schema { id } => (*id, self.0.schema(*id).await?),
-            Question::Latest { subject } => {
+    pub(crate) async fn answer(
+        &self,
+        request: SchemaRequest,
+    ) -> Result<SchemaResponse, RequestError> {
+        let (id, found) = match &request {
+            SchemaRequest::Schema { id } => (*id, self.0.schema(*id).await?),
+            SchemaRequest::Latest { subject } => {
                 let found = self.0.version(subject, "latest").await?;
                 (found.id, found)
             }
-            Question::Id { subject, schema_type, schema, register, normalize } => {
+            SchemaRequest::Id { subject, schema_type, schema, register, normalize } => {
                 let normalize = Some(*normalize);
                 let new = NewSchema { subject, schema_type: schema_type.name(), schema, normalize };
                 let id = if *register {
@@ -82,7 +85,13 @@ impl Registry {
                     self.0.look_up(new).await?.id
                 };
                 let (schema_type, schema) = (*schema_type, schema.clone());
-                return Ok(Answer { question, id, schema_type, schema, references: Vec::new() });
+                return Ok(SchemaResponse {
+                    request,
+                    id,
+                    schema_type,
+                    schema,
+                    references: Vec::new(),
+                });
             }
         };
         let schema_type = match found.schema_type.as_deref() {
@@ -91,6 +100,6 @@ impl Registry {
             _ => SchemaType::Avro,
         };
         let references = self.0.references(&found).await?;
-        Ok(Answer { question, id, schema_type, schema: found.schema, references })
+        Ok(SchemaResponse { request, id, schema_type, schema: found.schema, references })
     }
 }

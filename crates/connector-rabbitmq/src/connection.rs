@@ -47,7 +47,7 @@ pub(crate) enum Event {
         is_taken: bool,
     },
     /// Anything else, which answers a request.
-    Answer(Name, Bytes),
+    Response(Name, Bytes),
 }
 
 /// A message whose frames are still coming.
@@ -192,7 +192,7 @@ impl Connection {
 
     async fn response(&mut self, wanted: Name) -> Result<Bytes, RemoteError> {
         match self.event().await? {
-            Event::Answer(name, arguments) if name == wanted => Ok(arguments),
+            Event::Response(name, arguments) if name == wanted => Ok(arguments),
             _ => Err(protocol_error()),
         }
     }
@@ -355,7 +355,7 @@ impl Connection {
                 let is_taken = name == name::ACK;
                 return Ok(Some(Event::Confirmed { tag, with_earlier: flags & 1 != 0, is_taken }));
             }
-            _ => return Ok(Some(Event::Answer(name, arguments))),
+            _ => return Ok(Some(Event::Response(name, arguments))),
         }
         Ok(None)
     }
@@ -368,7 +368,7 @@ impl Connection {
         arguments.put_u32(0);
         self.send(name::CLOSE, &arguments);
         let ended = async {
-            while !matches!(self.event().await, Err(_) | Ok(Event::Answer(name::CLOSE_OK, _))) {}
+            while !matches!(self.event().await, Err(_) | Ok(Event::Response(name::CLOSE_OK, _))) {}
         };
         // Whoever does not answer is left.
         _ = tokio::time::timeout(CLOSE_MAX, ended).await;

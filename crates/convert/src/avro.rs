@@ -15,7 +15,7 @@ use crate::registered::{
     Compiled, HEAD_BYTES, NORMALIZE, REGISTER, Registered, URL, head, known, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
-use crate::{Answer, Converter, ConverterPlugin, Error, Question, SchemaType, Side};
+use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
 use read_schema::Node;
 
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
@@ -77,14 +77,14 @@ impl Converter for AvroConverter {
         Ok(Data::new(Arc::clone(&node.schema), value))
     }
 
-    fn learn(&mut self, answer: Answer) -> Result<(), Error> {
-        if let Question::Id { subject, schema, .. } = answer.question {
-            self.registered.remember(subject, schema, answer.id);
+    fn learn(&mut self, response: SchemaResponse) -> Result<(), Error> {
+        if let SchemaRequest::Id { subject, schema, .. } = response.request {
+            self.registered.remember(subject, schema, response.id);
             return Ok(());
         }
-        self.registered.check(&answer)?;
-        let node = read_schema::read(&answer.schema, &answer.references)?;
-        remember(&mut self.known, answer.id, Arc::new(node));
+        self.registered.check(&response)?;
+        let node = read_schema::read(&response.schema, &response.references)?;
+        remember(&mut self.known, response.id, Arc::new(node));
         Ok(())
     }
 }

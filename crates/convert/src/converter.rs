@@ -11,7 +11,7 @@ pub trait Converter: Send {
     ///
     /// # Errors
     /// The data does not fit the format. After [`Error::Missing`] the caller asks the registry,
-    /// gives the answer to [`Converter::learn`], and calls again.
+    /// passes the response to [`Converter::learn`], and calls again.
     fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Error>;
 
     /// Returns the data.
@@ -20,12 +20,12 @@ pub trait Converter: Send {
     /// The bytes do not have the format; [`Error::Missing`] as in [`Converter::write`].
     fn read(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data, Error>;
 
-    /// Takes the registry's answer to a question of this converter.
+    /// Takes the registry's response to a request of this converter.
     ///
     /// # Errors
     /// The schema cannot be used.
-    fn learn(&mut self, answer: Answer) -> Result<(), Error> {
-        let _ = answer;
+    fn learn(&mut self, response: SchemaResponse) -> Result<(), Error> {
+        let _ = response;
         Ok(())
     }
 }
@@ -38,7 +38,7 @@ pub enum Error {
     Data(String),
     /// The registry has to be asked first.
     #[error("a schema must be fetched from Schema Registry: {0:?}")]
-    Missing(Box<Question>),
+    Missing(Box<SchemaRequest>),
 }
 
 impl Error {
@@ -55,9 +55,9 @@ impl Error {
     }
 }
 
-/// What a converter asks the registry of schemas.
+/// A lookup or registration that a converter needs from Schema Registry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Question {
+pub enum SchemaRequest {
     /// The schema with this id.
     Schema { id: i32 },
     /// The id of this schema in a subject.
@@ -66,10 +66,10 @@ pub enum Question {
     Latest { subject: String },
 }
 
-/// What the registry says.
+/// Schema Registry's response to a [`SchemaRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
-    pub question: Question,
+pub struct SchemaResponse {
+    pub request: SchemaRequest,
     pub id: i32,
     pub schema_type: SchemaType,
     pub schema: String,

@@ -23,7 +23,7 @@ use crate::registered::{
     known, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
-use crate::{Answer, Converter, ConverterPlugin, Error, Question, SchemaType, Side};
+use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
 
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     class: "io.confluent.connect.json.JsonSchemaConverter",
@@ -149,25 +149,25 @@ impl Converter for JsonSchemaConverter {
         Ok(Data::new(schema, value))
     }
 
-    fn learn(&mut self, answer: Answer) -> Result<(), Error> {
-        match &answer.question {
-            Question::Id { subject, schema, .. } => {
-                self.registered.remember(subject.clone(), schema.as_str(), answer.id);
+    fn learn(&mut self, response: SchemaResponse) -> Result<(), Error> {
+        match &response.request {
+            SchemaRequest::Id { subject, schema, .. } => {
+                self.registered.remember(subject.clone(), schema.as_str(), response.id);
             }
-            Question::Latest { subject } => {
-                self.registered.check(&answer)?;
+            SchemaRequest::Latest { subject } => {
+                self.registered.check(&response)?;
                 if let Some(own) = self.asked.take() {
                     if self.strict {
-                        check_latest(&answer, &own)?;
+                        check_latest(&response, &own)?;
                     }
-                    self.registered.remember(subject.clone(), own, answer.id);
+                    self.registered.remember(subject.clone(), own, response.id);
                 }
             }
-            Question::Schema { .. } => {
-                self.registered.check(&answer)?;
-                let schema = parse(&answer.schema, &answer.references)?;
+            SchemaRequest::Schema { .. } => {
+                self.registered.check(&response)?;
+                let schema = parse(&response.schema, &response.references)?;
                 let schema = read_schema::read(&schema, self.options)?;
-                remember(&mut self.known, answer.id, Arc::new(schema));
+                remember(&mut self.known, response.id, Arc::new(schema));
             }
         }
         Ok(())
@@ -182,7 +182,7 @@ impl JsonSchemaConverter {
         let (subject, id) = self.registered.find(topic, record, text)?;
         id.ok_or_else(|| {
             self.asked = Some(Arc::clone(text));
-            Error::Missing(Box::new(Question::Latest { subject }))
+            Error::Missing(Box::new(SchemaRequest::Latest { subject }))
         })
     }
 }
@@ -195,7 +195,7 @@ fn parse(text: &str, references: &[(String, String)]) -> Result<JsonSchema, Erro
 }
 
 /// Refuses a latest schema that does not read what the own one writes.
-fn check_latest(latest: &Answer, own: &str) -> Result<(), Error> {
+fn check_latest(latest: &SchemaResponse, own: &str) -> Result<(), Error> {
     let reader = parse(&latest.schema, &latest.references)?;
     let reasons = reader
         .cannot_read(&parse(own, &[])?, Policy::default())

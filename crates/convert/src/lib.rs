@@ -24,8 +24,8 @@ mod transform;
 mod transforms;
 
 pub use converter::{
-    Answer, CONVERTERS, Converter, ConverterPlugin, Error, MakeConverter, Question, SchemaType,
-    Side, names_class,
+    CONVERTERS, Converter, ConverterPlugin, Error, MakeConverter, SchemaRequest, SchemaResponse,
+    SchemaType, Side, names_class,
 };
 pub use date_format::{DateFormat, PatternError};
 pub use json::JsonCodec;

@@ -22,7 +22,7 @@ use crate::registered::{
     known, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
-use crate::{Answer, Converter, ConverterPlugin, Error, Question, SchemaType, Side};
+use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
 use read_schema::Record;
 use write_schema::Written;
 
@@ -187,18 +187,18 @@ impl Converter for ProtobufConverter {
         Ok(Data::new(Arc::clone(&record.schema), value))
     }
 
-    fn learn(&mut self, answer: Answer) -> Result<(), Error> {
-        if let Question::Id { subject, schema, .. } = answer.question {
-            self.registered.remember(subject, schema, answer.id);
+    fn learn(&mut self, response: SchemaResponse) -> Result<(), Error> {
+        if let SchemaRequest::Id { subject, schema, .. } = response.request {
+            self.registered.remember(subject, schema, response.id);
             return Ok(());
         }
-        self.registered.check(&answer)?;
-        let references = answer.references.iter();
+        self.registered.check(&response)?;
+        let references = response.references.iter();
         let references = references.map(|(name, schema)| ReferencedSchema { name, schema });
         let references: Vec<_> = references.collect();
-        let schema = ProtobufSchema::parse(&answer.schema, &references, Checks::Stored)
+        let schema = ProtobufSchema::parse(&response.schema, &references, Checks::Stored)
             .map_err(|error| Error::Data(format!("invalid schema: {error}")))?;
-        remember(&mut self.known, answer.id, Arc::new(schema));
+        remember(&mut self.known, response.id, Arc::new(schema));
         Ok(())
     }
 }

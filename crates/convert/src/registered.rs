@@ -8,7 +8,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use connector::{Importance, Schema, Setting, SettingError, Settings};
 
 use crate::subject::Subjects;
-use crate::{Answer, Error, Question, SchemaType, Side};
+use crate::{Error, SchemaRequest, SchemaResponse, SchemaType, Side};
 
 pub(crate) const URL: Setting = Setting::list(
     "schema.registry.url",
@@ -93,7 +93,7 @@ impl Registered {
     ) -> Result<i32, Error> {
         let (subject, id) = self.find(topic, record, text)?;
         id.ok_or_else(|| {
-            Error::Missing(Box::new(Question::Id {
+            Error::Missing(Box::new(SchemaRequest::Id {
                 subject,
                 schema_type: self.schema_type,
                 schema: text.to_string(),
@@ -108,12 +108,12 @@ impl Registered {
     }
 
     /// Refuses a schema in another language.
-    pub(crate) fn check(&self, answer: &Answer) -> Result<(), Error> {
-        let (found, wanted) = (answer.schema_type, self.schema_type);
+    pub(crate) fn check(&self, response: &SchemaResponse) -> Result<(), Error> {
+        let (found, wanted) = (response.schema_type, self.schema_type);
         if found == wanted {
             return Ok(());
         }
-        let (id, found, wanted) = (answer.id, found.name(), wanted.name());
+        let (id, found, wanted) = (response.id, found.name(), wanted.name());
         Err(Error::Data(format!("schema {id} has the type {found}, not {wanted}")))
     }
 }
@@ -168,7 +168,7 @@ pub(crate) fn id_of(bytes: &Bytes) -> Result<i32, Error> {
 /// Takes the schema of a record, by its id, out of those that are known.
 pub(crate) fn known<T: Clone>(known: &HashMap<i32, T>, bytes: &Bytes) -> Result<T, Error> {
     let id = id_of(bytes)?;
-    let missing = || Error::Missing(Box::new(Question::Schema { id }));
+    let missing = || Error::Missing(Box::new(SchemaRequest::Schema { id }));
     known.get(&id).cloned().ok_or_else(missing)
 }
 

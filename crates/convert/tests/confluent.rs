@@ -10,7 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
 use connector::{Data, Settings};
-use convert::{Answer, Converter, ConverterPlugin, Error, Question, SchemaType, Side};
+use convert::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
@@ -28,9 +28,9 @@ fn text(value: &Value) -> String {
     value.as_str().expect("it is a text").to_owned()
 }
 
-fn answer(question: Question, schema_type: SchemaType, schema: &str) -> Answer {
+fn response(request: SchemaRequest, schema_type: SchemaType, schema: &str) -> SchemaResponse {
     let (schema, references) = (schema.to_owned(), Vec::new());
-    Answer { question, id: 7, schema_type, schema, references }
+    SchemaResponse { request, id: 7, schema_type, schema, references }
 }
 
 /// Sorts fields, whose order differs where the schema does not tell it.
@@ -64,11 +64,11 @@ impl Case {
     /// Writes the data, and compares schema and bytes; returns the whole record.
     fn write(&self, converter: &mut dyn Converter, data: &Data) -> Bytes {
         let asked = converter.write("t", data).expect_err("the id is not known");
-        let Error::Missing(question) = asked else { panic!("{asked}") };
-        let Question::Id { schema, .. } = &*question else { panic!("{question:?}") };
+        let Error::Missing(request) = asked else { panic!("{asked}") };
+        let SchemaRequest::Id { schema, .. } = &*request else { panic!("{request:?}") };
         assert_eq!(schema, &text(&self.row["schema"]));
         let schema = schema.clone();
-        converter.learn(answer(*question, self.schema_type, &schema)).expect("it helps");
+        converter.learn(response(*request, self.schema_type, &schema)).expect("it helps");
         let bytes = converter.write("t", data).expect("it can be written").expect("it is there");
         assert_eq!(bytes[..5], ID);
         match self.schema_type {
@@ -97,10 +97,10 @@ impl Case {
 
     fn read(&self, converter: &mut dyn Converter, bytes: &Bytes) {
         let asked = converter.read("t", Some(bytes)).expect_err("the schema is not known");
-        let Error::Missing(question) = asked else { panic!("{asked}") };
-        assert_eq!(*question, Question::Schema { id: 7 });
+        let Error::Missing(request) = asked else { panic!("{asked}") };
+        assert_eq!(*request, SchemaRequest::Schema { id: 7 });
         let schema = text(&self.row["schema"]);
-        converter.learn(answer(*question, self.schema_type, &schema)).expect("it helps");
+        converter.learn(response(*request, self.schema_type, &schema)).expect("it helps");
         let data = converter.read("t", Some(bytes)).expect("it can be read");
         let back = self::converter("JsonConverter", None).write("t", &data).expect("it is JSON");
         let back = serde_json::from_slice(&back.expect("it is there")).expect("it is JSON");
@@ -187,9 +187,9 @@ fn schemas_without_an_end_or_a_type_are_refused() {
     let read = |class: &str, schema_type, schema: &str, rest: &[u8]| {
         let mut converter = converter(class, None);
         let bytes = Bytes::from([&ID[..], rest].concat());
-        let question = Question::Schema { id: 7 };
+        let request = SchemaRequest::Schema { id: 7 };
         converter
-            .learn(answer(question, schema_type, schema))
+            .learn(response(request, schema_type, schema))
             .and_then(|()| converter.read("t", Some(&bytes)))
             .expect_err("it is refused")
             .to_string()
@@ -212,8 +212,11 @@ fn a_message_may_come_in_any_number_of_parts() {
         message B { repeated int32 n = 1; int32 m = 2; }";
     let read = |fields: &[u8]| {
         let mut converter = converter("ProtobufConverter", None);
-        let learned =
-            converter.learn(answer(Question::Schema { id: 7 }, SchemaType::Protobuf, schema));
+        let learned = converter.learn(response(
+            SchemaRequest::Schema { id: 7 },
+            SchemaType::Protobuf,
+            schema,
+        ));
         learned.expect("it is a schema");
         let bytes = Bytes::from([&ID[..], &[0], fields].concat());
         format!("{:?}", converter.read("t", Some(&bytes)).expect("it is a record").value)
@@ -235,9 +238,9 @@ fn the_latest_schema_counts_if_it_reads_the_records() {
     let write = |latest: &str| {
         let mut converter = converter("JsonSchemaConverter", Some(&settings));
         let asked = converter.write("t", &data).expect_err("the latest is not known");
-        let Error::Missing(question) = asked else { panic!("{asked}") };
-        assert_eq!(*question, Question::Latest { subject: "t-value".to_owned() });
-        converter.learn(answer(*question, SchemaType::Json, latest))?;
+        let Error::Missing(request) = asked else { panic!("{asked}") };
+        assert_eq!(*request, SchemaRequest::Latest { subject: "t-value".to_owned() });
+        converter.learn(response(*request, SchemaType::Json, latest))?;
         converter.write("t", &data)
     };
     let bytes = write(r#"{"type": "object", "properties": {"a": {"type": "string"}}}"#);

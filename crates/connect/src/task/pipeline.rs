@@ -262,7 +262,7 @@ impl Conversion {
     async fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Failure> {
         for _ in 0..REGISTRY_REQUESTS_MAX {
             match self.converter.write(topic, data) {
-                Err(ConvertError::Missing(question)) => self.ask(*question).await?,
+                Err(ConvertError::Missing(request)) => self.ask(*request).await?,
                 other => return other.map_err(|error| self.failure(error.to_string())),
             }
         }
@@ -274,7 +274,7 @@ impl Conversion {
     async fn read(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data, Failure> {
         for _ in 0..REGISTRY_REQUESTS_MAX {
             match self.converter.read(topic, bytes) {
-                Err(ConvertError::Missing(question)) => self.ask(*question).await?,
+                Err(ConvertError::Missing(request)) => self.ask(*request).await?,
                 other => return other.map_err(|error| self.failure(error.to_string())),
             }
         }
@@ -283,9 +283,9 @@ impl Conversion {
         ))
     }
 
-    async fn ask(&mut self, question: convert::Question) -> Result<(), Failure> {
+    async fn ask(&mut self, request: convert::SchemaRequest) -> Result<(), Failure> {
         let registry = self.registry.as_ref().map_err(|error| self.failure(error.clone()))?;
-        match registry.answer(question).await {
+        match registry.answer(request).await {
             Ok(answer) => {
                 self.converter.learn(answer).map_err(|error| self.failure(error.to_string()))
             }

@@ -145,7 +145,7 @@ async fn forward(
             }
             event = event => match event? {
                 Event::Delivered(message) => held = Some(message),
-                Event::Answer(name::CONSUME_OK, _) => {}
+                Event::Response(name::CONSUME_OK, _) => {}
                 _ => return Err(protocol_error()),
             },
         }

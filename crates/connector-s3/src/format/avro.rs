@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use aws_lc_rs::digest;
 use connector::{Refused, Schema, Settings, SinkRecord};
-use convert::{Answer, Converter, ConverterPlugin, Error, Question, SchemaType, Side};
+use convert::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
 
 use super::Writer;
 
@@ -100,12 +100,12 @@ impl File {
                         written.ok_or_else(|| Refused("the record value is null".to_owned()))?;
                     return Ok(bytes.get(PREFIX..).unwrap_or_default().to_vec());
                 }
-                Err(Error::Missing(question)) => {
-                    let Question::Id { schema, .. } = &*question else { break };
+                Err(Error::Missing(request)) => {
+                    let SchemaRequest::Id { schema, .. } = &*request else { break };
                     self.schema.clone_from(schema);
-                    let response = Answer {
+                    let response = SchemaResponse {
                         schema: schema.clone(),
-                        question: *question,
+                        request: *request,
                         id: 1,
                         schema_type: SchemaType::Avro,
                         references: Vec::new(),

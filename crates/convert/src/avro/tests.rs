@@ -49,24 +49,26 @@ const SCHEMA: &str = concat!(
 fn data_comes_back_once_the_registry_has_answered() {
     let mut converter = converter();
     let asked = converter.write("orders", &order()).expect_err("the id is not known");
-    let Error::Missing(question) = asked else { panic!("{asked}") };
-    let Question::Id { subject, schema, register, .. } = &*question else { panic!("{question:?}") };
+    let Error::Missing(request) = asked else { panic!("{asked}") };
+    let SchemaRequest::Id { subject, schema, register, .. } = &*request else {
+        panic!("{request:?}")
+    };
     assert_eq!((subject.as_str(), schema.as_str(), *register), ("orders-value", SCHEMA, true));
-    let answer = |question| Answer {
-        question,
+    let response = |request| SchemaResponse {
+        request,
         id: 7,
         schema_type: SchemaType::Avro,
         schema: SCHEMA.to_owned(),
         references: Vec::new(),
     };
-    converter.learn(answer(*question)).expect("it helps");
+    converter.learn(response(*request)).expect("it helps");
     let bytes =
         converter.write("orders", &order()).expect("it can be written").expect("it is there");
     assert_eq!(bytes[..6], [0, 0, 0, 0, 7, 5]);
     let asked = converter.read("orders", Some(&bytes)).expect_err("the schema is not known");
-    let Error::Missing(question) = asked else { panic!("{asked}") };
-    assert_eq!(*question, Question::Schema { id: 7 });
-    converter.learn(answer(*question)).expect("it helps");
+    let Error::Missing(request) = asked else { panic!("{asked}") };
+    assert_eq!(*request, SchemaRequest::Schema { id: 7 });
+    converter.learn(response(*request)).expect("it helps");
     assert_eq!(converter.read("orders", Some(&bytes)), Ok(order()));
     for end in 0..bytes.len() {
         assert!(converter.read("orders", Some(&bytes.slice(..end))).is_err(), "it ends too early");
