@@ -10,6 +10,7 @@ pub(super) const CRATES: &[&str] = &[
     "connector_cassandra",
     "connector_cdc",
     "connector_clickhouse",
+    "connector_elasticsearch",
     "connector_exec",
     "connector_http",
     "connector_io",
@@ -19,6 +20,7 @@ pub(super) const CRATES: &[&str] = &[
     "connector_redis",
     "connector_s3",
     "connector_spooldir",
+    "connector_starrocks",
     "connector_syslog",
     "connectors",
     "console",
@@ -81,6 +83,9 @@ const RENAMED: &[(&str, &str)] = &[
     ("sink_cassandra", "connector_cassandra"),
     ("sink_clickhouse", "connector_clickhouse"),
     ("sink_http", "connector_http"),
+    ("sink_http::post::task", "connector_http::task"),
+    ("sink_http::search", "connector_elasticsearch"),
+    ("sink_http::starrocks", "connector_starrocks"),
     ("sink_redis", "connector_redis"),
     ("sink_s3", "connector_s3"),
     ("sinks", "connectors"),
@@ -93,6 +98,8 @@ const SPLIT: &[(&str, &str)] = &[
     ("cli::commands", "cli::cluster"),
     ("ottla", "node"),
     ("rest", "schema_client"),
+    ("sink_http", "connector_elasticsearch"),
+    ("sink_http", "connector_starrocks"),
 ];
 
 /// Returns the current loggers that `name` stands for. The first one gives it its level.
@@ -147,7 +154,8 @@ mod tests {
             ("ottla::watch::bind", "node::monitoring::bind"),
             ("cli", "cli kafka_tools"),
             ("cdc::postgres", "connector_cdc::postgres"),
-            ("sink_http", "connector_http"),
+            ("sink_http", "connector_http connector_elasticsearch connector_starrocks"),
+            ("sink_http::search::task", "connector_elasticsearch::task"),
             // Current and unknown names stay.
             ("ottla::launch::start", "ottla::launch::start"),
             ("cdcx", "cdcx"),
