@@ -9,6 +9,7 @@ mod moves;
 mod operating;
 #[path = "support/process.rs"]
 mod process;
+mod registry_cluster;
 mod rest;
 mod schemas;
 mod secure;

@@ -5,6 +5,8 @@ mod answers;
 mod call;
 mod compatibility;
 mod contexts;
+mod forward;
+mod references;
 mod routes;
 mod schemas;
 mod server;
@@ -15,19 +17,19 @@ mod versions;
 use std::sync::Arc;
 
 use web::api::{Found, describe, find};
-use web::client::Question;
-use web::header::{HeaderName, HeaderValue};
 use web::url::{self, Query};
-use web::{HeaderMap, Method, Request, Response, header};
+use web::{Request, Response, header};
 
 use crate::error::Error;
-use crate::exporters::{self, Deed};
+use crate::exporters::Deed;
 use crate::registry::Registry;
 use crate::settings::Settings;
 use crate::state::State;
 use crate::stored::{Record, to_string};
 pub(crate) use call::Call;
 use call::{Context, follow_alias};
+use forward::Head;
+pub(crate) use forward::{is_unauthorized, serve_relayed};
 use routes::ROUTES;
 
 /// What answers are; requests may also say `application/json`.
@@ -72,7 +74,7 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
         Found::Nothing => return Err(unknown(&path)),
     };
     let writes = matches!(action, Action::Change(_) | Action::Exporter(_));
-    let head = writes.then(|| Head::of(&request));
+    let head = writes.then(|| Head::of(&request, &path));
     let method = request.method.clone();
     let tells_all = request.header("confluent-accept-unknown-properties") == Some("true");
     let body = match action {
@@ -99,27 +101,13 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
     if let Some(rights) = registry.rights() {
         access::check(rights, store, &method, &path, &mut call).await?;
     }
-    if let Some(head) = head
-        && let Some(answer) = forward(registry, &head, &call.body).await?
-    {
-        return Ok(answer);
+    if let Some(head) = head {
+        return forward::to_leader(registry, action, &head, call).await;
     }
     match action {
         Action::Look(look) => look(&store.state(), &settings, &call),
         Action::Study(look) => store.look(move |state| look(state, &settings, &call)).await,
-        Action::Change(change) => {
-            let registry = registry.clone();
-            let env = registry.cluster().env().clone();
-            // A change is carried through even if nobody waits for the answer any more.
-            let task = env.spawn("change schemas", async move {
-                let store = registry.store().await?;
-                let may_write = || registry.term();
-                store.change(may_write, move |state| change(state, &settings, &call)).await
-            });
-            task.await.unwrap_or_else(|error| Err(Error::TimedOut(error.to_string())))
-        }
-        Action::Exporter(deed) => exporters::answer(registry, deed, &call).await,
-        Action::Say(_) | Action::ClusterId => Err(Error::NoSuchPath),
+        _ => Err(Error::NoSuchPath),
     }
 }
 
@@ -130,69 +118,14 @@ fn unknown(path: &[String]) -> Error {
     }
 }
 
-/// What of a request goes on to the registry that writes.
-struct Head {
-    method: Method,
-    target: String,
-    headers: HeaderMap,
-}
-
-/// Marks a request that comes from another registry, which is not sent on again.
-const FORWARDED: HeaderName = HeaderName::from_static("x-forward");
-
-impl Head {
-    fn of(request: &Request) -> Self {
-        let mut target = request.path.clone();
-        if !request.query.is_empty() {
-            target += "?";
-            target += &request.query;
-        }
-        let known = HeaderName::from_static("confluent-accept-unknown-properties");
-        let names = [header::CONTENT_TYPE, header::ACCEPT, header::AUTHORIZATION, known, FORWARDED];
-        let headers = names.into_iter().filter_map(|name| {
-            let value = request.headers.get(&name)?.clone();
-            Some((name, value))
-        });
-        Self { method: request.method.clone(), target, headers: headers.collect() }
+/// The response to a request that failed.
+pub(crate) fn error_response(error: &Error) -> Response {
+    if matches!(error.code(), 50000..) {
+        tracing::warn!("a request failed: {error}");
     }
-}
-
-/// Lets the registry that writes answer, unless it is this one.
-async fn forward(
-    registry: &Registry,
-    head: &Head,
-    body: &bytes::Bytes,
-) -> Result<Option<Response>, Error> {
-    while let Some(leader) = registry.leader_elsewhere().await? {
-        if head.headers.contains_key(&FORWARDED) {
-            return Err(Error::UnknownLeader);
-        }
-        let mut headers = head.headers.clone();
-        headers.insert(FORWARDED, HeaderValue::from_static("true"));
-        let (method, target) = (head.method.clone(), head.target.clone());
-        let question = Question { method, target, headers, body: body.clone() };
-        let env = registry.cluster().env();
-        let settings = registry.settings();
-        let tls = match (&*leader.identity.scheme, &settings.tls) {
-            ("http", _) => None,
-            (_, Some(tls)) => Some(&**tls),
-            (_, None) => {
-                let url = leader.identity.url();
-                return Err(Error::Forwarding(format!(
-                    "{url} needs TLS, which is not set up here"
-                )));
-            }
-        };
-        let limit = settings.write_timeout.saturating_mul(2);
-        let address = (&*leader.identity.host, leader.identity.port);
-        match web::client::ask_over(env, tls, address, question, limit).await {
-            Ok(reply) => return Ok(Some(Response::new(reply.status, MEDIA_TYPE, reply.body))),
-            // It was not asked if nothing listens there, so another one can be.
-            Err(_) if registry.replace_if_gone(&leader).await => {}
-            Err(error) => return Err(Error::Forwarding(error)),
-        }
-    }
-    Ok(None)
+    let mut response = Response::error(error.code(), &error.to_string());
+    response.content_type = MEDIA_TYPE;
+    response
 }
 
 fn wrong_method(methods: &[&str]) -> Response {

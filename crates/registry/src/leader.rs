@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::{Cluster, Error, GroupConfig, GroupProtocol, JoinedMembers, Membership};
 use env::Task;
-use tokio::sync::{Mutex, Notify, watch};
+use tokio::sync::{Mutex, Notify, RwLock, watch};
 use wire::Str;
 
 pub(crate) use identity::Identity;
@@ -22,6 +22,9 @@ const PROTOCOL: Str = Str::from_static("v0");
 const SESSION: Duration = Duration::from_secs(10);
 /// `kafkagroup.heartbeat.interval.ms`
 const HEARTBEAT: Duration = Duration::from_secs(3);
+/// The registries beside brokers join with their first request, which waits until the other members
+/// notice the rebalance.
+const LOOPBACK_HEARTBEAT: Duration = Duration::from_millis(500);
 /// `kafkagroup.rebalance.timeout.ms`
 const REBALANCE: Duration = Duration::from_mins(5);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -43,7 +46,18 @@ pub(crate) enum Leader {
 pub(crate) struct OtherLeader {
     pub(crate) identity: Identity,
     /// Its id in the group.
-    member_id: Str,
+    pub(crate) member_id: Str,
+}
+
+/// A registry that joins the group.
+pub(crate) struct Candidate {
+    pub(crate) identity: Identity,
+    /// Set if it receives forwarded requests over the relay topic.
+    pub(crate) relay_client_id: Option<String>,
+    /// Shared by its writes in flight.
+    pub(crate) writes: Arc<RwLock<()>>,
+    /// Called each time it becomes the leader.
+    pub(crate) elected: Box<dyn Fn() + Send>,
 }
 
 /// The membership in the group; it ends when this is dropped.
@@ -65,13 +79,9 @@ impl Drop for Election {
 }
 
 impl Election {
-    /// Joins the group. `elected` is called each time this registry becomes the one that writes.
-    pub(crate) fn start(
-        cluster: &Cluster,
-        group_id: &str,
-        identity: Identity,
-        elected: Box<dyn Fn() + Send>,
-    ) -> Self {
+    /// Joins the group.
+    pub(crate) fn start(cluster: &Cluster, group_id: &str, candidate: Candidate) -> Self {
+        let Candidate { identity, relay_client_id, writes, elected } = candidate;
         let (sender, leader) = watch::channel(Leader::Unknown);
         let (group_id, again) = (Str::copy_from(group_id), Arc::new(Notify::new()));
         let config = GroupConfig {
@@ -79,20 +89,27 @@ impl Election {
             instance_id: None,
             protocol_type: PROTOCOL_TYPE,
             session_timeout: SESSION,
-            heartbeat_interval: HEARTBEAT,
+            heartbeat_interval: if relay_client_id.is_some() {
+                LOOPBACK_HEARTBEAT
+            } else {
+                HEARTBEAT
+            },
             rebalance_timeout: REBALANCE,
             poll_interval_max: None,
             retry_backoff: PAUSE,
         };
         // A join waits for other members, and answers come in order: no other request may wait
         // behind it.
-        let cluster = Cluster::new(cluster.env(), cluster.config().clone());
+        let mut client = cluster.config().clone();
+        client.client_id = relay_client_id.unwrap_or(client.client_id);
+        let cluster = Cluster::new(cluster.env(), client);
         let member = Member {
             membership: Membership::new(&cluster, config),
             cluster: cluster.clone(),
             identity,
             leader: sender,
             again: Arc::clone(&again),
+            writes,
             elected,
             terms: 0,
         };
@@ -111,7 +128,7 @@ impl Election {
             return;
         }
         tracing::warn!(
-            "nothing listens at {} any more; another registry has to write",
+            "the leader at {} refuses connections; electing another one",
             gone.identity.url()
         );
         let reason = "nothing listens at its address";
@@ -136,6 +153,17 @@ impl Election {
         }
     }
 
+    /// Waits until an election has ended with another result than `old`.
+    pub(crate) async fn replaced(&self, old: &OtherLeader) {
+        let mut leader = self.leader.clone();
+        let is_replaced = |leader: &Leader| match leader {
+            Leader::Unknown => false,
+            Leader::Other(other) => other != old,
+            Leader::This(_) | Leader::None => true,
+        };
+        _ = leader.wait_for(is_replaced).await;
+    }
+
     /// Who writes at this moment.
     pub(crate) fn now(&self) -> Leader {
         self.leader.borrow().clone()
@@ -148,6 +176,7 @@ struct Member {
     identity: Identity,
     leader: watch::Sender<Leader>,
     again: Arc<Notify>,
+    writes: Arc<RwLock<()>>,
     elected: Box<dyn Fn() + Send>,
     terms: u64,
 }
@@ -170,6 +199,8 @@ impl Member {
                         () = self.again.notified() => {}
                     }
                     self.leader.send_replace(Leader::Unknown);
+                    // The group elects nobody before this member has rejoined.
+                    drop(self.writes.write().await);
                 }
                 Err(error) => {
                     let group = self.membership.group_id();
@@ -200,11 +231,11 @@ impl Member {
         match assignment.master_identity {
             Some(_) if is_this => {
                 self.terms += 1;
-                tracing::info!("this registry of schemas writes");
+                tracing::info!("this schema registry is the leader");
                 Leader::This(self.terms)
             }
             Some(identity) => {
-                tracing::info!("the registry of schemas at {} writes", identity.url());
+                tracing::info!("the schema registry at {} is the leader", identity.url());
                 let member_id = Str::copy_from(assignment.master.as_deref().unwrap_or_default());
                 Leader::Other(OtherLeader { identity, member_id })
             }

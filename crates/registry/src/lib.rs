@@ -14,6 +14,7 @@ mod exporters;
 mod leader;
 mod parsed;
 mod registry;
+mod relay;
 mod rights;
 mod settings;
 mod state;

@@ -1,17 +1,18 @@
 //! The registry as a handler of HTTP requests.
 
 use std::io::ErrorKind;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use client::Cluster;
-use tokio::sync::OnceCell;
-use web::{Answering, Handler, Request, Response};
+use tokio::sync::{OnceCell, RwLock, RwLockReadGuard};
+use web::{Answering, Handler, Request};
 
 use crate::api;
 use crate::error::Error;
 use crate::exporters::{self, Exporters};
-use crate::leader::{Election, Identity, Leader, OtherLeader};
+use crate::leader::{Candidate, Election, Identity, Leader, OtherLeader};
+use crate::relay::{self, OnRequest, Relay};
 use crate::rights::Rights;
 use crate::settings::Settings;
 use crate::store::Store;
@@ -28,10 +29,22 @@ struct Inner {
     cluster: Cluster,
     settings: Arc<Settings>,
     store: OnceCell<Store>,
-    /// Where other registries reach this one, as scheme and port; none if it is the only one.
-    port: OnceLock<(&'static str, u16)>,
+    /// `None` for a registry that takes no part in the leader election.
+    listener: OnceLock<Listener>,
     election: OnceCell<Election>,
+    /// Shared by writes in flight; see [`Registry::delay_handover`].
+    writes: Arc<RwLock<()>>,
+    relay: Relay,
     exporters: Arc<Exporters>,
+}
+
+/// The listener that a registry advertises to its group.
+#[derive(Clone, Copy)]
+struct Listener {
+    scheme: &'static str,
+    port: u16,
+    /// Other hosts cannot connect to it.
+    is_loopback: bool,
 }
 
 impl Drop for Inner {
@@ -44,19 +57,35 @@ impl Drop for Inner {
 const ELECTION_MAX: Duration = Duration::from_secs(20);
 /// How long a registry that writes may take to accept a connection.
 const PROBE_MAX: Duration = Duration::from_secs(3);
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 impl Registry {
     pub fn new(cluster: &Cluster, settings: Settings) -> Self {
         let (cluster, settings) = (cluster.clone(), Arc::new(settings));
-        let inner = Arc::new(Inner {
+        let inner = Arc::new_cyclic(|inner| Inner {
+            relay: Relay::new(&cluster, &settings, Self::on_request(Weak::clone(inner))),
             cluster,
             settings,
             store: OnceCell::new(),
-            port: OnceLock::new(),
+            listener: OnceLock::new(),
+            writes: Arc::default(),
             election: OnceCell::new(),
             exporters: Arc::default(),
         });
         Self { inner, rights: None }
+    }
+
+    fn upgrade(inner: &Weak<Inner>) -> Option<Self> {
+        Some(Self { inner: inner.upgrade()?, rights: None })
+    }
+
+    fn on_request(inner: Weak<Inner>) -> OnRequest {
+        Box::new(move |id, request, body| {
+            if let Some(registry) = Self::upgrade(&inner) {
+                let served = api::serve_relayed(registry.clone(), id, request, body);
+                drop(registry.cluster().env().spawn("forwarded request", served));
+            }
+        })
     }
 
     /// The same registry for a user who sees the cluster as `cluster`. The user's ACLs say what is
@@ -73,10 +102,22 @@ impl Registry {
     /// Says where this registry serves, as `http` or `https` and a port. From then on it writes only if the registries of
     /// the cluster agree that it does; else it sends changes on to the one that does.
     pub fn serves_at(&self, scheme: &'static str, port: u16) {
+        self.advertise(Listener { scheme, port, is_loopback: false });
+    }
+
+    /// Like [`Registry::serves_at`], for a registry that listens on loopback only. While it is the
+    /// leader, the others forward writes to it over a Kafka topic instead of HTTP.
+    pub fn serves_on_loopback(&self, scheme: &'static str, port: u16) {
+        // An explicit `host.name` says that the others can reach it, for example through a proxy.
+        let is_loopback = self.settings().host_name.is_empty();
+        self.advertise(Listener { scheme, port, is_loopback });
+    }
+
+    fn advertise(&self, listener: Listener) {
         // Others need to know one of several ports.
-        if self.inner.port.set((scheme, port)).is_ok() {
+        if self.inner.listener.set(listener).is_ok() {
             let inner = Arc::downgrade(&self.inner);
-            let registry = move || Some(Self { inner: inner.upgrade()?, rights: None });
+            let registry = move || Self::upgrade(&inner);
             let (env, exporters) = (self.cluster().env(), Arc::clone(&self.inner.exporters));
             drop(env.spawn("export schemas", exporters::run(env.clone(), exporters, registry)));
         }
@@ -104,19 +145,67 @@ impl Registry {
     }
 
     async fn election(&self) -> Option<&Election> {
-        let (scheme, port) = *self.inner.port.get()?;
-        let Inner { cluster, settings, election, exporters, .. } = &*self.inner;
+        let Listener { scheme, port, is_loopback } = *self.inner.listener.get()?;
+        let Inner { cluster, settings, election, writes, relay, .. } = &*self.inner;
         let start = || async {
             let host = match settings.host_name.as_str() {
                 "" => cluster.env().network().own_name().await,
                 host => host.to_owned(),
             };
             let identity = Identity::new(scheme, &host, port, settings.may_lead);
-            let exporters = Arc::clone(exporters);
-            let elected = Box::new(move || exporters.wake());
-            Election::start(cluster, &settings.group_id, identity, elected)
+            let inner = Arc::downgrade(&self.inner);
+            let elected = Box::new(move || {
+                let Some(registry) = Self::upgrade(&inner) else { return };
+                registry.exporters().wake();
+                if is_loopback {
+                    let env = registry.cluster().env().clone();
+                    drop(env.spawn("serve the relay topic", registry.serve_relay()));
+                }
+            });
+            let relay_client_id = is_loopback.then(|| relay.client_id().to_owned());
+            let writes = Arc::clone(writes);
+            let candidate = Candidate { identity, relay_client_id, writes, elected };
+            Election::start(cluster, &settings.group_id, candidate)
         };
         Some(election.get_or_init(start).await)
+    }
+
+    /// Starts to receive forwarded requests; retries for as long as this registry is the leader.
+    async fn serve_relay(self) {
+        let term = self.term();
+        while term.is_some() && self.term() == term {
+            let Err(error) = self.relay().serve(&self.settings().group_id).await else { return };
+            tracing::warn!(
+                "registries on other hosts cannot forward writes over the topic {}: {error}",
+                relay::TOPIC
+            );
+            if api::is_unauthorized(&error) {
+                return;
+            }
+            self.cluster().env().sleep(RETRY_BACKOFF).await;
+        }
+    }
+
+    pub(crate) fn relay(&self) -> &Relay {
+        &self.inner.relay
+    }
+
+    /// The offset in `_schemas` up to which this registry has read.
+    pub(crate) fn applied(&self) -> i64 {
+        self.inner.store.get().map_or(0, |store| *store.applied().borrow())
+    }
+
+    /// Keeps this registry from rejoining its group while the guard lives, so that the next leader
+    /// does not assign an id that a write in flight has taken.
+    pub(crate) async fn delay_handover(&self) -> RwLockReadGuard<'_, ()> {
+        self.inner.writes.read().await
+    }
+
+    /// Waits until the group has elected another leader than `leader`.
+    pub(crate) async fn leader_replaced(&self, leader: &OtherLeader) {
+        if let Some(election) = self.inner.election.get() {
+            election.replaced(leader).await;
+        }
     }
 
     /// The registry that writes, if it is another one.
@@ -150,7 +239,7 @@ impl Registry {
 
     /// Since when this registry is the one that writes; none if it is not.
     pub(crate) fn term(&self) -> Option<u64> {
-        match (self.inner.port.get(), self.inner.election.get().map(Election::now)) {
+        match (self.inner.listener.get(), self.inner.election.get().map(Election::now)) {
             (None, _) => Some(0),
             (_, Some(Leader::This(term))) => Some(term),
             _ => None,
@@ -170,17 +259,8 @@ impl Handler for Registry {
     fn answer(&self, request: Request) -> Answering {
         let registry = self.clone();
         Box::pin(async move {
-            match api::answer(&registry, request).await {
-                Ok(response) => response,
-                Err(error) => {
-                    if matches!(error.code(), 50000..) {
-                        tracing::warn!("a request failed: {error}");
-                    }
-                    let mut response = Response::error(error.code(), &error.to_string());
-                    response.content_type = api::MEDIA_TYPE;
-                    response
-                }
-            }
+            let answered = api::answer(&registry, request).await;
+            answered.unwrap_or_else(|error| api::error_response(&error))
         })
     }
 }

@@ -2,6 +2,7 @@
 
 mod topic;
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -48,6 +49,8 @@ struct Shared {
     state: RwLock<State>,
     /// Whether the registry's own settings stand under keys with `null`, as before 2021.
     has_null_keys: std::sync::atomic::AtomicBool,
+    /// The records applied so far, without the no-ops that every registry writes when it starts.
+    changes: AtomicUsize,
 }
 
 impl Shared {
@@ -87,8 +90,11 @@ impl Store {
             },
         );
         let (sender, applied) = watch::channel(0);
-        let state =
-            Arc::new(Shared { state: RwLock::default(), has_null_keys: Default::default() });
+        let state = Arc::new(Shared {
+            state: RwLock::default(),
+            has_null_keys: Default::default(),
+            changes: AtomicUsize::new(0),
+        });
         let reader = Reader { topic: topic.clone(), state: Arc::clone(&state), applied: sender };
         let follower = reader.follow(&stored);
         let timeout = settings.write_timeout;
@@ -131,17 +137,18 @@ impl Store {
             *writer = Writer { last: None, term };
         }
         self.catch_up(&mut writer.last, self.timeout).await?;
+        let decided_at = self.state.changes.load(Ordering::Acquire);
         let (records, answer) = self.look(decide).await?;
         if !records.is_empty() {
             // If this is dropped half way, nobody knows what was written.
-            let decided_at = writer.last.take();
-            let count = i64::try_from(records.len()).unwrap_or(i64::MAX);
+            writer.last = None;
+            let count = records.len();
             let written = self.write(records).await?;
             self.reach(written, self.timeout).await?;
             writer.last = Some(written);
             // Another registry may have taken over that this one has not heard of. Then an id may
             // be used twice, of which the first use counts.
-            if decided_at.is_some_and(|last| last.saturating_add(count) != written) {
+            if self.state.changes.load(Ordering::Acquire) > decided_at + count {
                 return Err(Error::Overtaken);
             }
         }
@@ -268,6 +275,9 @@ impl Reader {
             next = record.offset + 1;
             let Some(key) = &record.key else { continue };
             if let Some((key, value)) = self.read(key, record.value.as_deref(), record.offset) {
+                if !matches!(key, Key::Noop) {
+                    self.state.changes.fetch_add(1, Ordering::Release);
+                }
                 state.apply(key, value, record.timestamp);
             }
         }

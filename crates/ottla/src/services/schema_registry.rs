@@ -114,7 +114,11 @@ fn open(
 fn announce(registry: &Registry, running: &Running) {
     if let (Some(address), Some(url)) = (running.addresses.last(), running.urls.last()) {
         let scheme = if url.starts_with("https") { "https" } else { "http" };
-        registry.serves_at(scheme, address.port());
+        if running.addresses.iter().all(|address| address.ip().is_loopback()) {
+            registry.serves_on_loopback(scheme, address.port());
+        } else {
+            registry.serves_at(scheme, address.port());
+        }
     }
 }
 

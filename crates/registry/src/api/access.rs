@@ -3,7 +3,7 @@
 use web::Method;
 
 use super::call::{Call, path_subject};
-use super::schemas;
+use super::{references, schemas};
 use crate::error::Error;
 use crate::rights::{Right, Rights};
 use crate::state::Filter;
@@ -44,8 +44,22 @@ fn need(method: &Method, path: &[String]) -> (Right, Thing) {
     }
 }
 
-/// Refuses what the user may not do, and limits what lists show.
+/// Rejects what the user is not authorized for, and limits what responses show.
 pub(super) async fn check(
+    rights: &Rights,
+    store: &Store,
+    method: &Method,
+    path: &[String],
+    call: &mut Call,
+) -> Result<(), Error> {
+    check_path(rights, store, method, path, call).await?;
+    if *method == Method::POST && need(method, path).1 == Thing::Subject {
+        references::authorize_request(rights, store, path, call).await?;
+    }
+    references::authorize_response(rights, store, call).await
+}
+
+async fn check_path(
     rights: &Rights,
     store: &Store,
     method: &Method,

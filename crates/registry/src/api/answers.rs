@@ -50,6 +50,7 @@ pub(super) fn text<'a>(
     version: &'a Version,
     call: &Call,
 ) -> Result<Cow<'a, str>, Error> {
+    super::references::check_resolvable(state, version, call)?;
     Ok(match query_format(call) {
         Some(format) => Parsed::stored(state, version)?.formatted(format)?.into(),
         None => Cow::Borrowed(&version.schema),
@@ -139,6 +140,8 @@ pub(super) fn schema<'a>(
     with_place: bool,
 ) -> Result<SchemaAnswer<'a>, Error> {
     let (all, with_place) = (call.tells_all, with_place && call.tells_all);
+    // A schema that the user may read can also belong to a subject that they may not.
+    let with_place = with_place && call.shows(&version.subject);
     Ok(SchemaAnswer {
         subject: with_place.then_some(&*version.subject),
         version: with_place.then_some(version.version),

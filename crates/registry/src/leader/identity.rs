@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::relay;
+
 /// Where a registry is reached, and whether it may write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
@@ -47,20 +49,23 @@ pub(super) struct Assignment {
 }
 
 /// Chooses the member with the lowest address of those that may write; one that says it does so
-/// already comes before them.
+/// already comes before them. Members that listen on loopback only come last, since Confluent Schema
+/// Registry cannot forward to them, and they may share an address.
 pub(super) fn elect(members: &[(String, Identity)]) -> Assignment {
-    let mut urls: Vec<String> = members.iter().map(|(_, identity)| identity.url()).collect();
+    let reachable = members.iter().filter(|(id, _)| !relay::is_used_by(id));
+    let mut urls: Vec<String> = reachable.map(|(_, identity)| identity.url()).collect();
+    let count = urls.len();
     urls.sort();
     urls.dedup();
     let able = members.iter().filter(|(_, identity)| identity.master_eligibility);
     let leading: Vec<_> = able.clone().filter(|(_, identity)| identity.leader).collect();
     let chosen = match leading[..] {
         [one] => Some(one),
-        _ => able.min_by_key(|(_, identity)| identity.url()),
+        _ => able.min_by_key(|(id, identity)| (relay::is_used_by(id), identity.url(), id)),
     };
     Assignment {
         version: 1,
-        error: i16::from(urls.len() != members.len()),
+        error: i16::from(urls.len() != count),
         master: chosen.map(|(member, _)| member.clone()),
         master_identity: chosen.map(|(_, identity)| identity.clone()),
     }
@@ -82,6 +87,16 @@ mod tests {
         let mut members = members;
         members[2].1.leader = true;
         assert_eq!(elect(&members).master.as_deref(), Some("3"));
+    }
+
+    #[test]
+    fn a_reachable_member_is_preferred_and_loopback_members_may_share_an_address() {
+        let member = |id: &str, host: &str| (id.to_owned(), Identity::new("http", host, 1, true));
+        let members =
+            [member("r-loopback-2", "a"), member("r-loopback-1", "a"), member("sr-1-x", "z")];
+        assert_eq!(elect(&members).master.as_deref(), Some("sr-1-x"));
+        let alone = elect(&members[..2]);
+        assert_eq!((alone.error, alone.master.as_deref()), (0, Some("r-loopback-1")));
     }
 
     #[test]

@@ -1,0 +1,112 @@
+//! Registries on several hosts that listen on loopback only, as those of a default cluster do.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use client::Admin;
+use config::{RegistryConfig, StaticConfig};
+use env::{Env, Sim, SimNode};
+use registry::{Registry, Settings};
+
+use crate::support;
+use crate::transcript::ask;
+
+const RELAY_TOPIC: &str = "_ottla_schema_requests";
+
+/// Runs a test with a broker and three hosts, each with a registry that no other can connect to.
+fn on_three_hosts(seed: u64, test: impl AsyncFnOnce(&Env, &[SimNode; 3], [Registry; 3])) {
+    let sim = Sim::new(seed);
+    let (broker, hosts) = (sim.node("broker"), ["a", "b", "c"].map(|name| sim.node(name)));
+    sim.block_on(async {
+        let settings =
+            [("group.initial.rebalance.delay.ms", "0"), ("offsets.topic.replication.factor", "1")];
+        let env = broker.start();
+        let _node = support::start_with(&env, &settings).await;
+        let registries = hosts.each_ref().map(|host| {
+            let (config, _) = RegistryConfig::new(&StaticConfig::new()).expect("defaults");
+            let settings = Settings::new(&config).expect("settings");
+            let registry = Registry::new(&support::client(&host.start()), settings);
+            registry.serves_on_loopback("http", 8081);
+            registry
+        });
+        test(&env, &hosts, registries).await;
+    });
+}
+
+/// Registers a schema of its own under a subject, and returns its id.
+async fn register(registry: &Registry, subject: &str) -> i64 {
+    let schema = serde_json::json!({"type": "fixed", "name": subject, "size": 1}).to_string();
+    let body = serde_json::json!({ "schema": schema }).to_string();
+    let response = ask(registry, &format!("POST /subjects/{subject}/versions"), &body).await;
+    let id = response.strip_prefix(r#"200 {"id":"#).and_then(|rest| rest.strip_suffix('}'));
+    id.and_then(|id| id.parse().ok()).unwrap_or_else(|| panic!("{subject}: {response}"))
+}
+
+async fn has_relay_topic(env: &Env) -> bool {
+    let topics = Admin::new(&support::client(env)).list_topics().await.expect("topics");
+    topics.iter().any(|topic| topic.name.as_deref() == Some(RELAY_TOPIC))
+}
+
+#[test]
+fn every_registry_registers_at_once_and_reads_its_own_write() {
+    on_three_hosts(1, async |env, _, registries| {
+        assert_eq!(register(&registries[0], "s1").await, 1);
+        assert!(!has_relay_topic(env).await, "a single registry needs no topic");
+        for (id, registry) in (2..=7).zip(registries.iter().cycle()) {
+            let began = env.now();
+            assert_eq!(register(registry, &format!("s{id}")).await, id);
+            let took = env.now() - began;
+            assert!(took < Duration::from_millis(1_500), "{id}: {took:?}");
+            let found = ask(registry, &format!("GET /schemas/ids/{id}"), "").await;
+            assert!(found.starts_with("200"), "{found}");
+        }
+        assert!(has_relay_topic(env).await);
+        for registry in &registries {
+            let invalid = ask(registry, "POST /subjects/x/versions", r#"{"schema":"?"}"#).await;
+            assert!(invalid.starts_with(r#"422 {"error_code":42201"#), "{invalid}");
+            assert_eq!(ask(registry, "GET /exporters", "").await, "200 []");
+        }
+        for (id, registry) in (1..).zip(&registries) {
+            assert_eq!(ask(registry, &format!("DELETE /subjects/s{id}"), "").await, "200 [1]");
+            let permanent = format!("DELETE /subjects/s{id}?permanent=true");
+            assert_eq!(ask(registry, &permanent, "").await, "200 [1]");
+        }
+    });
+}
+
+/// The registries also join their group with these requests, so the leader changes under them.
+#[test]
+fn concurrent_registrations_get_distinct_ids() {
+    for seed in 0..12 {
+        on_three_hosts(seed, async |env, _, registries| {
+            let requests = (0..45_u32).zip(registries.iter().cycle()).map(|(n, registry)| {
+                let (registry, own) = (registry.clone(), env.clone());
+                // With later seeds, registries join while another one is writing.
+                let delay = Duration::from_millis(seed * u64::from(n * 3 + (2 - n % 3) * 20));
+                env.spawn("register", async move {
+                    own.sleep(delay).await;
+                    register(&registry, &format!("s{n}")).await
+                })
+            });
+            let mut ids = BTreeSet::new();
+            for request in requests.collect::<Vec<_>>() {
+                ids.insert(request.await.expect("no panic"));
+            }
+            assert_eq!(ids, (1..=45).collect(), "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn a_registration_outlasts_the_death_of_any_registry() {
+    for dead in 0..3 {
+        on_three_hosts(3, async |_, hosts, registries| {
+            for (id, registry) in (1..).zip(&registries) {
+                assert_eq!(register(registry, &format!("s{id}")).await, id);
+            }
+            hosts[dead].kill();
+            assert_eq!(register(&registries[(dead + 1) % 3], "s4").await, 4);
+            assert_eq!(register(&registries[(dead + 2) % 3], "s5").await, 5);
+        });
+    }
+}

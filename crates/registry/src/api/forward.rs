@@ -1,0 +1,251 @@
+//! Executes a write on the leader: here, or forwarded over HTTP or over the relay topic.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use web::api::{Found, find};
+use web::client::Question;
+use web::header::{HeaderName, HeaderValue};
+use web::url::Query;
+use web::{Body, HeaderMap, Method, Request, Response, header};
+use wire::ErrorCode;
+
+use super::{Action, Call, Context, MEDIA_TYPE, ROUTES, error_response};
+use crate::error::Error;
+use crate::exporters;
+use crate::leader::OtherLeader;
+use crate::registry::Registry;
+use crate::relay::{self, Outcome, RelayedRequest};
+
+/// Marks a request from another registry, which is not forwarded again.
+const FORWARDED: HeaderName = HeaderName::from_static("x-forward");
+/// How long a request is retried while the leader changes.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+/// How long the response of a former leader is still waited for.
+const HANDOVER_GRACE: Duration = Duration::from_secs(2);
+
+/// The parts of a request that are forwarded with its body.
+pub(super) struct Head {
+    method: Method,
+    path: String,
+    /// The decoded path without a context prefix.
+    segments: Vec<String>,
+    query: String,
+    headers: HeaderMap,
+}
+
+impl Head {
+    pub(super) fn of(request: &Request, segments: &[String]) -> Self {
+        let known = HeaderName::from_static("confluent-accept-unknown-properties");
+        let names = [header::CONTENT_TYPE, header::ACCEPT, header::AUTHORIZATION, known, FORWARDED];
+        let headers = names.into_iter().filter_map(|name| {
+            let value = request.headers.get(&name)?.clone();
+            Some((name, value))
+        });
+        Self {
+            method: request.method.clone(),
+            path: request.path.clone(),
+            segments: segments.to_vec(),
+            query: request.query.clone(),
+            headers: headers.collect(),
+        }
+    }
+
+    /// Whether executing the request twice has the same result as executing it once.
+    fn is_idempotent(&self) -> bool {
+        match self.method {
+            Method::POST => matches!(&self.segments[..], [_, _, last] if last == "versions"),
+            Method::DELETE => false,
+            _ => true,
+        }
+    }
+}
+
+/// Has the leader execute an authorized request.
+pub(super) async fn to_leader(
+    registry: &Registry,
+    action: Action,
+    head: &Head,
+    call: Call,
+) -> Result<Response, Error> {
+    let (env, call) = (registry.cluster().env(), Arc::new(call));
+    let began = env.now();
+    while env.now().saturating_duration_since(began) < RETRY_TIMEOUT {
+        // `None` means that the request can be sent to the next leader.
+        let response = match registry.leader_elsewhere().await? {
+            None => execute(registry, action, &call).await?,
+            Some(_) if head.headers.contains_key(&FORWARDED) => break,
+            Some(leader) if relay::is_used_by(&leader.member_id) => {
+                over_topic(registry, &leader, head, &call).await?
+            }
+            Some(leader) => over_http(registry, &leader, head, &call).await?,
+        };
+        match response {
+            Some(response) => return Ok(response),
+            None => env.sleep(RETRY_BACKOFF).await,
+        }
+    }
+    Err(Error::UnknownLeader)
+}
+
+/// Executes a request here. Returns `None` if this registry lost the leadership before it began.
+async fn execute(
+    registry: &Registry,
+    action: Action,
+    call: &Arc<Call>,
+) -> Result<Option<Response>, Error> {
+    let (registry, call) = (registry.clone(), Arc::clone(call));
+    let env = registry.cluster().env().clone();
+    // A write is completed even if its client has disconnected.
+    let task = env.spawn("change schemas", async move {
+        let store = registry.store().await?;
+        let _writing = registry.delay_handover().await;
+        match action {
+            Action::Change(change) => {
+                let (may_write, settings) = (|| registry.term(), Arc::clone(registry.settings()));
+                store.change(may_write, move |state| change(state, &settings, &call)).await
+            }
+            Action::Exporter(deed) => exporters::answer(&registry, deed, &call).await,
+            _ => Err(Error::NoSuchPath),
+        }
+    });
+    match task.await.unwrap_or_else(|error| Err(Error::TimedOut(error.to_string()))) {
+        Err(Error::UnknownLeader) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+async fn over_http(
+    registry: &Registry,
+    leader: &OtherLeader,
+    head: &Head,
+    call: &Call,
+) -> Result<Option<Response>, Error> {
+    let mut headers = head.headers.clone();
+    headers.insert(FORWARDED, HeaderValue::from_static("true"));
+    let separator = if head.query.is_empty() { "" } else { "?" };
+    let target = format!("{}{separator}{}", head.path, head.query);
+    let question =
+        Question { method: head.method.clone(), target, headers, body: call.body.clone() };
+    let (env, settings) = (registry.cluster().env(), registry.settings());
+    let tls = match (&*leader.identity.scheme, &settings.tls) {
+        ("http", _) => None,
+        (_, Some(tls)) => Some(&**tls),
+        (_, None) => {
+            let url = leader.identity.url();
+            return Err(Error::Forwarding(format!("{url} needs TLS, which is not set up here")));
+        }
+    };
+    let limit = settings.write_timeout.saturating_mul(2);
+    let address = (&*leader.identity.host, leader.identity.port);
+    match web::client::ask_over(env, tls, address, question, limit).await {
+        Ok(reply) => Ok(Some(Response::new(reply.status, MEDIA_TYPE, reply.body))),
+        // The connection was refused, so the request was not executed. But a loopback listener
+        // refuses other hosts while its registry is alive.
+        Err(_)
+            if !relay::is_used_by(&leader.member_id) && registry.replace_if_gone(leader).await =>
+        {
+            Ok(None)
+        }
+        Err(error) => Err(Error::Forwarding(error)),
+    }
+}
+
+async fn over_topic(
+    registry: &Registry,
+    leader: &OtherLeader,
+    head: &Head,
+    call: &Call,
+) -> Result<Option<Response>, Error> {
+    let request = RelayedRequest {
+        method: head.method.to_string(),
+        path: head.segments.clone(),
+        arguments: call.arguments.clone(),
+        query: head.query.clone(),
+        accepts_unknown_properties: call.tells_all,
+    };
+    let failed = |why: &dyn std::fmt::Display| {
+        Error::Forwarding(format!("over the topic {}: {why}", relay::TOPIC))
+    };
+    let sent = registry.relay().request(&leader.member_id, request, call.body.clone()).await;
+    let mut pending = match sent {
+        Ok(pending) => pending,
+        // Registries on one host need no ACLs for the topic.
+        Err(error) if is_unauthorized(&error) => {
+            let forwarded = over_http(registry, leader, head, call).await;
+            return forwarded.map_err(|_| failed(&error));
+        }
+        Err(error) => return Err(failed(&error)),
+    };
+    let env = registry.cluster().env();
+    let replaced = async {
+        registry.leader_replaced(leader).await;
+        env.sleep(HANDOVER_GRACE).await;
+    };
+    let response = tokio::select! {
+        biased;
+        response = pending.response() => response,
+        () = replaced => match head.is_idempotent() {
+            true => return Ok(None),
+            false => None,
+        },
+        () = env.sleep(RETRY_TIMEOUT) => None,
+    };
+    match response {
+        Some((Outcome::Executed { status, applied }, body)) => {
+            // The client may read its write here at once. The write stands even if this registry lags.
+            let mut local = registry.store().await?.applied();
+            let caught_up = local.wait_for(|local| *local >= applied);
+            _ = tokio::time::timeout(registry.settings().write_timeout, caught_up).await;
+            Ok(Some(Response::new(status, MEDIA_TYPE, body)))
+        }
+        Some((Outcome::NotLeader, _)) => Ok(None),
+        None => Err(failed(&"the leader did not respond; the request may have been executed")),
+    }
+}
+
+pub(crate) fn is_unauthorized(error: &client::Error) -> bool {
+    matches!(error, client::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. })
+}
+
+/// Executes a request that came over the relay topic, and responds there.
+pub(crate) async fn serve_relayed(
+    registry: Registry,
+    id: String,
+    request: RelayedRequest,
+    body: Bytes,
+) {
+    let executed = execute_relayed(&registry, request, body).await;
+    let (outcome, body) = match executed.unwrap_or_else(|error| Some(error_response(&error))) {
+        Some(Response { status, body, .. }) => {
+            let applied = registry.applied();
+            let body = if let Body::Full(body) = body { body } else { Bytes::new() };
+            (Outcome::Executed { status, applied }, body)
+        }
+        None => (Outcome::NotLeader, Bytes::new()),
+    };
+    if let Err(error) = registry.relay().respond(id, outcome, body).await {
+        tracing::warn!("cannot respond to a forwarded request: {error}");
+    }
+}
+
+async fn execute_relayed(
+    registry: &Registry,
+    request: RelayedRequest,
+    body: Bytes,
+) -> Result<Option<Response>, Error> {
+    let RelayedRequest { method, path, arguments, query, accepts_unknown_properties } = request;
+    let method: Method = method.parse().map_err(|_| Error::NoSuchPath)?;
+    let Found::Route(route, _) = find(ROUTES, &method, &path) else {
+        return Err(Error::NoSuchPath);
+    };
+    let query = Query::read(&query).ok_or(Error::NoSuchPath)?;
+    let context = Context { tells_all: accepts_unknown_properties, visible: None };
+    let call = Arc::new(Call { context, arguments, query, body });
+    match registry.leader_elsewhere().await? {
+        None => execute(registry, route.action, &call).await,
+        Some(_) => Ok(None),
+    }
+}
