@@ -2,7 +2,7 @@
 //! the brokers, so that everybody has their own rights.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use env::{Env, Instant};
@@ -16,8 +16,11 @@ use crate::security::Security;
 const USERS_MAX: usize = 1_000;
 /// Logins at a time: wrong passwords cost time, too.
 const LOGINS_MAX: usize = 16;
-/// After this time a user has to log in anew, so that those who lost their password are out.
-const LOGIN_AGE_MAX: Duration = Duration::from_mins(5);
+/// After this time the brokers check a password again, so that a changed password or a deleted user
+/// loses access.
+const LOGIN_AGE_MAX: Duration = Duration::from_secs(5);
+/// How often a request that is still running looks at the age of its login.
+const REVOCATION_POLL: Duration = Duration::from_secs(1);
 /// A user who asked nothing for this time can be forgotten.
 const IDLE_MIN: Duration = Duration::from_mins(10);
 
@@ -35,12 +38,12 @@ pub struct UserLogins {
 #[derive(Debug, thiserror::Error)]
 pub enum LoginError {
     /// The brokers do not know the name, or the password is wrong.
-    #[error("the name or the password is wrong")]
+    #[error("invalid user name or password")]
     Refused,
-    #[error("too many users at a time")]
+    #[error("too many concurrent users")]
     TooMany,
     /// No broker can say it.
-    #[error("no broker can check the login: {0}")]
+    #[error("no broker is available to authenticate the user: {0}")]
     Brokers(#[from] Error),
 }
 
@@ -62,6 +65,10 @@ struct User<T> {
     value: T,
     logged_in: Instant,
     last_seen: Instant,
+    /// The SASL mechanism that succeeded. The others would log a failure at each check.
+    mechanism: String,
+    /// Held while the password is checked again, so that concurrent requests share one check.
+    checking: Arc<Semaphore>,
 }
 
 impl<T: Clone> Users<T> {
@@ -92,18 +99,36 @@ impl<T: Clone> Users<T> {
         if let Some(value) = self.find(&key) {
             return Ok(value);
         }
-        let _permit = self.room.acquire().await.map_err(|_| LoginError::TooMany)?;
+        // Failed logins of others do not delay a known user.
+        let known =
+            self.lock().get(&key).map(|it| (Arc::clone(&it.checking), it.mechanism.clone()));
+        let (checking, mechanism) = known.unzip();
+        let room = checking.as_deref().unwrap_or(&self.room);
+        let _permit = room.acquire().await.map_err(|_| LoginError::TooMany)?;
         // Another request of the same user may have been first.
         if let Some(value) = self.find(&key) {
             return Ok(value);
         }
-        match self.try_mechanisms(name, password).await {
-            Ok(cluster) => self.keep(key, &cluster),
+        if checking.is_some() && !self.lock().contains_key(&key) {
+            return Err(LoginError::Refused);
+        }
+        match self.try_mechanisms(name, password, mechanism.as_deref()).await {
+            Ok((cluster, mechanism)) => self.keep(key, &cluster, mechanism),
             Err(error) => {
                 if matches!(error, LoginError::Refused) {
                     self.lock().remove(&key);
                 }
                 Err(error)
+            }
+        }
+    }
+
+    /// Returns when the brokers no longer accept the password of a user who has logged in.
+    pub async fn revoked(&self, name: &str, password: &str) {
+        loop {
+            self.env.sleep(REVOCATION_POLL).await;
+            if matches!(self.log_in(name, password).await, Err(LoginError::Refused)) {
+                return;
             }
         }
     }
@@ -121,8 +146,15 @@ impl<T: Clone> Users<T> {
         is_new.then(|| user.value.clone())
     }
 
-    async fn try_mechanisms(&self, name: &str, password: &str) -> Result<Cluster, LoginError> {
-        for mechanism in &self.logins.mechanisms {
+    async fn try_mechanisms(
+        &self,
+        name: &str,
+        password: &str,
+        first: Option<&str>,
+    ) -> Result<(Cluster, &str), LoginError> {
+        let mut mechanisms: Vec<&str> = self.logins.mechanisms.iter().map(String::as_str).collect();
+        mechanisms.sort_by_key(|mechanism| Some(*mechanism) != first);
+        for mechanism in mechanisms {
             let line = login_line(mechanism, name, password);
             let UserLogins { protocol, tls, .. } = &self.logins;
             let security =
@@ -131,7 +163,7 @@ impl<T: Clone> Users<T> {
             let config = ClientConfig { security, ..self.config.clone() };
             let cluster = Cluster::new(&self.env, config);
             match cluster.any().await {
-                Ok(_) => return Ok(cluster),
+                Ok(_) => return Ok((cluster, mechanism)),
                 Err(error) if error.is_denial() => {}
                 Err(error) => return Err(error.into()),
             }
@@ -139,11 +171,17 @@ impl<T: Clone> Users<T> {
         Err(LoginError::Refused)
     }
 
-    fn keep(&self, key: (String, String), cluster: &Cluster) -> Result<T, LoginError> {
+    fn keep(
+        &self,
+        key: (String, String),
+        cluster: &Cluster,
+        mechanism: &str,
+    ) -> Result<T, LoginError> {
         let now = self.env.now();
         let mut known = self.lock();
         if let Some(user) = known.get_mut(&key) {
             user.logged_in = now;
+            mechanism.clone_into(&mut user.mechanism);
             return Ok(user.value.clone());
         }
         if known.len() >= USERS_MAX {
@@ -153,7 +191,14 @@ impl<T: Clone> Users<T> {
             return Err(LoginError::TooMany);
         }
         let value = (self.make)(cluster, &key.0, &key.1);
-        known.insert(key, User { value: value.clone(), logged_in: now, last_seen: now });
+        let user = User {
+            value: value.clone(),
+            logged_in: now,
+            last_seen: now,
+            mechanism: mechanism.to_owned(),
+            checking: Arc::new(Semaphore::new(1)),
+        };
+        known.insert(key, user);
         Ok(value)
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use client::{LoginError, Users};
-use web::{Answering, Handler, Request, Response};
+use web::{Answering, Body, BodyStream, Handler, Request, Response};
 
 /// Asks for a name and a password, and lets the user's own handler answer.
 pub(crate) struct LoggedIn<H> {
@@ -23,13 +23,46 @@ impl<H: Handler + Clone> Handler for LoggedIn<H> {
         Box::pin(async move {
             let Some(user) = request.credentials() else { return Response::unauthorized(&realm) };
             match users.log_in(&user.name, &user.password).await {
-                Ok(handler) => handler.answer(request).await,
+                Ok(handler) => {
+                    let revoked = async move { users.revoked(&user.name, &user.password).await };
+                    until_revoked(handler.answer(request), revoked, &realm).await
+                }
                 Err(LoginError::Refused) => Response::unauthorized(&realm),
                 Err(error) => {
-                    tracing::warn!("a user cannot log in: {error}");
+                    tracing::warn!("cannot authenticate a user: {error}");
                     Response::error(503, &error.to_string())
                 }
             }
         })
     }
+}
+
+/// Ends a long poll with 401, and a streamed response early, when its user loses access.
+async fn until_revoked(
+    answering: Answering,
+    revoked: impl Future<Output = ()> + Send + 'static,
+    realm: &str,
+) -> Response {
+    let mut revoked = Box::pin(revoked);
+    let mut response = tokio::select! {
+        biased;
+        () = &mut revoked => return Response::unauthorized(realm),
+        response = answering => response,
+    };
+    if let Body::Stream(mut pieces) = response.body {
+        let guarded = BodyStream::made_by(|sender| async move {
+            let copying = async {
+                while let Some(piece) = pieces.next().await
+                    && sender.send(piece).await.is_ok()
+                {}
+            };
+            tokio::select! {
+                biased;
+                () = revoked => {}
+                () = copying => {}
+            }
+        });
+        response.body = guarded.into();
+    }
+    response
 }

@@ -23,6 +23,7 @@ use crate::proxy::Proxy;
 
 /// `consumer.instance.timeout.ms`
 const IDLE_MAX: Duration = Duration::from_mins(5);
+const IDLE_CHECK: Duration = Duration::from_secs(5);
 /// Consumers at a time: each is a member of a group with its own requests to brokers.
 const CONSUMERS_MAX: usize = 1_000;
 /// Bytes of records in one answer (`consumer.request.max.bytes`).
@@ -83,11 +84,14 @@ impl Consumers {
 /// Runs while there are consumers.
 async fn end_idle(env: env::Env, entries: Arc<StdMutex<Entries>>) {
     loop {
-        env.sleep(IDLE_MAX / 10).await;
+        env.sleep(IDLE_CHECK).await;
+        // The proxy of a user who has lost access is gone, and no request reaches its consumers.
+        let is_orphaned = Arc::strong_count(&entries) == 1;
         let now = env.now();
         let idle: Vec<Entry> = {
             let mut entries = lock(&entries);
-            let is_idle = |entry: &Entry| now.saturating_duration_since(entry.used) > IDLE_MAX;
+            let is_idle =
+                |entry: &Entry| is_orphaned || now.saturating_duration_since(entry.used) > IDLE_MAX;
             let mut keys: Vec<_> = entries
                 .iter()
                 .filter(|(_, entry)| is_idle(entry))

@@ -1,5 +1,7 @@
 //! What a node serves over HTTP, to users of its broker.
 
+mod permissions;
+
 use client::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern, Security};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Sim};
