@@ -418,3 +418,29 @@ fn nobody_says_that_a_node_may_stop_while_the_quorum_cannot_be_asked() {
         assert!(code == 1 && !said.contains("yes"), "{said}");
     });
 }
+
+#[test]
+fn a_move_that_is_cut_short_is_not_reported_as_done() {
+    for is_deleted in [true, false] {
+        let world = World::new(8);
+        world.run(async |admin, _nodes| {
+            create(admin, "t", &[1]).await;
+            for _ in 0..12 {
+                produce(admin.cluster(), &"x".repeat(500_000)).await;
+            }
+            let mut command = world.command("grow t --execute --throttle 500KB");
+            command.says(admin.cluster().env(), "0 of 1 partitions").await;
+            let expected = if is_deleted {
+                admin.delete_topics(&[TOPIC]).await.expect("deleted");
+                (0, "skipped t-0: its topic was deleted")
+            } else {
+                let cancel = [((TOPIC, 0), None)].into_iter().collect();
+                admin.alter_partition_reassignments(cancel, true).await.expect("cancelled");
+                (1, "t-0: its reassignment was cancelled")
+            };
+            let (code, said) = command.finished().await;
+            assert!(code == expected.0 && said.contains(expected.1), "{code} {said}");
+            assert!(said.contains("0 partitions moved, 0 B copied"), "{said}");
+        });
+    }
+}

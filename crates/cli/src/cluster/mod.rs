@@ -3,6 +3,7 @@
 
 mod balance;
 mod drain;
+mod ending;
 mod grow;
 mod inflow;
 mod moving;

@@ -14,6 +14,7 @@ use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopi
 
 use super::super::Context;
 use super::super::show::counted;
+use super::ending::{Ending, Endings};
 use super::inflow::Inflow;
 use super::pace::{Pace, Signs};
 use super::{PATIENCE, size, span};
@@ -44,6 +45,7 @@ struct Moving<'a> {
     arrived: BTreeSet<Str>,
     waiting: VecDeque<Move>,
     under_way: BTreeMap<Key, Move>,
+    endings: Endings,
     /// Since when partitions under way have no leader, without which nothing is copied.
     leaderless: BTreeMap<Key, Instant>,
     /// Partitions that are to be led by another replica now.
@@ -116,6 +118,7 @@ impl<'a> Moving<'a> {
             arrived: BTreeSet::new(),
             waiting: moves.into(),
             under_way,
+            endings: Endings::default(),
             leaderless: BTreeMap::new(),
             elections: Vec::new(),
             failed: Vec::new(),
@@ -150,19 +153,10 @@ impl<'a> Moving<'a> {
     async fn step(&mut self, adapted: &mut Instant) -> Result<bool, Error> {
         self.begin_more().await?;
         let running = self.admin.list_reassignments().await?;
-        let done: Vec<Key> =
-            self.under_way.keys().filter(|key| !running.contains_key(*key)).cloned().collect();
-        for key in done {
-            if let Some(change) = self.under_way.remove(&key) {
-                self.progress.partitions_done += 1;
-                self.progress.bytes_done += change.bytes_copied();
-                if change.copies_records() {
-                    self.arrived.insert(change.topic.clone());
-                }
-                if change.from.first() != change.to.first() {
-                    self.elections.push(key);
-                }
-            }
+        let ended = self.under_way.iter().filter(|(key, _)| !running.contains_key(*key));
+        let ended = ended.map(|(_, change)| change).collect();
+        for (key, ending) in self.endings.of(&self.admin, ended).await? {
+            self.end(key, ending);
         }
         self.elect().await?;
         if self.waiting.is_empty() && self.under_way.is_empty() {
@@ -181,6 +175,33 @@ impl<'a> Moving<'a> {
             self.report().await?;
         }
         Ok(false)
+    }
+
+    fn end(&mut self, key: Key, ending: Ending) {
+        let Some(change) = self.under_way.remove(&key) else { return };
+        let (topic, index) = &key;
+        match ending {
+            Ending::Moved => {
+                self.progress.partitions_done += 1;
+                self.progress.bytes_done += change.bytes_copied();
+                if change.copies_records() {
+                    self.arrived.insert(change.topic.clone());
+                }
+                if change.from.first() != change.to.first() {
+                    self.elections.push(key);
+                }
+            }
+            Ending::TopicDeleted => {
+                self.progress.partitions -= 1;
+                self.terminal.complain(format!("skipped {topic}-{index}: its topic was deleted"));
+            }
+            Ending::Cancelled => {
+                self.progress.partitions -= 1;
+                self.failed.push(format!(
+                    "cannot reassign {topic}-{index}: its reassignment was cancelled or replaced"
+                ));
+            }
+        }
     }
 
     /// Fits the throttle to how clients fare, and to how much they write.
