@@ -98,6 +98,18 @@ impl Rights {
     }
 }
 
+/// Returns the principals in `super.users`; none if the brokers hide the setting from this client.
+pub(super) async fn super_users(context: &Context<'_>) -> Result<Vec<String>, Error> {
+    let settings = match Settings::read(context).await {
+        Err(Error::Client(ClientError::Refused {
+            code: ErrorCode::ClusterAuthorizationFailed,
+            ..
+        })) => return Ok(Vec::new()),
+        read => read?,
+    };
+    Ok(settings.super_users.split(';').map(|user| user.trim().to_owned()).collect())
+}
+
 /// The settings of the authorizer.
 struct Settings {
     super_users: String,

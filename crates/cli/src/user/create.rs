@@ -1,29 +1,24 @@
 //! `ottla user create`.
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use client::{QuotaOp, ScramChange};
+use client::QuotaOp;
 use kafka_tools::error::Error;
-use security::ScramHash;
 use wire::Str;
 
 use super::super::Context;
-use super::connection::Connection;
-use super::{principal, quotas, rights};
+use super::password::NewPassword;
+use super::rights::Rules;
+use super::{has_password, is_super_user, principal, quotas, rights};
 
-/// How often a password is hashed, as Apache Kafka's tools do it.
-const ITERATIONS: i32 = 8_192;
-
-/// What a new user may do.
+/// The permissions and quotas of a new user.
 #[derive(Debug, clap::Args)]
 pub struct Create {
     /// The name of the user.
     name: String,
-    /// The beginning of the names of topics, groups and transactional ids that the user may use.
-    /// Several prefixes are possible.
+    /// The prefix of the topics, groups and transactional ids that the user may use, without a
+    /// wildcard. Can be repeated.
     #[arg(long, value_name = "TEXT", required_unless_present = "like")]
     prefix: Vec<String>,
-    /// Gives the user the rights and quotas of another one.
+    /// Copies the ACLs and quotas of another user.
     #[arg(long, value_name = "USER")]
     like: Option<String>,
     /// The bytes per second that the user may write through each broker, such as 10MB.
@@ -56,7 +51,7 @@ pub(in super::super) fn parse_bytes(text: &str) -> Result<f64, String> {
         "kib" => 1_024.0,
         "mib" => 1_048_576.0,
         "gib" => 1_073_741_824.0,
-        _ => return Err(format!("{unit} is no unit; there are KB, MB, GB, KiB, MiB and GiB")),
+        _ => return Err(format!("{unit} is not a valid unit; use KB, MB, GB, KiB, MiB or GiB")),
     };
     let number: f64 = number.parse().map_err(|_| "expected a number, such as 10MB".to_owned())?;
     let bytes = (number * factor).round();
@@ -67,70 +62,81 @@ impl Create {
     /// Creates the user. The password comes last: nobody can log in before rights and quotas hold.
     /// If a step fails, the command can be repeated.
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Error> {
-        let (admin, name) = (&context.admin, Str::copy_from(&self.name));
-        self.check()?;
-        if !admin.describe_scram(Some(std::slice::from_ref(&name))).await?.is_empty() {
+        let name = &self.name;
+        check_name(name).map_err(Error::Refused)?;
+        self.prefix.iter().try_for_each(|prefix| check_prefix(prefix)).map_err(Error::Refused)?;
+        if has_password(context, name).await? {
             return Err(Error::Refused(format!(
-                "there is a user {name} already; for a new password create another one with --like \
-                 {name}, then delete {name}"
+                "the user {name} already exists; `ottla user password {name}` changes its password"
             )));
         }
-        let (mut rules, mut ops) = (Vec::new(), self.quotas());
+        if is_super_user(context, name).await? {
+            return Err(Error::Refused(format!(
+                "{name} is in super.users, so no ACL would limit this user; choose another name"
+            )));
+        }
+        let existing = rights::all(context).await?;
+        let (rules, ops) = self.permissions(context, &existing).await?;
+        let password = NewPassword::generate(context, name, self.save.as_deref())?;
+        if let Err(error) = self.grant(context, &rules, ops).await {
+            password.discard(context);
+            return Err(error);
+        }
+        password.activate(context).await?;
+        if let Some(path) = &self.save {
+            context.terminal.complain(format!("created {name}, who connects with {path}"));
+        }
+        let mut older = rights::of(&existing, &principal(name));
+        older.retain(|rule| !rules.contains(rule));
+        if !older.is_empty() {
+            let resources = rights::summary(&older, &principal(name));
+            context
+                .terminal
+                .complain(format!("warning: {name} also has older ACLs on {resources}"));
+        }
+        Ok(())
+    }
+
+    /// Returns the ACLs and quotas that the user is to get.
+    async fn permissions(
+        &self,
+        context: &Context<'_>,
+        existing: &Rules,
+    ) -> Result<(Rules, Vec<QuotaOp>), Error> {
+        let (mut rules, mut ops, own) = (Vec::new(), self.quotas(), principal(&self.name));
         if let Some(like) = &self.like {
-            rules = rights::of(&rights::all(context).await?, &principal(like));
+            rules = rights::of(existing, &principal(like));
             if rules.is_empty() {
-                return Err(Error::Refused(format!("{like} has no rights that {name} could get")));
+                let mut text = format!("{like} has no ACLs to copy");
+                if is_super_user(context, like).await? {
+                    text += &format!(
+                        ": it is in super.users; `ottla user password {like}` changes its password"
+                    );
+                }
+                return Err(Error::Refused(text));
             }
-            rules.iter_mut().for_each(|(_, rule)| rule.principal = principal(&name));
+            rules.iter_mut().for_each(|(_, rule)| rule.principal = own.clone());
             for (key, value) in quotas(context, &Str::copy_from(like)).await? {
                 if !ops.iter().any(|op| op.key == key) {
                     ops.push(QuotaOp { key, value: Some(value) });
                 }
             }
         }
-        let own =
-            self.prefix.iter().flat_map(|prefix| rights::on_prefix(prefix, &principal(&name)));
-        rules.extend(own);
-        if !ops.is_empty() {
-            let entity = vec![(Str::from_static("user"), Some(name.clone()))];
-            admin.alter_quotas(entity, ops).await?;
-        }
-        rights::add(context, &rules).await?;
-        let password = new_password(context);
-        // A request may name a user only once.
-        for hash in [ScramHash::Sha256, ScramHash::Sha512] {
-            admin.alter_scram(&name, vec![credential(context, hash, &password)]).await?;
-        }
-        let connection = Connection::new(context, &self.name, password);
-        match &self.save {
-            None => connection.print(context),
-            Some(path) => {
-                let text = connection.java();
-                let written = context.env.files().write_secret(path, text.as_bytes());
-                let failed = |error: std::io::Error| Error::File {
-                    path: path.clone(),
-                    reason: error.to_string(),
-                };
-                written.map_err(failed)?;
-                context.terminal.complain(format!("created {name}, who connects with {path}"));
-                Ok(())
-            }
-        }
+        rules.extend(self.prefix.iter().flat_map(|prefix| rights::on_prefix(prefix, &own)));
+        Ok((rules, ops))
     }
 
-    fn check(&self) -> Result<(), Error> {
-        // SCRAM has no other names (RFC 5802), and a quote would end the name in a JAAS line.
-        let is_fine = |letter: char| letter.is_ascii_graphic() && !"\"'\\;".contains(letter);
-        if self.name.is_empty() || !self.name.chars().all(is_fine) {
-            return Err(Error::Refused(
-                "a name has letters, digits and signs, but no spaces and quotes".to_owned(),
-            ));
-        }
-        if self.prefix.iter().any(String::is_empty) {
-            return Err(Error::Refused(
-                "a prefix has at least one letter; rights on everything are for kafka-acls"
-                    .to_owned(),
-            ));
+    async fn grant(
+        &self,
+        context: &Context<'_>,
+        rules: &Rules,
+        ops: Vec<QuotaOp>,
+    ) -> Result<(), Error> {
+        // ACLs first: without an authorizer nothing is left behind.
+        rights::add(context, rules).await?;
+        if !ops.is_empty() {
+            let entity = vec![(Str::from_static("user"), Some(Str::copy_from(&self.name)))];
+            context.admin.alter_quotas(entity, ops).await?;
         }
         Ok(())
     }
@@ -147,23 +153,52 @@ impl Create {
     }
 }
 
-/// A password that nobody can guess, without signs that need quotes.
-fn new_password(context: &Context<'_>) -> String {
-    let mut random = [0; 24];
-    context.env.random().fill(&mut random);
-    URL_SAFE_NO_PAD.encode(random).replace(['-', '_'], "x")
+fn check_name(name: &str) -> Result<(), String> {
+    // SCRAM has no other names (RFC 5802), and a quote would end the name in a JAAS line.
+    let is_valid = |letter: char| letter.is_ascii_graphic() && !"\"'\\;".contains(letter);
+    let reason = match name {
+        "*" => "in an ACL it means every user",
+        "ANONYMOUS" => "in an ACL it means every unauthenticated client",
+        _ if name.is_empty() || !name.chars().all(is_valid) => {
+            "use printable ASCII without spaces, quotes, backslashes and semicolons"
+        }
+        _ => return Ok(()),
+    };
+    Err(format!("'{name}' is not a valid user name: {reason}"))
 }
 
-fn credential(context: &Context<'_>, hash: ScramHash, password: &str) -> ScramChange {
-    let mut salt = vec![0; 16];
-    context.env.random().fill(&mut salt);
-    let salted_password = hash.salted(password, &salt, ITERATIONS);
-    ScramChange::Upsert { mechanism: hash.code(), iterations: ITERATIONS, salt, salted_password }
+/// An ACL matches a prefix literally, so a pattern or a list would match no topic.
+fn check_prefix(prefix: &str) -> Result<(), String> {
+    let stem = prefix.trim_end_matches('*');
+    let reason = if stem.is_empty() {
+        "use kafka-acls to grant access to all resources".to_owned()
+    } else if stem.contains(',') {
+        "repeat --prefix for each one".to_owned()
+    } else if stem.contains(['*', '?']) {
+        "a prefix has no wildcards".to_owned()
+    } else if stem != prefix {
+        format!("a prefix has no wildcards; use --prefix {stem}")
+    } else {
+        return Ok(());
+    };
+    Err(format!("'{prefix}' is not a valid prefix: {reason}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn names_and_prefixes_that_mean_something_else_are_rejected() {
+        for name in ["*", "ANONYMOUS", "", "a b", "a;b", "a\"b"] {
+            assert!(check_name(name).is_err(), "{name}");
+        }
+        for prefix in ["", "*", "team.*", "*.logs", "a.,b.", "t?"] {
+            assert!(check_prefix(prefix).is_err(), "{prefix}");
+        }
+        assert!(check_prefix("team.*").is_err_and(|error| error.ends_with("--prefix team.")));
+        assert_eq!((check_name("ann@example.com"), check_prefix("team.")), (Ok(()), Ok(())));
+    }
 
     #[test]
     fn rates_have_units() {

@@ -3,15 +3,19 @@
 
 mod connection;
 mod create;
+mod password;
 mod rights;
 
 use clap::Subcommand;
 use client::{QuotaMatch, QuotaOp, ScramChange};
 use create::Create;
 use kafka_tools::error::Error;
+use password::NewPassword;
+use security::LoginModule;
 use wire::Str;
 
 use super::Context;
+use super::rights::super_users;
 use super::show::{Cell, table};
 
 pub(super) use create::parse_bytes;
@@ -19,7 +23,7 @@ pub(super) use create::parse_bytes;
 /// The commands for users.
 #[derive(Debug, Subcommand)]
 pub enum UserCommand {
-    /// Lists the users with a password, with their rights and quotas. This is the default command.
+    /// Lists the SCRAM users with their ACLs and quotas. This is the default command.
     List,
     /// Creates a user with a new password, and prints how to connect.
     ///
@@ -31,7 +35,19 @@ pub enum UserCommand {
     ///
     /// Example: ottla user create billing --prefix billing. --produce-rate 10MB
     Create(Create),
-    /// Deletes users, with their rights and quotas.
+    /// Gives a user a new password, and prints how to connect. The old password stops working at
+    /// once for new connections.
+    ///
+    /// Example: ottla user password admin --save admin.properties
+    Password {
+        /// The name of the user.
+        name: String,
+        /// Writes the client configuration to a file that only you can read, instead of printing
+        /// the password.
+        #[arg(long, value_name = "FILE")]
+        save: Option<String>,
+    },
+    /// Deletes users with their ACLs and quotas.
     Delete {
         /// The names of the users.
         #[arg(required = true)]
@@ -54,7 +70,11 @@ pub(super) async fn run(command: UserCommand, context: &mut Context<'_>) -> Resu
     match command {
         UserCommand::List => list(context).await,
         UserCommand::Create(create) => create.run(context).await,
+        UserCommand::Password { name, save } => {
+            change_password(context, &name, save.as_deref()).await
+        }
         UserCommand::Delete { names } => {
+            check_deletion(context, &names).await?;
             for name in names {
                 delete(context, &Str::from(name)).await?;
             }
@@ -65,6 +85,60 @@ pub(super) async fn run(command: UserCommand, context: &mut Context<'_>) -> Resu
 
 fn principal(name: &str) -> Str {
     Str::from(format!("User:{name}"))
+}
+
+async fn has_password(context: &Context<'_>, name: &str) -> Result<bool, Error> {
+    Ok(!context.admin.describe_scram(Some(&[Str::copy_from(name)])).await?.is_empty())
+}
+
+async fn is_super_user(context: &Context<'_>, name: &str) -> Result<bool, Error> {
+    Ok(super_users(context).await?.iter().any(|user| principal(name) == user.as_str()))
+}
+
+fn no_such_user(name: &str) -> Error {
+    Error::Refused(format!("there is no user {name}; ottla user lists them"))
+}
+
+async fn change_password(
+    context: &mut Context<'_>,
+    name: &str,
+    save: Option<&str>,
+) -> Result<(), Error> {
+    if !has_password(context, name).await? {
+        return Err(no_such_user(name));
+    }
+    NewPassword::generate(context, name, save)?.activate(context).await?;
+    if let Some(path) = save {
+        context.terminal.complain(format!("changed the password of {name}; it is in {path}"));
+    }
+    Ok(())
+}
+
+/// Rejects a deletion that locks the operator out, before any user is deleted.
+async fn check_deletion(context: &Context<'_>, names: &[String]) -> Result<(), Error> {
+    let is_scram =
+        context.properties.get("sasl.mechanism").is_some_and(|it| it.starts_with("SCRAM"));
+    let login = context.properties.get("sasl.jaas.config").filter(|_| is_scram);
+    let login = login.and_then(|line| LoginModule::parse(line).ok());
+    let own = login.as_ref().and_then(|login| login.option("username"));
+    let super_users = super_users(context).await?;
+    let users = context.admin.describe_scram(None).await?;
+    let (deleted, kept): (Vec<&str>, Vec<&str>) = users
+        .iter()
+        .map(|(name, _)| name.as_str())
+        .filter(|name| super_users.iter().any(|user| principal(name) == user.as_str()))
+        .partition(|name| names.iter().any(|deleted| deleted == name));
+    let (name, reason) = match (own.filter(|own| names.iter().any(|it| it == own)), deleted.first())
+    {
+        (Some(own), _) => (own, "this command is authenticated as that user"),
+        (None, Some(last)) if kept.is_empty() => {
+            (*last, "it is the last super user with a password")
+        }
+        _ => return Ok(()),
+    };
+    Err(Error::Refused(format!(
+        "cannot delete {name}: {reason}; `ottla user password {name}` changes its password"
+    )))
 }
 
 /// Returns the quotas that are only about this user.
@@ -107,7 +181,7 @@ async fn delete(context: &mut Context<'_>, name: &Str) -> Result<(), Error> {
         known.iter().flat_map(|(_, all)| all.iter().map(|(mechanism, _)| *mechanism)).collect();
     let rules = rights::of(&rights::all(context).await?, &principal(name));
     if mechanisms.is_empty() && rules.is_empty() {
-        return Err(Error::Refused(format!("there is no user {name}; ottla user lists them")));
+        return Err(no_such_user(name));
     }
     for mechanism in mechanisms {
         context.admin.alter_scram(name, vec![ScramChange::Delete { mechanism }]).await?;
