@@ -57,6 +57,8 @@ mod verifiable_consumer;
 mod verifiable_producer;
 mod verifiable_share_consumer;
 
+pub use metadata_shell::load_metadata;
+
 use std::process::ExitCode;
 use std::time::Duration;
 

@@ -13,10 +13,27 @@ const FILES: [&str; 3] = ["client.properties", "node.properties", "node.pem"];
 /// Runs a command for the user at this home; returns its output and whether it went well.
 fn ottla(home: &Path, words: &[&str]) -> (bool, String) {
     let mut command = Command::new(BINARY);
-    command.args(words).env("HOME", home).env_remove("XDG_DATA_HOME").env_remove("OTTLA_SERVER");
+    command
+        .current_dir(home)
+        .args(words)
+        .env("HOME", home)
+        .env_remove("XDG_DATA_HOME")
+        .env_remove("OTTLA_SERVER");
     let output = command.stdin(Stdio::null()).output().expect("an answer");
     let text = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
+}
+
+/// Runs a command that has to succeed, and returns its output.
+fn accepted(home: &Path, line: &str) -> String {
+    let (is_fine, output) = ottla(home, &line.split(' ').collect::<Vec<_>>());
+    assert!(is_fine, "{line}: {output}");
+    output
+}
+
+fn rejected(home: &Path, line: &str, reason: &str) {
+    let (is_fine, output) = ottla(home, &line.split(' ').collect::<Vec<_>>());
+    assert!(!is_fine && output.contains(reason), "{line}: {output}");
 }
 
 fn contents(home: &Path) -> [Vec<u8>; 3] {
@@ -69,7 +86,84 @@ fn a_node_becomes_secure_and_stays_so_and_others_join() {
     assert!(before == contents(&node.folder), "a second start changes files");
     let invitation = node.folder.join(".local/share/ottla/node.properties");
     let words = ["start", "--join", &invitation.to_string_lossy(), "--listen", "127.0.0.1:0"];
-    let _other = Process::start_at_home("secure-2", &words);
-    let (is_fine, nodes) = ottla(&node.folder, &["cluster", "--format", "json"]);
-    assert!(is_fine && nodes.matches("\"broker\"").count() == 2, "{nodes}");
+    let other = Process::start_at_home("secure-2", &words);
+    for home in [&node.folder, &other.folder] {
+        let (is_fine, nodes) = ottla(home, &["cluster", "--format", "json"]);
+        assert!(is_fine && nodes.matches("\"broker\"").count() == 2, "{nodes}");
+    }
+    rejected(&other.folder, "user delete admin", "it is the last super user");
+}
+
+#[test]
+fn user_commands_grant_only_the_prefix_and_never_lock_the_operator_out() {
+    let (port, _kept) = kept_ports();
+    let server = format!("127.0.0.1:{port}");
+    let words = ["start", "--secure", "--listen", &server];
+    let node = Process::start_at_home("secure-users", &words);
+    let home = &node.folder;
+    for (line, reason) in [
+        ("user create node --prefix mine.", "node is in super.users"),
+        ("user create * --prefix secret.", "every user"),
+        ("user create ann --prefix team.*", "use --prefix team."),
+        ("user create ann --prefix team. --save missing/file", "nothing was changed"),
+        ("user create ann --prefix team. --save node", "nothing was changed"),
+        ("user create ann --like admin", "ottla user password admin"),
+        ("user password ann", "there is no user ann"),
+        ("user delete admin", "cannot delete admin"),
+    ] {
+        rejected(home, line, reason);
+    }
+    assert_eq!(accepted(home, "user").lines().count(), 2, "only the header and admin");
+    assert!(!accepted(home, "who-can write team.orders").contains("ann"));
+    accepted(home, "user create ann --prefix team. --save old");
+    accepted(home, "user password ann --save new");
+    accepted(home, "topic create team.orders --config new");
+    rejected(home, "topic --config old", "SCRAM-SHA-512");
+
+    let listeners = format!("listeners=SASL_SSL://{server},CONTROLLER://127.0.0.1:{}", port + 1);
+    // Its exit code also depends on this machine's disk and limits.
+    let (_, found) = ottla(home, &["doctor", "--override", &listeners]);
+    assert!(found.contains("answers; 1 broker") && !found.contains("does not start"), "{found}");
+
+    // Kafka's own tool can delete admin; the next start creates it again.
+    for mechanism in ["SCRAM-SHA-256", "SCRAM-SHA-512"] {
+        let line = format!(
+            "kafka-configs --bootstrap-server {server} --command-config \
+             .local/share/ottla/client.properties --alter --entity-type users --entity-name admin \
+             --delete-config {mechanism}"
+        );
+        accepted(home, &line);
+    }
+    let node = Process::restart_at_home(node.stop(), &words);
+    assert!(accepted(&node.folder, "user").contains("admin"));
+}
+
+#[test]
+fn a_member_of_a_plain_cluster_is_not_made_secure_by_itself() {
+    let (port, _kept) = kept_ports();
+    let server = format!("127.0.0.1:{port}");
+    let first = Process::start_at_home("plain-1", &["start", "--listen", &server]);
+    let second =
+        Process::start_at_home("plain-2", &["start", "--join", &server, "--listen", "127.0.0.1:0"]);
+    let secure =
+        Process::start_at_home("plain-3", &["start", "--secure", "--listen", "127.0.0.1:0"]);
+    let invitation = secure.folder.join(".local/share/ottla/node.properties");
+    rejected(&first.folder, "start --secure --listen 127.0.0.1:0", "a node is running");
+    for home in [second.stop(), first.stop()] {
+        rejected(&home, "start --secure --listen 127.0.0.1:0", "several nodes without TLS");
+        let join = format!("start --join {} --listen 127.0.0.1:0", invitation.display());
+        rejected(&home, &join, "belongs to another cluster");
+        for name in FILES {
+            assert!(!home.join(".local/share/ottla").join(name).exists(), "{name}");
+        }
+        std::fs::remove_dir_all(home).expect("a folder");
+    }
+}
+
+#[test]
+fn an_invalid_setting_leaves_no_secure_files() {
+    let home = env::TempDir::new().expect("a folder");
+    let line = "start --secure --listen 127.0.0.1:0 --override num.partitions=many";
+    rejected(home.path(), line, "num.partitions");
+    assert!(!home.path().join(".local/share/ottla/node.properties").exists());
 }

@@ -11,13 +11,18 @@ mod settings;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use client::{ClientConfig, Security};
 use config::ServerConfig;
 use env::{Env, OsOptions};
+use kafka_tools::connect::client_config;
 use kafka_tools::error::Error;
+use kafka_tools::properties::Properties;
 use kafka_tools::terminal::Terminal;
 
 use super::Format;
 use super::show::{Tint, is_coloured, painted, printable};
+
+const CLIENT_ID: &str = "ottla-doctor";
 
 /// The options of `ottla doctor`.
 #[derive(Debug, clap::Args)]
@@ -26,6 +31,10 @@ pub struct DoctorOptions {
     /// from the configuration.
     #[arg(long, env = "OTTLA_SERVER", hide_env = true, value_name = "ADDRESS")]
     server: Option<String>,
+    /// A file with the properties of a client, for a broker that needs TLS or authentication. By
+    /// default, a node on this machine is checked with its own inter-broker credentials.
+    #[arg(long, value_name = "FILE")]
+    config: Option<String>,
     /// The output format.
     #[arg(long, value_enum, default_value_t = Format::Table)]
     format: Format,
@@ -114,16 +123,18 @@ fn capitalized(text: &str) -> String {
 
 /// Runs all checks. `configuration` is the one that a start would use, or the reason why a start
 /// would fail. `cluster_id` is the cluster in the node's configuration, if it has one.
+/// `login` is how that node connects to its inter-broker listener.
 ///
 /// The exit code tells whether there is a serious problem.
 pub fn run(
     options: &DoctorOptions,
     configuration: Result<ServerConfig, String>,
     cluster_id: Option<&str>,
+    login: Option<Security>,
 ) -> ExitCode {
     let mut terminal = Terminal::process();
     let result = Env::os(&OsOptions::default()).map_err(Error::from).and_then(|env| {
-        let findings = env.block_on(look(&env, options, configuration, cluster_id));
+        let findings = env.block_on(look(&env, options, configuration, cluster_id, login));
         env.shutdown(Duration::ZERO);
         show(options.format, &findings, &mut terminal)?;
         terminal.flush()?;
@@ -144,6 +155,7 @@ async fn look(
     options: &DoctorOptions,
     configuration: Result<ServerConfig, String>,
     cluster_id: Option<&str>,
+    login: Option<Security>,
 ) -> Vec<Finding> {
     let mut findings = settings::look(&configuration);
     findings.extend(limits::look(env));
@@ -158,22 +170,48 @@ async fn look(
         if !runs_here {
             findings.extend(ports::look(env, configuration).await);
         }
-        configured = ports::for_clients(configuration);
-    }
-    let server = match (&options.server, configured) {
-        (Some(server), _) => server.clone(),
-        (None, Some(server)) if runs_here => server,
-        (None, _) => {
-            let mut none = Findings::of("node");
-            if is_usable {
-                none.good("no node runs with this configuration; `ottla start` starts one");
-            }
-            findings.extend(none.all);
-            return findings;
+        // A client's properties fit the listener that they name.
+        if runs_here && options.config.is_none() {
+            configured = ports::for_clients(env, configuration, login).await;
         }
-    };
-    findings.extend(node::look(env, &server).await);
+    }
+    let mut about_node = Findings::of("node");
+    match client(env, options, configured) {
+        Ok(Some((server, config))) => findings.extend(node::look(env, &server, config).await),
+        Ok(None) if runs_here => {
+            about_node.good("a node runs with this configuration; --server checks its cluster");
+        }
+        Ok(None) if is_usable => {
+            about_node.good("no node runs with this configuration; `ottla start` starts one");
+        }
+        Ok(None) => {}
+        Err(error) => about_node.failed(&error),
+    }
+    findings.extend(about_node.all);
     findings
+}
+
+/// Returns the broker to check and how to connect to it: as the options say, else `configured`.
+fn client(
+    env: &Env,
+    options: &DoctorOptions,
+    configured: Option<(String, Security)>,
+) -> Result<Option<(String, ClientConfig)>, Error> {
+    let properties = match &options.config {
+        Some(path) => Properties::load(env.files(), path)?,
+        None => Properties::default(),
+    };
+    let given = options.server.as_deref().or_else(|| properties.get("bootstrap.servers"));
+    Ok(match (given, configured) {
+        (Some(server), _) => {
+            Some((server.to_owned(), client_config(server, CLIENT_ID, &properties)?))
+        }
+        (None, Some((server, security))) => {
+            let config = ClientConfig { security, ..ClientConfig::new(&server, CLIENT_ID)? };
+            Some((server, config))
+        }
+        (None, None) => None,
+    })
 }
 
 fn show(format: Format, findings: &[Finding], terminal: &mut Terminal) -> Result<(), Error> {

@@ -24,16 +24,20 @@ const NAMES_MAX: usize = 5;
 /// The time that a group may take to rebalance before it is reported.
 const REBALANCE: Duration = Duration::from_secs(2);
 
-pub(super) async fn look(env: &Env, server: &str) -> Vec<Finding> {
+pub(super) async fn look(env: &Env, server: &str, config: ClientConfig) -> Vec<Finding> {
     let mut findings = Findings::of("node");
-    if let Err(error) = look_at(env, server, &mut findings).await {
+    if let Err(error) = look_at(env, server, config, &mut findings).await {
         findings.failed(&error);
     }
     findings.all
 }
 
-async fn look_at(env: &Env, server: &str, findings: &mut Findings) -> Result<(), Error> {
-    let mut config = ClientConfig::new(server, "ottla-doctor")?;
+async fn look_at(
+    env: &Env,
+    server: &str,
+    mut config: ClientConfig,
+    findings: &mut Findings,
+) -> Result<(), Error> {
     config.api_timeout = TIMEOUT;
     let admin = Admin::new(&reach::connect(env, config).await?);
     let cluster = admin.describe_cluster(true).await?;

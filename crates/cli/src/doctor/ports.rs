@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr};
 
+use client::Security;
 use config::endpoint::{SecurityProtocol, parse_host_port};
 use config::{Origin, ServerConfig};
 use env::{Env, ListenOptions};
@@ -93,17 +94,32 @@ async fn advertised(env: &Env, configuration: &ServerConfig, findings: &mut Find
     }
 }
 
-/// Returns the address with which clients on this machine reach a node with this configuration.
-pub(super) fn for_clients(configuration: &ServerConfig) -> Option<String> {
+/// Returns the address and the security of a client on this machine: a PLAINTEXT listener if there
+/// is one, else the inter-broker listener with the node's own `login`.
+pub(super) async fn for_clients(
+    env: &Env,
+    configuration: &ServerConfig,
+    login: Option<Security>,
+) -> Option<(String, Security)> {
     let listeners = &configuration.listeners;
+    let address = |host: &str, port: u16| {
+        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    };
+    let is_named = |host: &&str| !matches!(*host, "" | "0.0.0.0" | "::");
     let open = listeners.bound.iter().find(|listener| {
         listener.protocol == SecurityProtocol::Plaintext
             && !listeners.controller_names.contains(&listener.listener)
-    })?;
-    let host = open.host.as_deref().unwrap_or_default();
-    let host = if matches!(host, "" | "0.0.0.0" | "::") { "localhost" } else { host };
-    Some(match host.contains(':') {
-        true => format!("[{host}]:{}", open.port),
-        false => format!("{host}:{}", open.port),
-    })
+    });
+    if let Some(open) = open {
+        let host = open.host.as_deref().filter(is_named).unwrap_or("localhost");
+        return Some((address(host, open.port), Security::default()));
+    }
+    // The certificate has the advertised name.
+    let own = listeners.advertised.iter().find(|it| it.listener == listeners.inter_broker);
+    let own = own.filter(|own| own.port != 0)?;
+    let host = match own.host.as_deref().filter(is_named) {
+        Some(host) => host.to_owned(),
+        None => env.network().own_name().await,
+    };
+    Some((address(&host, own.port), login?))
 }

@@ -21,7 +21,7 @@ const METADATA: &str = "__cluster_metadata-0";
 ///
 /// # Errors
 /// A file cannot be read, or has another format.
-pub(super) fn load(files: &Files, path: &str) -> Result<Arc<Image>, Error> {
+pub fn load(files: &Files, path: &str) -> Result<Arc<Image>, Error> {
     let failed =
         |error: std::io::Error| Error::File { path: path.to_owned(), reason: error.to_string() };
     let mut loader = Loader::default();

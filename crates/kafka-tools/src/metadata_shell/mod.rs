@@ -15,6 +15,7 @@ use crate::error::Error;
 use crate::options::{Given, Refusal};
 use crate::terminal::Terminal;
 use commands::{Shell, Step};
+pub use load::load as load_metadata;
 
 pub(crate) const OPTIONS: Arguments = Arguments {
     name: "kafka-metadata-shell",

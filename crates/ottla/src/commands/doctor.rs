@@ -6,8 +6,10 @@ use std::process::ExitCode;
 use clap::Args;
 use cli::doctor::{self, DoctorOptions};
 use config::ServerConfig;
-use node::refusals;
+use env::Files;
+use node::{refusals, settings};
 
+use crate::launch::secure;
 use crate::launch::start::{self, StartArguments};
 
 /// Finds problems in a configuration, on this machine and in a running node, and suggests
@@ -36,12 +38,17 @@ pub fn run(arguments: &DoctorArguments) -> ExitCode {
         ..StartArguments::default()
     };
     let mut cluster_id = None;
-    let configuration = start::begin(&start).and_then(|beginning| {
+    let mut login = None;
+    let configuration = start::begin(&start).and_then(|mut beginning| {
         cluster_id = beginning.cluster_id;
+        if beginning.security.is_some() {
+            secure::inspect(&Files::os(), &mut beginning.settings)?;
+        }
         let configuration = ServerConfig::new(beginning.settings)?;
         refusals::check(&configuration)?;
+        login = Some(settings::to_brokers(&configuration)?);
         Ok(configuration)
     });
     let configuration = configuration.map_err(|error| error.to_string());
-    doctor::run(&arguments.options, configuration, cluster_id.as_deref())
+    doctor::run(&arguments.options, configuration, cluster_id.as_deref(), login)
 }

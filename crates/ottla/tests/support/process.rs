@@ -169,7 +169,7 @@ impl Process {
             line.clear();
             let length = out.read_line(&mut line).expect("an output");
             let log = std::fs::read_to_string(own.join("log")).unwrap_or_default();
-            assert!(length > 0 && !log.contains("cannot be made"), "{log}");
+            assert!(length > 0 && !log.contains("cannot create the user"), "{log}");
         }
         Self {
             folder,

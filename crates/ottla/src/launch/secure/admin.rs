@@ -5,21 +5,22 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use client::{Admin, ClientConfig, Cluster, ScramChange};
-use config::StaticConfig;
+use config::{StaticConfig, properties};
 use env::Env;
 use node::StartError;
 use node::join::login;
-use security::ScramHash;
+use security::{LoginModule, ScramHash};
 use wire::Str;
 
 use super::cluster_file::{Password, one_line};
-use super::{CLIENT_FILE, CLUSTER_FILE, Secure};
+use super::{CLIENT_FILE, CLUSTER_FILE, LISTENER, NODE, Secure};
 
 /// The user that may do everything.
 const ADMIN: &str = "admin";
 /// How often a password is hashed, as Apache Kafka's tools do it.
 const ITERATIONS: i32 = 8_192;
-const LISTENER: &str = "SASL_SSL";
+const SCRAM: (&str, &str) = ("SCRAM-SHA-512", "scram.ScramLoginModule");
+const PLAIN: (&str, &str) = ("PLAIN", "plain.PlainLoginModule");
 
 impl Secure {
     /// Completes the files now that the node serves at `addresses`, and tells on standard output
@@ -39,54 +40,89 @@ impl Secure {
         let name = self.names.first().map_or("localhost", String::as_str);
         let name = if name.contains(':') { format!("[{name}]") } else { name.to_owned() };
         let server = format!("{name}:{}", bound.port());
-        let client = self.folder.join(CLIENT_FILE);
-        if !self.cluster.has_user {
-            let password = make_admin(env, settings, *bound).await?;
-            let text = client_file(&server, &password, &self.cluster.authority.certificate);
-            self.write(env, CLIENT_FILE, &text)?;
-            self.cluster.has_user = true;
-        }
+        let user = self.write_client_file(env, &server, &connect(env, settings, *bound)?).await?;
+        self.cluster.has_user = true;
         self.cluster.bootstrap = server.clone();
         self.write(env, CLUSTER_FILE, &self.cluster.to_text())?;
-        let mut text = String::new();
-        if env.files().exists(&client).unwrap_or(false) {
-            let client = client.display();
-            text = format!(
-                "Connect as {ADMIN}:  ottla topic --config {client}\n\
-                 or with any tool:  kafka-topics.sh --bootstrap-server {server} --command-config \
-                 {client} --list\n\
-                 Make a user:       ottla user create NAME --prefix NAME. --config {client}\n"
-            );
-        }
-        text += &format!(
-            "Add a node:        ottla start --join {CLUSTER_FILE}, with a copy of {}\n",
-            self.folder.join(CLUSTER_FILE).display()
+        let (client, invitation) = (self.folder.join(CLIENT_FILE), self.folder.join(CLUSTER_FILE));
+        let (client, invitation) = (client.display(), invitation.display());
+        let connect = format!("Connect as {user}:");
+        let text = format!(
+            "{connect:17}  ottla topic --config {client}\n\
+             or with any tool:  kafka-topics.sh --bootstrap-server {server} --command-config \
+             {client} --list\n\
+             Make a user:       ottla user create NAME --prefix NAME. --config {client}\n\
+             Add a node:        ottla start --join {CLUSTER_FILE}, with a copy of {invitation}\n"
         );
         // A closed stdout is no reason not to serve.
         let _ = std::io::stdout().write_all(text.as_bytes());
         Ok(())
     }
+
+    /// Makes sure that `client.properties` has a login that exists, and returns its user. That is
+    /// `admin` on the first node. The others do not know that password, and use the nodes' own.
+    async fn write_client_file(
+        &self,
+        env: &Env,
+        server: &str,
+        admin: &Admin,
+    ) -> Result<String, StartError> {
+        let content = env.files().read(self.folder.join(CLIENT_FILE)).unwrap_or_default();
+        let user = user_of(&content);
+        let needs_admin = match user.as_deref() {
+            _ if !self.cluster.has_user => true,
+            Some(ADMIN) => is_deleted(admin).await,
+            None | Some(NODE) => false,
+            Some(other) => return Ok(other.to_owned()),
+        };
+        let (mechanism, user, password) = match user.as_deref() {
+            _ if needs_admin => (SCRAM, ADMIN, make_admin(env, admin).await?),
+            Some(ADMIN) => return Ok(ADMIN.to_owned()),
+            _ => (PLAIN, NODE, self.cluster.password.clone()),
+        };
+        let authority = &self.cluster.authority.certificate;
+        self.write(env, CLIENT_FILE, &client_file(server, mechanism, user, &password, authority))?;
+        Ok(user.to_owned())
+    }
 }
 
-/// Makes the user, or gives it a new password where a start was cut short before anybody was told
-/// the old one.
-async fn make_admin(
-    env: &Env,
-    settings: &StaticConfig,
-    bound: SocketAddr,
-) -> Result<Password, StartError> {
+/// The user of a client's properties.
+fn user_of(content: &[u8]) -> Option<String> {
+    let read = properties::parse(content).ok()?;
+    let line = read.iter().rfind(|property| property.name == "sasl.jaas.config")?;
+    LoginModule::parse(&line.value).ok()?.option("username").map(str::to_owned)
+}
+
+/// Whether the cluster says that it has no `admin`.
+async fn is_deleted(admin: &Admin) -> bool {
+    let described = admin.describe_scram(Some(&[Str::from_static(ADMIN)])).await;
+    let is_deleted = described.is_ok_and(|users| users.is_empty());
+    if is_deleted {
+        tracing::warn!("the user {ADMIN} of {CLIENT_FILE} was deleted; creating it again");
+    }
+    is_deleted
+}
+
+fn cannot_create(error: client::Error) -> StartError {
+    StartError::Unsupported(format!("cannot create the user {ADMIN}: {error}"))
+}
+
+/// A client of this node with the nodes' login.
+fn connect(env: &Env, settings: &StaticConfig, bound: SocketAddr) -> Result<Admin, StartError> {
     let mut address = bound;
     if address.ip().is_unspecified() {
         address.set_ip(IpAddr::V4(Ipv4Addr::LOCALHOST));
     }
-    let failed = |error: client::Error| {
-        StartError::Unsupported(format!("the user {ADMIN} cannot be made: {error}"))
-    };
-    let mut config = ClientConfig::new(&address.to_string(), "ottla-secure").map_err(failed)?;
+    let mut config =
+        ClientConfig::new(&address.to_string(), "ottla-secure").map_err(cannot_create)?;
     config.api_timeout = Duration::from_secs(30);
     config.security = login(settings)?;
+    Ok(Admin::new(&Cluster::new(env, config)))
+}
+
+/// Creates the user, or replaces a password that an interrupted start has not saved.
+async fn make_admin(env: &Env, admin: &Admin) -> Result<Password, StartError> {
     let password = Password::new(env);
-    let admin = Admin::new(&Cluster::new(env, config));
     // A request may name a user only once.
     for hash in [ScramHash::Sha256, ScramHash::Sha512] {
         let mut salt = vec![0; 16];
@@ -94,20 +130,26 @@ async fn make_admin(
         let salted_password = hash.salted(&password.0, &salt, ITERATIONS);
         let (mechanism, iterations) = (hash.code(), ITERATIONS);
         let change = ScramChange::Upsert { mechanism, iterations, salt, salted_password };
-        admin.alter_scram(&Str::from_static(ADMIN), vec![change]).await.map_err(failed)?;
+        admin.alter_scram(&Str::from_static(ADMIN), vec![change]).await.map_err(cannot_create)?;
     }
     Ok(password)
 }
 
-fn client_file(server: &str, Password(password): &Password, authority: &str) -> String {
+fn client_file(
+    server: &str,
+    (mechanism, module): (&str, &str),
+    user: &str,
+    Password(password): &Password,
+    authority: &str,
+) -> String {
     let authority = one_line(authority);
     format!(
         "# For Kafka's tools (--command-config) and Java clients; whoever has it may do anything.\n\
          bootstrap.servers={server}\n\
          security.protocol=SASL_SSL\n\
-         sasl.mechanism=SCRAM-SHA-512\n\
-         sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
-         username=\"{ADMIN}\" password=\"{password}\";\n\
+         sasl.mechanism={mechanism}\n\
+         sasl.jaas.config=org.apache.kafka.common.security.{module} required \
+         username=\"{user}\" password=\"{password}\";\n\
          ssl.truststore.type=PEM\n\
          ssl.truststore.certificates={authority}\n"
     )

@@ -16,6 +16,7 @@ const NODE_LIFE: Duration = Duration::from_hours(24 * 365);
 const NODE_RENEWAL_MS: i64 = NODE_LIFE.as_millis() as i64 / 2;
 
 /// Who signs the certificates of the cluster's nodes. `Debug` does not print the key.
+#[derive(Clone)]
 pub(super) struct Authority {
     pub(super) certificate: String,
     pub(super) key: String,

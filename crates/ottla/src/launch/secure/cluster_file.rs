@@ -16,7 +16,7 @@ const KEY: &str = "authority.key";
 const HAS_USER: &str = "has.first.user";
 
 /// What all nodes of a cluster share.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ClusterFile {
     /// A node that answers; empty until the first one has started.
     pub(crate) bootstrap: String,
@@ -28,6 +28,7 @@ pub(crate) struct ClusterFile {
 }
 
 /// `Debug` does not print it.
+#[derive(Clone)]
 pub(super) struct Password(pub(super) String);
 
 impl std::fmt::Debug for Password {

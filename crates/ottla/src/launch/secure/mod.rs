@@ -4,6 +4,7 @@
 mod admin;
 mod authority;
 mod cluster_file;
+mod preflight;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,9 +12,10 @@ use std::time::Duration;
 
 use cluster_file::ClusterFile;
 use config::endpoint::parse_host_port;
-use config::{Origin, StaticConfig};
+use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Files, Task};
-use node::StartError;
+use node::{StartError, refusals};
+use preflight::Directory;
 
 use crate::launch::start::{StartArguments, read};
 
@@ -24,6 +26,8 @@ const KEY_FILE: &str = "node.pem";
 /// The settings of a client that may do everything.
 const CLIENT_FILE: &str = "client.properties";
 
+/// The listener for clients and brokers.
+const LISTENER: &str = "SASL_SSL";
 /// The name by which nodes log in to each other.
 const NODE: &str = "node";
 /// How often the age of the certificate is checked. A clock that was corrected changes it too.
@@ -58,7 +62,7 @@ pub(crate) fn choose(
         let file = ClusterFile::parse(path, &read(Path::new(path))?)?;
         if file.bootstrap.is_empty() {
             return Err(StartError::Unsupported(format!(
-                "{path} names no node yet: copy it again once the first one serves clients"
+                "{path} has no bootstrap.servers yet: copy it again once the first node has started"
             )));
         }
         *join = Some(file.bootstrap.clone());
@@ -76,15 +80,15 @@ pub(crate) fn choose(
     }
     if settings.origin("process.roles") != Some(&Origin::BuiltIn) {
         return Err(StartError::Unsupported(
-            "process.roles is set, so the whole configuration has to be; --secure is for nodes \
-             without one"
+            "--secure cannot be used when process.roles is set: configure TLS and SASL in the \
+             same place, or unset it"
                 .to_owned(),
         ));
     }
     if arguments.secure && join.is_some() && invitation.is_none() && !was_secure() {
         return Err(StartError::Unsupported(format!(
             "to join a secure cluster, copy {CLUSTER_FILE} from the data directory of one of its \
-             nodes, and say --join {CLUSTER_FILE}"
+             nodes, and use --join {CLUSTER_FILE}"
         )));
     }
     Ok(Some(Chosen(invitation)))
@@ -95,40 +99,72 @@ fn folder(settings: &StaticConfig) -> Option<PathBuf> {
     dirs.split(',').map(str::trim).find(|dir| !dir.is_empty()).map(PathBuf::from)
 }
 
+/// Reads the `node.properties` of a log directory, if it has one.
+fn stored(files: &Files, folder: &Path) -> Result<Option<ClusterFile>, StartError> {
+    let path = folder.join(CLUSTER_FILE);
+    match files.read(&path) {
+        Ok(content) => ClusterFile::parse(&path.to_string_lossy(), &content).map(Some),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(source) => Err(failed(&path, source)),
+    }
+}
+
+/// Adds to the settings of a secure node what its start would add, and writes nothing.
+///
+/// # Errors
+/// Its `node.properties` cannot be read, or the node would not start with it.
+pub(crate) fn inspect(files: &Files, settings: &mut StaticConfig) -> Result<(), StartError> {
+    let folder = folder(settings).unwrap_or_default();
+    if let Some(cluster) = stored(files, &folder)? {
+        let secure = Secure { folder, cluster, names: Vec::new() };
+        secure.preflight(files, settings, Some(&secure.cluster), None)?;
+        secure.complete(settings);
+    }
+    Ok(())
+}
+
 fn no_certificate(error: rcgen::Error) -> StartError {
-    StartError::Unsupported(format!("no certificate can be made: {error}"))
+    StartError::Unsupported(format!("cannot create a certificate: {error}"))
 }
 
 impl Secure {
     /// Makes the files that are missing, and adds what they say to the settings.
     ///
     /// # Errors
-    /// A file cannot be read or written.
+    /// A file cannot be read or written, or the node would not start.
     pub(crate) async fn prepare(
         env: &Env,
         settings: &mut StaticConfig,
         Chosen(joined): Chosen,
     ) -> Result<Self, StartError> {
         let folder = folder(settings).unwrap_or_default();
-        let path = folder.join(CLUSTER_FILE);
-        let known = match env.files().read(&path) {
-            Ok(content) => Some(ClusterFile::parse(&path.to_string_lossy(), &content)?),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(source) => return Err(failed(&path, source)),
-        };
-        let cluster = match (joined, known) {
-            (Some(joined), _) => joined,
-            (None, Some(known)) => known,
-            (None, None) => ClusterFile::new(env)?,
+        let known = stored(env.files(), &folder)?;
+        let cluster = match joined.as_ref().or(known.as_ref()) {
+            Some(cluster) => cluster.clone(),
+            None => ClusterFile::new(env)?,
         };
         let secure = Self { names: names(env, settings).await, folder, cluster };
+        // Once node.properties is written, every later start is a secure one.
+        secure.preflight(env.files(), settings, known.as_ref(), joined.as_ref())?;
+        secure.complete(settings);
+        refusals::check(&ServerConfig::new(settings.clone())?)?;
         env.files()
             .create_dir_all(&secure.folder)
             .map_err(|error| failed(&secure.folder, error))?;
         secure.write(env, CLUSTER_FILE, &secure.cluster.to_text())?;
         secure.renew(env)?;
-        secure.complete(settings);
         Ok(secure)
+    }
+
+    fn preflight(
+        &self,
+        files: &Files,
+        settings: &StaticConfig,
+        stored: Option<&ClusterFile>,
+        joined: Option<&ClusterFile>,
+    ) -> Result<(), StartError> {
+        let metadata = settings.get("metadata.log.dir").map_or(&*self.folder, Path::new);
+        Directory { path: &self.folder, metadata, stored, joined }.check(files)
     }
 
     /// Writes a file for its owner only, unless it says the same already.
@@ -159,7 +195,7 @@ impl Secure {
             loop {
                 of_task.sleep(RENEWAL).await;
                 if let Err(error) = self.renew(&of_task) {
-                    tracing::error!("the certificate of this node is not renewed: {error}");
+                    tracing::error!("cannot renew this node's certificate: {error}");
                 }
             }
         })
