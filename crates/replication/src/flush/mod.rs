@@ -213,8 +213,11 @@ impl Flusher {
                 }
                 Err(error) => {
                     drop(state);
-                    tracing::error!("cannot flush {partition:?}: {error}");
-                    // Whoever waits learns that the log directory is offline.
+                    // The log of a deleted replica is closed, and needs no flush.
+                    if !matches!(error, log::Error::Closed { .. }) {
+                        tracing::error!("cannot flush {partition:?}: {error}");
+                    }
+                    // Waiting requests learn that the replica is offline or deleted.
                     partition.waiters.wake_all();
                     return;
                 }

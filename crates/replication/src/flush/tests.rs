@@ -1,9 +1,11 @@
 //! When a log is flushed, on a simulated disk.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use env::{DiskFault, Random};
+use tracing::span;
 
 use crate::flush::new_logs::flush_together;
 use crate::partition::State;
@@ -117,4 +119,40 @@ fn new_logs_that_are_flushed_together_survive_a_power_loss() {
     };
     assert!((0..20).all(|seed| is_kept(seed, true)));
     assert!(!(0..20).all(|seed| is_kept(seed, false)));
+}
+
+/// Counts the errors that are logged.
+struct Errors(Arc<AtomicUsize>);
+
+impl tracing::Subscriber for Errors {
+    fn enabled(&self, metadata: &tracing::Metadata<'_>) -> bool {
+        *metadata.level() == tracing::Level::ERROR
+    }
+    fn event(&self, _: &tracing::Event<'_>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+    fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
+        span::Id::from_u64(1)
+    }
+    fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
+    fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
+    fn enter(&self, _: &span::Id) {}
+    fn exit(&self, _: &span::Id) {}
+}
+
+#[test]
+fn a_flush_that_finds_its_log_closed_is_no_error() {
+    let world = World::new();
+    world.append();
+    let mut state = world.partition.lock();
+    state.flushing.want_all();
+    let job = state.next_flush(world.now_ms()).job.unwrap();
+    state.log.close(world.now_ms()).unwrap();
+    drop(state);
+    assert!(matches!(job.run(), Err(log::Error::Closed { .. })));
+    let errors = Arc::default();
+    tracing::subscriber::with_default(Errors(Arc::clone(&errors)), || {
+        world.partition.context.flusher.run(&world.partition, job, world.now_ms());
+    });
+    assert_eq!(errors.load(Ordering::Relaxed), 0);
 }
