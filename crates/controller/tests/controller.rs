@@ -347,3 +347,22 @@ fn kafka_semantics_242_brokers_pass_requests_on_in_envelopes() {
         node.stop().await;
     });
 }
+
+#[test]
+fn describe_cluster_is_unsupported_before_controllers_register() {
+    let env = env();
+    env.block_on(async {
+        // 3.6-IV2
+        let first =
+            metadata::controller::Bootstrap::at(metadata::MetadataVersion::from_level(14).unwrap());
+        let node = Node::start_from(&env, Path::new(DIR), &[], first).await;
+        let mut reached = node.metadata.reached();
+        while node.metadata.load().features.metadata_version.is_none() {
+            reached.changed().await.unwrap();
+        }
+        let request =
+            wire::messages::DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
+        let response = node.controller.describe_cluster(&context(1), &request);
+        assert_eq!(response.error_code, ErrorCode::UnsupportedVersion.code());
+    });
+}

@@ -22,6 +22,16 @@ impl Handle {
             return wrong_endpoint_type(context, request.endpoint_type);
         }
         let image = self.metadata().image();
+        let version = image.features.metadata_version;
+        if version.is_some_and(|version| !version.is_controller_registration_supported()) {
+            let text = "Direct-to-controller communication is not supported with the current \
+                        MetadataVersion.";
+            return DescribeClusterResponse {
+                error_code: ErrorCode::UnsupportedVersion.code(),
+                error_message: Some(Str::from_static(text)),
+                ..DescribeClusterResponse::default()
+            };
+        }
         let controllers = image.cluster.controllers.values().filter_map(|controller| {
             let is_here = |endpoint: &&metadata::Endpoint| *endpoint.name == context.listener;
             let endpoint = controller.endpoints.iter().find(is_here)?;

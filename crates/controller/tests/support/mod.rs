@@ -70,6 +70,16 @@ fn server_config(settings: &[(&str, &str)]) -> ServerConfig {
 impl Node {
     /// Opens the directory, formats it if it is new, and starts a node that is alone.
     pub(crate) async fn start(env: &Env, dir: &Path, settings: &[(&str, &str)]) -> Self {
+        Self::start_from(env, dir, settings, Bootstrap::latest()).await
+    }
+
+    /// The same with the features of `first` if the directory is new.
+    pub(crate) async fn start_from(
+        env: &Env,
+        dir: &Path,
+        settings: &[(&str, &str)],
+        first: Bootstrap,
+    ) -> Self {
         let endpoint =
             Endpoint { name: "CONTROLLER".to_owned(), host: "127.0.0.1".to_owned(), port: 19093 };
         let options = LogDirsOptions {
@@ -110,8 +120,7 @@ impl Node {
         let settings =
             Settings { cluster_id: cluster_id.clone(), server: Arc::new(server_config(settings)) };
         let (controller, task) =
-            start(env, settings, Bootstrap::latest(), quorum.handle().clone(), metadata.clone())
-                .await;
+            start(env, settings, first, quorum.handle().clone(), metadata.clone()).await;
         let introduction = introduction(env);
         let incarnation_id = introduction.incarnation_id;
         let to_controller = Arc::new(controller.clone());
