@@ -13,7 +13,7 @@ use crate::services::embedded::Services;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The server that Ottla's commands use without `--server`.
-const DEFAULT_SERVER: &str = "localhost:9092";
+const DEFAULT_SERVERS: [&str; 2] = ["localhost:9092", "127.0.0.1:9092"];
 
 /// The form in which a node reports that it has started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,7 +115,7 @@ impl Started<'_> {
         }
         // Other listeners need credentials; `--secure` prints its own commands.
         if let Some(address) = plaintext {
-            let server = if address == DEFAULT_SERVER {
+            let server = if DEFAULT_SERVERS.contains(&address.as_str()) {
                 String::new()
             } else {
                 format!(" --server {address}")
@@ -207,6 +207,7 @@ Try: ottla topic create orders
         );
         assert_eq!(summary("localhost:9092", "PLAINTEXT"), expected);
         assert!(summary("kafka:0", "PLAINTEXT").ends_with(" orders --server kafka:4000\n"));
+        assert!(summary("127.0.0.1:9092", "PLAINTEXT").ends_with(" orders\n"));
         let secure = summary("kafka:9094", "SSL");
         assert!(secure.contains("kafka:9094 (SSL)\n") && !secure.contains("Try"), "{secure}");
     }

@@ -41,7 +41,7 @@ struct NewRecord {
 /// How one side of all records is written.
 enum Side {
     Plain(Format),
-    ParsedSchema(Arc<ParsedSchema>),
+    Schema(Arc<ParsedSchema>),
 }
 
 impl Side {
@@ -64,21 +64,21 @@ impl Side {
         }
         let wanted = SchemaSelector { schema, schema_id, ..SchemaSelector::default() };
         let meant = call.proxy.registry().find((call.argument(0), part), format, &wanted).await?;
-        Ok(Self::ParsedSchema(meant.0))
+        Ok(Self::Schema(meant.0))
     }
 
     fn write(&self, data: Option<&RawValue>) -> Result<Option<Bytes>, Error> {
         let Some(data) = data else { return Ok(None) };
         match self {
             Self::Plain(format) => data::plain(*format, data),
-            Self::ParsedSchema(known) => Ok(known.write(data)?),
+            Self::Schema(known) => Ok(known.write(data)?),
         }
     }
 
     fn id(&self) -> Option<i32> {
         match self {
             Self::Plain(_) => None,
-            Self::ParsedSchema(known) => Some(known.id),
+            Self::Schema(known) => Some(known.id),
         }
     }
 }
