@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use env::Env;
-use web::client::{Question, Reply, Target, ask_over};
+use web::client::{ClientRequest, ClientResponse, Target, ask_over};
 use web::header::HeaderValue;
 use web::{Credentials, HeaderMap, Method, header};
 
@@ -51,13 +51,13 @@ impl RestAddress {
         (method, target): (Method, String),
         body: Bytes,
         limit: Duration,
-    ) -> Result<Reply, String> {
+    ) -> Result<ClientResponse, String> {
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         if let Some(credentials) = &self.credentials {
             headers.insert(header::AUTHORIZATION, credentials.header());
         }
-        let question = Question { method, target, headers, body };
+        let question = ClientRequest { method, target, headers, body };
         ask_over(env, self.tls.as_deref(), (&self.host, self.port), question, limit).await
     }
 }

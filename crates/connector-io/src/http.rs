@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::Env;
 use tls::{Connector, TlsError};
-use web::client::{Client, Question, Reply, Unreachable};
+use web::client::{Client, ClientRequest, ClientResponse, Unreachable};
 use web::header::{HeaderName, HeaderValue};
 use web::{HeaderMap, Method};
 
@@ -56,7 +56,7 @@ impl Http {
     ///
     /// # Errors
     /// There is no answer. Whether the request had an effect is then unknown.
-    pub async fn send(&mut self, request: &Request) -> Result<Reply, Unreachable> {
+    pub async fn send(&mut self, request: &Request) -> Result<ClientResponse, Unreachable> {
         let wrong = |what: String| Unreachable::Broken {
             host: self.host.clone(),
             reason: format!("{what} is not valid in HTTP"),
@@ -69,7 +69,7 @@ impl Http {
             headers.insert(name.map_err(|_| wrong("a header name".to_owned()))?, value);
         }
         let Request { method, target, body, .. } = request.clone();
-        self.client.send(&Question { method, target, headers, body }).await
+        self.client.send(&ClientRequest { method, target, headers, body }).await
     }
 
     /// The header `Host`, which signatures cover.

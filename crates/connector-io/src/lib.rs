@@ -20,5 +20,5 @@ pub use tls::Settings as TlsSettings;
 pub use trust::{TRUSTSTORE, TRUSTSTORE_PASSWORD, Trust, tls_settings};
 pub use url::{Url, UrlError};
 pub use web::Method;
-pub use web::client::{Reply as Response, Unreachable};
+pub use web::client::{ClientResponse as Response, Unreachable};
 pub use web::url::encode_but as encode;

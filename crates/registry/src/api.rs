@@ -21,7 +21,7 @@ use web::url::{self, Query};
 use web::{Request, Response, header};
 
 use crate::error::Error;
-use crate::exporters::Deed;
+use crate::exporters::ExporterAction;
 use crate::registry::Registry;
 use crate::settings::Settings;
 use crate::state::State;
@@ -41,26 +41,26 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 /// Parts of Confluent's interface that are not here.
 const NOT_BUILT: [&str; 3] = ["associations", "catalog", "dek-registry"];
 
-type Look = fn(&State, &Settings, &Call) -> Result<Response, Error>;
+type ReadFn = fn(&State, &Settings, &Call) -> Result<Response, Error>;
 type Change = fn(&State, &Settings, &Call) -> Result<(Vec<Record>, Response), Error>;
 
 /// What is done for a request.
 #[derive(Clone, Copy, Debug)]
 enum Action {
     /// Something that is the same for all.
-    Say(fn() -> Response),
+    Static(fn() -> Response),
     /// Looks at the state for a moment.
-    Look(Look),
+    Read(ReadFn),
     /// Reads schemas, which may take long.
-    Study(Look),
+    BlockingRead(ReadFn),
     Change(Change),
-    Exporter(Deed),
+    Exporter(ExporterAction),
     /// Tells which cluster this is.
     ClusterId,
 }
 
 pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Response, Error> {
-    let cannot_decode = || Error::BadRequest("the address has signs that are no UTF-8".to_owned());
+    let cannot_decode = || Error::BadRequest("the URL is not valid UTF-8".to_owned());
     let path = url::segments(&request.path).ok_or_else(cannot_decode)?;
     let mut query = Query::read(&request.query).ok_or_else(cannot_decode)?;
     let path = contexts::rewrite(path, &mut query)?;
@@ -78,7 +78,7 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
     let method = request.method.clone();
     let tells_all = request.header("confluent-accept-unknown-properties") == Some("true");
     let body = match action {
-        Action::Study(_) | Action::Change(_) | Action::Exporter(_) => {
+        Action::BlockingRead(_) | Action::Change(_) | Action::Exporter(_) => {
             match request.body.read(BODY_BYTES_MAX).await {
                 Ok(body) => body,
                 Err(error) => {
@@ -89,7 +89,7 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
         _ => bytes::Bytes::new(),
     };
     let mut call = Call { context: Context { tells_all, visible: None }, arguments, query, body };
-    if let Action::Say(say) = action {
+    if let Action::Static(say) = action {
         return Ok(say());
     }
     if matches!(action, Action::ClusterId) {
@@ -105,8 +105,8 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
         return forward::to_leader(registry, action, &head, call).await;
     }
     match action {
-        Action::Look(look) => look(&store.state(), &settings, &call),
-        Action::Study(look) => store.look(move |state| look(state, &settings, &call)).await,
+        Action::Read(look) => look(&store.state(), &settings, &call),
+        Action::BlockingRead(look) => store.look(move |state| look(state, &settings, &call)).await,
         _ => Err(Error::NoSuchPath),
     }
 }
@@ -121,7 +121,7 @@ fn unknown(path: &[String]) -> Error {
 /// The response to a request that failed.
 pub(crate) fn error_response(error: &Error) -> Response {
     if matches!(error.code(), 50000..) {
-        tracing::warn!("a request failed: {error}");
+        tracing::warn!("request failed: {error}");
     }
     let mut response = Response::error(error.code(), &error.to_string());
     response.content_type = MEDIA_TYPE;

@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, Notify};
 
 use crate::error::Error;
 use crate::registry::Registry;
-pub(crate) use api::{Deed, answer};
+pub(crate) use api::{ExporterAction, answer};
 use exporter::Exporter;
 pub(crate) use run::run;
 

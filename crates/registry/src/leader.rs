@@ -135,7 +135,7 @@ impl Election {
         let member_id = gone.member_id.clone();
         let removed = client::remove_member(&self.cluster, &self.group_id, member_id, reason);
         if let Err(error) = removed.await {
-            tracing::debug!("removing a registry: {error}");
+            tracing::debug!("cannot remove a member from the group: {error}");
         }
         self.again.notify_waiters();
         let mut leader = self.leader.clone();
@@ -204,7 +204,7 @@ impl Member {
                 }
                 Err(error) => {
                     let group = self.membership.group_id();
-                    tracing::warn!("the group {group} cannot be joined: {error}");
+                    tracing::warn!("cannot join group {group}: {error}");
                     self.cluster.env().sleep(PAUSE * 5).await;
                 }
             }
@@ -215,14 +215,14 @@ impl Member {
         let assignment: Assignment = match serde_json::from_slice(assignment) {
             Ok(assignment) => assignment,
             Err(error) => {
-                tracing::error!("the registries' group says something unknown: {error}");
+                tracing::error!("cannot parse the group's assignment: {error}");
                 return Leader::None;
             }
         };
         if assignment.error != 0 {
             tracing::error!(
-                "several registries of the group {} have the same address; none may write before \
-                 each has its own host.name",
+                "several Schema Registry instances in group {} have the same URL; writes are \
+                 disabled until each has its own host.name",
                 self.membership.group_id()
             );
             return Leader::None;
@@ -246,7 +246,7 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        self.membership.leave_in_background("the registry ends");
+        self.membership.leave_in_background("the registry is shutting down");
     }
 }
 

@@ -10,7 +10,7 @@ use env::{Backoff, Env, Files, Instant};
 use security::TokenKeys;
 use tls::Connector;
 use tokio::sync::Notify;
-use web::client::{Question, Target, ask_over};
+use web::client::{ClientRequest, Target, ask_over};
 use web::{HeaderMap, Method};
 
 /// Keys are fetched early, because a token names one that is not known, no more often than this.
@@ -135,7 +135,7 @@ async fn fetch(env: &Env, settings: &KeySettings) -> Result<TokenKeys, String> {
         Location::File(path) => return read(env.files(), path),
         Location::Server(target) => target,
     };
-    let question = Question {
+    let question = ClientRequest {
         method: Method::GET,
         target: target.path.clone(),
         headers: HeaderMap::new(),

@@ -7,7 +7,7 @@ use env::Env;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use web::client::{Question, ask_over};
+use web::client::{ClientRequest, ask_over};
 use web::header::{HeaderName, HeaderValue};
 use web::url::encode;
 use web::{HeaderMap, Method, header};
@@ -192,7 +192,8 @@ impl Client {
     ) -> Result<bytes::Bytes, RequestError> {
         let SchemaRegistry { host, port, tls, .. } = &self.server;
         let target = format!("{}{path}", self.base_path);
-        let request = Question { method, target, headers: self.headers.clone(), body: body.into() };
+        let request =
+            ClientRequest { method, target, headers: self.headers.clone(), body: body.into() };
         let sent = ask_over(&self.env, tls.as_deref(), (host, *port), request, REQUEST_TIMEOUT);
         let response = sent.await.map_err(RequestError::Unreachable)?;
         if response.is_success() {

@@ -18,7 +18,7 @@ use tls::Connector;
 use crate::socket::Connection;
 
 /// A longer answer is none.
-const REPLY_BYTES_MAX: usize = 64 << 20;
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
 /// How long a server may take to accept a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 
@@ -44,7 +44,7 @@ pub enum Unreachable {
 
 /// A request to another server.
 #[derive(Clone, Debug)]
-pub struct Question {
+pub struct ClientRequest {
     pub method: Method,
     /// The path, with what follows the question mark.
     pub target: String,
@@ -54,13 +54,13 @@ pub struct Question {
 
 /// What came back.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reply {
+pub struct ClientResponse {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: Bytes,
 }
 
-impl Reply {
+impl ClientResponse {
     /// Returns a header if it is text.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
@@ -115,10 +115,10 @@ impl Target {
 pub async fn ask(
     env: &Env,
     server: (&str, u16),
-    question: Question,
+    outgoing: ClientRequest,
     limit: Duration,
-) -> Result<Reply, String> {
-    ask_over(env, None, server, question, limit).await
+) -> Result<ClientResponse, String> {
+    ask_over(env, None, server, outgoing, limit).await
 }
 
 /// As [`ask`], over TLS if it is given.
@@ -129,11 +129,11 @@ pub async fn ask_over(
     env: &Env,
     tls: Option<&Connector>,
     (host, port): (&str, u16),
-    question: Question,
+    outgoing: ClientRequest,
     limit: Duration,
-) -> Result<Reply, String> {
+) -> Result<ClientResponse, String> {
     let mut client = Client::new(env.clone(), host, port, tls.cloned(), limit);
-    client.send(&question).await.map_err(|error| error.to_string())
+    client.send(&outgoing).await.map_err(|error| error.to_string())
 }
 
 /// Connects to the first address of a host that accepts.
@@ -229,9 +229,9 @@ impl Client {
     ///
     /// # Errors
     /// There is no answer. Whether the request had an effect is then unknown.
-    pub async fn send(&mut self, question: &Question) -> Result<Reply, Unreachable> {
+    pub async fn send(&mut self, outgoing: &ClientRequest) -> Result<ClientResponse, Unreachable> {
         let limit = self.limit;
-        let result = match tokio::time::timeout(limit, self.exchange(question)).await {
+        let result = match tokio::time::timeout(limit, self.exchange(outgoing)).await {
             Ok(result) => result,
             Err(_) => Err(Unreachable::Silent { host: self.host.clone(), limit }),
         };
@@ -241,9 +241,9 @@ impl Client {
         result
     }
 
-    async fn exchange(&mut self, question: &Question) -> Result<Reply, Unreachable> {
+    async fn exchange(&mut self, outgoing: &ClientRequest) -> Result<ClientResponse, Unreachable> {
         loop {
-            let request = self.request(question)?;
+            let request = self.request(outgoing)?;
             let was_open = self.open.is_some();
             self.connect().await?;
             let Some(open) = &mut self.open else { continue };
@@ -252,7 +252,8 @@ impl Client {
                 Ok(response) => {
                     let reply = drive(driver, read(response)).await;
                     return reply.map_err(|error| self.broken(&error))?.ok_or_else(|| {
-                        let reason = format!("the response is larger than {REPLY_BYTES_MAX} bytes");
+                        let reason =
+                            format!("the response is larger than {RESPONSE_BYTES_MAX} bytes");
                         Unreachable::Broken { host: self.host.clone(), reason }
                     });
                 }
@@ -262,16 +263,16 @@ impl Client {
         }
     }
 
-    fn request(&self, question: &Question) -> Result<hyper::Request<Full>, Unreachable> {
+    fn request(&self, outgoing: &ClientRequest) -> Result<hyper::Request<Full>, Unreachable> {
         let wrong = |what: &str| Unreachable::Broken {
             host: self.host.clone(),
             reason: format!("{what} is not valid in an HTTP request"),
         };
-        let body = Some(question.body.clone()).filter(|body| !body.is_empty());
+        let body = Some(outgoing.body.clone()).filter(|body| !body.is_empty());
         let mut request = hyper::Request::new(Full(body));
-        *request.method_mut() = question.method.clone();
-        *request.uri_mut() = question.target.parse().map_err(|_| wrong("the path"))?;
-        *request.headers_mut() = question.headers.clone();
+        *request.method_mut() = outgoing.method.clone();
+        *request.uri_mut() = outgoing.target.parse().map_err(|_| wrong("the path"))?;
+        *request.headers_mut() = outgoing.headers.clone();
         let host = HeaderValue::try_from(self.host_header()).map_err(|_| wrong("the host"))?;
         request.headers_mut().insert(HOST, host);
         Ok(request)
@@ -333,19 +334,19 @@ async fn drive<T>(
 }
 
 /// Reads an answer; `None` if it is too long.
-async fn read(response: hyper::Response<Incoming>) -> Result<Option<Reply>, hyper::Error> {
+async fn read(response: hyper::Response<Incoming>) -> Result<Option<ClientResponse>, hyper::Error> {
     let (head, mut body) = response.into_parts();
     let mut bytes = BytesMut::new();
     while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
         if let Ok(data) = frame?.into_data() {
             bytes.extend_from_slice(&data);
         }
-        if bytes.len() > REPLY_BYTES_MAX {
+        if bytes.len() > RESPONSE_BYTES_MAX {
             return Ok(None);
         }
     }
     let (status, headers) = (head.status.as_u16(), head.headers);
-    Ok(Some(Reply { status, headers, body: bytes.freeze() }))
+    Ok(Some(ClientResponse { status, headers, body: bytes.freeze() }))
 }
 
 #[derive(Debug)]

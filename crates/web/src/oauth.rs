@@ -8,7 +8,7 @@ use hyper::{HeaderMap, Method, header};
 use tls::Connector;
 
 use crate::Credentials;
-use crate::client::{Client, Question, Target};
+use crate::client::{Client, ClientRequest, Target};
 use crate::url::encode;
 
 /// The most letters of an answer in an error.
@@ -60,7 +60,7 @@ impl ClientCredentials {
         if self.in_header {
             headers.insert(header::AUTHORIZATION, self.client.header());
         }
-        let question = Question {
+        let question = ClientRequest {
             method: Method::POST,
             target: path.clone(),
             headers,

@@ -78,7 +78,8 @@ fn indexed(pages: &Pages<'_>) -> BTreeSet<PathBuf> {
         let links = markdown::links(text).into_iter().filter(|(_, link)| is_local(link));
         for target in links.filter_map(|(_, link)| resolve(&page, link, pages)) {
             let is_index = target.ends_with(INDEX);
-            if (is_index || page.ends_with(INDEX)) && found.insert(target.clone()) && is_index {
+            let is_new = (is_index || page.ends_with(INDEX)) && found.insert(target.clone());
+            if is_new && is_index {
                 pending.push(target);
             }
         }

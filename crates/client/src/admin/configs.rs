@@ -59,6 +59,9 @@ pub struct ConfigResource {
 const BROKER: i8 = 4;
 const BROKER_LOGGER: i8 = 8;
 
+/// The configurations of one resource, or why it has none.
+type DescribedConfigs = Result<Vec<ConfigEntry>, Error>;
+
 impl Admin {
     /// Connects to the server that must answer: a broker itself describes and changes its own
     /// configurations.
@@ -92,7 +95,7 @@ impl Admin {
         &'a self,
         resource_type: i8,
         names: &'a [Str],
-    ) -> CallFuture<'a, Vec<(Str, Result<Vec<ConfigEntry>, Error>)>> {
+    ) -> CallFuture<'a, Vec<(Str, DescribedConfigs)>> {
         Box::pin(async move {
             let connection = self.cluster.control().await?;
             ask(&connection, resource_type, names, false).await

@@ -29,6 +29,9 @@ pub enum ScramChange {
     },
 }
 
+/// The mechanisms of a user's passwords, each with its iterations.
+type Credentials = Vec<(i8, i32)>;
+
 impl Admin {
     /// Returns the mechanisms of the users' credentials with their iterations. Without names,
     /// returns all users. Leaves out users without credentials.
@@ -38,7 +41,7 @@ impl Admin {
     pub fn describe_scram<'a>(
         &'a self,
         users: Option<&'a [Str]>,
-    ) -> CallFuture<'a, Vec<(Str, Vec<(i8, i32)>)>> {
+    ) -> CallFuture<'a, Vec<(Str, Credentials)>> {
         Box::pin(async move {
             let named = |name: &Str| UserName { name: name.clone(), ..UserName::default() };
             let request = DescribeUserScramCredentialsRequest {

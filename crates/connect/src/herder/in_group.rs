@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::Cluster;
 use connector::{Setting, SettingError};
-use web::client::{Question, ask};
+use web::client::{ClientRequest, ask};
 use web::header::HeaderValue;
 use web::{HeaderMap, Method, header};
 
@@ -220,7 +220,7 @@ impl Herder {
         let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
         let port = port.parse().map_err(|_| wrong())?;
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        let question = Question { method, target, headers, body };
+        let question = ClientRequest { method, target, headers, body };
         let reply = ask(self.worker().env(), (host, port), question, LIMIT).await;
         let reply = reply.map_err(|error| {
             ApiError::internal(format!("request to another worker failed: {error}"))

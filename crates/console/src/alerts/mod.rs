@@ -18,7 +18,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use web::client::{Question, Target, ask_over};
+use web::client::{ClientRequest, Target, ask_over};
 use web::header::{self, HeaderValue};
 use web::{HeaderMap, Method};
 
@@ -311,7 +311,7 @@ async fn send(console: &Console, to: &Receiver, messages: Vec<Value>) -> Result<
     for message in messages {
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        let question = Question {
+        let question = ClientRequest {
             method: Method::POST,
             target: address.path.clone(),
             headers,

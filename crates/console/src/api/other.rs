@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serde::Deserialize;
-use web::client::{Question, ask, ask_over};
+use web::client::{ClientRequest, ask, ask_over};
 use web::header::{self, HeaderValue};
 use web::url::encode;
 use web::{HeaderMap, Method, Request, Response};
@@ -93,7 +93,7 @@ pub(crate) async fn pass_on(
     server.log_in(console, &mut headers);
     let registry = &console.settings().schema_registry;
     let tls = registry.tls.as_deref().filter(|_| server == Server::Registry);
-    let question = Question { method, target, headers, body };
+    let question = ClientRequest { method, target, headers, body };
     let (env, address) = (console.cluster().env(), server.address(console));
     let reply = ask_over(env, tls, address, question, REQUEST_TIMEOUT).await;
     let reply = reply.map_err(|error| Error::new(503, format!("{}: {error}", server.name())))?;
@@ -123,7 +123,7 @@ struct State {
 pub(crate) async fn failed_tasks(console: &Console) -> Option<Vec<(String, usize)>> {
     let mut headers = HeaderMap::new();
     Server::Connect.log_in(console, &mut headers);
-    let question = Question {
+    let question = ClientRequest {
         method: Method::GET,
         target: "/connectors?expand=status".to_owned(),
         headers,

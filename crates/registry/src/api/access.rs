@@ -12,7 +12,7 @@ use crate::subject::{ALL_CONTEXTS, Subject};
 
 /// What rights are needed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Thing {
+enum Resource {
     /// Nothing secret.
     Nothing,
     /// The subject of the path.
@@ -25,22 +25,22 @@ enum Thing {
     List,
 }
 
-fn need(method: &Method, path: &[String]) -> (Right, Thing) {
+fn need(method: &Method, path: &[String]) -> (Right, Resource) {
     let path: Vec<&str> = path.iter().map(String::as_str).collect();
     let is_read = matches!(*method, Method::GET | Method::HEAD);
     let right = if is_read { Right::Read } else { Right::Write };
     match path[..] {
-        ["subjects"] | ["schemas"] => (right, Thing::List),
+        ["subjects"] | ["schemas"] => (right, Resource::List),
         // It looks a schema up.
-        ["subjects", _] if *method == Method::POST => (Right::Read, Thing::Subject),
-        ["subjects", ..] | ["compatibility", "subjects", ..] => (right, Thing::Subject),
+        ["subjects", _] if *method == Method::POST => (Right::Read, Resource::Subject),
+        ["subjects", ..] | ["compatibility", "subjects", ..] => (right, Resource::Subject),
         ["config" | "mode", subject] if !Subject::read(subject).name.is_empty() => {
-            (right, Thing::Subject)
+            (right, Resource::Subject)
         }
-        ["config" | "mode" | "exporters", ..] | ["contexts", _] => (right, Thing::Registry),
-        ["schemas", "ids", ..] => (right, Thing::Schema { is_guid: false }),
-        ["schemas", "guids", ..] => (right, Thing::Schema { is_guid: true }),
-        _ => (right, Thing::Nothing),
+        ["config" | "mode" | "exporters", ..] | ["contexts", _] => (right, Resource::Registry),
+        ["schemas", "ids", ..] => (right, Resource::Schema { is_guid: false }),
+        ["schemas", "guids", ..] => (right, Resource::Schema { is_guid: true }),
+        _ => (right, Resource::Nothing),
     }
 }
 
@@ -53,7 +53,7 @@ pub(super) async fn check(
     call: &mut Call,
 ) -> Result<(), Error> {
     check_path(rights, store, method, path, call).await?;
-    if *method == Method::POST && need(method, path).1 == Thing::Subject {
+    if *method == Method::POST && need(method, path).1 == Resource::Subject {
         references::authorize_request(rights, store, path, call).await?;
     }
     references::authorize_response(rights, store, call).await
@@ -68,10 +68,10 @@ async fn check_path(
 ) -> Result<(), Error> {
     let (right, thing) = need(method, path);
     match thing {
-        Thing::Nothing => Ok(()),
-        Thing::Subject => rights.on_subject(right, &path_subject(call)).await,
-        Thing::Registry => rights.on_registry(right).await,
-        Thing::Schema { is_guid } => {
+        Resource::Nothing => Ok(()),
+        Resource::Subject => rights.on_subject(right, &path_subject(call)).await,
+        Resource::Registry => rights.on_registry(right).await,
+        Resource::Schema { is_guid } => {
             let owners = schemas::owners(&store.state(), call, is_guid);
             let is_known = !owners.is_empty();
             let visible = rights.among(right, owners).await?;
@@ -81,7 +81,7 @@ async fn check_path(
             call.visible = Some(visible);
             Ok(())
         }
-        Thing::List => {
+        Resource::List => {
             let all = store
                 .look(|state| {
                     let subjects = state.subjects(ALL_CONTEXTS, Filter::All);
@@ -102,19 +102,19 @@ mod tests {
     fn every_request_needs_its_right() {
         use Right::{Read, Write};
         for (method, path, right, thing) in [
-            (Method::GET, "", Read, Thing::Nothing),
-            (Method::GET, "schemas/types", Read, Thing::Nothing),
-            (Method::GET, "subjects", Read, Thing::List),
-            (Method::POST, "subjects/s", Read, Thing::Subject),
-            (Method::POST, "subjects/s/versions", Write, Thing::Subject),
-            (Method::DELETE, "subjects/s", Write, Thing::Subject),
-            (Method::POST, "compatibility/subjects/s/versions/1", Write, Thing::Subject),
-            (Method::GET, "schemas/ids/1", Read, Thing::Schema { is_guid: false }),
-            (Method::PUT, "config", Write, Thing::Registry),
-            (Method::PUT, "config/:.context:", Write, Thing::Registry),
-            (Method::GET, "mode/s", Read, Thing::Subject),
-            (Method::GET, "exporters", Read, Thing::Registry),
-            (Method::PUT, "exporters/e/pause", Write, Thing::Registry),
+            (Method::GET, "", Read, Resource::Nothing),
+            (Method::GET, "schemas/types", Read, Resource::Nothing),
+            (Method::GET, "subjects", Read, Resource::List),
+            (Method::POST, "subjects/s", Read, Resource::Subject),
+            (Method::POST, "subjects/s/versions", Write, Resource::Subject),
+            (Method::DELETE, "subjects/s", Write, Resource::Subject),
+            (Method::POST, "compatibility/subjects/s/versions/1", Write, Resource::Subject),
+            (Method::GET, "schemas/ids/1", Read, Resource::Schema { is_guid: false }),
+            (Method::PUT, "config", Write, Resource::Registry),
+            (Method::PUT, "config/:.context:", Write, Resource::Registry),
+            (Method::GET, "mode/s", Read, Resource::Subject),
+            (Method::GET, "exporters", Read, Resource::Registry),
+            (Method::PUT, "exporters/e/pause", Write, Resource::Registry),
         ] {
             let path: Vec<String> = path.split('/').map(str::to_owned).collect();
             assert_eq!(need(&method, &path), (right, thing), "{method} {path:?}");

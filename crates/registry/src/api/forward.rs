@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use web::api::{Found, find};
-use web::client::Question;
+use web::client::ClientRequest;
 use web::header::{HeaderName, HeaderValue};
 use web::url::Query;
 use web::{Body, HeaderMap, Method, Request, Response, header};
@@ -107,7 +107,7 @@ async fn execute(
                 let (may_write, settings) = (|| registry.term(), Arc::clone(registry.settings()));
                 store.change(may_write, move |state| change(state, &settings, &call)).await
             }
-            Action::Exporter(deed) => exporters::answer(&registry, deed, &call).await,
+            Action::Exporter(operation) => exporters::answer(&registry, operation, &call).await,
             _ => Err(Error::NoSuchPath),
         }
     });
@@ -128,14 +128,14 @@ async fn over_http(
     let separator = if head.query.is_empty() { "" } else { "?" };
     let target = format!("{}{separator}{}", head.path, head.query);
     let question =
-        Question { method: head.method.clone(), target, headers, body: call.body.clone() };
+        ClientRequest { method: head.method.clone(), target, headers, body: call.body.clone() };
     let (env, settings) = (registry.cluster().env(), registry.settings());
     let tls = match (&*leader.identity.scheme, &settings.tls) {
         ("http", _) => None,
         (_, Some(tls)) => Some(&**tls),
         (_, None) => {
             let url = leader.identity.url();
-            return Err(Error::Forwarding(format!("{url} needs TLS, which is not set up here")));
+            return Err(Error::Forwarding(format!("{url} requires TLS, which is not configured")));
         }
     };
     let limit = settings.write_timeout.saturating_mul(2);

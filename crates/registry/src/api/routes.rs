@@ -3,9 +3,9 @@
 use serde_json::Value;
 use web::api::{About, Parameter, Route};
 
-use super::Action::{self, Change, ClusterId, Exporter, Look, Say, Study};
+use super::Action::{self, BlockingRead, Change, ClusterId, Exporter, Read, Static};
 use super::{compatibility, contexts, schemas as by_id, server, settings, subjects, versions};
-use crate::exporters::Deed;
+use crate::exporters::ExporterAction;
 
 const fn flag(name: &'static str, about: &'static str) -> Parameter {
     Parameter { name, kind: "boolean", about }
@@ -40,8 +40,8 @@ const fn plain(
     gives: &'static str,
 ) -> Route<Action> {
     let fails: &[u16] = match action {
-        Say(_) => &[],
-        Look(_) => &[400, 404, 422, 500],
+        Static(_) => &[],
+        Read(_) => &[400, 404, 422, 500],
         _ => &[400, 404, 422, 500],
     };
     Route { method, path, action, about: About { summary, query, takes: None, gives, fails } }
@@ -68,7 +68,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/schemas/ids/{id}",
-        Look(by_id::get),
+        Read(by_id::get),
         "Get a schema by ID",
         &[OF_SUBJECT, FORMAT, FIND_TAGS, flag("fetchMaxId", "include the highest ID")],
         "Schema",
@@ -76,7 +76,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/schemas/ids/{id}/schema",
-        Look(by_id::get_text),
+        Read(by_id::get_text),
         "Get the schema string by ID",
         &[OF_SUBJECT, FORMAT],
         "SchemaString",
@@ -84,7 +84,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/schemas/ids/{id}/subjects",
-        Look(by_id::subjects),
+        Read(by_id::subjects),
         "List the subjects that use a schema ID",
         &[OF_SUBJECT, DELETED, OFFSET, LIMIT],
         "Names",
@@ -92,7 +92,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/schemas/ids/{id}/versions",
-        Look(by_id::versions),
+        Read(by_id::versions),
         "List the subject versions that use a schema ID",
         &[OF_SUBJECT, DELETED, OFFSET, LIMIT],
         "SubjectVersions",
@@ -100,7 +100,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/schemas/guids/{guid}",
-        Look(by_id::get_by_guid),
+        Read(by_id::get_by_guid),
         "Get a schema by GUID",
         &[FORMAT],
         "Schema",
@@ -108,7 +108,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/schemas/guids/{guid}/ids",
-        Look(by_id::ids_of_guid),
+        Read(by_id::ids_of_guid),
         "List the IDs of a GUID, by context",
         &[],
         "Ids",
@@ -116,7 +116,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/schemas/types",
-        Say(by_id::types),
+        Static(by_id::types),
         "List the supported schema types",
         &[],
         "Names",
@@ -124,7 +124,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/schemas",
-        Study(by_id::list),
+        BlockingRead(by_id::list),
         "List schemas",
         &[
             text("subjectPrefix", "only subjects with this prefix"),
@@ -140,7 +140,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/subjects",
-        Look(subjects::list),
+        Read(subjects::list),
         "List subjects",
         &[
             text("subjectPrefix", "only subjects with this prefix; `:*:` means all contexts"),
@@ -153,7 +153,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     ),
     taking(
         ("POST", "/subjects/{subject}"),
-        Study(subjects::look_up),
+        BlockingRead(subjects::look_up),
         "Look up a schema under a subject",
         &[NORMALIZE, FORMAT, DELETED],
         "RegisterSchemaRequest",
@@ -170,7 +170,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/subjects/{subject}/metadata",
-        Look(subjects::by_metadata),
+        Read(subjects::by_metadata),
         "Get the latest version with the given metadata",
         &[text("key", "a metadata key"), text("value", "the value of that key"), FORMAT, DELETED],
         "Version",
@@ -178,7 +178,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/subjects/{subject}/versions",
-        Look(versions::list),
+        Read(versions::list),
         "List a subject's versions",
         &[
             DELETED,
@@ -200,7 +200,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         SUBJECT_VERSION,
-        Look(versions::get),
+        Read(versions::get),
         "Get a version",
         &[FORMAT, DELETED, FIND_TAGS],
         "Version",
@@ -216,7 +216,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/subjects/{subject}/versions/{version}/schema",
-        Look(versions::get_text),
+        Read(versions::get_text),
         "Get the schema string of a version",
         &[FORMAT, DELETED],
         "SchemaString",
@@ -224,7 +224,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/subjects/{subject}/versions/{version}/referencedby",
-        Look(versions::referenced_by),
+        Read(versions::referenced_by),
         "List the IDs of schemas that reference a version",
         &[DELETED, OFFSET, LIMIT],
         "Numbers",
@@ -239,7 +239,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     ),
     taking(
         ("POST", "/compatibility/subjects/{subject}/versions/{version}"),
-        Study(compatibility::with_version),
+        BlockingRead(compatibility::with_version),
         "Test a schema's compatibility with a version",
         &[NORMALIZE, VERBOSE],
         "RegisterSchemaRequest",
@@ -247,7 +247,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     ),
     taking(
         ("POST", "/compatibility/subjects/{subject}/versions"),
-        Study(compatibility::with_subject),
+        BlockingRead(compatibility::with_subject),
         "Test a schema's compatibility with a subject",
         &[NORMALIZE, VERBOSE],
         "RegisterSchemaRequest",
@@ -256,7 +256,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/config",
-        Look(settings::get_config),
+        Read(settings::get_config),
         "Get the global config",
         &[GLOBAL],
         "Config",
@@ -280,7 +280,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/config/{subject}",
-        Look(settings::get_config),
+        Read(settings::get_config),
         "Get a subject's config",
         &[GLOBAL],
         "Config",
@@ -301,7 +301,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         &[],
         "Config",
     ),
-    plain("GET", "/mode", Look(settings::get_mode), "Get the global mode", &[GLOBAL], "Mode"),
+    plain("GET", "/mode", Read(settings::get_mode), "Get the global mode", &[GLOBAL], "Mode"),
     taking(
         ("PUT", "/mode"),
         Change(settings::set_mode),
@@ -321,7 +321,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/mode/{subject}",
-        Look(settings::get_mode),
+        Read(settings::get_mode),
         "Get a subject's mode",
         &[GLOBAL],
         "Mode",
@@ -345,7 +345,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/contexts",
-        Look(contexts::list),
+        Read(contexts::list),
         "List contexts",
         &[text("contextPrefix", "only contexts with this prefix"), OFFSET, LIMIT],
         "Names",
@@ -358,36 +358,36 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         &[],
         "",
     ),
-    plain("GET", "/exporters", Exporter(Deed::List), "List exporters", &[], "Names"),
+    plain("GET", "/exporters", Exporter(ExporterAction::List), "List exporters", &[], "Names"),
     taking(
         ("POST", "/exporters"),
-        Exporter(Deed::Create),
+        Exporter(ExporterAction::Create),
         "Create an exporter, which copies schemas to another registry",
         &[],
         "Exporter",
         "ExporterName",
     ),
-    plain("GET", EXPORTER, Exporter(Deed::Show), "Get an exporter", &[], "Exporter"),
+    plain("GET", EXPORTER, Exporter(ExporterAction::Show), "Get an exporter", &[], "Exporter"),
     taking(
         ("PUT", EXPORTER),
-        Exporter(Deed::Update),
+        Exporter(ExporterAction::Update),
         "Update a paused exporter",
         &[],
         "Exporter",
         "ExporterName",
     ),
-    plain("DELETE", EXPORTER, Exporter(Deed::Delete), "Delete an exporter", &[], ""),
+    plain("DELETE", EXPORTER, Exporter(ExporterAction::Delete), "Delete an exporter", &[], ""),
     plain(
         "GET",
         "/exporters/{name}/config",
-        Exporter(Deed::ShowConfig),
+        Exporter(ExporterAction::ShowConfig),
         "Get an exporter's config",
         &[],
         "ExporterConfig",
     ),
     taking(
         ("PUT", "/exporters/{name}/config"),
-        Exporter(Deed::UpdateConfig),
+        Exporter(ExporterAction::UpdateConfig),
         "Update a paused exporter's config",
         &[],
         "ExporterConfig",
@@ -396,7 +396,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/exporters/{name}/status",
-        Exporter(Deed::ShowStatus),
+        Exporter(ExporterAction::ShowStatus),
         "Get an exporter's status",
         &[],
         "ExporterStatus",
@@ -404,7 +404,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "PUT",
         "/exporters/{name}/pause",
-        Exporter(Deed::Pause),
+        Exporter(ExporterAction::Pause),
         "Pause an exporter",
         &[],
         "ExporterName",
@@ -412,7 +412,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "PUT",
         "/exporters/{name}/resume",
-        Exporter(Deed::Resume),
+        Exporter(ExporterAction::Resume),
         "Resume an exporter",
         &[],
         "ExporterName",
@@ -420,18 +420,18 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "PUT",
         "/exporters/{name}/reset",
-        Exporter(Deed::Reset),
+        Exporter(ExporterAction::Reset),
         "Reset a paused exporter",
         &[],
         "ExporterName",
     ),
-    plain("GET", "/", Say(server::root), "Health check", &[], "Empty"),
-    plain("POST", "/", Say(server::root), "Health check", &[], "Empty"),
+    plain("GET", "/", Static(server::root), "Health check", &[], "Empty"),
+    plain("POST", "/", Static(server::root), "Health check", &[], "Empty"),
     plain("GET", "/v1/metadata/id", ClusterId, "Get the cluster IDs", &[], "Empty"),
     plain(
         "GET",
         "/v1/metadata/version",
-        Say(server::version),
+        Static(server::version),
         "Get the server version",
         &[],
         "Empty",
@@ -439,7 +439,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     plain(
         "GET",
         "/v1/metadata/deployment",
-        Say(server::deployment),
+        Static(server::deployment),
         "Get deployment attributes",
         &[],
         "Empty",

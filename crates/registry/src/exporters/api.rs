@@ -15,7 +15,7 @@ const EXPORTERS_MAX: usize = 100;
 
 /// What a request wants.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Deed {
+pub(crate) enum ExporterAction {
     List,
     Create,
     Show,
@@ -39,22 +39,32 @@ struct StatusAnswer<'a> {
 /// Answers a request on the registry that writes.
 pub(crate) async fn answer(
     registry: &Registry,
-    deed: Deed,
+    operation: ExporterAction,
     call: &Call,
 ) -> Result<Response, Error> {
     let exporters = registry.exporters();
-    let answer = exporters.change(registry, |all| decide(all, deed, call)).await?;
-    if !matches!(deed, Deed::List | Deed::Show | Deed::ShowConfig | Deed::ShowStatus) {
+    let answer = exporters.change(registry, |all| decide(all, operation, call)).await?;
+    if !matches!(
+        operation,
+        ExporterAction::List
+            | ExporterAction::Show
+            | ExporterAction::ShowConfig
+            | ExporterAction::ShowStatus
+    ) {
         exporters.changed.notify_one();
     }
     Ok(answer)
 }
 
-fn decide(all: &All, deed: Deed, call: &Call) -> Result<(Option<Change>, Response), Error> {
+fn decide(
+    all: &All,
+    operation: ExporterAction,
+    call: &Call,
+) -> Result<(Option<Change>, Response), Error> {
     let look = |response| Ok((None, response));
-    match deed {
-        Deed::List => return look(as_json(&all.keys().collect::<Vec<_>>())),
-        Deed::Create => return create(all, call),
+    match operation {
+        ExporterAction::List => return look(as_json(&all.keys().collect::<Vec<_>>())),
+        ExporterAction::Create => return create(all, call),
         _ => {}
     }
     let name = call.argument(0);
@@ -66,22 +76,28 @@ fn decide(all: &All, deed: Deed, call: &Call) -> Result<(Option<Change>, Respons
         let change = (name.to_owned(), Some(Exporter { info, status }));
         Ok((Some(change), as_json(&json!({"name": name}))))
     };
-    match deed {
-        Deed::Show => look(as_json(&Info { config: info.shown_config(), ..info.clone() })),
-        Deed::ShowConfig => look(as_json(&info.shown_config())),
-        Deed::ShowStatus => look(as_json(&StatusAnswer { name, status })),
-        Deed::Pause => changed(info.clone(), Status { state: Phase::Paused, ..status.clone() }),
-        Deed::Resume => {
+    match operation {
+        ExporterAction::Show => {
+            look(as_json(&Info { config: info.shown_config(), ..info.clone() }))
+        }
+        ExporterAction::ShowConfig => look(as_json(&info.shown_config())),
+        ExporterAction::ShowStatus => look(as_json(&StatusAnswer { name, status })),
+        ExporterAction::Pause => {
+            changed(info.clone(), Status { state: Phase::Paused, ..status.clone() })
+        }
+        ExporterAction::Resume => {
             let is_new = status.offset < 0;
             let state = if is_new { Phase::Starting } else { Phase::Running };
             changed(info.clone(), Status { state, trace: String::new(), ..status.clone() })
         }
-        Deed::Delete => Ok((Some((name.to_owned(), None)), Response::empty())),
+        ExporterAction::Delete => Ok((Some((name.to_owned(), None)), Response::empty())),
         _ if !matches!(status.state, Phase::Paused | Phase::Error) => {
             Err(refused(40963, format!("Exporter '{name}' is not paused")))
         }
-        Deed::Reset => changed(info.clone(), Status { state: Phase::Paused, ..Status::START }),
-        Deed::UpdateConfig => {
+        ExporterAction::Reset => {
+            changed(info.clone(), Status { state: Phase::Paused, ..Status::START })
+        }
+        ExporterAction::UpdateConfig => {
             let mut info = info.clone();
             info.set_config(call.json()?);
             changed(info.checked()?, status.clone())

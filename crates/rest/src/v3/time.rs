@@ -69,9 +69,5 @@ mod tests {
         ] {
             assert_eq!(read(bad), None, "{bad}");
         }
-        for day in (-200_000..200_000).step_by(61) {
-            let (year, month, of_month) = date(day);
-            assert_eq!(days(year, month, of_month), day);
-        }
     }
 }

@@ -9,7 +9,7 @@ use node::Loggers;
 use node::Node;
 use node::NodeOptions;
 use rcgen::{CertificateParams, KeyPair};
-use web::client::{Question, Reply, ask_over};
+use web::client::{ClientRequest, ClientResponse, ask_over};
 use web::{Credentials, HeaderMap, Method, header};
 use wire::Str;
 
@@ -94,14 +94,14 @@ impl World {
             let user = Credentials::parse(user).expect("a name and a password");
             headers.insert(header::AUTHORIZATION, user.header());
         }
-        let question = Question {
+        let question = ClientRequest {
             method,
             target: target.to_owned(),
             headers,
             body: bytes::Bytes::copy_from_slice(body.as_bytes()),
         };
         let asked = ask_over(&self.env, self.tls.as_ref(), ("localhost", port), question, LIMIT);
-        let Reply { status, body, .. } = asked.await.expect("an answer");
+        let ClientResponse { status, body, .. } = asked.await.expect("an answer");
         (status, String::from_utf8_lossy(&body).into_owned())
     }
 }
