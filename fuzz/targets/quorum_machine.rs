@@ -189,7 +189,10 @@ fn request(input: &mut Input<'_>) -> Request {
             epoch: input.int(),
             log_end: input.pair(),
             pre_vote: input.flag(),
-            status: quorum::VoterStatus { is_unverified: input.flag(), is_recovering: input.flag() },
+            status: quorum::VoterStatus {
+                is_unverified: input.flag(),
+                is_recovering: input.flag(),
+            },
         }),
         1 => Request::BeginQuorumEpoch(BeginQuorumEpochRequest {
             voter: None,
@@ -204,6 +207,7 @@ fn request(input: &mut Input<'_>) -> Request {
             endpoints: vec![endpoint(1)],
         }),
         3 => Request::Fetch(FetchRequest {
+            is_unverified: input.flag(),
             replica: input.key(),
             epoch: input.int(),
             offset: input.long(),
@@ -268,6 +272,7 @@ fn response(input: &mut Input<'_>, machine: &Machine) -> Response {
             };
             let high_watermark = Some(input.long()).filter(|offset| *offset >= 0);
             Response::Fetch(FetchResponse {
+                directories: if input.flag() { vec![input.key()] } else { Vec::new() },
                 result: input.result(outcome),
                 hint,
                 high_watermark,

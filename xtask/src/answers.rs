@@ -29,7 +29,7 @@ use crate::{Outcome, codegen, workspace};
 const TIME_MAX: Duration = Duration::from_secs(1200);
 /// How long an answer may take at the first look and at the others: a difference counts when it
 /// shows each time, since a broker may be slow for once.
-const PATIENCE: [Duration; 2] = [Duration::from_millis(1200), Duration::from_secs(6)];
+const RESPONSE_TIMEOUTS: [Duration; 2] = [Duration::from_millis(1200), Duration::from_secs(6)];
 /// The same for what is sent before.
 const BEFORE: Duration = Duration::from_secs(20);
 /// How often a difference is looked at that is nothing but time.
@@ -142,7 +142,7 @@ impl Run<'_> {
         let mut differences = Vec::new();
         for look in 0..TIMES {
             let is_time = |found: &Difference| found.path == "(time)";
-            if look >= PATIENCE.len() && !differences.iter().all(is_time) {
+            if look >= RESPONSE_TIMEOUTS.len() && !differences.iter().all(is_time) {
                 break;
             }
             self.requests += 1;
@@ -153,7 +153,7 @@ impl Run<'_> {
                 case.before.iter().try_for_each(|step| side.take(step))?;
             }
             let replies = both(&mut self.sides, |side| {
-                side.patience = PATIENCE[look.min(PATIENCE.len() - 1)];
+                side.patience = RESPONSE_TIMEOUTS[look.min(RETRY_TIMEOUT.len() - 1)];
                 let body = cut(encode(&case.api.request, version, &request.resolved(&side.names)));
                 side.ask(case.api, said, &body)
             });

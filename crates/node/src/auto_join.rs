@@ -13,15 +13,14 @@ use client::{
 use controller::Metadata;
 use env::Env;
 use metadata::Image;
-use quorum_node::Endpoint;
+use quorum_node::{Endpoint, Status};
+use tokio::sync::watch;
 use wire::{Str, Uuid};
 
 /// Voters of a cluster that grows by itself.
 const VOTERS: usize = 3;
 /// Pause before the next look at a cluster that lacks voters.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The same where there are enough, of which one may be removed some day.
-const PAUSE_LONG: Duration = Duration::from_mins(1);
 /// The resource type of brokers in requests about configurations.
 const BROKER_RESOURCE: i8 = 4;
 const MIN_ISR: Str = Str::from_static("min.insync.replicas");
@@ -33,6 +32,7 @@ const WITH_MIN_ISR: [&str; 2] = ["__transaction_state", "__share_group_state"];
 pub(crate) struct Newcomer {
     pub(crate) env: Env,
     pub(crate) metadata: Metadata,
+    pub(crate) quorum: watch::Receiver<Status>,
     pub(crate) node_id: i32,
     /// The id of the directory with the metadata log.
     pub(crate) directory_id: Uuid,
@@ -53,45 +53,43 @@ impl Newcomer {
         };
         config.security = self.security.clone();
         let admin = Admin::new(&Cluster::new(&self.env, config));
-        let mut reached = self.metadata.reached();
+        let (mut reached, mut quorum) = (self.metadata.reached(), self.quorum.clone());
         loop {
             let is_large = |_: &i64| self.metadata.load().cluster.automatic_replicas() > 1;
             if reached.wait_for(is_large).await.is_err() {
                 return;
             }
-            let pause = match self.try_to_vote(&admin).await {
-                Ok(None) => return,
-                Ok(Some(pause)) => pause,
-                Err(error) => {
-                    tracing::debug!("this node is not a voter yet: {error}");
-                    PAUSE
-                }
-            };
-            self.env.sleep(pause).await;
+            // A voter may be removed some day.
+            if quorum.wait_for(|status| status.voters < VOTERS).await.is_err() {
+                return;
+            }
+            match self.try_to_vote(&admin).await {
+                Ok(true) => return,
+                Ok(false) => {}
+                Err(error) => tracing::debug!("this node is not a voter yet: {error}"),
+            }
+            self.env.sleep(PAUSE).await;
         }
     }
 
-    /// Returns the pause before the next try; `None` if this node is a voter.
-    async fn try_to_vote(&self, admin: &Admin) -> Result<Option<Duration>, Error> {
+    /// Returns whether this node is a voter.
+    async fn try_to_vote(&self, admin: &Admin) -> Result<bool, Error> {
         let quorum = admin.describe_quorum().await?;
         let voters = quorum.state.current_voters.iter().map(|voter| voter.replica_id);
         let voters: BTreeSet<i32> = voters.collect();
         if voters.contains(&self.node_id) {
-            return Ok(None);
-        }
-        if voters.len() >= VOTERS {
-            return Ok(Some(PAUSE_LONG));
+            return Ok(true);
         }
         let image = self.metadata.image();
         if !is_next(&image, &voters, self.node_id) {
-            return Ok(Some(PAUSE));
+            return Ok(false);
         }
         replicate(admin, &image).await?;
         let endpoint = |e: &Endpoint| (e.name.clone(), e.host.clone(), e.port);
         let endpoints: Vec<_> = self.controllers.iter().map(endpoint).collect();
         admin.add_voter(self.node_id, self.directory_id, &endpoints).await?;
         tracing::info!("this node is now a voter of the metadata quorum");
-        Ok(None)
+        Ok(true)
     }
 }
 

@@ -202,8 +202,8 @@ async fn remind(env: Env, status: watch::Receiver<Status>) {
                  were restored from copies and are running."
             }
             (false, _) => {
-                "An election needs a majority of the voters, running with their own directories \
-                 and reachable."
+                "An election needs a majority of the voters, running and reachable. A directory \
+                 that was replaced and then put back has no vote until it has caught up."
             }
         };
         tracing::warn!(

@@ -216,6 +216,7 @@ fn newcomer(
     Some(Newcomer {
         env: env.clone(),
         metadata: cluster.metadata.clone(),
+        quorum: cluster.quorum.handle().status(),
         node_id: config.node.node_id,
         directory_id: resources.directory_id,
         controllers: resources.controllers.iter().map(settings::quorum_endpoint).collect(),

@@ -8,6 +8,8 @@ use config::{ServerConfig, Sources, StaticConfig};
 use env::{Env, Sim, SimNode, Task};
 use node::{Loggers, Node, NodeOptions, StartError};
 use tokio::time::{sleep, timeout};
+use wire::Str;
+use wire::messages::InitProducerIdRequest;
 
 use crate::support::{TOPIC, produce, read_all};
 
@@ -164,9 +166,7 @@ impl World {
     fn recover_from(&self, id: usize) {
         self.hosts[id - 1].kill();
         let files = self.hosts[id - 1].disk().files();
-        assert!(
-            quorum_node::recovery::committed_offset(&files, "/data".as_ref()).expect("data") > 0
-        );
+        assert!(quorum_node::recovery::log_end(&files, "/data".as_ref()).expect("data").offset > 0);
         quorum_node::recovery::request(&files, "/data".as_ref()).expect("a request");
     }
 }
@@ -217,6 +217,36 @@ fn two_empty_voters_wait_until_an_operator_recovers_the_quorum() {
         world.recover_from(3);
         let _third = serving(world.start(3, How::File(None))).await;
         world.assert_kept().await;
+        let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
+        let response = world.client(3).call(&request).await.expect("a response");
+        assert!(response.producer_id >= 1 << 32, "the lost voters may have given out {response:?}");
+    });
+}
+
+#[test]
+fn a_directory_that_was_replaced_and_put_back_does_not_vote() {
+    in_a_world(10, async |world| {
+        let how = How::File(None);
+        let _nodes = world.start_all(how).await;
+        world.write().await;
+        world.unmount(2);
+        let _stand_in = serving(world.start(2, how)).await;
+        sleep(Duration::from_secs(10)).await;
+        world.hosts[2].kill();
+        sleep(Duration::from_secs(10)).await;
+        let name = Str::from_static("later");
+        let topic = client::NewTopic { name, replication_factor: Some(2), ..Default::default() };
+        let created = Admin::new(&world.client(1)).create_topics(vec![topic]).await;
+        assert!(created.expect("a response")[0].1.is_ok());
+        world.kill_all();
+        world.mount(2);
+        let stale = [2, 3].map(|id| world.start(id, how));
+        sleep(MINUTE).await;
+        assert!(stale.iter().all(|starting| !starting.is_finished()));
+        let _first = serving(world.start(1, how)).await;
+        let _others = all_serving(stale).await;
+        world.assert_kept().await;
+        assert_eq!(world.client(3).metadata(None).await.expect("metadata").topics.len(), 2);
     });
 }
 

@@ -115,7 +115,7 @@ fn format_as(
     }
     if !is_formatted && status.is_unverified {
         let log = create_log_dir(files, options)?;
-        voter_state::write(files, &log, VoterState { status, ..VoterState::default() })?;
+        voter_state::write(files, &log, &VoterState { status, ..VoterState::default() })?;
     }
     if !is_formatted {
         let voter = |node_id, directory_id, endpoints| Voter {

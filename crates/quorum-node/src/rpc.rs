@@ -4,7 +4,7 @@ use std::future::Future;
 use std::pin::Pin;
 
 use quorum::message::Request;
-use quorum::{Destination, SendFailure, VoterStatus};
+use quorum::{Destination, SendFailure};
 use wire::ApiKey;
 
 use crate::door;
@@ -71,11 +71,7 @@ impl OutgoingRequest {
     /// [`SendFailure::UnsupportedVersion`] if the version cannot say what is to be said.
     pub fn encode(&self, version: i16) -> Result<wire::Request, SendFailure> {
         let mut message = door::request_to_wire(&self.request, &self.cluster_id, version)?;
-        let status = match &self.request {
-            Request::Vote(request) => request.status,
-            _ => VoterStatus::default(),
-        };
-        door::tags::tag_request(&mut message, version, self.log_id, status);
+        door::tags::tag_request(&mut message, version, self.log_id, &self.request);
         Ok(message)
     }
 }

@@ -174,7 +174,14 @@ fn load(env: &Env, dirs: &LogDirs, dir: &LogDir, settings: &Settings) -> Result<
     );
     let view = LogView::new(log.start_offset(), log.end_offset(), scan.epochs, snapshots);
     let (status, committed) = (found.state.status, found.state.committed);
-    let stored = Stored { election, log: view, membership, status, committed };
+    let stored = Stored {
+        election,
+        log: view,
+        membership,
+        status,
+        committed,
+        directories: found.state.directories.clone(),
+    };
     Ok(Loaded { log, store, stored, new_bytes: scan.bytes_from, found })
 }
 
@@ -193,7 +200,7 @@ fn load_voter_state(env: &Env, log: &MetadataLog) -> Result<Found, Error> {
     );
     found.state.status.is_unverified = true;
     found.state.committed = found.state.committed.min(log.end_offset());
-    voter_state::write(env.files(), &log.path(), found.state)?;
+    voter_state::write(env.files(), &log.path(), &found.state)?;
     Ok(found)
 }
 

@@ -38,10 +38,11 @@ impl Node {
                 ),
             }
         }
-        self.write_voter_state(VoterState { status, ..self.checkpoint.stored }).await
+        self.write_voter_state(VoterState { status, ..self.checkpoint.stored.clone() }).await
     }
 
-    /// Stores the high watermark when that is due, or at once when the node stops. A node that has
+    /// Stores the high watermark when that is due or the node stops, and the voters' directories
+    /// when they change. A node that has
     /// no peers stores nothing: no leader can ask it to truncate.
     pub(crate) async fn checkpoint_voter_state(&mut self, is_stopping: bool) -> Result<(), Error> {
         let durable = self.machine.log().durable_end_offset();
@@ -52,27 +53,36 @@ impl Node {
         {
             _ = self.checkpoint.log_id.set(id);
         }
-        let (stored, now) = (self.checkpoint.stored, self.now().ms);
+        let (stored, now) = (&self.checkpoint.stored, self.now().ms);
         let has_peers =
             stored.committed > 0 || self.machine.leader().is_some() && !self.machine.is_alone();
-        let is_due = is_stopping || now >= self.checkpoint.due;
-        if !has_peers || !is_due || committed <= stored.committed {
+        let is_due = (is_stopping || now >= self.checkpoint.due) && committed > stored.committed;
+        let directories = self.machine.voter_directories();
+        if !has_peers || (!is_due && directories == stored.directories) {
             return Ok(());
         }
-        self.checkpoint.due = now + INTERVAL;
-        let log_id = self.checkpoint.log_id.get().copied();
-        // The checkpoint is a safeguard: the node goes on without it, as on a full disk.
-        if let Err(error) = self.write_voter_state(VoterState { committed, log_id, ..stored }).await
-        {
+        let state = VoterState {
+            status: stored.status,
+            committed: committed.max(stored.committed),
+            log_id: self.checkpoint.log_id.get().copied(),
+            directories: directories.to_vec(),
+        };
+        if state.committed > 0 {
+            self.checkpoint.due = now + INTERVAL;
+        }
+        // The checkpoint is a safeguard: on a full disk the node goes on, and tries again when the
+        // next one is due.
+        if let Err(error) = self.write_voter_state(state.clone()).await {
             tracing::warn!("cannot store the high watermark of the metadata log: {error}");
+            self.checkpoint.stored = state;
         }
         Ok(())
     }
 
     async fn write_voter_state(&mut self, state: VoterState) -> Result<(), Error> {
         let (files, dir) = (self.env.files().clone(), self.log.path());
-        self.env.blocking(move || voter_state::write(&files, &dir, state)).await?;
-        self.checkpoint.stored = state;
+        let write = move || voter_state::write(&files, &dir, &state).map(|()| state);
+        self.checkpoint.stored = self.env.blocking(write).await?;
         Ok(())
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use env::{Files, OpenOptions};
-use quorum::VoterStatus;
+use quorum::{ReplicaKey, VoterStatus};
 use serde_json::{Value, json};
 
 use crate::error::Error;
@@ -15,7 +15,7 @@ pub(crate) const VOTER_STATE_FILE: &str = "voter-state";
 
 const VERSION: i64 = 1;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct VoterState {
     pub(crate) status: VoterStatus,
     /// A recent high watermark. The records below it are durable here.
@@ -23,10 +23,12 @@ pub(crate) struct VoterState {
     /// Identifies the first batch of the metadata log. It tells two clusters apart that were given
     /// the same cluster id.
     pub(crate) log_id: Option<u64>,
+    /// The directories that the static voters were last known to use.
+    pub(crate) directories: Vec<ReplicaKey>,
 }
 
 /// The content of the file, and how it was found.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Found {
     pub(crate) state: VoterState,
     /// The file is not the one that was written: the directory was copied or restored.
@@ -53,7 +55,7 @@ pub(crate) fn read(files: &Files, log_dir: &Path) -> Result<Found, Error> {
 }
 
 /// Replaces the file atomically. It contains its own birth time, which no copy has.
-pub(crate) fn write(files: &Files, log_dir: &Path, state: VoterState) -> Result<(), Error> {
+pub(crate) fn write(files: &Files, log_dir: &Path, state: &VoterState) -> Result<(), Error> {
     let path = log_dir.join(VOTER_STATE_FILE);
     let temporary: PathBuf = path.with_extension("tmp");
     let replace = || {
@@ -66,13 +68,16 @@ pub(crate) fn write(files: &Files, log_dir: &Path, state: VoterState) -> Result<
     replace().map_err(Error::io(&path))
 }
 
-fn encode(state: VoterState, created_ns: Option<i64>) -> Vec<u8> {
+fn encode(state: &VoterState, created_ns: Option<i64>) -> Vec<u8> {
+    let directory =
+        |key: &ReplicaKey| json!({"id": key.id, "directoryId": key.directory_id.to_string()});
     let value = json!({
         "version": VERSION,
         "unverified": state.status.is_unverified,
         "recovering": state.status.is_recovering,
         "committedOffset": state.committed,
         "logId": state.log_id,
+        "voters": state.directories.iter().map(directory).collect::<Vec<_>>(),
         "createdNs": created_ns,
     });
     value.to_string().into_bytes()
@@ -85,6 +90,12 @@ fn decode(bytes: &[u8]) -> Option<(VoterState, Option<i64>)> {
         is_recovering: value.get("recovering")?.as_bool()?,
     };
     let committed = value.get("committedOffset")?.as_i64()?;
-    let state = VoterState { status, committed, log_id: value.get("logId")?.as_u64() };
+    let directory = |voter: &Value| {
+        let id = i32::try_from(voter.get("id")?.as_i64()?).ok()?;
+        Some(ReplicaKey::new(id, voter.get("directoryId")?.as_str()?.parse().ok()?))
+    };
+    let directories =
+        value.get("voters")?.as_array()?.iter().map(directory).collect::<Option<_>>()?;
+    let state = VoterState { status, committed, log_id: value.get("logId")?.as_u64(), directories };
     (value.get("version")? == VERSION).then_some((state, value.get("createdNs")?.as_i64()))
 }

@@ -8,7 +8,7 @@ use crate::message::{
 };
 use crate::peers::{RequestKind, Sent};
 use crate::roles::Role;
-use crate::types::{Destination, Endpoint, Millis, NodeId};
+use crate::types::{Destination, Endpoint, Millis, NodeId, ReplicaKey};
 use crate::voters::Voter;
 
 impl Machine {
@@ -151,7 +151,7 @@ impl Machine {
             self.voters().iter().filter(|v| tally.is_undecided(v.key.id)).cloned().collect();
         for voter in undecided {
             let request = Request::Vote(VoteRequest {
-                voter: Some(voter.key),
+                voter: Some(self.voting_key(voter.key)),
                 candidate: self.config.local,
                 epoch: self.election.epoch,
                 log_end: self.log_end(),
@@ -309,8 +309,9 @@ impl Machine {
         snapshot: crate::types::SnapshotId,
         position: u64,
     ) -> FetchSnapshotRequest {
+        let anonymous = self.is_uncounted().then_some(ReplicaKey::without_directory(-1));
         FetchSnapshotRequest {
-            replica: self.fetching_key(),
+            replica: anonymous.unwrap_or(self.config.local),
             epoch: self.election.epoch,
             snapshot,
             position: i64::try_from(position).unwrap_or(i64::MAX),
@@ -320,7 +321,8 @@ impl Machine {
 
     fn fetch_request(&self) -> FetchRequest {
         FetchRequest {
-            replica: self.fetching_key(),
+            replica: self.config.local,
+            is_unverified: self.is_uncounted(),
             epoch: self.election.epoch,
             offset: self.log.end_offset(),
             last_fetched_epoch: self.log.last_epoch(),

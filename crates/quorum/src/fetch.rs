@@ -10,13 +10,13 @@ use crate::message::{
     KnownHighWatermark, PieceContent, Response, SnapshotPiece, Token,
 };
 use crate::roles::{ParkedFetch, Role};
-use crate::types::{BOOTSTRAP_SNAPSHOT, Millis, Now, Offset};
+use crate::types::{BOOTSTRAP_SNAPSHOT, Millis, Now, Offset, ReplicaKey};
 
 impl Machine {
     pub(crate) fn handle_fetch(
         &mut self,
         token: Token,
-        request: FetchRequest,
+        mut request: FetchRequest,
         ctx: &mut Context<'_>,
     ) {
         if request.offset < 0 || request.last_fetched_epoch < 0 || request.epoch < 0 {
@@ -25,8 +25,15 @@ impl Machine {
         if let Err(refusal) = self.check_leader_request(request.epoch) {
             return self.refuse_fetch(token, refusal, ctx);
         }
+        let position = self.log.position(request.offset, request.last_fetched_epoch);
+        if position == Position::Valid {
+            self.note_fetching_directory(&request);
+        }
+        if request.is_unverified {
+            request.replica = ReplicaKey::without_directory(-1);
+        }
         self.heard_of(&request, ctx.now.ms);
-        let outcome = match self.log.position(request.offset, request.last_fetched_epoch) {
+        let outcome = match position {
             Position::Diverging(end) => FetchOutcome::Diverging(end),
             Position::Snapshot(id) => FetchOutcome::Snapshot(id),
             Position::Valid => return self.serve_valid_fetch(token, request, ctx),
@@ -116,6 +123,7 @@ impl Machine {
             hint: self.hint(),
             high_watermark: self.established_high_watermark(),
             log_start_offset: self.log.start_offset(),
+            directories: self.directories.clone(),
         };
         ctx.reply(token, Response::Fetch(response));
     }

@@ -163,6 +163,7 @@ impl Machine {
         };
         role.fetch_deadline = ctx.now.ms + self.config.timeouts.fetch;
         role.has_fetched = true;
+        self.follow_directories(response.directories);
         if offset != self.log.end_offset() {
             return;
         }

@@ -17,6 +17,7 @@ mod command;
 mod config;
 mod control;
 mod describe;
+mod directories;
 mod election;
 mod epoch;
 mod error;

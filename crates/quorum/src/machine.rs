@@ -13,7 +13,7 @@ use crate::peers::Peers;
 use crate::roles::Role;
 use crate::types::{
     Destination, Endpoint, LeaderEpoch, Millis, NodeId, Now, Offset, OffsetAndEpoch, Random,
-    SnapshotId,
+    ReplicaKey, SnapshotId,
 };
 use crate::verification::{Verification, VoterStatus};
 use crate::voters::{Membership, VoterSet};
@@ -37,6 +37,8 @@ pub struct Machine {
     /// The end of the records that were known to be committed before this start.
     pub(crate) committed_before: Offset,
     pub(crate) verification: Verification,
+    /// The directories of static voters, ordered by id.
+    pub(crate) directories: Vec<ReplicaKey>,
     pub(crate) peers: Peers,
     pub(crate) shutdown_deadline: Option<Millis>,
     pub(crate) is_shut_down: bool,
@@ -55,6 +57,8 @@ pub struct Stored {
     pub status: VoterStatus,
     /// A high watermark from before this start. The log is never truncated below it.
     pub committed: Offset,
+    /// The last [`Machine::voter_directories`].
+    pub directories: Vec<ReplicaKey>,
 }
 
 /// One call of [`Machine::handle`]: its inputs, and the commands so far.
@@ -86,6 +90,7 @@ impl Machine {
             told_high_watermark: None,
             committed_before: stored.committed,
             verification,
+            directories: Vec::new(),
             log: stored.log,
             membership: stored.membership,
             peers: Peers::default(),
@@ -93,6 +98,7 @@ impl Machine {
             is_shut_down: false,
             announced: (0, None),
         };
+        machine.follow_directories(stored.directories);
         machine.restore_role(now, random);
         machine
     }

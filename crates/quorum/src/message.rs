@@ -138,6 +138,8 @@ pub struct FetchRequest {
     pub max_wait_ms: u32,
     /// The approximate maximum size of the records in the response.
     pub max_bytes: u32,
+    /// True if the follower is a voter that must not be counted yet.
+    pub is_unverified: bool,
 }
 
 /// The high watermark in a follower's fetch request.
@@ -158,6 +160,8 @@ pub struct FetchResponse {
     pub high_watermark: Option<Offset>,
     /// The first offset of the leader's log.
     pub log_start_offset: Offset,
+    /// The directories that the static voters use, as far as the leader knows them.
+    pub directories: Vec<ReplicaKey>,
 }
 
 /// The leader's answer to a valid fetch.

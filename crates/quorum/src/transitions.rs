@@ -177,6 +177,7 @@ impl Machine {
         self.leader_endpoints = self.config.endpoints.clone();
         self.enter(Role::Leader(Box::new(leader)), election, ctx);
         self.set_verified(ctx);
+        self.note_directory(self.config.local);
         let voters = self.voters().ids().collect();
         let mut records = vec![ControlRecord::LeaderChange { leader: local, voters, granting }];
         if self.kraft_version() > 0 {
@@ -263,6 +264,7 @@ impl Machine {
             hint: self.hint(),
             high_watermark: None,
             log_start_offset: self.log.start_offset(),
+            directories: Vec::new(),
         };
         ctx.reply(token, Response::Fetch(response));
     }

@@ -16,7 +16,7 @@ use crate::election::ElectionState;
 use crate::machine::{Context, Machine};
 use crate::message::VoteRequest;
 use crate::roles::Role;
-use crate::types::{LeaderEpoch, Millis, NodeId, Offset, OffsetAndEpoch, ReplicaKey};
+use crate::types::{LeaderEpoch, Millis, NodeId, Offset, OffsetAndEpoch};
 use crate::voters::VoterSet;
 
 /// The epochs that an election skips if lost directories may know later ones. Two leaders with one
@@ -124,6 +124,7 @@ impl Machine {
         let candidate = request.status;
         match (self.voter_status().is_unverified, candidate.is_unverified) {
             _ if candidate.is_recovering => true,
+            _ if self.is_superseded(&request.candidate) => false,
             (true, true) => self.log_is_empty() == (request.log_end.offset == 0),
             (true, false) => false,
             (false, true) => self.log_is_empty(),
@@ -144,12 +145,9 @@ impl Machine {
         self.verification.vote.filter(is_for_leader)
     }
 
-    /// Returns the key that this replica names in its fetches.
-    pub(crate) fn fetching_key(&self) -> ReplicaKey {
-        let is_anonymous = self.voter_status().is_unverified
-            && self.is_voter()
-            && self.vote_for_leader().is_none();
-        if is_anonymous { ReplicaKey::without_directory(-1) } else { self.config.local }
+    /// Tells whether the leader must not count this replica's fetches.
+    pub(crate) fn is_uncounted(&self) -> bool {
+        self.voter_status().is_unverified && self.is_voter() && self.vote_for_leader().is_none()
     }
 
     /// Records that the leader has answered a fetch with its high watermark.

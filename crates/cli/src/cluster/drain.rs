@@ -9,10 +9,11 @@ use wire::{ErrorCode, Str, Uuid};
 
 use super::super::Context;
 use super::super::show::{Cell, counted, titled_table};
-use super::moving::carry_out;
+use super::moving::carry_out_while_led;
 use super::{PAUSE, Speed, cost_of, listed, patiently, quorum_of, say, size};
 
 const BROKER: i8 = 4;
+const NEW_VOTER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
 /// Keeps new replicas away from a broker (KIP-1066).
 const CORDONED: Str = Str::from_static("cordoned.log.dirs");
 
@@ -85,7 +86,7 @@ impl Drain {
             let begun = survey.begun();
             let leaves = |change: &Move| change.from.contains(&node) || change.to.contains(&node);
             if !drained.moves.is_empty() || begun.values().any(leaves) {
-                carry_out(context, &survey, drained.moves, self.speed.throttle).await?;
+                carry_out_while_led(context, &survey, drained.moves, self.speed.throttle).await?;
                 continue;
             }
             if !broker.is_fenced {
@@ -155,8 +156,28 @@ impl Drain {
         }
         uncordon(&admin, node, context.terminal).await;
         admin.unregister_broker(node).await?;
+        wait_for_voters(context).await;
         context.terminal.complain(format!("node {node} was removed from the cluster"));
         Ok(())
+    }
+}
+
+/// Waits until an observer has taken the vote of the removed node, which a node that was started
+/// with `--join` does by itself. Two voters do not survive the loss of either.
+async fn wait_for_voters(context: &mut Context<'_>) {
+    let deadline = context.env.now() + NEW_VOTER_TIMEOUT;
+    loop {
+        let Ok(Some(quorum)) = quorum_of(&context.admin).await else { return };
+        if quorum.state.current_voters.len() != 2 {
+            return;
+        }
+        let has_observer = !quorum.state.observers.is_empty();
+        if !has_observer || context.env.now() >= deadline {
+            return context.terminal.complain(
+                "the quorum has two voters now, and needs both: add a node before you stop another",
+            );
+        }
+        context.env.sleep(PAUSE).await;
     }
 }
 

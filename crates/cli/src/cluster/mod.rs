@@ -24,7 +24,7 @@ use super::user::parse_bytes;
 use super::{Context, Format};
 
 /// For so long the cluster may fail to answer, such as when a node restarts.
-const PATIENCE: Duration = Duration::from_mins(2);
+const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
 /// Pause between two such questions.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -152,7 +152,7 @@ async fn patiently<T>(
     let began = env.now();
     loop {
         match ask().await {
-            Err(error) if error.may_pass() && env.now() - began < PATIENCE => {
+            Err(error) if error.may_pass() && env.now() - began < RETRY_TIMEOUT => {
                 tracing::debug!("retrying: {error}");
                 env.sleep(PAUSE).await;
             }

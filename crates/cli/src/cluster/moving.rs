@@ -17,7 +17,7 @@ use super::super::show::counted;
 use super::ending::{Ending, Endings};
 use super::inflow::Inflow;
 use super::pace::{Pace, Signs};
-use super::{PATIENCE, size, span};
+use super::{RETRY_TIMEOUT, size, span};
 
 /// Partitions whose records are copied at the same time. Few, so that an interrupted command leaves
 /// little behind.
@@ -48,6 +48,7 @@ struct Moving<'a> {
     endings: Endings,
     /// Since when partitions under way have no leader, without which nothing is copied.
     leaderless: BTreeMap<Key, Instant>,
+    skips_leaderless: bool,
     /// Partitions that are to be led by another replica now.
     elections: Vec<Key>,
     failed: Vec<String>,
@@ -85,6 +86,18 @@ pub(super) async fn carry_out(
     Moving::begin(context, survey, (begun, moves), throttle).await?.run().await
 }
 
+/// Does the same as [`carry_out`], but leaves partitions that lose their leader to the caller.
+pub(super) async fn carry_out_while_led(
+    context: &mut Context<'_>,
+    survey: &Survey,
+    moves: Vec<Move>,
+    throttle: u64,
+) -> Result<(), Error> {
+    let mut moving = Moving::begin(context, survey, (survey.begun(), moves), throttle).await?;
+    moving.skips_leaderless = true;
+    moving.run().await
+}
+
 impl<'a> Moving<'a> {
     async fn begin(
         context: &'a mut Context<'_>,
@@ -120,6 +133,7 @@ impl<'a> Moving<'a> {
             under_way,
             endings: Endings::default(),
             leaderless: BTreeMap::new(),
+            skips_leaderless: false,
             elections: Vec::new(),
             failed: Vec::new(),
             brokers,
@@ -134,7 +148,7 @@ impl<'a> Moving<'a> {
             match self.step(&mut adapted).await {
                 Ok(true) => break,
                 Ok(false) => answered = self.env.now(),
-                Err(error) if self.env.now() - answered > PATIENCE => return Err(error),
+                Err(error) if self.env.now() - answered > RETRY_TIMEOUT => return Err(error),
                 Err(error) => tracing::debug!("reassignment request failed, retrying: {error}"),
             }
             self.env.sleep(PAUSE).await;
@@ -266,7 +280,10 @@ impl<'a> Moving<'a> {
     fn give_up(&mut self, leaderless: BTreeSet<Key>, now: Instant) {
         self.leaderless.retain(|key, _| leaderless.contains(key));
         for key in leaderless {
-            if now - *self.leaderless.entry(key.clone()).or_insert(now) > PATIENCE {
+            if self.skips_leaderless {
+                self.under_way.remove(&key);
+                self.progress.partitions -= 1;
+            } else if now - *self.leaderless.entry(key.clone()).or_insert(now) > RETRY_TIMEOUT {
                 self.under_way.remove(&key);
                 self.progress.partitions -= 1;
                 self.failed.push(format!(

@@ -8,6 +8,9 @@ use super::{Controller, Decision};
 /// The number of producer ids that a broker gets at once.
 pub const PRODUCER_ID_BLOCK_LEN: i32 = 1_000;
 
+/// The epochs that the quorum skips in a recovery (`quorum::verification`).
+const RECOVERY_EPOCH_GAP: i32 = 1_000;
+
 /// Producer ids that one broker may assign; no other broker ever gets them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerIdBlock {
@@ -26,7 +29,10 @@ impl Controller {
         broker_epoch: i64,
     ) -> Result<Decision<ProducerIdBlock>> {
         self.check_broker_epoch(broker_id, broker_epoch)?;
-        let first_id = self.image.next_producer_id.unwrap_or(0);
+        // A recovery of the quorum skips epochs, and may have lost allocations. A second producer
+        // with the same id would have its records dropped as duplicates, so it skips ids, too.
+        let recoveries = i64::from(self.image.provenance.last_contained_epoch / RECOVERY_EPOCH_GAP);
+        let first_id = self.image.next_producer_id.unwrap_or(0).max(recoveries << 32);
         let Some(next_producer_id) = first_id.checked_add(PRODUCER_ID_BLOCK_LEN.into()) else {
             return Err(Error::new(
                 Reason::UnknownServerError,

@@ -46,13 +46,11 @@ pub fn run(arguments: &RecoverArguments) -> Result<(), StartError> {
         let reason = format!("node {node_id} is not a controller; run the command on a controller");
         return Err(StartError::Unsupported(reason));
     }
-    let committed = recovery::committed_offset(&files, &dir)?;
-    let mut text = match committed {
-        0 => format!("Node {node_id} has metadata in {}.\n", dir.display()),
-        _ => {
-            format!("Node {node_id} has metadata up to offset {committed} in {}.\n", dir.display())
-        }
-    };
+    let end = recovery::log_end(&files, &dir)?;
+    let mut text = format!(
+        "The metadata log of node {node_id} ends at epoch {}, offset {}.\n",
+        end.epoch, end.offset
+    );
     if arguments.execute {
         let _lock = files.lock(dir.join(".lock")).map_err(|error| {
             StartError::Unsupported(format!(
@@ -63,7 +61,7 @@ pub fn run(arguments: &RecoverArguments) -> Result<(), StartError> {
         text += "Start this node now: it recovers the quorum, unless it finds a leader. Then start \
                  the replacement nodes with empty directories.\n";
     } else {
-        text += "If several nodes have survived, choose the one with the highest offset. Nothing has \
+        text += "If several nodes have survived, choose the highest epoch, then the highest offset. Nothing has \
                  changed; --execute recovers the quorum from this node.\n";
     }
     // A closed stdout does not undo it.

@@ -124,7 +124,7 @@ pub(crate) fn variable<'a>(variables: &'a [(String, String)], name: &str) -> Opt
 }
 
 /// How long connections may go on after a stop was requested.
-const STOP_PATIENCE: Duration = Duration::from_secs(30);
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs the node; returns when it was asked to stop and has stopped.
 ///
@@ -206,7 +206,7 @@ fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
         systemd.wait_for(&serving, node.stop()).await;
         Ok(())
     });
-    env.shutdown(STOP_PATIENCE);
+    env.shutdown(STOP_TIMEOUT);
     result
 }
 

@@ -158,13 +158,15 @@ fn fetch(request: &messages::FetchRequest) -> Result<Request, Refused> {
     }
     // The id is in one place up to version 14, in the other from 15 on; -1 where it is not.
     let replica_id = request.replica_id.max(request.replica_state.replica_id);
+    let unverified = super::tags::unverified_voter(&request.unknown_tagged_fields);
     let high_watermark = match partition.high_watermark {
         i64::MAX => KnownHighWatermark::Untold,
         offset if offset < 0 => KnownHighWatermark::Unknown,
         offset => KnownHighWatermark::At(offset),
     };
     Ok(Request::Fetch(FetchRequest {
-        replica: ReplicaKey::new(replica_id, partition.replica_directory_id),
+        replica: ReplicaKey::new(unverified.unwrap_or(replica_id), partition.replica_directory_id),
+        is_unverified: unverified.is_some(),
         epoch: partition.current_leader_epoch,
         offset: partition.fetch_offset,
         last_fetched_epoch: partition.last_fetched_epoch,
@@ -313,6 +315,7 @@ fn fetch_response(response: messages::FetchResponse) -> Result<Response, SendFai
         hint,
         high_watermark: (p.high_watermark >= 0).then_some(p.high_watermark),
         log_start_offset: p.log_start_offset,
+        directories: super::tags::directories(&response.unknown_tagged_fields),
     }))
 }
 

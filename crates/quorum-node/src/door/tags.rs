@@ -1,13 +1,18 @@
 //! Ottla's own tagged fields in the quorum's messages. Apache Kafka ignores them (KIP-482).
 
 use bytes::Bytes;
-use quorum::VoterStatus;
-use wire::{Request, Response, TaggedFields};
+use quorum::{ReplicaKey, VoterStatus, message};
+use wire::{Request, Response, TaggedFields, Uuid};
 
 /// Eight bytes: the id of the sender's metadata log. Kafka numbers its tags from 0.
 const LOG_ID: u32 = 10_000;
 /// One byte of flags: the status of a candidate.
 const VOTER_STATUS: u32 = 10_001;
+/// Four bytes: the id of an unverified voter. Its fetch has the replica id -1, so that a leader of
+/// Apache Kafka does not count it either.
+const UNVERIFIED_VOTER: u32 = 10_002;
+/// Twenty bytes for each static voter: its node id and its directory id.
+const DIRECTORIES: u32 = 10_003;
 
 const UNVERIFIED: u8 = 1;
 const RECOVERING: u8 = 2;
@@ -28,7 +33,7 @@ pub(crate) fn tag_request(
     request: &mut Request,
     version: i16,
     log_id: Option<u64>,
-    status: VoterStatus,
+    origin: &message::Request,
 ) {
     let fields = match request {
         Request::Vote(request) => &mut request.unknown_tagged_fields,
@@ -39,11 +44,40 @@ pub(crate) fn tag_request(
         _ => return,
     };
     push_log_id(fields, log_id);
-    let flags = (u8::from(status.is_unverified) * UNVERIFIED)
-        | (u8::from(status.is_recovering) * RECOVERING);
-    if flags != 0 {
-        fields.push(VOTER_STATUS, Bytes::copy_from_slice(&[flags]));
+    match origin {
+        message::Request::Vote(vote) if vote.status != VoterStatus::default() => {
+            let flags = (u8::from(vote.status.is_unverified) * UNVERIFIED)
+                | (u8::from(vote.status.is_recovering) * RECOVERING);
+            fields.push(VOTER_STATUS, Bytes::copy_from_slice(&[flags]));
+        }
+        message::Request::Fetch(fetch) if fetch.is_unverified => {
+            fields.push(UNVERIFIED_VOTER, Bytes::copy_from_slice(&fetch.replica.id.to_be_bytes()));
+        }
+        _ => {}
     }
+}
+
+pub(super) fn unverified_voter(fields: &TaggedFields) -> Option<i32> {
+    get(fields, UNVERIFIED_VOTER).map(i32::from_be_bytes)
+}
+
+pub(super) fn tag_directories(response: &mut Response, directories: &[ReplicaKey]) {
+    if let Response::Fetch(response) = response
+        && !directories.is_empty()
+    {
+        let entry = |key: &ReplicaKey| key.id.to_be_bytes().into_iter().chain(key.directory_id.0);
+        let bytes: Vec<u8> = directories.iter().flat_map(entry).collect();
+        response.unknown_tagged_fields.push(DIRECTORIES, bytes.into());
+    }
+}
+
+pub(super) fn directories(fields: &TaggedFields) -> Vec<ReplicaKey> {
+    let values = fields.as_slice().iter().filter(|(tag, _)| *tag == DIRECTORIES);
+    let entry = |bytes: &[u8]| {
+        let (id, directory_id) = bytes.split_first_chunk()?;
+        Some(ReplicaKey::new(i32::from_be_bytes(*id), Uuid(directory_id.try_into().ok()?)))
+    };
+    values.flat_map(|(_, value)| value.chunks(20)).filter_map(entry).collect()
 }
 
 /// A replica that starts from a snapshot never sees the first batch, so the leader names its log.

@@ -242,10 +242,11 @@ fn fetch_request(
         topics: vec![topic],
         ..Default::default()
     };
+    let replica_id = if request.is_unverified { -1 } else { request.replica.id };
     if version >= 15 {
-        message.replica_state.replica_id = request.replica.id;
+        message.replica_state.replica_id = replica_id;
     } else {
-        message.replica_id = request.replica.id;
+        message.replica_id = replica_id;
     }
     Ok(wire::Request::Fetch(message))
 }
@@ -313,7 +314,13 @@ pub(crate) fn response(payload: Payload, version: i16) -> wire::Response {
         Response::Vote(response) => vote_response(&response, version),
         Response::BeginQuorumEpoch(response) => begin_response(&response, version),
         Response::EndQuorumEpoch(response) => end_response(&response, version),
-        Response::Fetch(response) => fetch_response(&response, records, version),
+        Response::Fetch(response) => {
+            let mut message = fetch_response(&response, records, version);
+            if version >= 12 {
+                super::tags::tag_directories(&mut message, &response.directories);
+            }
+            message
+        }
         Response::FetchSnapshot(response) => fetch_snapshot_response(&response, records, version),
         Response::AddVoter(response) => {
             let (error_code, error_message) = outcome(&response);

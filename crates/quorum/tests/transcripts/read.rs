@@ -126,7 +126,15 @@ pub(crate) fn setup(line: &str) -> (Config, Stored) {
         voted: words.get("voted").map(|id| key(number(id))),
     };
     let (status, committed) = (status(&words), words.number_or("committed", 0));
-    (config, Stored { election, log, membership, status, committed })
+    (
+        config,
+        Stored { election, log, membership, status, committed, directories: directories(&words) },
+    )
+}
+
+/// Reads `replaced 2`: another directory has taken the place of that voter's.
+fn directories(words: &Words<'_>) -> Vec<ReplicaKey> {
+    words.ids("replaced").into_iter().map(|id| ReplicaKey::new(id, Uuid([0xee; 16]))).collect()
 }
 
 fn status(words: &Words<'_>) -> VoterStatus {
@@ -235,6 +243,7 @@ fn request(words: &Words<'_>, machine: &Machine) -> Request {
                 },
                 max_wait_ms: words.number_or("wait", 500),
                 max_bytes: words.number_or("max", 100),
+                is_unverified: words.has("unverified"),
             })
         }
         "fetch-snapshot" => Request::FetchSnapshot(FetchSnapshotRequest {
@@ -287,6 +296,7 @@ fn response(words: &Words<'_>) -> Response {
             hint: hint.clone(),
             high_watermark,
             log_start_offset: 0,
+            directories: directories(words),
         })
     };
     match words.0[2] {

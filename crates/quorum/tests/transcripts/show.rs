@@ -101,7 +101,7 @@ fn request(request: &Request) -> String {
                 KnownHighWatermark::At(offset) => offset.to_string(),
             };
             let at = format!("{}@{}", fetch.offset, fetch.last_fetched_epoch);
-            let anonymous = if fetch.replica.id < 0 { " anonymously" } else { "" };
+            let anonymous = if fetch.is_unverified { " anonymously" } else { "" };
             format!("fetch epoch {} at {at} high watermark {known}{anonymous}", fetch.epoch)
         }
         Request::FetchSnapshot(fetch) => {
