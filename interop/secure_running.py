@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the runbook "Secure a running cluster" on three hosts under a producer, and checks that no record is lost.
 
-Usage: secure_running.py OTTLA_BINARY [PAGE]
+Usage: cargo xtask interop --secure-running
 
 The commands come from the page. Each host has its own network namespace, host name and directory, which stands in for
 /etc/ottla and /var/lib/ottla. Only `scp` and `systemctl` are replaced.
@@ -210,13 +210,13 @@ def secure(hosts: list[Host], steps: list[str]) -> None:
 
 
 def main() -> None:
-    if len(sys.argv) not in (2, 3):
+    if len(sys.argv) > 1 or "OTTLA" not in os.environ:
         sys.exit(__doc__)
-    steps = blocks(Path(sys.argv[2]) if len(sys.argv) == 3 else PAGE)
+    steps = blocks(PAGE)
     isolate()
     root = Path(tempfile.mkdtemp(prefix="secure-running-"))
     print(f"logs are in {root} until the run succeeds", flush=True)
-    hosts = create_hosts(root, Path(sys.argv[1]).resolve())
+    hosts = create_hosts(root, Path(os.environ["OTTLA"]).resolve())
     start_plain_cluster(hosts)
     secure(hosts, steps)
     for host in hosts:

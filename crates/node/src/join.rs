@@ -47,6 +47,9 @@ pub async fn join(
     if let Some(identity) = member::identity(env.files(), settings) {
         return rejoin(&admin, address, identity, settings).await.map_err(unsupported);
     }
+    // A directory that will be rejected must not leave a registration behind.
+    let dirs: Vec<_> = member::log_dirs(settings).map(Into::into).collect();
+    log::check_identity(env.files(), &dirs, FIRST_ID, None)?;
     let (cluster, quorum) =
         describe(env, &admin, address).await.map_err(|e| unsupported(e.to_string()))?;
     let cluster_id = cluster.cluster_id.to_string();
@@ -94,8 +97,8 @@ async fn rejoin(
         Ok(cluster) if cluster.cluster_id != *cluster_id => {
             return Err(format!(
                 "that node belongs to cluster {}, but the log directory has cluster {cluster_id}, \
-                 and clusters cannot be merged. Start without --join to use this data, or join \
-                 with another directory (--override log.dirs=DIR)",
+                 and clusters cannot be merged. If this node was a member, is its disk mounted? \
+                 Otherwise join with another directory (--override log.dirs=DIR)",
                 cluster.cluster_id
             ));
         }

@@ -36,7 +36,7 @@ fn first_dir(settings: &StaticConfig) -> Option<PathBuf> {
     log_dirs(settings).next().map(PathBuf::from)
 }
 
-fn log_dirs(settings: &StaticConfig) -> impl Iterator<Item = &str> {
+pub(crate) fn log_dirs(settings: &StaticConfig) -> impl Iterator<Item = &str> {
     let dirs = settings.get("log.dirs").or_else(|| settings.get("log.dir")).unwrap_or_default();
     dirs.split(',').map(str::trim).filter(|dir| !dir.is_empty())
 }

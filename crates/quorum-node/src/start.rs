@@ -219,7 +219,10 @@ fn check_reachable(settings: &Settings, membership: &Membership) -> Result<(), E
 fn load_election(env: &Env, log: &MetadataLog) -> Result<ElectionState, Error> {
     let path = log.path().join(QUORUM_STATE_FILE);
     match env.files().read(&path) {
-        Ok(bytes) => quorum_state::decode(&bytes).map_err(|error| Error::corrupt(&path, error)),
+        Ok(bytes) => quorum_state::decode(&bytes).map_err(|error| {
+            let remedy = "restore the file, or move the log directory aside and replace this node";
+            Error::corrupt(&path, format!("{error}; {remedy}"))
+        }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ElectionState::default()),
         Err(error) => Err(Error::io(&path)(error)),
     }

@@ -30,6 +30,9 @@ impl Machine {
             self.note_fetching_directory(&request);
         }
         if request.is_unverified {
+            if let Role::Leader(leader) = &mut self.role {
+                leader.forget_progress(request.replica.id);
+            }
             request.replica = ReplicaKey::without_directory(-1);
         }
         self.heard_of(&request, ctx.now.ms);

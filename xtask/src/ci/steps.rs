@@ -120,6 +120,12 @@ pub(super) const STEPS: &[Step] = &[
     suite("copier", "interop --copier", &[KAFKA]),
     suite("streams-smoke", "interop --streams-smoke", &[KAFKA]),
     suite("cluster", "interop --cluster", &[KAFKA, Commands("ip"), NetworkNamespaces]),
+    suite("runbooks", "interop --runbooks", &[PYTHON, Commands("ip ss"), NetworkNamespaces]),
+    suite(
+        "secure-running",
+        "interop --secure-running",
+        &[PYTHON, Commands("ip ss"), OPENSSL, NetworkNamespaces],
+    ),
     suite("security", "interop --security", &[KAFKA, NODE, GO, OPENSSL]),
     suite("kerberos", "interop --security kerberos", KERBEROS),
     suite("schemas", "interop --schemas", &[KAFKA, NODE]),

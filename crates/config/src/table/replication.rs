@@ -12,13 +12,13 @@ pub(super) const ROWS: &[Setting] = &[
         "Internal topics, and topics created without a replication factor, get three replicas \
          once the cluster has three brokers, and one until then.",
     ),
-    boolean("cluster.bootstrap.enable", true).own().works().doc(
-        "Whether a node with empty log directories may form a new cluster. Turn it off once the \
-         cluster exists: an empty node then only joins.",
-    ),
     long("cluster.bootstrap.delay.ms", 3_000).at_least(0).own().works().doc(
         "How long an empty node that was started with `--listen` or `--secure` listens for \
          members of an existing cluster before it forms a new one. Loopback listeners do not wait.",
+    ),
+    boolean("cluster.bootstrap.enable", true).own().works().doc(
+        "Whether a node with empty log directories may form a new cluster. Turn it off once the \
+         cluster exists: an empty node then only joins.",
     ),
     int("controller.socket.timeout.ms", 30_000)
         .never()
@@ -108,13 +108,13 @@ pub(super) const ROWS: &[Setting] = &[
     boolean("unclean.leader.election.enable", false).high().cluster_wide().works().doc(
         "Allow an out-of-sync replica to become leader as a last resort, which can lose records.",
     ),
-    long("unclean.recovery.timeout.ms", 60_000).at_least(0).own().works().doc(
-        "How long the controller waits for all replicas of a partition that has no in-sync or \
-         eligible replica, before it elects the longest log among those that are online.",
-    ),
     long("unclean.leader.election.interval.ms", 300_000)
         .at_least(1)
         .internal()
         .works()
         .doc("Interval between checks for leaderless partitions that allow unclean election."),
+    long("unclean.recovery.timeout.ms", 60_000).at_least(0).own().works().doc(
+        "How long the controller waits for all replicas of a partition that has no in-sync or \
+         eligible replica, before it elects the longest log among those that are online.",
+    ),
 ];

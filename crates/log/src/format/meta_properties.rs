@@ -50,6 +50,9 @@ impl MetaProperties {
     /// 1 file without cluster or node id.
     pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let properties = Properties::parse(text_of(bytes)?)?;
+        if properties.0.is_empty() {
+            return Err(Malformed::new(1, "the file is empty; restore it from a backup"));
+        }
         let version = properties.number(VERSION)?.unwrap_or(0);
         if !(0..=1).contains(&version) {
             let (line, _) = properties.0[VERSION];
@@ -199,7 +202,8 @@ mod tests {
             MetaProperties::decode(b"broker.id : 4\r\ncluster.id abc\\u002d\r\nversion=0").unwrap();
         assert_eq!((read.version, read.node_id), (0, Some(4)));
         assert_eq!(read.cluster_id.as_deref(), Some("abc-"));
-        assert_eq!(MetaProperties::decode(b"").unwrap().version, 0);
+        assert_eq!(MetaProperties::decode(b"broker.id=1").unwrap().version, 0);
+        assert!(MetaProperties::decode(b"").unwrap_err().to_string().contains("empty"));
     }
 
     #[test]

@@ -183,6 +183,14 @@ impl Leader {
         }
     }
 
+    /// Forgets what a voter had, since it may have lost it.
+    pub(crate) fn forget_progress(&mut self, id: NodeId) {
+        if let Some(progress) = self.voters.get_mut(&id).filter(|_| id != self.local.id) {
+            *progress =
+                Progress { acknowledged: progress.acknowledged, ..Progress::new(progress.key) };
+        }
+    }
+
     /// Records that the leader's own log is durable below `offset`.
     pub(crate) fn local_flushed(&mut self, offset: Offset) {
         if let Some(progress) = self.local_progress() {

@@ -1,0 +1,145 @@
+"""Hosts `kafka1`, `kafka2`, ... in namespaces, for tests that follow the guide's commands.
+
+Each host has its own network, host name, hosts file, fstab and home directory. The home directory also stands in for
+/etc/ottla and /var/lib/ottla. Call `create_network` only in a process that was started through `isolated`.
+"""
+
+import os
+import re
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+PATIENCE_SECONDS = 90
+READY = "Kafka Server started"
+
+
+class Failure(Exception):
+    """The product did not do what the test expects."""
+
+
+def expect(holds: object, otherwise: str) -> None:
+    if not holds:
+        raise Failure(otherwise)
+
+
+def until(what: str, holds: Callable[[], object], seconds: int = PATIENCE_SECONDS) -> None:
+    deadline = time.monotonic() + seconds
+    while not holds():
+        expect(time.monotonic() < deadline, f"not within {seconds} s: {what}")
+        time.sleep(0.3)
+
+
+def isolated(command: list[str]) -> list[str]:
+    """Wraps a command in private namespaces, so that its hosts and processes end with it."""
+    as_root = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
+    return ["unshare", *as_root, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", *command]
+
+
+def run(line: str) -> None:
+    subprocess.run(line.split(), check=True)
+
+
+def create_network(root: Path, binary: Path) -> None:
+    """Creates the switch that connects the hosts, and puts the binary on their path as `ottla`."""
+    (root / "bin").mkdir()
+    (root / "bin" / "ottla").symlink_to(binary)
+    os.environ["PATH"] = f"{root / 'bin'}:{os.environ['PATH']}"
+    run("mount -t tmpfs none /run")
+    run("ip link add switch type bridge")
+    run("ip link set switch up")
+
+
+class Host:
+    """A host that runs one node. It has no default route."""
+
+    def __init__(self, root: Path, number: int) -> None:
+        self.number, self.name, self.address = number, f"kafka{number}", f"10.9.0.{number}"
+        self.home = root / self.name
+        self.log = self.home / "log"
+        self.node: subprocess.Popen[bytes] | None = None
+        self.usual_command = ""
+        self.log_start = 0
+        for directory in ("etc/ottla", "var/lib"):
+            (self.home / directory).mkdir(parents=True)
+        self.log.touch()
+        (self.home / "etc/fstab").touch()
+        self.set_names({f"kafka{n}": f"10.9.0.{n}" for n in range(1, 5)})
+        run(f"ip netns add {self.name}")
+        run(f"ip link add to{number} type veth peer name eth0 netns {self.name}")
+        run(f"ip link set to{number} master switch up")
+        run(f"ip -n {self.name} address add {self.address}/24 dev eth0")
+        for device in ("eth0", "lo"):
+            run(f"ip -n {self.name} link set {device} up")
+
+    def set_names(self, addresses: dict[str, str]) -> None:
+        lines = [f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **addresses}.items()]
+        (self.home / "etc/hosts").write_text("".join(lines))
+
+    def localize(self, text: str) -> str:
+        """Replaces the absolute paths of the guide with those of this host."""
+        return re.sub(r"(?<!\w)/(etc|var/lib)/ottla", rf"{self.home}/\1/ottla", text)
+
+    def command(self, script: str) -> list[str]:
+        setup = f"hostname {self.name}; export HOME={self.home}; unset XDG_DATA_HOME; cd\n"
+        setup += "mount --bind etc/hosts /etc/hosts; [ ! -s etc/fstab ] || mount --bind etc/fstab /etc/fstab\n"
+        shell = ["bash", "-euo", "pipefail", "-c", setup + self.localize(script)]
+        return ["ip", "netns", "exec", self.name, "unshare", "--uts", "--mount", *shell]
+
+    def attempt(self, script: str, seconds: int = PATIENCE_SECONDS) -> subprocess.CompletedProcess[str]:
+        """Runs a script that may fail. Its exit code is 124 if it takes too long."""
+        line = ["timeout", str(seconds), *self.command(script)]
+        done = subprocess.run(line, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        with (self.home / "history").open("a") as history:
+            history.write(f"{time.strftime('%X')} $ {script}\n{done.stdout}{done.stderr}[exit {done.returncode}]\n")
+        return done
+
+    def shell(self, script: str) -> str:
+        done = self.attempt(script)
+        expect(done.returncode == 0, f"on {self.name}, exit {done.returncode}: {script}\n{done.stdout}{done.stderr}")
+        return done.stdout
+
+    def start(self, line: str = "") -> None:
+        """Starts the node in the background, with its usual command unless another is given."""
+        expect(not self.is_running(), f"{self.name} already runs a node")
+        line = line or self.usual_command
+        with self.log.open("a") as log:
+            print(f"$ {line}", file=log, flush=True)
+            self.log_start = self.log.stat().st_size
+            self.node = subprocess.Popen(self.command(f"exec {line}"), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def output(self) -> str:
+        """Returns what the node has printed since its last start."""
+        return self.log.read_bytes()[self.log_start :].decode(errors="replace")
+
+    def is_running(self) -> bool:
+        return self.node is not None and self.node.poll() is None
+
+    def wait_for_output(self, pattern: str) -> None:
+        def has_printed() -> bool:
+            running = self.is_running()
+            found = re.search(pattern, self.output())
+            expect(found or running, f"{self.name} has exited: {self.output()[-600:]}")
+            return bool(found)
+
+        until(f"{self.name} prints {pattern!r}", has_printed)
+
+    def wait_until_ready(self) -> None:
+        self.wait_for_output(READY)
+
+    def wait_for_refusal(self, pattern: str) -> None:
+        """Waits until the node exits with an error that matches."""
+        until(f"{self.name} exits", lambda: not self.is_running())
+        expect(self.node and self.node.returncode, f"{self.name} has exited with 0")
+        expect(re.search(pattern, self.output()), f"{self.name} does not say {pattern!r}: {self.output()[-600:]}")
+
+    def stop(self) -> None:
+        if self.node:
+            self.node.terminate()
+            until(f"{self.name} stops", lambda: not self.is_running())
+
+    def kill(self) -> None:
+        if self.node:
+            self.node.kill()
+            self.node.wait()
