@@ -45,11 +45,16 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
 }
 
 /// Runs the scenarios for TLS and authentication; the first argument may name one. Kerberos has to be named:
-/// it needs a build of its own, and a KDC.
+/// it needs a build of its own, and a KDC. So does the runbook, which needs network namespaces.
 fn security(arguments: &[String]) -> Outcome {
     if let Some((_, rest)) = arguments.split_first().filter(|(first, _)| *first == "kerberos") {
         let binary = build_with(&["--features", "kerberos"])?;
         return python("python3".into(), "interop/kerberos.py", rest, &binary);
+    }
+    if arguments == ["runbook"] {
+        let binary = build(false)?;
+        let path = [binary.display().to_string()];
+        return python("python3".into(), "interop/secure_running.py", &path, &binary);
     }
     let scripts = [
         ("logins", "interop/logins.py"),

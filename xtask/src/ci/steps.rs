@@ -127,6 +127,11 @@ pub(super) const STEPS: &[Step] = &[
         &[PYTHON, Commands("ip ss"), OPENSSL, NetworkNamespaces],
     ),
     suite("security", "interop --security", &[KAFKA, NODE, GO, OPENSSL]),
+    suite(
+        "secure-runbook",
+        "interop --security runbook",
+        &[PYTHON, Commands("ip"), NetworkNamespaces],
+    ),
     suite("kerberos", "interop --security kerberos", KERBEROS),
     suite("schemas", "interop --schemas", &[KAFKA, NODE]),
     suite("connect", "interop --connect", &[KAFKA, Postgres, Root]),
