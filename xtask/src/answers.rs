@@ -153,7 +153,7 @@ impl Run<'_> {
                 case.before.iter().try_for_each(|step| side.take(step))?;
             }
             let replies = both(&mut self.sides, |side| {
-                side.patience = RESPONSE_TIMEOUTS[look.min(RETRY_TIMEOUT.len() - 1)];
+                side.patience = RESPONSE_TIMEOUTS[look.min(RESPONSE_TIMEOUTS.len() - 1)];
                 let body = cut(encode(&case.api.request, version, &request.resolved(&side.names)));
                 side.ask(case.api, said, &body)
             });
