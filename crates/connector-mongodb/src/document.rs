@@ -101,15 +101,9 @@ fn from_value(value: &Value, schema: Option<&Schema>) -> Result<Bson, String> {
             };
             let mut document = Document::new();
             for (key, value) in pairs {
-                let key = match (key.as_text(), key.as_integer()) {
-                    (Some(text), _) => text.to_owned(),
-                    (_, Some(number)) => number.to_string(),
-                    _ => {
-                        return Err(
-                            "contains a map whose keys are not strings or numbers".to_owned()
-                        );
-                    }
-                };
+                let key = (key.as_text().map(str::to_owned))
+                    .or_else(|| key.as_integer().map(|number| number.to_string()))
+                    .ok_or("contains a map whose keys are not strings or numbers")?;
                 document.insert(key, from_value(value, element)?);
             }
             Bson::Document(document)

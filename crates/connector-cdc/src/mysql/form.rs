@@ -177,14 +177,7 @@ impl ColumnFormats {
             }),
             // Large unsigned numbers wrap, as the setting `long` says.
             ColumnFormat::Int64 => integer(raw).map(|number| Value::Int64(number as i64)),
-            ColumnFormat::Unsigned(bits) => integer(raw).map(|number| {
-                let number = if number < 0 { number + (1 << bits) } else { number };
-                match bits {
-                    8 => Value::Int16(number as i16),
-                    32 => Value::Int64(number as i64),
-                    _ => Value::Int32(number as i32),
-                }
-            }),
+            ColumnFormat::Unsigned(bits) => integer(raw).map(|number| unsigned(number, *bits)),
             ColumnFormat::Unsigned64 => integer(raw).map(|number| {
                 let number = if number < 0 { number + (1 << 64) } else { number };
                 Value::Bytes(decimal::of_i128(number))
@@ -300,6 +293,16 @@ fn text(raw: &Raw) -> Option<String> {
         Raw::Float(number) => Some(number.to_string()),
         Raw::Double(number) => Some(number.to_string()),
         _ => None,
+    }
+}
+
+/// The value of an unsigned column of so many bits, which the binlog stores as signed.
+fn unsigned(number: i128, bits: u32) -> Value {
+    let number = if number < 0 { number + (1 << bits) } else { number };
+    match bits {
+        8 => Value::Int16(number as i16),
+        32 => Value::Int64(number as i64),
+        _ => Value::Int32(number as i32),
     }
 }
 

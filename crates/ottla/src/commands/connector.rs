@@ -139,16 +139,7 @@ impl Worker {
             }
             ConnectorCommand::List { available: false } => {
                 let path = "/connectors?expand=status".to_owned();
-                let found = self.ask(Method::GET, path, None).await?;
-                let all = found.as_object().into_iter().flatten();
-                let rows = all.map(|(name, found)| {
-                    let status = &found["status"];
-                    let tasks = array(&status["tasks"]);
-                    let running = tasks.iter().filter(|task| task["state"] == "RUNNING").count();
-                    let tasks = format!("{running} of {} running", tasks.len());
-                    [name.clone(), text(status, "type"), text(&status["connector"], "state"), tasks]
-                });
-                table(["NAME", "TYPE", "STATE", "TASKS"], rows)
+                status_table(&self.ask(Method::GET, path, None).await?)
             }
             ConnectorCommand::New { file, class: None } => new_program(&self.env, &file)?,
             ConnectorCommand::New { file, class: Some(class) } => {
@@ -316,6 +307,18 @@ fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]
         out.push('\n');
     }
     out
+}
+
+/// One row for each connector in the response to `/connectors?expand=status`.
+fn status_table(connectors: &Value) -> String {
+    let rows = connectors.as_object().into_iter().flatten().map(|(name, connector)| {
+        let status = &connector["status"];
+        let tasks = array(&status["tasks"]);
+        let running = tasks.iter().filter(|task| task["state"] == "RUNNING").count();
+        let tasks = format!("{running} of {} running", tasks.len());
+        [name.clone(), text(status, "type"), text(&status["connector"], "state"), tasks]
+    });
+    table(["NAME", "TYPE", "STATE", "TASKS"], rows)
 }
 
 fn shown(status: &Value) -> (String, bool) {
