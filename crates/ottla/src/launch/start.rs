@@ -296,16 +296,21 @@ fn warn_of_strangers(node: &Node, config: &ServerConfig) {
     if requests::authorizer(config).is_ok_and(|authorizer| authorizer.is_some()) {
         return;
     }
-    let is_certified = config.static_config().get("ssl.client.auth") == Some("required");
     let is_open = |listener: &str| match config.listeners.protocol(listener) {
         Some(SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl) => false,
-        Some(SecurityProtocol::Ssl) => !is_certified,
+        Some(SecurityProtocol::Ssl) => {
+            !crate::services::http_access::requires_certificate(config, listener)
+        }
         Some(SecurityProtocol::Plaintext) | None => true,
     };
     let addresses = node.addresses().into_iter();
     let open = addresses.filter(|(name, at)| !at.ip().is_loopback() && is_open(name));
     let open: Vec<String> = open.map(|(name, at)| format!("{name}://{at}")).collect();
     if !open.is_empty() {
-        tracing::warn!("whoever reaches {} may do anything in this cluster", open.join(" or "));
+        tracing::warn!(
+            "unauthenticated clients have full access to this cluster on {}; enable \
+             authentication and ACLs, or restrict network access",
+            open.join(", ")
+        );
     }
 }

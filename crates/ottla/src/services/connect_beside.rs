@@ -76,10 +76,10 @@ struct Active {
 /// Serves Kafka Connect's REST API for a node.
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, loggers, schemas } = host;
-    let access =
-        Access::beside_broker(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
-    let loggers = ConnectLoggers::new(loggers);
     let listeners: &[String] = &config.products.connect_listeners;
+    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
+    let access = access.await.map_err(start_error)?;
+    let loggers = ConnectLoggers::new(loggers);
     let mut values: BTreeMap<String, String> =
         DEFAULTS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let own = config.static_config().iter().filter_map(|(name, value)| {

@@ -147,8 +147,9 @@ pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
 /// Starts the console of a node, on a thread of its own.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, schemas, .. } = host;
-    let access =
-        Access::beside_broker(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
+    let listeners: &[String] = &config.products.console_listeners;
+    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
+    let access = access.await.map_err(start_error)?;
     let own = env.separate("console").map_err(start_error)?;
     let connect = server(CONNECT, &config.products.console_connect_url)?;
     let open = |client: ClientConfig, login: Option<Credentials>| {
@@ -185,7 +186,6 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         }
     };
     *running = Running::with_tls(settings::ssl_settings(config, ""));
-    let listeners = &config.products.console_listeners;
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
     running.also(own.spawn("console watch", console.keep_watch()));
     Ok(())

@@ -6,12 +6,15 @@ use client::{ClientConfig, Security, UserLogins};
 use config::endpoint::{Endpoint, SecurityProtocol};
 use config::{ServerConfig, StaticConfig, Value};
 use env::Env;
+use node::http_address::resolve_any;
 use node::settings;
 
 /// The mechanisms of logins with a name and a password, the best one first.
 const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
 /// `authentication.method` that lets users of the brokers log in.
 const BASIC: &str = "BASIC";
+/// `authentication.method` that turns authentication off. A node's default is the empty string.
+const NONE: &str = "NONE";
 
 /// The way to brokers.
 pub(crate) enum Access {
@@ -66,7 +69,8 @@ impl Access {
         Ok(Self::Users { own, users, logins: UserLogins { protocol, tls, mechanisms } })
     }
 
-    /// Of a program in the node of a broker that serves clients at `addresses`.
+    /// Of a program in the node of a broker that serves clients at `addresses`. The program
+    /// itself listens at the URLs `http_listeners`.
     ///
     /// # Errors
     /// No listener of the broker is fit for it.
@@ -75,6 +79,7 @@ impl Access {
         config: &ServerConfig,
         addresses: &[(String, SocketAddr)],
         client_id: &str,
+        http_listeners: &[String],
     ) -> Result<Self, String> {
         let mut advertised = config.listeners.advertised.clone();
         // The broker names the same host in its metadata.
@@ -107,7 +112,7 @@ impl Access {
                     .to_owned())
             }
             (Some(listener), _) => Ok(Self::Open(listeners.client(&listener, client_id)?)),
-            (None, _) => listeners.without_login(client_id),
+            (None, _) => listeners.without_login(env, client_id, http_listeners).await,
         }
     }
 }
@@ -152,13 +157,18 @@ struct Listeners<'a> {
 impl Listeners<'_> {
     /// A listener for clients with such a protocol; best that of other brokers.
     fn find(&self, fits: impl Fn(SecurityProtocol) -> bool) -> Option<String> {
+        self.all(fits).into_iter().next()
+    }
+
+    /// All listeners for clients with such a protocol, the inter-broker listener first.
+    fn all(&self, fits: impl Fn(SecurityProtocol) -> bool) -> Vec<String> {
         let listeners = &self.config.listeners;
         let names = self.addresses.iter().map(|(name, _)| name);
         let mut names: Vec<_> = names
             .filter(|name| !listeners.is_controller(name) && fits(protocol(self.config, name)))
             .collect();
         names.sort_by_key(|name| **name != listeners.inter_broker);
-        names.first().map(|name| (*name).clone())
+        names.into_iter().cloned().collect()
     }
 
     /// A client of a listener. With TLS it uses the advertised name, since that is the one in
@@ -201,20 +211,68 @@ impl Listeners<'_> {
         })
     }
 
-    /// For a broker without a listener for `PLAINTEXT`: one with TLS serves everybody, too, unless
-    /// it asks for certificates.
-    fn without_login(&self, client_id: &str) -> Result<Access, String> {
+    /// For a broker without a `PLAINTEXT` listener. The client is anonymous at an `SSL` listener
+    /// that allows it, and otherwise presents the node's certificate if that is safe.
+    async fn without_login(
+        &self,
+        env: &Env,
+        client_id: &str,
+        http_listeners: &[String],
+    ) -> Result<Access, String> {
         let wants_login = || {
             "every broker listener requires authentication; set authentication.method=BASIC to \
              authenticate HTTP users at a SASL listener"
                 .to_owned()
         };
-        let listener =
-            self.find(|protocol| protocol == SecurityProtocol::Ssl).ok_or_else(wants_login)?;
-        let mut client = self.client(&listener, client_id)?;
-        let tls = self.tls(&listener, false);
-        let security = Security::new("SSL", tls, "", "", None);
+        let mut listeners = self.all(|protocol| protocol == SecurityProtocol::Ssl);
+        listeners.sort_by_key(|listener| requires_certificate(self.config, listener));
+        let listener = listeners.first().ok_or_else(wants_login)?;
+        let with_key = requires_certificate(self.config, listener);
+        if with_key {
+            check_node_identity(env, self.config, listener, http_listeners).await?;
+        }
+        let mut client = self.client(listener, client_id)?;
+        let security = Security::new("SSL", self.tls(listener, with_key), "", "", None);
         client.security = security.map_err(|error| error.to_string())?;
         Ok(Access::Open(client))
     }
+}
+
+/// Tells whether `ssl.client.auth` is `required` for a listener.
+pub(crate) fn requires_certificate(config: &ServerConfig, listener: &str) -> bool {
+    let statics = config.static_config();
+    let own = format!("listener.name.{}.ssl.client.auth", listener.to_lowercase());
+    let mode = statics.get(&own).or_else(|| statics.get("ssl.client.auth"));
+    mode.is_some_and(|mode| mode.trim().eq_ignore_ascii_case("required"))
+}
+
+/// Checks that a service may use the node's certificate, which gives every HTTP client the node's
+/// permissions: the operator has opted in, or there are no ACLs to bypass and no remote clients.
+async fn check_node_identity(
+    env: &Env,
+    config: &ServerConfig,
+    listener: &str,
+    http_listeners: &[String],
+) -> Result<(), String> {
+    if config.products.authentication_method == NONE {
+        return Ok(());
+    }
+    let refused = |exposure: &str| {
+        format!(
+            "listener {listener} requires a client certificate, and the node's own would give \
+             unauthenticated HTTP clients the node's permissions ({exposure}); add a SASL \
+             listener to authenticate them, or set authentication.method=NONE to allow this"
+        )
+    };
+    if !matches!(requests::authorizer(config), Ok(None)) {
+        return Err(refused("bypassing ACLs"));
+    }
+    for url in http_listeners {
+        let resolved = resolve_any(env, "HTTP listener", url).await;
+        let (address, _) = resolved.map_err(|error| error.to_string())?;
+        if !address.ip().is_loopback() {
+            return Err(refused(&format!("{url} is not a loopback address")));
+        }
+    }
+    Ok(())
 }

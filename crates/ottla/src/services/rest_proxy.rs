@@ -151,12 +151,12 @@ fn is_here(host: &str) -> bool {
 /// Starts the proxy of a node, on a thread of its own. It connects with the first request.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, schemas, .. } = host;
-    let access =
-        Access::beside_broker(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
+    let listeners: &[String] = &config.products.rest_listeners;
+    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
+    let access = access.await.map_err(start_error)?;
     let own = env.separate("rest").map_err(start_error)?;
     let handler = open(&own, access, schemas_here(config, schemas), REALM);
     *running = Running::with_tls(settings::ssl_settings(config, ""));
-    let listeners = &config.products.rest_listeners;
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await
 }
 

@@ -125,8 +125,9 @@ fn announce(registry: &Registry, running: &Running) {
 /// Starts the registry of a node, on a thread of its own. It connects with the first request.
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, .. } = host;
-    let access =
-        Access::beside_broker(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
+    let listeners: &[String] = &config.products.registry_listeners;
+    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
+    let access = access.await.map_err(start_error)?;
     let own = env.separate("schemas").map_err(start_error)?;
     let (defaults, _) = RegistryConfig::new(&StaticConfig::new())?;
     let mut settings = Settings::new(&defaults).map_err(start_error)?;
@@ -134,7 +135,6 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     settings.tls = Some(Arc::new(tls::Connector::new(tls.clone())));
     let (registry, handler) = open(&own, access, settings, REALM);
     let mut running = Running::with_tls(tls);
-    let listeners = &config.products.registry_listeners;
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
     announce(&registry, &running);
     *started = running;

@@ -271,6 +271,51 @@ fn a_tls_listener_without_a_host_is_reached_by_the_name_of_the_host() {
 }
 
 #[test]
+fn with_mtls_only_services_use_the_node_certificate_if_that_is_safe_or_allowed() {
+    let params = CertificateParams::new(vec!["broker".to_owned()]).expect("parameters");
+    let key = KeyPair::generate().expect("a key");
+    let certificate = params.self_signed(&key).expect("a certificate").pem();
+    let key = key.serialize_pem();
+    let required = ("ssl.client.auth", "required");
+    let per_listener = ("listener.name.clients.ssl.client.auth", "required");
+    let acls = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let allow = ("allow.everyone.if.no.acl.found", "true");
+    let remote = ("rest.proxy.listeners", "http://0.0.0.0:8082");
+    let opt_in = ("authentication.method", "NONE");
+    let all = vec!["schemas", "rest", "connect"];
+    for (more, expected) in [
+        (vec![required], all.clone()),
+        (vec![per_listener], all.clone()),
+        (vec![required, remote], vec!["schemas", "connect"]),
+        (vec![per_listener, acls, allow], vec![]),
+        (vec![required, acls, allow, remote, opt_in], all),
+    ] {
+        let sim = Sim::new(1);
+        let broker = sim.node("broker");
+        sim.block_on(async {
+            let mut settings = vec![
+                ("listener.security.protocol.map", "CLIENTS:SSL,CONTROLLER:PLAINTEXT"),
+                ("ssl.keystore.key", &*key),
+                ("ssl.keystore.certificate.chain", &*certificate),
+                ("ssl.truststore.certificates", &*certificate),
+            ];
+            settings.extend(more.iter().copied());
+            let world = start(broker.start(), &settings, None).await;
+            for (name, target) in
+                [("schemas", "/subjects"), ("rest", "/topics"), ("connect", "/connectors")]
+            {
+                let is_served = !world.urls(name).is_empty();
+                assert_eq!(is_served, expected.contains(&name), "{name} with {more:?}");
+                if is_served {
+                    let asked = world.ask(world.port(name), None, (Method::GET, target), "").await;
+                    assert_eq!(asked.0, 200, "{name} with {more:?}: {}", asked.1);
+                }
+            }
+        });
+    }
+}
+
+#[test]
 fn who_cannot_be_let_in_is_not_served() {
     let sim = Sim::new(1);
     let broker = sim.node("broker");
