@@ -8,7 +8,7 @@ services:
       context: ../..
       dockerfile: deploy/container/Containerfile
     ports:
-      - "9092:9092"
+      - "127.0.0.1:9092:9092"
       - "127.0.0.1:9404:9404"
     environment:
       KAFKA_NODE_ID: 1
