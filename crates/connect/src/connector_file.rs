@@ -30,10 +30,15 @@ impl ConnectorFile {
     /// It has none of the forms, or no name.
     pub fn read(content: &[u8]) -> Result<Self, String> {
         let is_json = content.trim_ascii_start().starts_with(b"{");
-        if is_json
-            && let Ok(Request { name, config, initial_state }) = serde_json::from_slice(content)
-        {
-            return Ok(ConnectorFile { name, settings: config, initial_state });
+        if is_json {
+            // Syntax first: otherwise the wrong form fails earlier, at a line that is correct.
+            let json: serde_json::Value = serde_json::from_slice(content)
+                .map_err(|error| format!("invalid JSON: {error}"))?;
+            if json["config"].is_object() {
+                let Request { name, config, initial_state } = serde_json::from_slice(content)
+                    .map_err(|error| format!("invalid connector config: {error}"))?;
+                return Ok(ConnectorFile { name, settings: config, initial_state });
+            }
         }
         let settings: Properties = if is_json {
             serde_json::from_slice(content).map_err(|error| {
@@ -55,6 +60,13 @@ impl ConnectorFile {
 #[cfg(test)]
 mod tests {
     use super::ConnectorFile;
+
+    #[test]
+    fn a_syntax_error_is_reported_at_its_own_line() {
+        let text = "{\n\"name\": \"a\",\n\"config\": {\n\"x\": \"1\"\n\"y\": \"2\"\n}}";
+        let error = ConnectorFile::read(text.as_bytes()).expect_err("a comma is missing");
+        assert!(error.starts_with("invalid JSON") && error.contains("line 5"), "{error}");
+    }
 
     #[test]
     fn all_forms_say_the_same() {

@@ -61,6 +61,7 @@ pub(crate) fn tables(names: &[String], form: &str, report: &mut Report) -> Resul
 pub(crate) fn samples(records: Vec<Record>, report: &mut Report) {
     match records.len() {
         0 => report.good("samples", "the tables have no rows yet"),
+        1 => report.good("samples", "read 1 sample row"),
         count => report.good("samples", format!("read {count} sample rows")),
     }
     report.samples = records;

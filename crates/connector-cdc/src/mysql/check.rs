@@ -39,7 +39,7 @@ async fn steps(
     report: &mut Report,
 ) -> Result<(), String> {
     let config = Config::read(env, settings, flavor).map_err(|error| error.to_string())?;
-    report.good("settings", "the tables are readable");
+    report.good("settings", "the config is valid");
     let Address { host, port, .. } = &config.address;
     check::address(env, (host, *port), report).await?;
     let plain = |error: MySqlError| error.to_string();

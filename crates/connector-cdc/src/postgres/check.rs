@@ -39,7 +39,7 @@ pub(super) async fn check(env: &Env, settings: &Settings) -> Report {
 async fn steps(env: &Env, settings: &Settings, report: &mut Report) -> Result<(), String> {
     let text = |error: PgError| setup::explained(error).to_string();
     let config = Config::read(env, settings).map_err(|error| error.to_string())?;
-    report.good("settings", "the tables are readable");
+    report.good("settings", "the config is valid");
     let address = &config.address;
     check::address(env, (&address.host, address.port), report).await?;
     let mut connection = Connection::open(env, address, false).await.map_err(text)?;
