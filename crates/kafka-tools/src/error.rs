@@ -41,10 +41,31 @@ impl Error {
     }
 }
 
+/// Returns the text of an error. A server may send an empty message; then it is that of the code.
+pub(crate) fn reason(error: &client::Error) -> String {
+    match error {
+        client::Error::Refused { code, message } if message.is_empty() => code.text().to_owned(),
+        other => other.to_string(),
+    }
+}
+
 /// Returns the exit code that shells expect after a signal.
 pub(crate) fn exit_code_after(asked: Termination) -> u8 {
     match asked {
         Termination::Interrupt => 130,
         Termination::Terminate => 143,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::ErrorCode;
+
+    #[test]
+    fn an_empty_message_is_replaced_by_the_text_of_its_code() {
+        let code = ErrorCode::GroupAuthorizationFailed;
+        let reason = |message| super::reason(&client::Error::refused(code.code(), Some(message)));
+        assert_eq!(reason(""), code.text());
+        assert_eq!(reason("denied"), "denied");
     }
 }
