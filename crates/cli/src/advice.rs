@@ -5,7 +5,8 @@ use std::io::ErrorKind;
 
 use client::{Error as ClientError, Speaks};
 use kafka_tools::error::Error;
-use wire::ApiKey;
+use kafka_tools::properties::Properties;
+use wire::{ApiKey, ErrorCode};
 
 /// A cause, and a remedy if there is one.
 struct Advice {
@@ -66,9 +67,63 @@ fn advice(error: &ClientError) -> Advice {
         ),
         ClientError::Refused { code, message } => {
             let cause = if message.is_empty() { code.text() } else { message };
-            Advice::new(cause, code.advice())
+            Advice::new(cause, remedy(*code, cause))
         }
         other => Advice { cause: other.to_string(), remedy: None },
+    }
+}
+
+/// The general advice for an error code covers all its causes; this picks what fits the message.
+fn remedy(code: ErrorCode, message: &str) -> &'static str {
+    match code {
+        ErrorCode::InvalidRequest if message.contains("configs dynamically") => {
+            "Set read-only settings in the node's properties file, then restart the node."
+        }
+        ErrorCode::InvalidRequest => "",
+        ErrorCode::InvalidTopicException if message.starts_with("Topic name is invalid") => {
+            "Use a topic name of up to 249 letters, digits, dots, hyphens and underscores."
+        }
+        ErrorCode::InvalidConfig => "docs/reference/config.md lists all settings and their values.",
+        other => other.advice(),
+    }
+}
+
+/// Explains a failed first connection of a client that uses TLS. The general advice assumes a
+/// plaintext client.
+pub(crate) fn on_connect(error: Error, properties: &Properties) -> Error {
+    let protocol = properties.get("security.protocol").unwrap_or_default();
+    let advice = match &error {
+        Error::Client(error) if protocol.trim().to_ascii_uppercase().ends_with("SSL") => {
+            with_tls(error)
+        }
+        _ => None,
+    };
+    advice.map_or(error, Error::Refused)
+}
+
+fn with_tls(error: &ClientError) -> Option<String> {
+    match error {
+        ClientError::NoBootstrapServer(reasons) => with_tls(reasons.first()?),
+        ClientError::Foreign { address, speaks: Speaks::Tls } => Some(format!(
+            "{address} uses TLS but did not accept this connection\n  The client certificate may \
+             be missing or untrusted: set ssl.keystore.location to one signed by a CA in the \
+             broker's truststore, or check the broker's log."
+        )),
+        // Ottla's PLAINTEXT listeners respond to HTTP too, so this may be a broker.
+        ClientError::Foreign { address, speaks: Speaks::Http } => Some(format!(
+            "{address} does not use TLS\n  Use the port of an SSL or SASL_SSL listener, or change \
+             security.protocol."
+        )),
+        ClientError::Connection { address, source }
+            if matches!(source.kind(), ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof) =>
+        {
+            Some(format!(
+                "{address} closed the connection during the TLS handshake\n  The listener \
+                 probably does not use TLS: use the port of an SSL or SASL_SSL listener, or \
+                 change security.protocol."
+            ))
+        }
+        _ => None,
     }
 }
 
@@ -131,6 +186,18 @@ mod tests {
     fn refused(address: &str) -> ClientError {
         let source = Arc::new(ErrorKind::ConnectionRefused.into());
         ClientError::Connection { address: address.to_owned(), source }
+    }
+
+    #[test]
+    fn a_tls_client_is_not_told_that_it_is_plaintext() {
+        let told = |pairs: &[String]| {
+            let properties = Properties::of(&env::Files::os(), None, pairs).unwrap();
+            let error = ClientError::Foreign { address: "a:1".to_owned(), speaks: Speaks::Tls };
+            shown(&on_connect(error.into(), &properties))
+        };
+        assert!(told(&[]).contains("plaintext"));
+        let text = told(&["security.protocol=SSL".to_owned()]);
+        assert!(text.contains("client certificate") && !text.contains("plaintext"), "{text}");
     }
 
     #[test]

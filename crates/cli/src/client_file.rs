@@ -1,7 +1,5 @@
 //! The properties with which the commands of `ottla` connect.
 
-use std::path::PathBuf;
-
 use client::ClientConfig;
 use env::Env;
 use kafka_tools::connect::client_config;
@@ -13,22 +11,28 @@ use super::{ClusterOptions, TIMEOUT};
 /// The server without any options.
 const LOCAL: &str = "localhost:9092";
 
-/// Returns the properties of `--config`. Without it and without a server they are those that a
-/// node on this machine wrote when it was started with `--secure`.
+/// Returns the file of `--config`. Without it and without a server it is the one that a node on
+/// this machine wrote when it was started with `--secure`, if any.
+pub(super) fn path(env: &Env, to: &ClusterOptions) -> Option<String> {
+    if to.config.is_some() || to.server.is_some() {
+        return to.config.clone();
+    }
+    let own = config::data_dir(|name| std::env::var(name).ok()).join("client.properties");
+    env.files().exists(&own).unwrap_or(false).then(|| own.to_string_lossy().into_owned())
+}
+
+/// Reads the client properties; without a file there are none.
 ///
 /// # Errors
 /// The file cannot be read.
-pub(super) fn properties(env: &Env, to: &ClusterOptions) -> Result<Properties, Error> {
-    let files = env.files();
-    if let Some(path) = &to.config {
-        return Properties::load(files, path);
-    }
-    let own = || config::data_dir(|name| std::env::var(name).ok()).join("client.properties");
-    let own: Option<PathBuf> = to.server.is_none().then(own);
-    match own.filter(|own| files.exists(own).unwrap_or(false)) {
-        Some(own) => Properties::load(files, &own.to_string_lossy()),
-        None => Ok(Properties::default()),
-    }
+pub(super) fn properties(env: &Env, path: Option<&str>) -> Result<Properties, Error> {
+    let Some(path) = path else { return Ok(Properties::default()) };
+    Properties::load(env.files(), path).map_err(|error| match error {
+        Error::File { path, reason } => {
+            Error::Refused(format!("cannot read {path} (--config): {reason}"))
+        }
+        other => other,
+    })
 }
 
 /// Returns how to connect: to `--server`, else to the server of the properties, else to a node on

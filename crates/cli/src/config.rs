@@ -1,9 +1,9 @@
 //! `ottla config`.
 
 use clap::{Subcommand, ValueEnum};
-use client::{ConfigChange, ConfigEntry};
+use client::{ConfigChange, ConfigEntry, Error as ClientError};
 use kafka_tools::error::Error;
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use super::Context;
 use super::show::{Cell, Tint, table, titled_table};
@@ -16,6 +16,7 @@ pub enum ConfigCommand {
     /// Shows the non-default settings of a topic, broker or group.
     ///
     /// Example: ottla config show topic orders --all
+    #[command(visible_alias = "describe")]
     Show {
         /// The topic, broker or group.
         #[command(flatten)]
@@ -96,6 +97,22 @@ impl Of {
         };
         Ok((self.kind as i8, Str::copy_from(name)))
     }
+
+    /// Names the broker in an error that does not.
+    fn failed(&self, error: ClientError) -> Error {
+        match error {
+            ClientError::Refused { code: ErrorCode::BrokerNotAvailable, .. }
+                if self.kind == Kind::Broker && self.name != "all" =>
+            {
+                Error::Refused(format!(
+                    "broker {} does not exist or is not running; list the nodes with `ottla \
+                     cluster`",
+                    self.name
+                ))
+            }
+            other => other.into(),
+        }
+    }
 }
 
 /// The names of config sources. The index is the number in the protocol.
@@ -175,7 +192,11 @@ fn is_own(kind: Kind, name: &Str, entry: &ConfigEntry) -> bool {
 
 async fn show(context: &mut Context<'_>, of: &Of, all: bool) -> Result<(), Error> {
     let (kind, name) = of.resource()?;
-    let mut entries = context.admin.describe_config_synonyms(kind, &name).await?;
+    let mut entries = context
+        .admin
+        .describe_config_synonyms(kind, &name)
+        .await
+        .map_err(|error| of.failed(error))?;
     entries.sort_by(|a, b| a.name.cmp(&b.name));
     let entries = entries.iter().filter(|entry| all || entry.config_source != DEFAULT);
     let rows = entries.map(|entry| {
@@ -216,7 +237,11 @@ fn value(entry: &ConfigEntry) -> Cell {
 
 async fn get(context: &mut Context<'_>, of: &Of, setting: &str) -> Result<(), Error> {
     let (kind, name) = of.resource()?;
-    let entries = context.admin.describe_config_synonyms(kind, &name).await?;
+    let entries = context
+        .admin
+        .describe_config_synonyms(kind, &name)
+        .await
+        .map_err(|error| of.failed(error))?;
     let found = entries.iter().find(|entry| entry.name == *setting);
     let Some(entry) = found else {
         return Err(Error::Refused(format!(
@@ -246,7 +271,7 @@ async fn alter(
         _ => format!("reset {name} to its default"),
     });
     let told: Vec<String> = told.collect();
-    context.admin.alter_configs(kind, &name, changes).await?;
+    context.admin.alter_configs(kind, &name, changes).await.map_err(|error| of.failed(error))?;
     for line in told {
         context.terminal.complain(line);
     }

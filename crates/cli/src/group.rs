@@ -1,19 +1,22 @@
 //! `ottla group`.
 
 use clap::Subcommand;
+use client::{Admin, Error as ClientError};
 use kafka_tools::error::Error;
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use super::Context;
-use super::lag::{GroupPosition, positions};
+use super::lag::positions;
 use super::show::{Cell, Tint, number, table};
+use super::topic::{END, offsets};
 
 /// The commands for groups.
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
     /// Lists all groups with their type, state and lag. This is the default command.
     List,
-    /// Shows the committed offset and the lag of a group for each partition.
+    /// Shows the committed offset (for a share group, the start offset) and lag of each partition.
+    #[command(visible_alias = "describe")]
     Show {
         /// The group ID.
         group: String,
@@ -32,8 +35,7 @@ pub(super) async fn run(command: GroupCommand, context: &mut Context<'_>) -> Res
         GroupCommand::Show { group } => show(context, &Str::from(group)).await,
         GroupCommand::Delete { groups } => {
             for group in groups {
-                context.admin.delete_group(&Str::copy_from(&group)).await?;
-                context.terminal.complain(format!("deleted {group}"));
+                delete(context, &group).await?;
             }
             Ok(())
         }
@@ -55,13 +57,45 @@ fn behind(lag: Option<i64>) -> Cell {
     number(lag).tinted(is_behind.then_some(Tint::Warning))
 }
 
+/// The progress of a group in a partition.
+struct Progress {
+    partition: (Str, i32),
+    /// The committed offset, or the start offset of a share group.
+    offset: Option<i64>,
+    end: Option<i64>,
+    lag: Option<i64>,
+}
+
+async fn progress(admin: &Admin, group: &Str, group_type: &str) -> Result<Vec<Progress>, Error> {
+    if !group_type.eq_ignore_ascii_case("share") {
+        let committed = positions(admin, group).await?.into_iter().map(|position| Progress {
+            offset: Some(position.offset),
+            end: position.end,
+            lag: position.lag(),
+            partition: position.partition,
+        });
+        return Ok(committed.collect());
+    }
+    // Records after the start offset may be acknowledged already, so only the broker knows the lag.
+    let starts = admin.share_group_offsets(group).await?;
+    let ends = offsets(admin, starts.keys().cloned(), END).await?;
+    let shared = starts.into_iter().map(|(partition, start)| Progress {
+        offset: start.map(|start| start.start_offset),
+        end: ends.get(&partition).copied(),
+        lag: start.and_then(|start| start.lag),
+        partition,
+    });
+    Ok(shared.collect())
+}
+
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let groups = context.admin.list_groups(&[], &[]).await?;
     let mut rows = Vec::new();
     for group in groups {
-        // Share groups do not commit offsets.
-        let positions = positions(&context.admin, &group.group_id).await.ok();
-        let lag = positions.and_then(|positions| positions.iter().map(GroupPosition::lag).sum());
+        let partitions = progress(&context.admin, &group.group_id, &group.group_type).await.ok();
+        let lag = partitions.and_then(|partitions| {
+            partitions.iter().filter(|it| it.offset.is_some()).map(|it| it.lag).sum()
+        });
         rows.push(vec![
             Cell::from(&*group.group_id),
             Cell::Text(group.group_type.to_lowercase()),
@@ -74,22 +108,36 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
 
 async fn show(context: &mut Context<'_>, group: &Str) -> Result<(), Error> {
     let known = context.admin.list_groups(&[], &[]).await?;
-    if !known.iter().any(|listed| listed.group_id == *group) {
-        return Err(Error::Refused(format!(
-            "group {group} does not exist; list the groups with `ottla group`"
-        )));
-    }
-    let positions = positions(&context.admin, group).await?;
-    let rows = positions.iter().map(|position| {
-        let (topic, partition) = &position.partition;
+    let listed = known.iter().find(|listed| listed.group_id == *group);
+    let listed = listed.ok_or_else(|| no_such_group(group))?;
+    let partitions = progress(&context.admin, group, &listed.group_type).await?;
+    let rows = partitions.iter().map(|progress| {
+        let (topic, partition) = &progress.partition;
         vec![
             Cell::from(&**topic),
             Cell::Number((*partition).into()),
-            Cell::Number(position.offset),
-            number(position.end),
-            behind(position.lag()),
+            number(progress.offset),
+            number(progress.end),
+            behind(progress.lag),
         ]
     });
     let rows = rows.collect();
     table(context, &["topic", "partition", "offset", "end", "lag"], rows)
+}
+
+async fn delete(context: &mut Context<'_>, group: &str) -> Result<(), Error> {
+    let deleted = context.admin.delete_group(&Str::copy_from(group)).await;
+    deleted.map_err(|error| match error {
+        ClientError::Refused { code: ErrorCode::GroupIdNotFound, .. } => no_such_group(group),
+        ClientError::Refused { code: ErrorCode::NonEmptyGroup, .. } => Error::Refused(format!(
+            "cannot delete group {group}: it has active members; stop its consumers first"
+        )),
+        other => other.into(),
+    })?;
+    context.terminal.complain(format!("deleted {group}"));
+    Ok(())
+}
+
+fn no_such_group(group: &str) -> Error {
+    Error::Refused(format!("group {group} does not exist; list the groups with `ottla group`"))
 }

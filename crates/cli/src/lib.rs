@@ -152,7 +152,14 @@ impl ClusterCommand {
 pub struct ClusterOptions {
     /// The bootstrap server, as HOST:PORT (or OTTLA_SERVER). The default is the one in `--config`,
     /// or localhost:9092.
-    #[arg(long, global = true, env = "OTTLA_SERVER", hide_env = true, value_name = "ADDRESS")]
+    #[arg(
+        long,
+        visible_alias = "bootstrap-server",
+        global = true,
+        env = "OTTLA_SERVER",
+        hide_env = true,
+        value_name = "ADDRESS"
+    )]
     server: Option<String>,
     /// A client properties file, like `--command-config` of Kafka's tools (or OTTLA_CONFIG). If no
     /// server is given, the default is the file that `ottla start --secure` wrote on this host.
@@ -177,6 +184,8 @@ struct Context<'a> {
     env: Env,
     /// How this command connects.
     properties: Properties,
+    /// The file that the properties were read from.
+    properties_path: Option<String>,
     admin: Admin,
     terminal: &'a mut Terminal,
     format: Format,
@@ -229,11 +238,14 @@ async fn run_on(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> 
 
 async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> Result<(), Error> {
     let to = command.to();
-    let properties = client_file::properties(env, to)?;
+    let properties_path = client_file::path(env, to);
+    let properties = client_file::properties(env, properties_path.as_deref())?;
     let config = client_file::connection(to, &properties)?;
     let format = to.format;
-    let admin = Admin::new(&reach::connect(env, config).await?);
-    let mut context = Context { env: env.clone(), properties, admin, terminal, format };
+    let cluster = reach::connect(env, config).await;
+    let admin = Admin::new(&cluster.map_err(|error| advice::on_connect(error, &properties))?);
+    let mut context =
+        Context { env: env.clone(), properties, properties_path, admin, terminal, format };
     match command {
         ClusterCommand::Topic { command, .. } => {
             topic::run(command.unwrap_or(topic::TopicCommand::List), &mut context).await

@@ -15,6 +15,7 @@ pub enum TopicCommand {
     /// Lists all topics with their record counts. This is the default command.
     List,
     /// Shows the partitions of a topic.
+    #[command(visible_alias = "describe")]
     Show {
         /// The name of the topic.
         name: String,

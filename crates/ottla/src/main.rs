@@ -15,6 +15,7 @@ use ottla::commands::doctor::{self, DoctorArguments};
 use ottla::commands::install_tools::{self, InstallArguments};
 use ottla::commands::manual::{self, ManualArguments};
 use ottla::commands::recover_quorum::{self, RecoverArguments};
+use ottla::commands::suggest;
 use ottla::launch::container;
 use ottla::launch::server_start;
 use ottla::launch::start::{self, StartArguments};
@@ -163,9 +164,20 @@ fn main() -> ExitCode {
             if let Some(code) = run_tool(&name, words.get(1..).unwrap_or_default()) {
                 return code;
             }
-            eprintln!("ottla: unknown command '{name}'; see `ottla --help`");
+            eprintln!("ottla: unknown command '{name}'; {}", hint(&name));
             ExitCode::FAILURE
         }
+    }
+}
+
+/// What to try instead of an unknown command.
+fn hint(typed: &str) -> String {
+    let command = Arguments::command();
+    let mut names: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
+    names.extend(all_tools().collect::<Vec<_>>());
+    match suggest::nearest(typed, names.into_iter()) {
+        Some(name) => format!("did you mean `ottla {name}`?"),
+        None => "see `ottla --help`".to_owned(),
     }
 }
 

@@ -20,3 +20,4 @@ mod tables;
 mod tools;
 #[path = "support/transcript.rs"]
 mod transcript;
+mod usability;

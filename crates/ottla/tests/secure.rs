@@ -108,7 +108,7 @@ fn user_commands_grant_only_the_prefix_and_never_lock_the_operator_out() {
         ("user create ann --prefix team. --save missing/file", "nothing was changed"),
         ("user create ann --prefix team. --save node", "nothing was changed"),
         ("user create ann --like admin", "ottla user password admin"),
-        ("user password ann", "there is no user ann"),
+        ("user password ann", "user ann does not exist"),
         ("user delete admin", "cannot delete admin"),
     ] {
         rejected(home, line, reason);
@@ -116,14 +116,19 @@ fn user_commands_grant_only_the_prefix_and_never_lock_the_operator_out() {
     assert_eq!(accepted(home, "user").lines().count(), 2, "only the header and admin");
     assert!(!accepted(home, "who-can write team.orders").contains("ann"));
     accepted(home, "user create ann --prefix team. --save old");
-    accepted(home, "user password ann --save new");
+    assert!(!accepted(home, "user password ann --save new").contains("warning"));
     accepted(home, "topic create team.orders --config new");
     rejected(home, "topic --config old", "SCRAM-SHA-512");
 
     let listeners = format!("listeners=SASL_SSL://{server},CONTROLLER://127.0.0.1:{}", port + 1);
     // Its exit code also depends on this machine's disk and limits.
     let (_, found) = ottla(home, &["doctor", "--override", &listeners]);
-    assert!(found.contains("answers; 1 broker") && !found.contains("does not start"), "{found}");
+    assert!(
+        found.contains("reachable; 1 broker")
+            && !found.contains("does not start")
+            && !found.contains("cannot start"),
+        "{found}"
+    );
 
     // Kafka's own tool can delete admin; the next start creates it again.
     for mechanism in ["SCRAM-SHA-256", "SCRAM-SHA-512"] {
@@ -135,7 +140,16 @@ fn user_commands_grant_only_the_prefix_and_never_lock_the_operator_out() {
         accepted(home, &line);
     }
     let node = Process::restart_at_home(node.stop(), &words);
-    assert!(accepted(&node.folder, "user").contains("admin"));
+    let home = &node.folder;
+    let users = accepted(home, "user");
+    assert!(["admin", "MECHANISMS", "ACLS"].iter().all(|word| users.contains(word)), "{users}");
+    let users = accepted(home, "user --format json");
+    assert!(users.contains("\"login\"") && users.contains("\"rights\""), "{users}");
+
+    let changed = accepted(home, "user password admin --save .local/share/ottla/client.properties");
+    assert!(!changed.contains("warning"), "{changed}");
+    let changed = accepted(home, "user password admin");
+    assert!(changed.contains("ottla/client.properties still has the old password"), "{changed}");
 }
 
 #[test]
@@ -150,7 +164,7 @@ fn a_member_of_a_plain_cluster_is_not_made_secure_by_itself() {
     let invitation = secure.folder.join(".local/share/ottla/node.properties");
     rejected(&first.folder, "start --secure --listen 127.0.0.1:0", "a node is running");
     for home in [second.stop(), first.stop()] {
-        rejected(&home, "start --secure --listen 127.0.0.1:0", "several nodes without TLS");
+        rejected(&home, "start --secure --listen 127.0.0.1:0", "multi-node cluster without TLS");
         let join = format!("start --join {} --listen 127.0.0.1:0", invitation.display());
         rejected(&home, &join, "belongs to another cluster");
         for name in FILES {

@@ -49,7 +49,7 @@ pub enum NodesCommand {
     /// shows the plan. Once all replicas of a topic are in sync, its min.insync.replicas is raised.
     /// If interrupted, run it again to resume.
     ///
-    /// Example: ottla cluster grow --all --replicas 1
+    /// Example: ottla cluster grow --all --replicas 3
     Grow(grow::Grow),
     /// Decommissions a node: reassigns all its partitions, then removes it from the cluster.
     ///

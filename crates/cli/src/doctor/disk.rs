@@ -88,7 +88,7 @@ fn foreign(
         log::Error::Io { .. } => {}
         other => findings.bad(
             other.to_string(),
-            "The node does not start: fix the file, or set another directory in log.dirs.",
+            "The node cannot start: fix the file, or set another directory in log.dirs.",
         ),
     }
     findings.all.pop()

@@ -29,7 +29,13 @@ const CLIENT_ID: &str = "ottla-doctor";
 pub struct DoctorOptions {
     /// The address of the broker to check, HOST:PORT (or OTTLA_SERVER). By default, it is taken
     /// from the configuration.
-    #[arg(long, env = "OTTLA_SERVER", hide_env = true, value_name = "ADDRESS")]
+    #[arg(
+        long,
+        visible_alias = "bootstrap-server",
+        env = "OTTLA_SERVER",
+        hide_env = true,
+        value_name = "ADDRESS"
+    )]
     server: Option<String>,
     /// A file with the properties of a client, for a broker that needs TLS or authentication. By
     /// default, a node on this machine is checked with its own inter-broker credentials.
@@ -177,12 +183,16 @@ async fn look(
     }
     let mut about_node = Findings::of("node");
     match client(env, options, configured) {
-        Ok(Some((server, config))) => findings.extend(node::look(env, &server, config).await),
+        Ok(Some((server, config, properties))) => {
+            findings.extend(node::look(env, &server, config, &properties).await);
+        }
         Ok(None) if runs_here => {
-            about_node.good("a node runs with this configuration; --server checks its cluster");
+            about_node
+                .good("a node is running with this configuration; check its cluster with --server");
         }
         Ok(None) if is_usable => {
-            about_node.good("no node runs with this configuration; `ottla start` starts one");
+            about_node
+                .good("no node is running with this configuration; start one with `ottla start`");
         }
         Ok(None) => {}
         Err(error) => about_node.failed(&error),
@@ -196,19 +206,18 @@ fn client(
     env: &Env,
     options: &DoctorOptions,
     configured: Option<(String, Security)>,
-) -> Result<Option<(String, ClientConfig)>, Error> {
-    let properties = match &options.config {
-        Some(path) => Properties::load(env.files(), path)?,
-        None => Properties::default(),
-    };
+) -> Result<Option<(String, ClientConfig, Properties)>, Error> {
+    let properties = crate::client_file::properties(env, options.config.as_deref())?;
     let given = options.server.as_deref().or_else(|| properties.get("bootstrap.servers"));
     Ok(match (given, configured) {
-        (Some(server), _) => {
-            Some((server.to_owned(), client_config(server, CLIENT_ID, &properties)?))
-        }
+        (Some(server), _) => Some((
+            server.to_owned(),
+            client_config(server, CLIENT_ID, &properties)?,
+            properties.clone(),
+        )),
         (None, Some((server, security))) => {
             let config = ClientConfig { security, ..ClientConfig::new(&server, CLIENT_ID)? };
-            Some((server, config))
+            Some((server, config, properties))
         }
         (None, None) => None,
     })

@@ -6,6 +6,7 @@ use std::time::Duration;
 use client::{Admin, ClientConfig, check};
 use env::Env;
 use kafka_tools::error::Error;
+use kafka_tools::properties::Properties;
 use kafka_tools::transactions::hanging;
 use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
@@ -24,9 +25,14 @@ const NAMES_MAX: usize = 5;
 /// The time that a group may take to rebalance before it is reported.
 const REBALANCE: Duration = Duration::from_secs(2);
 
-pub(super) async fn look(env: &Env, server: &str, config: ClientConfig) -> Vec<Finding> {
+pub(super) async fn look(
+    env: &Env,
+    server: &str,
+    config: ClientConfig,
+    properties: &Properties,
+) -> Vec<Finding> {
     let mut findings = Findings::of("node");
-    if let Err(error) = look_at(env, server, config, &mut findings).await {
+    if let Err(error) = look_at(env, server, config, properties, &mut findings).await {
         findings.failed(&error);
     }
     findings.all
@@ -36,10 +42,13 @@ async fn look_at(
     env: &Env,
     server: &str,
     mut config: ClientConfig,
+    properties: &Properties,
     findings: &mut Findings,
 ) -> Result<(), Error> {
     config.api_timeout = TIMEOUT;
-    let admin = Admin::new(&reach::connect(env, config).await?);
+    let connected = reach::connect(env, config).await;
+    let admin =
+        Admin::new(&connected.map_err(|error| crate::advice::on_connect(error, properties))?);
     let cluster = admin.describe_cluster(true).await?;
     let mut reached = 0_i64;
     for broker in &cluster.brokers {
@@ -60,7 +69,7 @@ async fn look_at(
     partitions(&topics, findings);
     if reached == cluster.brokers.len() as i64 {
         let count = counted(topics.len() as i64, "topic");
-        findings.good(format!("{server} answers; {}, {count}", counted(reached, "broker")));
+        findings.good(format!("{server} is reachable; {}, {count}", counted(reached, "broker")));
         groups(&admin, findings).await?;
         transactions(&admin, &topics, findings).await?;
     }

@@ -105,7 +105,7 @@ impl Connection {
         ] {
             context.terminal.say(format!("# {clients}\n{text}"))?;
         }
-        context.terminal.complain("The password is not shown again.");
+        context.terminal.complain("Save the password now: it cannot be shown again.");
         Ok(())
     }
 }

@@ -14,27 +14,27 @@ use super::{has_password, is_super_user, principal, quotas, rights};
 pub struct Create {
     /// The name of the user.
     name: String,
-    /// The prefix of the topics, groups and transactional ids that the user may use, without a
+    /// The prefix of the topics, groups and transactional IDs that the user may use, without a
     /// wildcard. Can be repeated.
     #[arg(long, value_name = "TEXT", required_unless_present = "like")]
     prefix: Vec<String>,
     /// Copies the ACLs and quotas of another user.
     #[arg(long, value_name = "USER")]
     like: Option<String>,
-    /// The bytes per second that the user may write through each broker, such as 10MB.
+    /// The produce quota per broker, in bytes per second, such as 10MB.
     #[arg(long, value_name = "BYTES", value_parser = parse_bytes)]
     produce_rate: Option<f64>,
-    /// The bytes per second that the user may read from each broker.
+    /// The consume quota per broker, in bytes per second.
     #[arg(long, value_name = "BYTES", value_parser = parse_bytes)]
     consume_rate: Option<f64>,
-    /// The share of a thread of each broker that the user may take, in percent.
+    /// The request quota: request handling time per broker, as a percentage of one thread.
     #[arg(long, value_name = "PERCENT")]
     request_percentage: Option<f64>,
-    /// The partitions that the user may create and delete per second.
+    /// The controller mutation quota: partitions created or deleted per second.
     #[arg(long, value_name = "PARTITIONS")]
     mutation_rate: Option<f64>,
-    /// Writes the settings for Java and for Kafka's tools to a file that only you can read, instead
-    /// of printing the password.
+    /// Writes the client properties to a file that only you can read, instead of printing the
+    /// password.
     #[arg(long, value_name = "FILE")]
     save: Option<String>,
 }
@@ -67,12 +67,12 @@ impl Create {
         self.prefix.iter().try_for_each(|prefix| check_prefix(prefix)).map_err(Error::Refused)?;
         if has_password(context, name).await? {
             return Err(Error::Refused(format!(
-                "the user {name} already exists; `ottla user password {name}` changes its password"
+                "user {name} already exists; to change its password, run `ottla user password {name}`"
             )));
         }
         if is_super_user(context, name).await? {
             return Err(Error::Refused(format!(
-                "{name} is in super.users, so no ACL would limit this user; choose another name"
+                "{name} is in super.users, so ACLs would not apply to it; choose another name"
             )));
         }
         let existing = rights::all(context).await?;
@@ -84,7 +84,9 @@ impl Create {
         }
         password.activate(context).await?;
         if let Some(path) = &self.save {
-            context.terminal.complain(format!("created {name}, who connects with {path}"));
+            context
+                .terminal
+                .complain(format!("created user {name}; client properties saved to {path}"));
         }
         let mut older = rights::of(&existing, &principal(name));
         older.retain(|rule| !rules.contains(rule));
@@ -92,7 +94,7 @@ impl Create {
             let resources = rights::summary(&older, &principal(name));
             context
                 .terminal
-                .complain(format!("warning: {name} also has older ACLs on {resources}"));
+                .complain(format!("warning: user {name} also has existing ACLs on {resources}"));
         }
         Ok(())
     }
@@ -110,7 +112,7 @@ impl Create {
                 let mut text = format!("{like} has no ACLs to copy");
                 if is_super_user(context, like).await? {
                     text += &format!(
-                        ": it is in super.users; `ottla user password {like}` changes its password"
+                        ": it is in super.users; to change its password, run `ottla user password {like}`"
                     );
                 }
                 return Err(Error::Refused(text));

@@ -10,13 +10,14 @@ use clap::Subcommand;
 use client::{QuotaMatch, QuotaOp, ScramChange};
 use create::Create;
 use kafka_tools::error::Error;
+use kafka_tools::properties::Properties;
 use password::NewPassword;
 use security::LoginModule;
 use wire::Str;
 
 use super::Context;
 use super::rights::super_users;
-use super::show::{Cell, table};
+use super::show::{Cell, titled_table};
 
 pub(super) use create::parse_bytes;
 
@@ -25,24 +26,24 @@ pub(super) use create::parse_bytes;
 pub enum UserCommand {
     /// Lists the SCRAM users with their ACLs and quotas. This is the default command.
     List,
-    /// Creates a user with a new password, and prints how to connect.
+    /// Creates a user with a generated password, and prints the client properties.
     ///
-    /// The user may do everything with topics, groups and transactional ids whose names begin with
-    /// the prefix, and nothing else.
+    /// The user gets ACLs for all operations on the topics, groups and transactional IDs that start
+    /// with the prefix, and no others.
     ///
     /// To change a password without downtime: create a second user `--like` the first, give it to
     /// the applications, then delete the first.
     ///
     /// Example: ottla user create billing --prefix billing. --produce-rate 10MB
     Create(Create),
-    /// Gives a user a new password, and prints how to connect. The old password stops working at
-    /// once for new connections.
+    /// Generates a new password for a user, and prints the client properties. New connections with
+    /// the old password are rejected immediately.
     ///
     /// Example: ottla user password admin --save admin.properties
     Password {
         /// The name of the user.
         name: String,
-        /// Writes the client configuration to a file that only you can read, instead of printing
+        /// Writes the client properties to a file that only you can read, instead of printing
         /// the password.
         #[arg(long, value_name = "FILE")]
         save: Option<String>,
@@ -54,6 +55,8 @@ pub enum UserCommand {
         names: Vec<String>,
     },
 }
+
+const JAAS: &str = "sasl.jaas.config";
 
 /// SCRAM-SHA-256 and SCRAM-SHA-512.
 const MECHANISMS: [(i8, &str); 2] = [(1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
@@ -96,7 +99,7 @@ async fn is_super_user(context: &Context<'_>, name: &str) -> Result<bool, Error>
 }
 
 fn no_such_user(name: &str) -> Error {
-    Error::Refused(format!("there is no user {name}; ottla user lists them"))
+    Error::Refused(format!("user {name} does not exist; list the users with `ottla user`"))
 }
 
 async fn change_password(
@@ -109,18 +112,39 @@ async fn change_password(
     }
     NewPassword::generate(context, name, save)?.activate(context).await?;
     if let Some(path) = save {
-        context.terminal.complain(format!("changed the password of {name}; it is in {path}"));
+        context.terminal.complain(format!(
+            "changed the password of user {name}; client properties saved to {path}"
+        ));
+    }
+    if let Some(path) = stale_file(context, name) {
+        context.terminal.complain(format!(
+            "warning: {path} still has the old password of user {name} and no longer \
+             authenticates; update its sasl.jaas.config"
+        ));
     }
     Ok(())
 }
 
+/// Returns this command's properties file if it authenticated as `name` and `--save` has not
+/// replaced the file. The contents are compared, since two paths can name one file.
+fn stale_file(context: &Context<'_>, name: &str) -> Option<String> {
+    let path = context.properties_path.as_deref()?;
+    let current = Properties::load(context.env.files(), path).ok()?;
+    let is_unchanged = current.get(JAAS) == context.properties.get(JAAS);
+    (is_unchanged && own_user(context).as_deref() == Some(name)).then(|| path.to_owned())
+}
+
+/// Returns the SCRAM user that this command is authenticated as.
+fn own_user(context: &Context<'_>) -> Option<String> {
+    context.properties.get("sasl.mechanism").filter(|it| it.starts_with("SCRAM"))?;
+    let login = LoginModule::parse(context.properties.get(JAAS)?).ok()?;
+    login.option("username").map(str::to_owned)
+}
+
 /// Rejects a deletion that locks the operator out, before any user is deleted.
 async fn check_deletion(context: &Context<'_>, names: &[String]) -> Result<(), Error> {
-    let is_scram =
-        context.properties.get("sasl.mechanism").is_some_and(|it| it.starts_with("SCRAM"));
-    let login = context.properties.get("sasl.jaas.config").filter(|_| is_scram);
-    let login = login.and_then(|line| LoginModule::parse(line).ok());
-    let own = login.as_ref().and_then(|login| login.option("username"));
+    let own = own_user(context);
+    let own = own.as_deref();
     let super_users = super_users(context).await?;
     let users = context.admin.describe_scram(None).await?;
     let (deleted, kept): (Vec<&str>, Vec<&str>) = users
@@ -137,7 +161,7 @@ async fn check_deletion(context: &Context<'_>, names: &[String]) -> Result<(), E
         _ => return Ok(()),
     };
     Err(Error::Refused(format!(
-        "cannot delete {name}: {reason}; `ottla user password {name}` changes its password"
+        "cannot delete {name}: {reason}; to change its password, run `ottla user password {name}`"
     )))
 }
 
@@ -169,9 +193,9 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         row.extend(QUOTAS.map(|(_, key)| quota(key)));
         rows.push(row);
     }
-    let header: Vec<&str> =
-        ["user", "login", "rights"].into_iter().chain(QUOTAS.map(|(column, _)| column)).collect();
-    table(context, &header, rows)
+    let mut columns = vec![("user", "user"), ("login", "mechanisms"), ("rights", "acls")];
+    columns.extend(QUOTAS.map(|(column, _)| (column, column)));
+    titled_table(context, &columns, rows)
 }
 
 /// Deletes the password first: then nobody can log in any more, whatever fails afterwards.
@@ -193,6 +217,6 @@ async fn delete(context: &mut Context<'_>, name: &Str) -> Result<(), Error> {
         let entity = vec![(Str::from_static("user"), Some(name.clone()))];
         context.admin.alter_quotas(entity, ops).await?;
     }
-    context.terminal.complain(format!("deleted {name}"));
+    context.terminal.complain(format!("deleted user {name}"));
     Ok(())
 }

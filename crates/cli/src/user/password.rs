@@ -39,7 +39,7 @@ impl<'a> NewPassword<'a> {
                 Error::Refused(format!("cannot write {path}: {reason}; nothing was changed"))
             };
             if path.is_empty() || files.metadata(path).is_ok_and(|found| found.is_dir) {
-                return Err(failed(&"--save needs the name of a file"));
+                return Err(failed(&"--save requires a file name"));
             }
             let text = Connection::new(context, user, password.clone()).java();
             files.write_secret(staged(path), text.as_bytes()).map_err(|error| failed(&error))?;

@@ -54,7 +54,7 @@ pub(super) async fn add(context: &Context<'_>, rules: &Rules) -> Result<(), Erro
         match context.admin.create_acls(pattern, std::slice::from_ref(rule)).await {
             Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
                 return Err(Error::Refused(
-                    "the cluster has no authorizer, so every user may do everything: set \
+                    "the cluster has no authorizer, so ACLs cannot restrict the user: set \
                      authorizer.class.name, or start the node with --secure"
                         .to_owned(),
                 ));

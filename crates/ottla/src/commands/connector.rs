@@ -205,6 +205,7 @@ impl Worker {
         body: Option<String>,
     ) -> Result<Value, String> {
         let body = body.unwrap_or_default().into();
+        let is_about_connector = target.starts_with("/connectors/");
         let reply = self.at.ask(&self.env, (method, target), body, LIMIT).await;
         let reply = reply.map_err(|error| {
             format!(
@@ -213,14 +214,29 @@ impl Worker {
             )
         })?;
         let value = serde_json::from_slice(&reply.body).unwrap_or(Value::Null);
+        let unexpected = |what: &str| {
+            format!(
+                "{} responded with {what}; check that this is the URL of the Kafka Connect REST \
+                 API (--connect, usually port 8083)",
+                self.at.url()
+            )
+        };
         if reply.status >= 300 {
             return Err(match value.get("message").and_then(Value::as_str) {
                 _ if reply.status == 401 => "the worker requires authentication: use --connect \
                      http://name:password@host:port"
                     .to_owned(),
+                Some("HTTP 404 Not Found") | None => {
+                    unexpected(&format!("HTTP status {}", reply.status))
+                }
+                Some(message) if reply.status == 404 && is_about_connector => {
+                    format!("{message}; list the connectors with `ottla connector list`")
+                }
                 Some(message) => message.to_owned(),
-                None => format!("the worker responded with HTTP status {}", reply.status),
             });
+        }
+        if value.is_null() && !reply.body.is_empty() {
+            return Err(unexpected("a body that is not JSON"));
         }
         Ok(value)
     }

@@ -23,7 +23,7 @@ use crate::launch::start::{self, StartArguments};
 pub struct DoctorArguments {
     /// The server.properties of the node.
     pub file: Option<PathBuf>,
-    /// Replaces a property of the file, as for `ottla start`.
+    /// Overrides a property of the file, as for `ottla start`.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
     #[command(flatten)]

@@ -15,6 +15,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub struct InstallArguments {
     /// The directory for the links. It is created if missing.
+    #[arg(value_name = "DIR")]
     pub folder: PathBuf,
 }
 

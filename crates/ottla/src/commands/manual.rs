@@ -18,7 +18,7 @@ use crate::services::connect_worker::catalogue;
 #[derive(Debug, Args)]
 pub struct ManualArguments {
     /// The directory for the man pages. It is created if missing.
-    #[arg(required_unless_present_any = ["markdown", "connectors"])]
+    #[arg(value_name = "DIR", required_unless_present_any = ["markdown", "connectors"])]
     pub folder: Option<PathBuf>,
     /// Prints a single Markdown page instead.
     #[arg(long, conflicts_with = "folder")]
@@ -69,7 +69,7 @@ ottla kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --
 ```
 ";
 
-/// Examples that go on until they are ended, or need a file or a folder of the reader's own.
+/// Examples that run until they are stopped, or need more brokers or the reader's own files.
 const NOT_AT_ONCE: &[&str] = &[
     "ottla start",
     "ottla doctor",
@@ -78,6 +78,7 @@ const NOT_AT_ONCE: &[&str] = &[
     "ottla console ",
     "ottla connect-",
     "ottla connector",
+    "ottla cluster grow",
     "ottla install-tools",
     "ottla man",
     "ottla record read orders --f",

@@ -6,3 +6,4 @@ pub mod doctor;
 pub mod install_tools;
 pub mod manual;
 pub mod recover_quorum;
+pub mod suggest;

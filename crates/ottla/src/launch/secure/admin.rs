@@ -51,7 +51,7 @@ impl Secure {
             "{connect:17}  ottla topic --config {client}\n\
              or with any tool:  kafka-topics.sh --bootstrap-server {server} --command-config \
              {client} --list\n\
-             Make a user:       ottla user create NAME --prefix NAME. --config {client}\n\
+             Create a user:     ottla user create NAME --prefix NAME. --config {client}\n\
              Add a node:        ottla start --join {CLUSTER_FILE}, with a copy of {invitation}\n"
         );
         // A closed stdout is no reason not to serve.
@@ -98,13 +98,13 @@ async fn is_deleted(admin: &Admin) -> bool {
     let described = admin.describe_scram(Some(&[Str::from_static(ADMIN)])).await;
     let is_deleted = described.is_ok_and(|users| users.is_empty());
     if is_deleted {
-        tracing::warn!("the user {ADMIN} of {CLIENT_FILE} was deleted; creating it again");
+        tracing::warn!("user {ADMIN} from {CLIENT_FILE} was deleted; recreating it");
     }
     is_deleted
 }
 
 fn cannot_create(error: client::Error) -> StartError {
-    StartError::Unsupported(format!("cannot create the user {ADMIN}: {error}"))
+    StartError::Unsupported(format!("cannot create user {ADMIN}: {error}"))
 }
 
 /// A client of this node with the nodes' login.
@@ -144,7 +144,7 @@ fn client_file(
 ) -> String {
     let authority = one_line(authority);
     format!(
-        "# For Kafka's tools (--command-config) and Java clients; whoever has it may do anything.\n\
+        "# For Kafka's tools (--command-config) and Java clients; grants super user access.\n\
          bootstrap.servers={server}\n\
          security.protocol=SASL_SSL\n\
          sasl.mechanism={mechanism}\n\

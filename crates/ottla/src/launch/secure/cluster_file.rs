@@ -79,8 +79,8 @@ impl ClusterFile {
     pub(super) fn to_text(&self) -> String {
         let Self { bootstrap, password: Password(password), authority, has_user } = self;
         format!(
-            "# Makes another node part of this cluster: ottla start --join {}\n\
-             # Whoever has this file can do anything in the cluster.\n\
+            "# To add a node to this cluster: ottla start --join {}\n\
+             # Keep this file secret: it grants full access to the cluster.\n\
              {BOOTSTRAP}={bootstrap}\n{PASSWORD}={password}\n{CERTIFICATE}={}\n{KEY}={}\n\
              {HAS_USER}={has_user}\n",
             super::CLUSTER_FILE,

@@ -71,8 +71,8 @@ impl Directory<'_> {
                 None => "Start it".to_owned(),
             };
             return Err(rejected(&format!(
-                "{dir} belongs to node {node_id} of a cluster of several nodes without TLS, which \
-                 --secure would cut it off from. {start} without --secure; \"Secure a running \
+                "{dir} belongs to node {node_id} of a multi-node cluster without TLS; --secure \
+                 would disconnect it from the other nodes. {start} without --secure; \"Secure a running \
                  cluster\" in the runbooks has the steps for the whole cluster"
             )));
         }
@@ -87,7 +87,7 @@ impl Directory<'_> {
 
     fn of_another_cluster(&self) -> StartError {
         rejected(&format!(
-            "{} belongs to another cluster than the file of --join; start the node without --join, \
+            "{} belongs to another cluster than the --join file; start the node without --join, \
              or join with a new directory (--override log.dirs=DIR)",
             self.path.display()
         ))
