@@ -35,8 +35,9 @@ impl Survey {
     /// A broker that is up does not answer, or refuses to.
     pub async fn of(admin: &Admin) -> Result<Self, Error> {
         let brokers = admin.describe_cluster(true).await?.brokers;
-        let topics = admin.list_topics().await?;
+        // In this order, a reassignment that ends in between leaves no old replicas in the result.
         let under_way = admin.list_reassignments().await?;
+        let topics = admin.list_topics().await?;
         let (mut sizes, mut planned) = (Partitions::<u64>::new(), Vec::new());
         for broker in &brokers {
             let mut planned_broker = Broker {

@@ -110,7 +110,10 @@ impl Drain {
                     listed(&lost)
                 )));
             }
-            give_up(&admin, &survey, lost, node).await?;
+            let moves = give_up(&admin, &survey, lost, node).await?;
+            // This repeats the request. Only then does the controller see that the new replicas are
+            // in sync.
+            carry_out_while_led(context, &survey, moves, self.speed.throttle).await?;
             has_given_up = true;
         }
     }
@@ -181,29 +184,27 @@ async fn wait_for_voters(context: &mut Context<'_>) {
     }
 }
 
-/// Lets other brokers go on with partitions whose records are lost with a node.
+/// Starts to reassign partitions whose records are lost with a node, and elects unclean leaders.
 async fn give_up(
     admin: &Admin,
     survey: &Survey,
     lost: Vec<Partition>,
     node: i32,
-) -> Result<(), Error> {
+) -> Result<Vec<Move>, Error> {
     let layout = Layout::new(survey.layout.brokers().cloned().collect(), lost);
-    let moves = reassignment::drain(&layout, node).moves;
-    let asked = moves.into_iter().map(|mut change| {
+    let mut moves = reassignment::drain(&layout, node).moves;
+    for change in &mut moves {
         // The first one that is up will lead, so those that have some records come before new ones.
         change.to.sort_by_key(|id| !change.from.contains(id));
-        ((change.topic, change.index), Some(change.to))
-    });
-    let asked: Partitions<Option<Vec<i32>>> = asked.collect();
-    let reassign = async || {
-        let results = admin.alter_partition_reassignments(asked.clone(), true).await?;
-        results.into_values().collect::<Result<(), client::Error>>()
-    };
-    reassign().await?;
-    admin.elect_leaders(true, Some(asked.keys().cloned().collect())).await?;
-    // Only a further change has the controller see that the new replicas are in sync.
-    Ok(reassign().await?)
+    }
+    let targets: Partitions<Option<Vec<i32>>> = (moves.iter())
+        .map(|change| ((change.topic.clone(), change.index), Some(change.to.clone())))
+        .collect();
+    let partitions = targets.keys().cloned().collect();
+    let results = admin.alter_partition_reassignments(targets, true).await?;
+    results.into_values().collect::<Result<(), client::Error>>()?;
+    admin.elect_leaders(true, Some(partitions)).await?;
+    Ok(moves)
 }
 
 fn show(context: &mut Context<'_>, drained: &Drained) -> Result<(), Error> {
