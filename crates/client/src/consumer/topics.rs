@@ -94,6 +94,10 @@ impl Topics {
                     incomplete = true;
                     continue;
                 }
+                Some(ErrorCode::TopicAuthorizationFailed) => {
+                    let message = format!("Not authorized to access topics: [{name}]");
+                    check(topic.error_code, Some(&message))?;
+                }
                 _ => check(topic.error_code, Some(&format!("Invalid topics: [{name}]")))?,
             }
             let leaders = topic.partitions.iter().map(|partition| {
