@@ -7,8 +7,9 @@ use crate::valid::Items;
 pub(super) const ROWS: &[Setting] = &[
     string("authentication.method", "").one_of(&["", "NONE", "BASIC"]).own().works().doc(
         "Authentication for this node's HTTP services. `BASIC`: the broker's users, whose ACLs \
-         apply. `NONE`: every request runs as `User:ANONYMOUS`. The default is `BASIC` if all \
-         broker listeners require authentication.",
+         apply. `NONE`: every request runs as `User:ANONYMOUS`, or as the node's principal if all \
+         broker listeners require a client certificate. The default is `BASIC` if all broker \
+         listeners require authentication.",
     ),
     string("confluent.schema.registry.url", "").own().works().doc(
         "Schema Registry used by `confluent.value.schema.validation`, as `http://host:port`. If \
