@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
-use env::{Env, Task};
+use env::{Env, Task, watch};
 use metadata::{Image, LoadError, Loader, Provenance, RecordBatch, Update};
 use quorum_node::{CommittedBatch, LoadedSnapshot, QuorumEvent, Subscription};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use wire::DecodeError;
 use wire::stored::metadata::MetadataRecord;
 

@@ -27,6 +27,7 @@ mod task;
 mod termination;
 mod threads;
 mod usage;
+pub mod watch;
 
 pub use backoff::Backoff;
 pub use clock::{Clock, Instant};

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use env::{Env, Executor, ListenOptions, Port, Task};
-use tokio::sync::{Notify, watch};
+use env::{Env, Executor, ListenOptions, Port, Task, watch};
+use tokio::sync::Notify;
 
 use crate::accept::accept;
 use crate::admission::Admission;

@@ -2,11 +2,10 @@
 
 use config::endpoint::Endpoint;
 use controller::{Displaced, Handle, Introduction, Metadata};
-use env::Env;
+use env::{Env, watch};
 use peers::{Sender, ToActiveController};
 use quorum_node::Status;
 use requests::{Answer, NoController, Proof, RequestContext, ToController};
-use tokio::sync::watch;
 use wire::messages::controller_registration_request::Listener;
 use wire::{Request, Str, Uuid};
 

@@ -11,10 +11,9 @@ use client::{
     Admin, ClientConfig, Cluster, ConfigChange, Error, Partitions, Security, TOPIC_RESOURCE,
 };
 use controller::Metadata;
-use env::Env;
+use env::{Env, watch};
 use metadata::Image;
 use quorum_node::{Endpoint, Status};
-use tokio::sync::watch;
 use wire::{Str, Uuid};
 
 /// Voters of a cluster that grows by itself.

@@ -7,13 +7,13 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use config::ServerConfig;
 use controller::{BrokerWatch, ControllerHandler, Metadata, PublisherError};
-use env::{Env, Executor, Task};
+use env::{Env, Executor, Task, watch};
 use metadata::controller::Bootstrap;
 use net::{BoundServer, Server};
 use peers::{Peers, QuorumPeers, ToActiveController};
 use quorum_node::{QuorumNode, Status};
 use requests::ToController;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 use wire::stored::metadata::MetadataRecord;
 
 use crate::active_controller::{ActiveController, keep_registered};

@@ -13,7 +13,7 @@ use client::Security;
 use config::ServerConfig;
 use config::endpoint::Endpoint;
 use controller::Metadata;
-use env::{Env, Executor, Task};
+use env::{Env, Executor, Task, watch};
 use log::LogDirs;
 use net::Server;
 use peers::Peers;
@@ -22,7 +22,7 @@ use replication::{
     DirectoryAssignment, FetcherThread, Fetchers, LeaderChange, Proposed, Replicas, ReplicasOptions,
 };
 use requests::ToController;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, mpsc};
 use wire::messages::broker_registration_request::Listener;
 use wire::{Str, Uuid};
 

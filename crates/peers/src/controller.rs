@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use client::Error;
-use env::Instant;
+use env::{Instant, watch};
 use quorum_node::Destination;
-use tokio::sync::watch;
 use wire::messages::EnvelopeResponse;
 use wire::{ErrorCode, Request, Response};
 
@@ -97,7 +96,7 @@ impl ToActiveController {
         tokio::select! {
             biased;
             found = leader.wait_for(Option::is_some) => {
-                found.ok().and_then(|found| found.clone()).ok_or(Unanswered)
+                found.ok().flatten().ok_or(Unanswered)
             }
             () = self.peers.env().sleep_until(deadline) => Err(Unanswered),
         }

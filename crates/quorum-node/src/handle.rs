@@ -3,9 +3,10 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use env::watch;
 use quorum::message::{Request, Response};
 use quorum::{Destination, QuorumDescription, Refusal};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 
 use crate::door::{self, Caller, Payload, Refused};
 use crate::error::{AppendError, CommitError, Error};

@@ -1,14 +1,14 @@
 //! The driver's task: takes inputs in, asks the machine, does what it says.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Env, Executor, Instant};
+use env::{Env, Executor, Instant, watch};
 use quorum::message::Token;
 use quorum::{BOOTSTRAP_SNAPSHOT, Command, Destination, Event, Machine, Now, Refusal};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 
 use crate::disk_full_retry::DiskFullRetry;
 use crate::door::Payload;
@@ -50,9 +50,9 @@ pub(crate) struct Node {
 #[derive(Default)]
 pub(crate) struct Waiting {
     next_token: u64,
-    pub(crate) appends: HashMap<Token, PendingAppend>,
-    pub(crate) requests: HashMap<Token, oneshot::Sender<Payload>>,
-    pub(crate) upgrades: HashMap<Token, oneshot::Sender<Result<i64, Refusal>>>,
+    pub(crate) appends: BTreeMap<Token, PendingAppend>,
+    pub(crate) requests: BTreeMap<Token, oneshot::Sender<Payload>>,
+    pub(crate) upgrades: BTreeMap<Token, oneshot::Sender<Result<i64, Refusal>>>,
 }
 
 pub(crate) struct PendingAppend {

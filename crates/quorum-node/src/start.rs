@@ -3,10 +3,10 @@
 use std::io;
 use std::sync::Arc;
 
-use env::{Env, Executor, Task};
+use env::{Env, Executor, Task, watch};
 use log::{LogDir, LogDirs};
 use quorum::{BOOTSTRAP_SNAPSHOT, ElectionState, LogView, Machine, Membership, Now, Stored};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
 use crate::error::Error;
 use crate::handle::Handle;

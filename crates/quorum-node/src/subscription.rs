@@ -4,11 +4,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::Env;
+use env::{Env, watch};
 use log::{LogReader, ReadRequest};
 use quorum::SnapshotId;
 use records::batches;
-use tokio::sync::watch;
 
 use crate::control::values;
 use crate::error::Error;

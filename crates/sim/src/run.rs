@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Admin, Error, NewTopic};
-use env::{Random, Sim, SimNode, Task};
-use tokio::sync::watch;
+use env::{Random, Sim, SimNode, Task, watch};
 use wire::{ErrorCode, Str};
 
 use crate::audit::{self, StoredPartition};

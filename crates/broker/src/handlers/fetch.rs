@@ -6,11 +6,10 @@ mod respond;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Instant;
+use env::{Instant, watch};
 use net::Connection;
 use replication::{Changes, Parked, Visibility};
 use requests::{Handled, Reply};
-use tokio::sync::watch;
 use wire::ErrorCode;
 use wire::messages::{FetchRequest, FetchResponse};
 

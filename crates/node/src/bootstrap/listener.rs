@@ -8,13 +8,12 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use config::ServerConfig;
-use env::{Env, Executor};
+use env::{Env, Executor, watch};
 use metadata::Image;
 use net::{Call, Connection, Handler, Reply, Server};
 use quorum_node::Caller;
 use requests::Operation::ClusterAction;
 use requests::{Access, ClientConnection, Logins, RequestContext, Resource, advertised};
-use tokio::sync::watch;
 use wire::messages::DescribeClusterResponse;
 use wire::{ApiKey, ErrorCode, Request, Response, Str};
 
@@ -61,7 +60,7 @@ impl EmptyListener {
     /// Waits for such a caller.
     pub(super) async fn caller(&mut self, is_meant: impl Fn(&Caller) -> bool) -> Caller {
         let found = self.callers.wait_for(|caller| caller.as_ref().is_some_and(&is_meant)).await;
-        match found.ok().and_then(|caller| caller.clone()) {
+        match found.ok().flatten() {
             Some(caller) => caller,
             None => std::future::pending().await,
         }

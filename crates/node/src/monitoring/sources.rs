@@ -23,7 +23,7 @@ pub(crate) struct Parts {
     /// Of the listeners of clients, and of those of controllers.
     pub(crate) meters: Vec<Meter>,
     pub(crate) executors: Vec<Executor>,
-    pub(crate) status: tokio::sync::watch::Receiver<Status>,
+    pub(crate) status: env::watch::Receiver<Status>,
     pub(crate) care: LogTasks,
     /// How many logs were loaded, and how long it took.
     pub(crate) loaded: (usize, Duration),

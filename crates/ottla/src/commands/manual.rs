@@ -73,6 +73,7 @@ ottla kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --
 const NOT_AT_ONCE: &[&str] = &[
     "ottla start",
     "ottla doctor",
+    "ottla recover-quorum",
     "ottla registry",
     "ottla rest ",
     "ottla console ",

@@ -13,7 +13,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub use losses::LeaderLosses;
 use run::Fetcher;
 
 /// One of the tasks that fetch from a leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FetcherId {
     /// The leader's broker id.
     pub leader: i32,
@@ -119,7 +119,7 @@ pub struct Fetchers {
 impl Fetchers {
     /// Fetches what `changes` say until the task is dropped; then all fetchers end.
     pub async fn run(self, mut changes: mpsc::UnboundedReceiver<LeaderChange>) {
-        let mut running: HashMap<FetcherId, mpsc::UnboundedSender<Order>> = HashMap::new();
+        let mut running: BTreeMap<FetcherId, mpsc::UnboundedSender<Order>> = BTreeMap::new();
         let mut placed: HashMap<Key, FetcherId> = HashMap::new();
         while let Some(LeaderChange { key, following }) = changes.recv().await {
             let next = following.as_ref().map(|following| FetcherId {

@@ -11,11 +11,11 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use arc_swap::ArcSwap;
-use env::{Env, Instant};
+use env::{Env, Instant, watch};
 use log::{Loaded, Log, LogDirs};
 use metadata::{Image, LocalReplica, ResourceType, Topic, Update};
 use replica::{Assignment, LogOffsets, ReplicaState, ReplicationRules};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use wire::Str;
 
 use crate::broker_context::{BrokerContext, DirectoryAssignment, Queues, ToController};

@@ -14,8 +14,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use config::{Origin, StaticConfig};
-use env::{Env, Sim, SimNode};
-use tokio::sync::watch;
+use env::{Env, Sim, SimNode, watch};
 
 pub use self::disk_plan::DiskPlan;
 use self::disk_plan::Formation;

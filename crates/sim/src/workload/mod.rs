@@ -19,8 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{ClientConfig, Cluster, Connection, Error};
-use env::{Env, Random};
-use tokio::sync::watch;
+use env::{Env, Random, watch};
 use wire::Str;
 
 use crate::history::{Event, History, Partition};
