@@ -96,7 +96,7 @@ async fn run(env: &Env, dir: PathBuf, node_id: i32, rest: &[String]) -> Result<(
         // Any input makes the node look whether a snapshot is due.
         append(&handle, epoch, 1).await?;
         let mut status = handle.status();
-        let status = *status.wait_for(|status| status.latest_snapshot.is_some()).await?;
+        let status = status.wait_for(|status| status.latest_snapshot.is_some()).await?;
         println!("snapshot {:?}", status.latest_snapshot);
     }
     println!("{:?}", *handle.status().borrow());
