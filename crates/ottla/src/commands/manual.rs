@@ -90,6 +90,7 @@ const NOT_AT_ONCE: &[&str] = &[
     "ottla kafka-reassign-partitions",
     "ottla kafka-acls",
     "ottla user create",
+    "ottla user password",
     "ottla who-can",
     "ottla why-denied",
     "ottla kafka-delegation-tokens",
