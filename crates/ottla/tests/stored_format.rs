@@ -1,8 +1,9 @@
 //! Opens a log directory of format version 2: what the products stored at commit bf4255c.
 //!
 //! `format_2/record.py` recorded the records of the internal topics, the console's files and some
-//! responses from that commit's binary. Never record them again to make a test pass: a change of
-//! format needs a migration. The log segments themselves are Apache Kafka's, and tested with `log`.
+//! responses from a build of 19c0029e, which has the same product code in other crates. Never record
+//! them again to make a test pass: a change of format needs a migration. The log segments themselves
+//! are Apache Kafka's, and tested with `log`.
 
 use std::fs;
 use std::io::Write;
