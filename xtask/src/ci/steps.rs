@@ -108,7 +108,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Default, "clients", "interop --quick").needs(&[KAFKA, NODE, KCAT]),
     xtask(Tier::Default, "web", "web --check").needs(&[NODE]),
     xtask(Tier::Default, "console", "interop --console ottla").needs(&[PYTHON, NODE, Chromium]),
-    xtask(Tier::Default, "fuzz", "fuzz --seconds 5 --seed 1"),
+    xtask(Tier::Default, "fuzz", "fuzz --quick --seconds 5 --seed 1"),
     suite("clients-live", "interop", &[KAFKA, NODE, KCAT]),
     suite("guide", "interop --guide", &[KAFKA, NODE, GO]),
     suite("tools", "interop --tools", &[KAFKA]),
