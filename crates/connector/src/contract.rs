@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use crate::{
-    Error, JsonObject, Report, Setting, SettingError, Settings, SinkRecord, SourceRecord,
+    Compat, Error, JsonObject, Report, Setting, SettingError, Settings, SinkRecord, SourceRecord,
     TopicPartition,
 };
 
@@ -36,8 +36,22 @@ pub trait Connector: Send + Sync {
     /// Its own settings. Those of every connector, such as `tasks.max`, are the runtime's.
     fn settings(&self) -> &'static [Setting];
 
+    /// Every setting of the original connector that [`Connector::settings`] does not define. The
+    /// runtime enforces the list at validation and before a task starts.
+    fn compat(&self) -> &'static [Compat] {
+        &[]
+    }
+
     /// Checks what one setting's definition cannot say, without a connection.
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
+        let _ = settings;
+        Vec::new()
+    }
+
+    /// Connects and logs in, if the original connector's validation does. The runtime calls it when
+    /// nothing else is wrong, and an error prevents the connector's creation. It ends within ten
+    /// seconds.
+    async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {
         let _ = settings;
         Vec::new()
     }

@@ -6,6 +6,7 @@
 //! connector knows nothing of Kafka's protocol.
 
 mod check;
+mod compat;
 mod contract;
 pub mod debezium;
 mod decimal;
@@ -18,6 +19,7 @@ mod settings;
 mod value;
 
 pub use check::{Outcome, Report, Step};
+pub use compat::{Compat, Handling, Review};
 pub use contract::{
     Assigned, Connector, Description, Errors, Plugin, Refused, Sink, SinkTask, Source,
     SourceOffsets, SourceTask,
