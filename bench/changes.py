@@ -12,7 +12,7 @@ import time
 
 import cdc
 import nodes
-from cdc import databases
+import databases
 
 
 def resident_mib(worker):

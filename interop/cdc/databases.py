@@ -115,6 +115,8 @@ class MySql(MariaDb):
     """MySQL itself, from conda-forge: Debian has only MariaDB."""
 
     name, connector_class = "mysql", "io.debezium.connector.mysql.MySqlConnector"
+    #: Options that must already be given when the data directory is initialized.
+    options: tuple[str, ...] = ()
 
     def start(self):
         programs = CACHE / "cdc" / "mysql"
@@ -125,7 +127,7 @@ class MySql(MariaDb):
         # Without --commands this client knows no SOURCE.
         self.server, self.shell = programs / "bin" / "mysqld", [str(programs / "bin" / "mysql"), "--commands"]
         self.folder.parent.mkdir(parents=True, exist_ok=True)
-        subprocess.run([self.server, "--no-defaults", "--user=root", "--initialize-insecure", f"--datadir={self.folder}"],
+        subprocess.run([self.server, "--no-defaults", "--user=root", "--initialize-insecure", f"--datadir={self.folder}", *self.options],
                        check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.launch()
         self.client("CREATE USER cdc IDENTIFIED BY 'cdc'; GRANT ALL ON *.* TO cdc; CREATE DATABASE shop")

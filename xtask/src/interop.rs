@@ -17,6 +17,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--cdc", "interop/cdc.py"),
     ("--connect", "interop/connect.py"),
     ("--console", "interop/console.py"),
+    ("--differential", "interop/differential.py"),
     ("--pipeline", "interop/pipeline.py"),
     ("--prometheus", "interop/prometheus.py"),
     ("--round-trip", "interop/round_trip.py"),
