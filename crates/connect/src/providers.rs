@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 use connector::{Plugin, SettingError, Settings};
-use convert::{Pattern, names_class};
+use convert::names_class;
 use env::Env;
+use java_regex::Regex;
 
 use crate::Properties;
 use crate::services::Services;
@@ -31,7 +32,7 @@ enum Provider {
     /// A file in a folder.
     Directory { allowed: Vec<PathBuf> },
     /// A variable whose name matches.
-    Variable { allowed: Box<Pattern> },
+    Variable { allowed: Box<Regex> },
     /// A detail of a service that the operator declares.
     Service,
 }
@@ -63,8 +64,8 @@ impl Providers {
             } else if is("DirectoryConfigProvider") {
                 Provider::Directory { allowed: paths() }
             } else if is("EnvVarConfigProvider") {
-                let allowed = Pattern::new(parameter("allowlist.pattern").unwrap_or(".*"));
-                let allowed = allowed.map_err(|reason| SettingError::new(setting, reason))?;
+                let allowed = Regex::new(parameter("allowlist.pattern").unwrap_or(".*"));
+                let allowed = allowed.map_err(|e| SettingError::new(setting, e.to_string()))?;
                 Provider::Variable { allowed: Box::new(allowed) }
             } else {
                 let reason = format!(
@@ -135,7 +136,7 @@ impl Providers {
         match provider {
             Provider::Service => self.services.detail(path, key),
             Provider::Variable { allowed } => {
-                if !allowed.clone().matches(key) {
+                if !allowed.matches(key).map_err(|error| error.to_string())? {
                     return Err(format!(
                         "environment variable {key} is not allowed by allowlist.pattern"
                     ));

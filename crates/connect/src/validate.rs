@@ -12,7 +12,7 @@ use crate::connector_settings::{
     TOPICS_REGEX, TRANSFORMS,
 };
 use crate::error::ApiError;
-use crate::task::{NewTopics, Pipeline, Transactions, below};
+use crate::task::{NewTopics, Pipeline, Transactions, below, topics_regex};
 use crate::worker::Worker;
 
 const SIMPLE_HEADERS: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
@@ -197,7 +197,11 @@ fn problems(worker: &Worker, plugin: &Plugin, settings: &Settings) -> Vec<Settin
                     "topics and topics.regex are mutually exclusive options, but both are set."
                 }
                 (false, false) => "Must configure one of topics or topics.regex",
-                _ => return errors,
+                (true, false) => return errors,
+                (false, true) => {
+                    errors.extend(topics_regex(settings).err());
+                    return errors;
+                }
             };
             errors.push(SettingError::new(TOPICS.name, reason));
             errors.push(SettingError::new(TOPICS_REGEX.name, reason));

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use connector::{Data, Importance, Schema, Setting, SettingError, Settings, Value};
-use convert::{DateFormat, Pattern};
+use convert::DateFormat;
 use encoding_rs::Encoding;
+use java_regex::Regex;
 
 use crate::csv::CsvDialect;
 use crate::shape::{TimeParser, schema};
@@ -45,7 +46,7 @@ pub(crate) struct Config {
     pub(crate) input: PathBuf,
     pub(crate) finished: Option<PathBuf>,
     pub(crate) errors: Option<PathBuf>,
-    pub(crate) pattern: Pattern,
+    pub(crate) pattern: Regex,
     pub(crate) cleanup: Cleanup,
     pub(crate) halts: bool,
     pub(crate) age_ms: i64,
@@ -297,7 +298,7 @@ impl Config {
         };
         let number = |setting| settings.integer(setting).map(i64::unsigned_abs);
         let size = |setting| number(setting).map(|n| usize::try_from(n).unwrap_or(usize::MAX));
-        let pattern = Pattern::new(settings.required(&PATTERN)?);
+        let pattern = Regex::new(settings.required(&PATTERN)?);
         let key = shape(settings, &KEY_SCHEMA)?;
         let owned = |names: Vec<&str>| names.into_iter().map(str::to_owned).collect::<Vec<_>>();
         let config = Config {
@@ -306,7 +307,7 @@ impl Config {
             input: settings.required(&INPUT)?.into(),
             finished: path(&FINISHED)?,
             errors: path(&ERRORS)?,
-            pattern: pattern.map_err(|reason| SettingError::new(PATTERN.name, reason))?,
+            pattern: pattern.map_err(|e| SettingError::new(PATTERN.name, e.to_string()))?,
             cleanup: cleanup(settings)?,
             halts: settings.boolean(&HALT_ON_ERROR)?,
             age_ms: settings.integer(&AGE)?,

@@ -108,9 +108,10 @@ impl Task {
         let folder = &self.config.input;
         let failed = |error: io::Error| Error::Retry(format!("{}: {error}", folder.display()));
         let files = self.env.files().read_dir(folder).map_err(failed)?;
-        let mut pattern = self.config.pattern.clone();
+        let pattern = &self.config.pattern;
         let names = files.into_iter().filter(|file| !file.is_dir).map(|file| file.name);
-        self.found = names.filter(|name| self.is_ours(name) && pattern.matches(name)).collect();
+        self.found =
+            names.filter(|name| self.is_ours(name) && pattern.matches(name) == Ok(true)).collect();
         self.looks += 1;
         let found = &self.found;
         self.left.retain(|name, _| found.binary_search(name).is_ok());

@@ -11,6 +11,7 @@ use crate::{Converter, ConverterPlugin, Error, Side};
 pub(crate) const BYTES: ConverterPlugin = ConverterPlugin {
     class: "org.apache.kafka.connect.converters.ByteArrayConverter",
     settings: &[],
+    compat: &[],
     make: |_, _| Ok(Box::new(BytesConverter)),
 };
 
@@ -18,6 +19,7 @@ pub(crate) const BYTES: ConverterPlugin = ConverterPlugin {
 pub(crate) const STRING: ConverterPlugin = ConverterPlugin {
     class: "org.apache.kafka.connect.storage.StringConverter",
     settings: &[ENCODING],
+    compat: &[],
     make: string,
 };
 
@@ -25,6 +27,7 @@ pub(crate) const STRING: ConverterPlugin = ConverterPlugin {
 pub(crate) const SIMPLE_HEADER: ConverterPlugin = ConverterPlugin {
     class: "org.apache.kafka.connect.storage.SimpleHeaderConverter",
     settings: &[],
+    compat: &[],
     make: |_, _| Ok(Box::new(SimpleHeaderConverter)),
 };
 

@@ -1,7 +1,7 @@
 //! Converters between data and the bytes of records.
 
 use bytes::Bytes;
-use connector::{Data, Setting, SettingError, Settings};
+use connector::{Compat, Data, Setting, SettingError, Settings};
 
 use crate::{avro, bytes_and_text, json, json_schema, numbers, protobuf};
 
@@ -109,6 +109,8 @@ pub enum Side {
 pub struct ConverterPlugin {
     pub class: &'static str,
     pub settings: &'static [Setting],
+    /// The original's other settings.
+    pub compat: &'static [Compat],
     /// Makes one from its settings, without the prefix `key.converter.` or the like.
     pub make: MakeConverter,
 }

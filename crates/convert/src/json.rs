@@ -17,6 +17,7 @@ use crate::{Converter, ConverterPlugin, Error, Side};
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     class: "org.apache.kafka.connect.json.JsonConverter",
     settings: &[SCHEMAS, CACHE, DECIMALS, DEFAULTS, CONTENT],
+    compat: &[],
     make,
 };
 

@@ -14,7 +14,6 @@ mod java_order;
 mod json;
 mod json_schema;
 mod numbers;
-mod pattern;
 mod predicates;
 mod protobuf;
 mod registered;
@@ -29,7 +28,6 @@ pub use converter::{
 };
 pub use date_format::{DateFormat, PatternError};
 pub use json::JsonCodec;
-pub use pattern::Pattern;
 pub use predicates::PREDICATES;
 pub use text::java_text;
 pub use transform::{

@@ -43,6 +43,7 @@ macro_rules! fixed {
         pub(crate) const $plugin: ConverterPlugin = ConverterPlugin {
             class: concat!("org.apache.kafka.connect.converters.", $name),
             settings: &[],
+            compat: &[],
             make: |_, _| {
                 Ok(Box::new(Fixed {
                     name: $name,
@@ -70,6 +71,7 @@ fixed!(DOUBLE, "DoubleConverter", Float64, f64);
 pub(crate) const BOOLEAN: ConverterPlugin = ConverterPlugin {
     class: "org.apache.kafka.connect.converters.BooleanConverter",
     settings: &[],
+    compat: &[],
     make: |_, _| {
         Ok(Box::new(Fixed {
             name: "BooleanConverter",

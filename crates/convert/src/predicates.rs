@@ -1,9 +1,9 @@
 //! The predicates of Apache Kafka.
 
 use connector::{Record, Setting, SettingError};
+use java_regex::Regex;
 
-use crate::pattern::Pattern;
-use crate::{Predicate, PredicatePlugin};
+use crate::{Predicate, PredicatePlugin, TransformError};
 
 /// The predicates of Apache Kafka.
 pub const PREDICATES: &[PredicatePlugin] = &[
@@ -21,8 +21,8 @@ pub const PREDICATES: &[PredicatePlugin] = &[
         class: "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
         settings: &[PATTERN],
         make: |settings| {
-            let pattern = Pattern::new(settings.required(&PATTERN)?);
-            let pattern = pattern.map_err(|reason| SettingError::new(PATTERN.name, reason))?;
+            let pattern = Regex::new(settings.required(&PATTERN)?);
+            let pattern = pattern.map_err(|e| SettingError::new(PATTERN.name, e.to_string()))?;
             Ok(Box::new(TopicNameMatches(pattern)))
         },
     },
@@ -36,23 +36,23 @@ const PATTERN: Setting =
 struct HasHeaderKey(String);
 
 impl Predicate for HasHeaderKey {
-    fn test(&mut self, record: &Record) -> bool {
-        record.headers.iter().any(|header| *header.name == *self.0)
+    fn test(&mut self, record: &Record) -> Result<bool, TransformError> {
+        Ok(record.headers.iter().any(|header| *header.name == *self.0))
     }
 }
 
 struct RecordIsTombstone;
 
 impl Predicate for RecordIsTombstone {
-    fn test(&mut self, record: &Record) -> bool {
-        record.value.value.is_null()
+    fn test(&mut self, record: &Record) -> Result<bool, TransformError> {
+        Ok(record.value.value.is_null())
     }
 }
 
-struct TopicNameMatches(Pattern);
+struct TopicNameMatches(Regex);
 
 impl Predicate for TopicNameMatches {
-    fn test(&mut self, record: &Record) -> bool {
-        self.0.matches(&record.topic)
+    fn test(&mut self, record: &Record) -> Result<bool, TransformError> {
+        Ok(self.0.matches(&record.topic)?)
     }
 }

@@ -47,6 +47,7 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
         IGNORE_DEFAULTS,
         GENERALIZED,
     ],
+    compat: &[],
     make,
 };
 

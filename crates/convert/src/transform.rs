@@ -1,6 +1,6 @@
 //! The contract of transforms and predicates, and the tables of them.
 
-use connector::{Record, Setting, SettingError, Settings};
+use connector::{Compat, Record, Setting, SettingError, Settings};
 
 use crate::converter::names_class;
 
@@ -20,13 +20,21 @@ pub trait Transform: Send {
 
 /// Says whether a transform applies to a record.
 pub trait Predicate: Send {
-    fn test(&mut self, record: &Record) -> bool;
+    /// # Errors
+    /// The predicate cannot be evaluated for this record.
+    fn test(&mut self, record: &Record) -> Result<bool, TransformError>;
 }
 
 /// Why a record cannot be transformed; others may be fine.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TransformError(pub String);
+
+impl From<java_regex::Error> for TransformError {
+    fn from(error: java_regex::Error) -> Self {
+        TransformError(error.to_string())
+    }
+}
 
 /// The part of records that a transform changes, from the end of its class: `$Key` or `$Value`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +53,8 @@ pub struct TransformPlugin {
     /// Whether there is one for keys and one for values.
     pub has_parts: bool,
     pub settings: &'static [Setting],
+    /// The original's other settings.
+    pub compat: &'static [Compat],
     /// Makes one from its settings, without the prefix `transforms.NAME.`.
     pub make: MakeTransform,
 }

@@ -9,6 +9,7 @@ mod insert_field;
 mod mask_field;
 mod outbox;
 mod replace_field;
+mod rewrite;
 mod routers;
 mod set_schema_metadata;
 mod single_fields;

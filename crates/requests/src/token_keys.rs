@@ -10,7 +10,7 @@ use env::{Backoff, Env, Files, Instant};
 use security::TokenKeys;
 use tls::Connector;
 use tokio::sync::Notify;
-use web::client::{ClientRequest, Target, ask_over};
+use web::client::{Client, ClientRequest, Target};
 use web::{HeaderMap, Method};
 
 /// Keys are fetched early, because a token names one that is not known, no more often than this.
@@ -141,9 +141,9 @@ async fn fetch(env: &Env, settings: &KeySettings) -> Result<TokenKeys, String> {
         headers: HeaderMap::new(),
         body: Bytes::new(),
     };
-    let tls = target.is_tls.then_some(&settings.tls);
-    let server = (&*target.host, target.port);
-    let reply = ask_over(env, tls, server, question, ANSWER_MAX).await?;
+    let tls = target.is_tls.then(|| settings.tls.clone());
+    let mut client = Client::new(env.clone(), &target.host, target.port, tls, ANSWER_MAX);
+    let reply = client.send(&question).await.map_err(|error| error.to_string())?;
     match reply.status {
         200 => parse(&reply.body),
         status => Err(format!("the JWKS endpoint returned HTTP status {status}")),

@@ -107,7 +107,7 @@ impl Acceptor {
         let connection = ServerConnection::new(self.current.load_full());
         let connection = connection.map_err(io::Error::other)?;
         let mapping = Some(Arc::clone(&self.mapping));
-        Ok(Session::new(connection.into(), socket, mapping).split())
+        Ok(Session::new(connection.into(), socket.split(), mapping).split())
     }
 }
 

@@ -80,11 +80,24 @@ impl Connector {
         socket: Socket,
         host: &str,
     ) -> io::Result<(SocketReader, SocketWriter)> {
+        self.connect_split(files, socket.split(), host).await
+    }
+
+    /// As [`Connector::connect`], on a connection that was used before, such as a proxy's tunnel.
+    ///
+    /// # Errors
+    /// As [`Connector::connect`].
+    pub async fn connect_split(
+        &self,
+        files: &Files,
+        halves: (SocketReader, SocketWriter),
+        host: &str,
+    ) -> io::Result<(SocketReader, SocketWriter)> {
         let config = self.config(files);
         let config = config.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let connection = ClientConnection::new(config, name).map_err(io::Error::other)?;
-        let mut session = Session::new(connection.into(), socket, None);
+        let mut session = Session::new(connection.into(), halves, None);
         poll_fn(|cx| session.poll_handshake(cx)).await?;
         let (reader, writer, _) = session.split();
         Ok((reader, writer))

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
-use env::{Layer, Socket, SocketReader, SocketWriter};
+use env::{Layer, SocketReader, SocketWriter};
 use rustls::{Connection, InvalidMessage};
 
 use crate::mapping::Mapping;
@@ -68,8 +68,11 @@ impl Peer {
 
 impl Session {
     /// Puts TLS on a connection.
-    pub(crate) fn new(tls: Connection, socket: Socket, mapping: Option<Arc<Mapping>>) -> Self {
-        let (reader, writer) = socket.split();
+    pub(crate) fn new(
+        tls: Connection,
+        (reader, writer): (SocketReader, SocketWriter),
+        mapping: Option<Arc<Mapping>>,
+    ) -> Self {
         Self {
             tls,
             reader,

@@ -8,19 +8,23 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use env::{Env, Socket};
+use env::{Env, Socket, SocketReader, SocketWriter};
 use hyper::body::{Body as _, Frame, Incoming, SizeHint};
 use hyper::client::conn::http1;
-use hyper::header::{HOST, HeaderValue};
+use hyper::header::{CONTENT_LENGTH, HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{HeaderMap, Method, StatusCode};
 use tls::Connector;
 
+use crate::Proxy;
 use crate::socket::Connection;
 
 /// A longer answer is none.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 /// How long a server may take to accept a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
+/// A connection fails when its peer has not acknowledged data or keepalive probes for this long.
+const SILENCE_MAX: Duration = Duration::from_secs(120);
+const AGENT: HeaderValue = HeaderValue::from_static(concat!("ottla/", env!("CARGO_PKG_VERSION")));
 
 /// Why another system cannot be talked to. The texts are for people.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -108,7 +112,7 @@ impl Target {
     }
 }
 
-/// Sends a request to `host:port` over a connection of its own.
+/// Sends a request to another part of the cluster, over a connection of its own and without a proxy.
 ///
 /// # Errors
 /// The server cannot be reached, or does not answer within `limit`.
@@ -133,6 +137,7 @@ pub async fn ask_over(
     limit: Duration,
 ) -> Result<ClientResponse, String> {
     let mut client = Client::new(env.clone(), host, port, tls.cloned(), limit);
+    client.proxy = Ok(None);
     client.send(&outgoing).await.map_err(|error| error.to_string())
 }
 
@@ -160,13 +165,16 @@ pub async fn reach(
                 break;
             }
         }
-        reached
+        let mut socket = reached?;
+        socket.give_up_after(SILENCE_MAX).map_err(|error| failed(error.to_string()))?;
+        Ok(socket)
     };
     let late = || failed(format!("connection timed out after {} s", limit.as_secs()));
     tokio::time::timeout(limit, connecting).await.unwrap_or_else(|_| Err(late()))
 }
 
-/// Sends requests to one server, one after the other, over a connection that stays open.
+/// Sends requests to one server, one after the other, over a connection that stays open. It uses the
+/// proxy that the environment variables select.
 #[derive(Debug)]
 pub struct Client {
     env: Env,
@@ -174,6 +182,8 @@ pub struct Client {
     port: u16,
     tls: Option<Connector>,
     limit: Duration,
+    /// An error if the environment names a proxy that cannot be used.
+    proxy: Result<Option<Proxy>, String>,
     open: Option<Open>,
 }
 
@@ -190,7 +200,18 @@ type Driver = Option<Pin<Box<http1::Connection<Connection, Full>>>>;
 impl Client {
     /// Talks to `host:port`, with TLS if it is given. No answer may take longer than `limit`.
     pub fn new(env: Env, host: &str, port: u16, tls: Option<Connector>, limit: Duration) -> Self {
-        Self { env, host: host.to_owned(), port, tls, limit, open: None }
+        let proxy = match env.is_sim() {
+            true => Ok(None),
+            false => Proxy::from_variables(&format!("{}:{port}", bracketed(host)), tls.is_some()),
+        };
+        Self { env, host: host.to_owned(), port, tls, limit, proxy, open: None }
+    }
+
+    /// Uses this proxy, whatever the environment variables say.
+    #[must_use]
+    pub fn with_proxy(mut self, proxy: Proxy) -> Self {
+        self.proxy = Ok(Some(proxy));
+        self
     }
 
     /// Connects, if there is no connection.
@@ -205,13 +226,13 @@ impl Client {
         }
         self.open = None;
         let limit = self.limit.min(CONNECT_MAX);
-        let socket = reach(&self.env, &self.host, self.port, limit).await?;
+        let halves = self.open_route(limit).await?;
         let halves = match &self.tls {
-            None => socket.split(),
+            None => halves,
             Some(tls) => {
                 let untrusted =
                     |reason: String| Unreachable::Tls { host: self.host.clone(), reason };
-                let connecting = tls.connect(self.env.files(), socket, &self.host);
+                let connecting = tls.connect_split(self.env.files(), halves, &self.host);
                 let late = |_| untrusted(format!("timed out after {} s", limit.as_secs()));
                 let connected = tokio::time::timeout(limit, connecting).await.map_err(late)?;
                 connected.map_err(|error| untrusted(error.to_string()))?
@@ -222,6 +243,28 @@ impl Client {
             http1::handshake(connection).await.map_err(|error| self.broken(&error))?;
         self.open = Some(Open { sender, driver: Some(Box::pin(driver)) });
         Ok(())
+    }
+
+    /// Connects to the server, or to the proxy; TLS needs a tunnel through it.
+    async fn open_route(
+        &self,
+        limit: Duration,
+    ) -> Result<(SocketReader, SocketWriter), Unreachable> {
+        let Self { env, host, port, .. } = self;
+        let failed = |reason| Unreachable::Address { host: host.clone(), port: *port, reason };
+        let Some(proxy) = self.proxy.as_ref().map_err(|reason| failed(reason.clone()))? else {
+            return Ok(reach(env, host, *port, limit).await?.split());
+        };
+        let socket = reach(env, &proxy.host, proxy.port, limit).await;
+        let mut halves = socket.map_err(|error| failed(format!("proxy: {error}")))?.split();
+        if self.tls.is_some() {
+            let authority = format!("{}:{port}", bracketed(host));
+            let opened = tokio::time::timeout(limit, proxy.tunnel(&mut halves, &authority)).await;
+            opened.unwrap_or_else(|_| Err("it did not respond".to_owned())).map_err(|reason| {
+                failed(format!("proxy {}:{} opened no tunnel: {reason}", proxy.host, proxy.port))
+            })?;
+        }
+        Ok(halves)
     }
 
     /// Sends a request and reads the whole answer. If the server closed a connection that was used
@@ -271,19 +314,29 @@ impl Client {
         let body = Some(outgoing.body.clone()).filter(|body| !body.is_empty());
         let mut request = hyper::Request::new(Full(body));
         *request.method_mut() = outgoing.method.clone();
-        *request.uri_mut() = outgoing.target.parse().map_err(|_| wrong("the path"))?;
-        *request.headers_mut() = outgoing.headers.clone();
-        let host = HeaderValue::try_from(self.host_header()).map_err(|_| wrong("the host"))?;
-        request.headers_mut().insert(HOST, host);
+        let mut headers = outgoing.headers.clone();
+        let host = self.host_header();
+        let target = match (&self.proxy, &self.tls) {
+            (Ok(Some(proxy)), None) => {
+                headers.extend(proxy.authorization.clone().map(|it| (PROXY_AUTHORIZATION, it)));
+                format!("http://{host}{}", outgoing.target)
+            }
+            _ => outgoing.target.clone(),
+        };
+        *request.uri_mut() = target.parse().map_err(|_| wrong("the path"))?;
+        headers.insert(HOST, HeaderValue::try_from(host).map_err(|_| wrong("the host"))?);
+        headers.entry(USER_AGENT).or_insert(AGENT);
+        // hyper omits the length of an empty body, which ClickHouse and GCS answer with 411.
+        if matches!(outgoing.method, Method::POST | Method::PUT | Method::PATCH) {
+            headers.insert(CONTENT_LENGTH, outgoing.body.len().into());
+        }
+        *request.headers_mut() = headers;
         Ok(request)
     }
 
     /// The header `Host`, which signatures cover.
     pub fn host_header(&self) -> String {
-        let host = match self.host.contains(':') {
-            true => format!("[{}]", self.host),
-            false => self.host.clone(),
-        };
+        let host = bracketed(&self.host);
         match (self.tls.is_some(), self.port) {
             (true, 443) | (false, 80) => host,
             (_, port) => format!("{host}:{port}"),
@@ -297,6 +350,11 @@ impl Client {
         }
         Unreachable::Broken { host: self.host.clone(), reason }
     }
+}
+
+/// A host as URLs write it.
+fn bracketed(host: &str) -> String {
+    if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
 }
 
 impl Open {
@@ -375,6 +433,54 @@ impl hyper::body::Body for Full {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Sends an empty POST to 10.0.0.9, and returns what arrives at a proxy that answers `status`.
+    fn through_proxy(
+        tls: Option<Connector>,
+        status: &'static str,
+    ) -> (String, Result<u16, String>) {
+        let env = Env::sim(1);
+        env.clone().block_on(async move {
+            let address = ([127, 0, 0, 1], 3128).into();
+            let port = env.network().bind(address, &env::ListenOptions::default()).unwrap();
+            let listener = port.listen().unwrap();
+            let proxy = async {
+                let (mut reader, mut writer) = listener.accept().await.unwrap().0.split();
+                let mut head = BytesMut::with_capacity(1024);
+                while !head.ends_with(b"\r\n\r\n") {
+                    reader.read(&mut head).await.unwrap();
+                }
+                let response = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n");
+                writer.write_all(response.as_bytes()).await.unwrap();
+                String::from_utf8_lossy(&head).to_lowercase()
+            };
+            let mut client = Client::new(env.clone(), "10.0.0.9", 8123, tls, CONNECT_MAX)
+                .with_proxy(Proxy::new("127.0.0.1", 3128, Some(("ann", "secret"))));
+            let (target, headers) = ("/?query=1".to_owned(), HeaderMap::new());
+            let request =
+                ClientRequest { method: Method::POST, target, headers, body: Bytes::new() };
+            let (head, response) = tokio::join!(proxy, client.send(&request));
+            (head, response.map(|response| response.status).map_err(|error| error.to_string()))
+        })
+    }
+
+    #[test]
+    fn a_proxy_gets_the_whole_url_and_an_empty_post_has_a_length() {
+        let (head, status) = through_proxy(None, "200 OK");
+        assert_eq!(status, Ok(200));
+        assert!(head.starts_with("post http://10.0.0.9:8123/?query=1 http/1.1\r\n"), "{head}");
+        for header in ["content-length: 0", "user-agent: ottla/", "proxy-authorization: basic "] {
+            assert!(head.contains(header), "{head}");
+        }
+    }
+
+    #[test]
+    fn tls_asks_the_proxy_for_a_tunnel_and_reports_its_refusal() {
+        let tls = Connector::new(tls::Settings::new(|_| None));
+        let (head, status) = through_proxy(Some(tls), "407 Proxy Authentication Required");
+        assert!(head.starts_with("connect 10.0.0.9:8123 http/1.1\r\n"), "{head}");
+        assert!(status.is_err_and(|error| error.contains("407 Proxy Authentication Required")));
+    }
 
     #[test]
     fn urls_say_where_a_request_goes() {

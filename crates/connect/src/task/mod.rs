@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client::{Cluster, Consumer, Producer};
-use connector::{Error, Plugin, Settings};
-use convert::Pattern;
+use connector::{Error, Plugin, SettingError, Settings};
 use env::{Backoff, Env, Task, TaskError};
+use java_regex::Regex;
 use tokio::sync::watch;
 use wire::Str;
 
@@ -277,18 +277,24 @@ async fn run(
     }
 }
 
+/// Compiles `topics.regex`.
+pub(crate) fn topics_regex(settings: &Settings) -> Result<Regex, SettingError> {
+    let regex = Regex::new(settings.required(&TOPICS_REGEX)?.trim());
+    regex.map_err(|error| SettingError::new(TOPICS_REGEX.name, error.to_string()))
+}
+
 fn subscribe(consumer: &mut Consumer, settings: &Settings) -> Result<(), Error> {
     let topics: Vec<Str> = settings.list(&TOPICS)?.into_iter().map(Str::copy_from).collect();
     if !topics.is_empty() {
         consumer.subscribe(&topics);
         return Ok(());
     }
-    let pattern = Pattern::new(settings.required(&TOPICS_REGEX)?);
-    let pattern = pattern.map_err(|reason| Error::Failed(format!("topics.regex: {reason}")))?;
-    let pattern = std::sync::Mutex::new(pattern);
+    let regex = topics_regex(settings)?;
     consumer.subscribe_matching(move |topic| {
-        let mut pattern = pattern.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        pattern.matches(topic)
+        regex.matches(topic).unwrap_or_else(|error| {
+            tracing::error!("topic {topic} is not consumed: topics.regex: {error}");
+            false
+        })
     });
     Ok(())
 }

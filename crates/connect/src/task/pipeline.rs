@@ -123,17 +123,18 @@ impl Pipeline {
         offset: Option<i64>,
     ) -> Result<Option<Record>, Failure> {
         for step in &mut self.steps {
-            if let Some((predicate, negate)) = &mut step.predicate
-                && predicate.test(&record) == *negate
-            {
-                continue;
-            }
-            let changed = step.transform.apply(record, offset).map_err(|error| Failure {
+            let failure = |error: convert::TransformError| Failure {
                 stage: Stage::Transformation,
                 class: step.class.clone().into(),
                 exception: "org.apache.kafka.connect.errors.DataException",
                 message: error.0,
-            })?;
+            };
+            if let Some((predicate, negate)) = &mut step.predicate
+                && predicate.test(&record).map_err(failure)? == *negate
+            {
+                continue;
+            }
+            let changed = step.transform.apply(record, offset).map_err(failure)?;
             match changed {
                 Some(changed) => record = changed,
                 None => return Ok(None),

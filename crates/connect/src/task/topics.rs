@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use client::{Admin, Cluster, NewTopic};
 use connector::{Error, SettingError, Settings};
-use convert::Pattern;
+use java_regex::Regex;
 use wire::{ErrorCode, Str};
 
 use crate::connector_settings::CREATION_GROUPS;
@@ -18,8 +18,9 @@ pub(crate) struct NewTopics {
 }
 
 struct Group {
-    include: Vec<Pattern>,
-    exclude: Vec<Pattern>,
+    /// `None` in the default group, which takes every topic.
+    include: Option<Vec<Regex>>,
+    exclude: Vec<Regex>,
     partitions: Option<i32>,
     replication_factor: Option<i16>,
     settings: Vec<(Str, Str)>,
@@ -47,16 +48,19 @@ impl NewTopics {
         NewTopics { groups: Vec::new() }
     }
 
-    fn topic(&mut self, name: &Str) -> Option<NewTopic> {
-        let at = self.groups.iter_mut().position(|group| group.takes(name))?;
-        let group = self.groups.get(at)?;
-        Some(NewTopic {
-            name: name.clone(),
-            partitions: group.partitions,
-            replication_factor: group.replication_factor,
-            configs: group.settings.clone(),
-            ..NewTopic::default()
-        })
+    fn topic(&self, name: &Str) -> Result<Option<NewTopic>, Error> {
+        for group in &self.groups {
+            if group.takes(name).map_err(|error| Error::Failed(error.to_string()))? {
+                return Ok(Some(NewTopic {
+                    name: name.clone(),
+                    partitions: group.partitions,
+                    replication_factor: group.replication_factor,
+                    configs: group.settings.clone(),
+                    ..NewTopic::default()
+                }));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -66,10 +70,10 @@ impl Group {
         let get = |name: &str| settings.given(&format!("{prefix}{name}")).map(str::trim);
         let wrong =
             |name: &str, reason: String| SettingError::new(format!("{prefix}{name}"), reason);
-        let patterns = |name: &str| -> Result<Vec<Pattern>, SettingError> {
+        let patterns = |name: &str| -> Result<Vec<Regex>, SettingError> {
             let texts = get(name).unwrap_or_default().split(',').map(str::trim);
             let texts = texts.filter(|text| !text.is_empty());
-            texts.map(|text| Pattern::new(text).map_err(|reason| wrong(name, reason))).collect()
+            texts.map(|text| Regex::new(text).map_err(|e| wrong(name, e.to_string()))).collect()
         };
         let count = |name: &str, default: Option<i32>| -> Result<Option<i32>, SettingError> {
             let Some(text) = get(name) else { return Ok(default) };
@@ -101,7 +105,7 @@ impl Group {
             let default = default.and_then(|text| text.trim().parse().ok()).filter(|n| *n > 0);
             count(name, default)
         };
-        let include = if is_default { vec![any()?] } else { patterns("include")? };
+        let include = if is_default { None } else { Some(patterns("include")?) };
         Ok(Group {
             include,
             exclude: if is_default { Vec::new() } else { patterns("exclude")? },
@@ -112,14 +116,12 @@ impl Group {
         })
     }
 
-    fn takes(&mut self, topic: &str) -> bool {
-        self.include.iter_mut().any(|pattern| pattern.matches(topic))
-            && !self.exclude.iter_mut().any(|pattern| pattern.matches(topic))
+    fn takes(&self, topic: &str) -> Result<bool, java_regex::Error> {
+        let any = |patterns: &[Regex]| {
+            patterns.iter().try_fold(false, |found, regex| Ok(found || regex.matches(topic)?))
+        };
+        Ok(self.include.as_deref().map_or(Ok(true), any)? && !any(&self.exclude)?)
     }
-}
-
-fn any() -> Result<Pattern, SettingError> {
-    Pattern::new(".*").map_err(|reason| SettingError::new("topic.creation.default", reason))
 }
 
 /// The topics that a task has written to.
@@ -144,7 +146,7 @@ impl KnownTopics {
             return Ok(name.clone());
         }
         let name = Str::copy_from(topic);
-        if let Some(new) = self.new.topic(&name) {
+        if let Some(new) = self.new.topic(&name)? {
             let failed = |error: client::Error| {
                 let text = format!("cannot create topic {topic}: {error}");
                 if error.is_retriable() { Error::Retry(text) } else { Error::Failed(text) }

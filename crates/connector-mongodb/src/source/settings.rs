@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bson::{Bson, Document, Timestamp};
 use connector::{Importance, Setting, SettingError, Settings};
-use convert::Pattern;
+use java_regex::Regex;
 
 use super::json::Style;
 use crate::server::Address;
@@ -43,7 +43,7 @@ pub(crate) struct SourceConfig {
     pub(crate) style: Style,
     pub(crate) begin: StartPosition,
     pub(crate) copy_pipeline: Vec<Bson>,
-    pub(crate) copy_only: Option<Pattern>,
+    pub(crate) copy_only: Option<Regex>,
     pub(crate) batch: i32,
     pub(crate) wait_ms: i64,
     pub(crate) topics: Topics,
@@ -275,7 +275,8 @@ impl SourceConfig {
             let is_bson = settings.required(setting)?.eq_ignore_ascii_case("bson");
             Ok(if is_bson { Output::Bson } else { Output::Json })
         };
-        let copy_only = named(&COPY_ONLY)?.map(|text| Pattern::new(&format!(".*(?:{text}).*")));
+        let copy_only =
+            named(&COPY_ONLY)?.map(|text| Regex::new(text).map_err(|error| error.to_string()));
         Ok(SourceConfig {
             address,
             partition,

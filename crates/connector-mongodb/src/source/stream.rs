@@ -238,7 +238,7 @@ impl Reader {
         }
         if let Some(pattern) = &mut self.config.copy_only {
             places.retain(|(database, collection)| {
-                pattern.matches(&format!("{database}.{collection}"))
+                pattern.find(&format!("{database}.{collection}")) != Ok(false)
             });
         }
         Ok(places)

@@ -18,7 +18,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use web::client::{ClientRequest, Target, ask_over};
+use web::client::{Client, ClientRequest, Target};
 use web::header::{self, HeaderValue};
 use web::{HeaderMap, Method};
 
@@ -317,9 +317,10 @@ async fn send(console: &Console, to: &Receiver, messages: Vec<Value>) -> Result<
             headers,
             body: message.to_string().into(),
         };
-        let server = (&*address.host, address.port);
-        let env = console.cluster().env();
-        let reply = ask_over(env, tls.as_ref(), server, question, REQUEST_TIMEOUT).await?;
+        let env = console.cluster().env().clone();
+        let mut client =
+            Client::new(env, &address.host, address.port, tls.clone(), REQUEST_TIMEOUT);
+        let reply = client.send(&question).await.map_err(|error| error.to_string())?;
         if !(200..300).contains(&reply.status) {
             return Err(format!("{} responded with status {}", address.host, reply.status));
         }

@@ -13,6 +13,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.Cast",
     has_parts: true,
     settings: &[SPEC, REPLACE_NULL],
+    compat: &[],
     make,
 };
 

@@ -11,6 +11,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.Flatten",
     has_parts: true,
     settings: &[DELIMITER],
+    compat: &[],
     make,
 };
 

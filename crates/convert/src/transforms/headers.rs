@@ -15,6 +15,7 @@ pub(super) const DROP_HEADERS: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.DropHeaders",
     has_parts: false,
     settings: &[HEADERS],
+    compat: &[],
     make: |settings, _| Ok(Box::new(DropHeaders(owned(settings.list(&HEADERS)?)))),
 };
 
@@ -22,6 +23,7 @@ pub(super) const HEADER_FROM: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.HeaderFrom",
     has_parts: true,
     settings: &[FIELDS, HEADERS, OPERATION, REPLACE_NULL],
+    compat: &[],
     make: header_from,
 };
 
@@ -29,6 +31,7 @@ pub(super) const INSERT_HEADER: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.InsertHeader",
     has_parts: false,
     settings: &[HEADER, LITERAL],
+    compat: &[],
     make: |settings, _| {
         let name = settings.required(&HEADER)?.into();
         let data = parse_header(settings.required(&LITERAL)?);

@@ -12,6 +12,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.InsertField",
     has_parts: true,
     settings: &[TOPIC, PARTITION, OFFSET, TIMESTAMP, STATIC_FIELD, STATIC_VALUE, REPLACE_NULL],
+    compat: &[],
     make,
 };
 

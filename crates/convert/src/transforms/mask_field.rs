@@ -11,6 +11,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.MaskField",
     has_parts: true,
     settings: &[FIELDS, REPLACEMENT, REPLACE_NULL],
+    compat: &[],
     make,
 };
 

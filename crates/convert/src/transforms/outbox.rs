@@ -8,7 +8,8 @@ use connector::{
 };
 
 use super::data::schema_like;
-use crate::{Part, Pattern, Transform, TransformError, TransformPlugin};
+use super::rewrite::Rewrite;
+use crate::{Part, Transform, TransformError, TransformPlugin};
 
 pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "io.debezium.transforms.outbox.EventRouter",
@@ -28,6 +29,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
         EXPAND,
         UNEXPECTED,
     ],
+    compat: &[],
     make,
 };
 
@@ -111,8 +113,7 @@ struct EventRouter {
     additional: Vec<Additional>,
     ignores_missing: bool,
     route: String,
-    regex: Pattern,
-    replacement: String,
+    rewrite: Rewrite,
     tombstones: bool,
     updates_are_fatal: bool,
 }
@@ -126,7 +127,6 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
         let reason = "is not supported; the payload stays a string";
         return Err(SettingError::new(EXPAND.name, reason));
     }
-    let regex = Pattern::new(settings.required(&REGEX)?);
     Ok(Box::new(EventRouter {
         id: text(&ID)?,
         key: text(&KEY)?,
@@ -136,8 +136,7 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
         additional: additional(settings)?,
         ignores_missing: settings.required(&MISSING)?.eq_ignore_ascii_case("ignore"),
         route: text(&ROUTE)?,
-        regex: regex.map_err(|reason| SettingError::new(REGEX.name, reason))?,
-        replacement: text(&REPLACEMENT)?,
+        rewrite: Rewrite::new(settings, &REGEX, &REPLACEMENT)?,
         tombstones: settings.boolean(&TOMBSTONE)?,
         updates_are_fatal: settings.required(&UNEXPECTED)?.eq_ignore_ascii_case("fatal"),
     }))
@@ -270,7 +269,7 @@ impl Transform for EventRouter {
             let values = std::iter::once(payload).chain(values).collect();
             Data::new(schema.into(), Value::Struct(values))
         };
-        let routed = self.regex.replace_whole(&topic, &self.replacement);
+        let routed = self.rewrite.apply(&topic)?;
         record.topic = routed.unwrap_or(topic).into();
         Ok(Some(record))
     }

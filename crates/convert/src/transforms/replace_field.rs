@@ -10,6 +10,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.ReplaceField",
     has_parts: true,
     settings: &[EXCLUDE, INCLUDE, RENAMES, REPLACE_NULL],
+    compat: &[],
     make,
 };
 

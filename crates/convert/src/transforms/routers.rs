@@ -2,25 +2,22 @@
 
 use connector::{Importance, Record, Setting, SettingError};
 
-use crate::pattern::Pattern;
+use super::rewrite::Rewrite;
 use crate::{DateFormat, Transform, TransformError, TransformPlugin};
 
 pub(super) const REGEX_ROUTER: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.RegexRouter",
     has_parts: false,
     settings: &[REGEX, REPLACEMENT],
-    make: |settings, _| {
-        let pattern = Pattern::new(settings.required(&REGEX)?);
-        let pattern = pattern.map_err(|reason| SettingError::new(REGEX.name, reason))?;
-        let replacement = settings.required(&REPLACEMENT)?.to_owned();
-        Ok(Box::new(RegexRouter { pattern, replacement }))
-    },
+    compat: &[],
+    make: |settings, _| Ok(Box::new(RegexRouter(Rewrite::new(settings, &REGEX, &REPLACEMENT)?))),
 };
 
 pub(super) const TIMESTAMP_ROUTER: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.TimestampRouter",
     has_parts: false,
     settings: &[TOPIC_FORMAT, TIMESTAMP_FORMAT],
+    compat: &[],
     make: |settings, _| {
         let format = DateFormat::new(settings.required(&TIMESTAMP_FORMAT)?);
         let wrong = |error: crate::PatternError| {
@@ -49,10 +46,7 @@ const TIMESTAMP_FORMAT: Setting =
         .default("yyyyMMdd")
         .importance(Importance::High);
 
-struct RegexRouter {
-    pattern: Pattern,
-    replacement: String,
-}
+struct RegexRouter(Rewrite);
 
 impl Transform for RegexRouter {
     fn apply(
@@ -60,7 +54,7 @@ impl Transform for RegexRouter {
         mut record: Record,
         _: Option<i64>,
     ) -> Result<Option<Record>, TransformError> {
-        if let Some(topic) = self.pattern.replace_whole(&record.topic, &self.replacement) {
+        if let Some(topic) = self.0.apply(&record.topic)? {
             record.topic = topic.into();
         }
         Ok(Some(record))

@@ -12,6 +12,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.SetSchemaMetadata",
     has_parts: true,
     settings: &[NAME, VERSION, REPLACE_NULL],
+    compat: &[],
     make,
 };
 

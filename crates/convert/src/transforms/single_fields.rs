@@ -14,6 +14,7 @@ pub(super) const EXTRACT_FIELD: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.ExtractField",
     has_parts: true,
     settings: &[FIELD, REPLACE_NULL, SYNTAX],
+    compat: &[],
     make: |settings, part| {
         let path = FieldPath::of(settings, &FIELD)?;
         let name = settings.required(&FIELD)?.to_owned();
@@ -30,6 +31,7 @@ pub(super) const HOIST_FIELD: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.HoistField",
     has_parts: true,
     settings: &[FIELD],
+    compat: &[],
     make: |settings, part| {
         let name = settings.required(&FIELD)?.to_owned();
         Ok(Box::new(HoistField { part, name, schemas: SchemaCache::default() }))
@@ -40,6 +42,7 @@ pub(super) const VALUE_TO_KEY: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.ValueToKey",
     has_parts: false,
     settings: &[FIELDS, REPLACE_NULL],
+    compat: &[],
     make: value_to_key,
 };
 
@@ -47,6 +50,7 @@ pub(super) const FILTER: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.Filter",
     has_parts: false,
     settings: &[],
+    compat: &[],
     make: |_, _| Ok(Box::new(Filter)),
 };
 
@@ -158,7 +162,7 @@ impl Transform for ValueToKey {
                     let fields = names
                         .iter()
                         .map(|name| Ok(schema.field(name).ok_or_else(|| missing(name))?.1.clone()));
-                    Ok(Schema::new(Kind::Struct(fields.collect::<Result<_, _>>()?)))
+                    Ok(Schema::new(Kind::Struct(fields.collect::<Result<_, TransformError>>()?)))
                 })?;
                 let fields = names.iter().map(|name| {
                     let (at, field) = schema.field(name).ok_or_else(|| missing(name))?;

@@ -15,6 +15,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.TimestampConverter",
     has_parts: true,
     settings: &[FIELD, TARGET, FORMAT, PRECISION, REPLACE_NULL],
+    compat: &[],
     make,
 };
 

@@ -14,6 +14,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "io.debezium.transforms.ExtractNewRecordState",
     has_parts: false,
     settings: &[DELETES, ROUTE, FIELDS, FIELDS_PREFIX, HEADERS, HEADERS_PREFIX, REPLACE_NULL],
+    compat: &[],
     make,
 };
 

@@ -21,8 +21,8 @@ const SEND_FILE_MAX: u64 = 1 << 20;
 /// The kernel's limit on pieces per call (`IOV_MAX`).
 const PIECES_PER_CALL_MAX: usize = 1024;
 
-/// How often the kernel asks for a host that has sent nothing; it counts whole seconds.
-const PROBE_PERIOD: Duration = Duration::from_secs(1);
+/// The shortest interval between keepalive probes; the kernel counts whole seconds.
+const PROBE_PERIOD_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct OsPort {
@@ -164,12 +164,12 @@ pub(super) async fn connect(address: SocketAddr) -> io::Result<Socket> {
     Ok(Socket::os(stream, peer))
 }
 
-/// Has the kernel ask each second whether the other host is there, and close the connection if it
+/// Has the kernel probe whether the other host is there, and close the connection if it
 /// hears nothing for `silence_max`.
 pub(super) fn give_up_after(stream: &TcpStream, silence_max: Duration) -> io::Result<()> {
     let socket = socket2::SockRef::from(stream);
-    let keepalive =
-        socket2::TcpKeepalive::new().with_time(PROBE_PERIOD).with_interval(PROBE_PERIOD);
+    let period = Duration::from_secs(silence_max.as_secs() / 8).max(PROBE_PERIOD_MIN);
+    let keepalive = socket2::TcpKeepalive::new().with_time(period).with_interval(period);
     socket.set_tcp_keepalive(&keepalive)?;
     // It also ends connections that wait for an answer to what they sent.
     #[cfg(target_os = "linux")]
