@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use connector::{Plugin, Report};
+use connector::{Plugin, Record, Report, Settings};
 use tokio::sync::Mutex;
 
 pub(crate) use fencing::Ownership;
@@ -25,7 +25,8 @@ use crate::settings::Mode;
 pub(crate) use crate::store::Restart;
 use crate::store::{State, Target, TaskId};
 use crate::task::Counts;
-use crate::validate::{Validation, validate};
+use crate::task::Pipeline;
+use crate::validate::{Depth, Validation, validate};
 use crate::worker::Worker;
 use reconcile::Running;
 
@@ -78,7 +79,8 @@ impl Herder {
     /// A setting is wrong.
     pub async fn put_file(&self, file: ConnectorFile) -> Result<(), ApiError> {
         let target = target_of(file.initial_state.as_deref())?;
-        self.put(&file.name, file.settings, (target, true)).await.map(drop)
+        // A database that starts together with the worker may not be up yet; the task retries.
+        self.put(&file.name, file.settings, (target, true), Depth::Offline).await.map(drop)
     }
 
     /// Creates a connector, or changes its settings if `may_replace`. Returns whether it is new,
@@ -91,6 +93,7 @@ impl Herder {
         name: &str,
         mut settings: Properties,
         (target, may_replace): (Option<Target>, bool),
+        depth: Depth,
     ) -> Result<(bool, ConnectorInfo), ApiError> {
         check_name(name)?;
         match settings.get("name") {
@@ -107,7 +110,12 @@ impl Herder {
         if known && !may_replace {
             return Err(ApiError::new(409, format!("Connector {name} already exists")));
         }
-        self.validation(&settings).await?.into_result()?;
+        let validation = validate(self.worker(), &settings, depth).await?;
+        validation
+            .warnings
+            .iter()
+            .for_each(|warning| tracing::warn!("connector {name}: {warning}"));
+        validation.into_result()?;
         self.worker().configs().put_connector(name, settings, target).await?;
         // In a group its tasks are made later, perhaps by another worker.
         let of_group = self.0.group.is_some().then(|| self.info(name)).transpose()?;
@@ -120,7 +128,7 @@ impl Herder {
     /// # Errors
     /// The class of the connector is missing or not known.
     pub(crate) async fn validation(&self, settings: &Properties) -> Result<Validation, ApiError> {
-        validate(self.worker(), settings).await
+        validate(self.worker(), settings, Depth::Connect).await
     }
 
     /// Tries a connector's settings on what they name, within ten seconds.
@@ -134,13 +142,42 @@ impl Herder {
             plugin.ok_or_else(|| ApiError::bad(format!("unknown connector class {class:?}")))?;
         let resolved = self.worker().providers().resolve(settings, Some(plugin));
         let resolved = resolved.map_err(|error| ApiError::bad(error.to_string()))?;
+        let mut report = Report::default();
+        let mut named = settings.clone();
+        named.entry("name".to_owned()).or_insert_with(|| "test".to_owned());
+        let validation = validate(self.worker(), &named, Depth::Offline).await?;
+        validation.warnings.iter().for_each(|warning| report.warning("settings", warning));
         let test = plugin.connector().test(&resolved);
         match tokio::time::timeout(TEST_TIME_MAX, test).await {
-            Ok(report) => Ok(report),
-            Err(_) => {
-                let mut report = Report::default();
-                report.bad("time", format!("timed out after {} s", TEST_TIME_MAX.as_secs()));
-                Ok(report)
+            Ok(tested) => {
+                report.steps.extend(tested.steps);
+                report.samples = tested.samples;
+            }
+            Err(_) => report.bad("time", format!("timed out after {} s", TEST_TIME_MAX.as_secs())),
+        }
+        // What the connector's own steps have found is not repeated.
+        if report.passed() {
+            validation.errors().for_each(|error| report.bad("settings", error));
+        }
+        let samples = std::mem::take(&mut report.samples);
+        if validation.error_count == 0 {
+            self.transform_samples(&resolved, samples, &mut report);
+        }
+        Ok(report)
+    }
+
+    /// Samples show what the topic would get, so a transform that hides a field hides it there too.
+    fn transform_samples(&self, settings: &Settings, samples: Vec<Record>, report: &mut Report) {
+        let worker = self.worker();
+        let made = Pipeline::new(worker.catalogue(), (worker.settings(), settings), worker.env());
+        let Ok(mut pipeline) = made else { return };
+        for sample in samples {
+            match pipeline.transform(sample, None) {
+                Ok(record) => report.samples.extend(record),
+                Err(failure) => {
+                    return report
+                        .bad("transforms", format!("{}: {}", failure.class, failure.message));
+                }
             }
         }
     }

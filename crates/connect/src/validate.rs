@@ -12,9 +12,12 @@ use crate::connector_settings::{
     TOPICS_REGEX, TRANSFORMS,
 };
 use crate::error::ApiError;
-use crate::task::{NewTopics, Pipeline, Transactions, below, topics_regex};
+use crate::review::review;
+use crate::task::{NewTopics, Pipeline, Transactions, topics_regex};
 use crate::worker::Worker;
 
+/// A little more than a connector may take, so that its own message comes first.
+const CONNECT_MAX: std::time::Duration = std::time::Duration::from_secs(15);
 const SIMPLE_HEADERS: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
 
 /// What a check found, as the REST interface shows it.
@@ -24,6 +27,9 @@ pub(crate) struct Validation {
     pub(crate) error_count: usize,
     pub(crate) groups: Vec<String>,
     pub(crate) configs: Vec<Checked>,
+    /// Settings that have no effect. Kafka Connect has no such field, so it is left out if empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
 }
 
 /// A setting, its value, and what is wrong with it.
@@ -58,14 +64,49 @@ pub(crate) struct CheckedValue {
     visible: bool,
 }
 
+/// Whether a validation may connect to the other system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Depth {
+    Offline,
+    Connect,
+}
+
 impl Validation {
+    /// Every error, with the name of its setting.
+    pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
+        self.configs.iter().flat_map(|Checked { value, .. }| {
+            value.errors.iter().map(|error| {
+                match error.contains(&value.name) || value.name == CLASS.name {
+                    true => error.clone(),
+                    false => format!("{}: {error}", value.name),
+                }
+            })
+        })
+    }
+
+    /// Adds an error to its setting. What belongs to no setting of the form stands with the class.
+    fn add(&mut self, error: &SettingError) {
+        let position = |name: &str| self.configs.iter().position(|it| it.definition.name == name);
+        let (at, text) = match position(&error.name) {
+            // Its definition has already found the value wrong.
+            Some(at) if error.name != CLASS.name && !self.configs[at].value.errors.is_empty() => {
+                return;
+            }
+            Some(at) => (Some(at), error.reason.clone()),
+            None => (position(CLASS.name), error.to_string()),
+        };
+        if let Some(at) = at {
+            self.configs[at].value.errors.push(text);
+            self.error_count += 1;
+        }
+    }
+
     /// Turns errors into a refusal.
     pub(crate) fn into_result(self) -> Result<(), ApiError> {
         if self.error_count == 0 {
             return Ok(());
         }
-        let errors = self.configs.iter().flat_map(|checked| &checked.value.errors);
-        let errors: Vec<String> = errors.map(|error| format!("\n{error}")).collect();
+        let errors: Vec<String> = self.errors().map(|error| format!("\n{error}")).collect();
         Err(ApiError::bad(format!(
             "Connector configuration is invalid and contains the following {} error(s):{}\nYou can \
              also find the above list of errors at the endpoint \
@@ -80,7 +121,11 @@ impl Validation {
 ///
 /// # Errors
 /// The class is missing or not known.
-pub(crate) async fn validate(worker: &Worker, given: &Properties) -> Result<Validation, ApiError> {
+pub(crate) async fn validate(
+    worker: &Worker,
+    given: &Properties,
+    depth: Depth,
+) -> Result<Validation, ApiError> {
     let class = given.get(CLASS.name).map(|class| class.trim()).unwrap_or_default();
     if class.is_empty() {
         let text = format!(
@@ -95,24 +140,20 @@ pub(crate) async fn validate(worker: &Worker, given: &Properties) -> Result<Vali
         Ok(resolved) => resolved,
         Err(error) => return Err(ApiError::bad(error.to_string())),
     };
-    let mut errors = problems(worker, plugin, &resolved);
     let mut configs = Vec::new();
     for (prefix, group, settings) in sections(worker.catalogue(), plugin, &resolved) {
         for (order, setting) in (1..).zip(settings) {
             let name = format!("{prefix}{}", setting.name);
             let mut wrong: Vec<String> = Vec::new();
-            let own = if prefix.is_empty() { resolved.clone() } else { below(&resolved, &prefix) };
+            let own = if prefix.is_empty() { resolved.clone() } else { resolved.below(&prefix) };
             if let Err(error) = own.check(&setting) {
                 wrong.push(describe(&setting, &name, &own, &error));
             }
             let is_readable = wrong.is_empty();
-            let (of_this, others): (Vec<_>, Vec<_>) =
-                errors.into_iter().partition(|error: &SettingError| error.name == name);
-            errors = others;
-            if wrong.is_empty() {
-                wrong.extend(of_this.into_iter().map(|error| error.reason));
-            }
-            let recommended = recommended(plugin, &setting, &prefix, &resolved).await;
+            let recommended = match depth {
+                Depth::Offline => Vec::new(),
+                Depth::Connect => recommended(plugin, &setting, &prefix, &resolved).await,
+            };
             let mut definition = definition(&setting, &name, group.as_deref(), order);
             let mut value = shown(&setting, given.get(&name)).filter(|_| is_readable);
             if let Some(default) = converter_of_worker(worker, &name) {
@@ -131,11 +172,6 @@ pub(crate) async fn validate(worker: &Worker, given: &Properties) -> Result<Vali
             });
         }
     }
-    // What belongs to no setting of the form stands with the class.
-    for error in errors {
-        let first = configs.iter_mut().find(|checked| checked.definition.name == CLASS.name);
-        first.into_iter().for_each(|checked| checked.value.errors.push(error.to_string()));
-    }
     let mut groups: Vec<String> = Vec::new();
     for group in configs.iter().filter_map(|checked| checked.definition.group.clone()) {
         if !groups.contains(&group) {
@@ -143,8 +179,22 @@ pub(crate) async fn validate(worker: &Worker, given: &Properties) -> Result<Vali
         }
     }
     let error_count = configs.iter().map(|checked| checked.value.errors.len()).sum();
-    let name = class.to_owned();
-    Ok(Validation { name, error_count, groups, configs })
+    let review = review(worker.catalogue(), plugin, (&worker.settings().all, &resolved));
+    let warnings = review.unknown.iter().map(ToString::to_string).collect();
+    let mut found = Validation { name: class.to_owned(), error_count, groups, configs, warnings };
+    problems(worker, plugin, &resolved).iter().chain(&review.rejected).for_each(|e| found.add(e));
+    if found.error_count == 0 && depth == Depth::Connect {
+        connection_errors(plugin, &resolved).await.iter().for_each(|error| found.add(error));
+    }
+    Ok(found)
+}
+
+async fn connection_errors(plugin: &Plugin, settings: &Settings) -> Vec<SettingError> {
+    let connecting = plugin.connector().validate_connection(settings);
+    tokio::time::timeout(CONNECT_MAX, connecting).await.unwrap_or_else(|_| {
+        let reason = format!("the connection timed out after {} s", CONNECT_MAX.as_secs());
+        vec![SettingError::new(CLASS.name, reason)]
+    })
 }
 
 /// The converter that connectors have if they name none.
@@ -171,7 +221,8 @@ fn unknown(catalogue: &Catalogue, class: &str) -> ApiError {
 fn problems(worker: &Worker, plugin: &Plugin, settings: &Settings) -> Vec<SettingError> {
     let mut errors = plugin.connector().validate(settings);
     let pipeline = Pipeline::new(worker.catalogue(), (worker.settings(), settings), worker.env());
-    errors.extend(pipeline.err());
+    let is_sink = matches!(plugin, Plugin::Sink(_));
+    errors.extend(pipeline.and_then(|it| if is_sink { it.check_reads() } else { Ok(()) }).err());
     match plugin {
         Plugin::Source(_) => {
             errors.extend(NewTopics::new(settings).err());

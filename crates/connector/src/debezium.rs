@@ -1,6 +1,7 @@
 //! Reads the envelope of a Debezium change event: `op`, `before`, `after` and `source`.
 
 use crate::Data;
+pub use crate::adjustment::Adjustment;
 
 /// The `op` field of a change event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

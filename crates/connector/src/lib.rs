@@ -5,6 +5,7 @@
 //! reads and writes topics, converts and transforms records, stores offsets and restarts tasks; a
 //! connector knows nothing of Kafka's protocol.
 
+mod adjustment;
 mod check;
 mod compat;
 mod contract;

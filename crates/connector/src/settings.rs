@@ -17,6 +17,12 @@ impl SettingError {
     pub fn new(name: impl Into<String>, reason: impl Into<String>) -> Self {
         SettingError { name: name.into(), reason: reason.into() }
     }
+
+    /// The same error, for a setting whose full name has this prefix.
+    #[must_use]
+    pub fn below(self, prefix: &str) -> Self {
+        SettingError { name: format!("{prefix}{}", self.name), ..self }
+    }
 }
 
 /// Values by name. Reading one applies its definition: default, type, allowed values.
@@ -38,7 +44,20 @@ impl From<BTreeMap<String, String>> for Settings {
     }
 }
 
+impl<N: Into<String>, V: Into<String>> FromIterator<(N, V)> for Settings {
+    fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
+        let values = pairs.into_iter().map(|(name, value)| (name.into(), value.into()));
+        Settings { values: values.collect() }
+    }
+}
+
 impl Settings {
+    /// The settings whose names begin with a prefix, without it.
+    pub fn below(&self, prefix: &str) -> Settings {
+        let values = self.values.iter();
+        values.filter_map(|(name, value)| Some((name.strip_prefix(prefix)?, value))).collect()
+    }
+
     /// All values as they were given.
     pub fn values(&self) -> &BTreeMap<String, String> {
         &self.values

@@ -21,7 +21,7 @@ use read_schema::Node;
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     class: "io.confluent.connect.avro.AvroConverter",
     settings: &[URL, REGISTER, NORMALIZE, KEY_STRATEGY, VALUE_STRATEGY, META_DATA],
-    compat: &[],
+    compat: crate::registry_compat::REGISTRY,
     make,
 };
 

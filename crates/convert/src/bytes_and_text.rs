@@ -1,7 +1,7 @@
 //! Bytes as they are, text, and headers as text.
 
 use bytes::Bytes;
-use connector::{Data, Kind, Schema, Setting, SettingError, Settings, Value};
+use connector::{Compat, Data, Kind, Schema, Setting, SettingError, Settings, Value};
 
 use crate::header_value::parse_header;
 use crate::text::{header_text, java_text};
@@ -19,7 +19,9 @@ pub(crate) const BYTES: ConverterPlugin = ConverterPlugin {
 pub(crate) const STRING: ConverterPlugin = ConverterPlugin {
     class: "org.apache.kafka.connect.storage.StringConverter",
     settings: &[ENCODING],
-    compat: &[],
+    compat: &[
+        Compat::rejected("*serializer.encoding", "strings are UTF-8").unless(&["UTF-8", "UTF8"])
+    ],
     make: string,
 };
 

@@ -1,9 +1,11 @@
 //! Converters between data and the bytes of records.
 
 use bytes::Bytes;
-use connector::{Compat, Data, Setting, SettingError, Settings};
+use connector::{Compat, Data, Review, Setting, SettingError, Settings};
 
-use crate::{avro, bytes_and_text, json, json_schema, numbers, protobuf};
+use crate::{
+    avro, binary_data, bytes_and_text, cloud_events, json, json_schema, numbers, protobuf,
+};
 
 /// Turns the data of a key, a value or a header into bytes, and back.
 pub trait Converter: Send {
@@ -27,6 +29,11 @@ pub trait Converter: Send {
     fn learn(&mut self, response: SchemaResponse) -> Result<(), Error> {
         let _ = response;
         Ok(())
+    }
+
+    /// Whether a sink can use it.
+    fn can_read(&self) -> bool {
+        true
     }
 }
 
@@ -133,6 +140,8 @@ pub const CONVERTERS: &[ConverterPlugin] = &[
     avro::PLUGIN,
     json_schema::PLUGIN,
     protobuf::PLUGIN,
+    cloud_events::PLUGIN,
+    binary_data::PLUGIN,
 ];
 
 impl ConverterPlugin {
@@ -140,6 +149,25 @@ impl ConverterPlugin {
     pub fn find(class: &str) -> Option<&'static ConverterPlugin> {
         CONVERTERS.iter().find(|plugin| names_class(plugin.class, class))
     }
+
+    /// Makes this converter as a part of another, in whose settings its own have a prefix.
+    pub(crate) fn delegate(
+        &self,
+        settings: &Settings,
+        prefix: &str,
+        side: Side,
+    ) -> Result<Box<dyn Converter>, SettingError> {
+        let own = settings.below(prefix);
+        let rejected = Review::of(&own, self.settings, self.compat).rejected.into_iter().next();
+        rejected.map_or_else(|| (self.make)(&own, side), Err).map_err(|error| error.below(prefix))
+    }
+}
+
+/// Returns the settings that name a converter's Schema Registry: its delegate's, or its own.
+pub fn registry_settings(settings: &Settings) -> Settings {
+    let delegates = ["avro.", "delegate.converter.type."].map(|prefix| settings.below(prefix));
+    let found = delegates.into_iter().find(|own| own.given("schema.registry.url").is_some());
+    found.unwrap_or_else(|| settings.clone())
 }
 
 /// Tells whether `given` is a class, its simple name, or that without what kind of plugin it is.

@@ -96,6 +96,18 @@ impl DateFormat {
     /// Reads a time in milliseconds since 1970; `None` if the text does not have this form. As in
     /// Java, further text may follow.
     pub fn read(&self, text: &str) -> Option<i64> {
+        let time = self.fields(text)?;
+        Some(time.local_ms()? - time.zone.unwrap_or(0) * 60_000)
+    }
+
+    /// Reads the whole text, and rejects what no calendar or clock has, such as 31 February. Returns
+    /// the local time in milliseconds since 1970, and the UTC offset in minutes if the text has one.
+    pub fn read_strictly(&self, text: &str) -> Option<(i64, Option<i64>)> {
+        let time = self.fields(text).filter(|time| time.text.is_empty() && time.is_real())?;
+        Some((time.local_ms()?, time.zone))
+    }
+
+    fn fields<'a>(&self, text: &'a str) -> Option<PartialTime<'a>> {
         let mut reading = PartialTime { text, ..PartialTime::default() };
         let mut parts = self.0.iter().peekable();
         while let Some(part) = parts.next() {
@@ -104,11 +116,11 @@ impl DateFormat {
                 Part::Field(letter, count) => {
                     // Only where another number follows does the count of letters bound this one.
                     let is_bounded = matches!(parts.peek(), Some(Part::Field(next, _)) if !"EGazXZ".contains(*next));
-                    reading.field(*letter, if is_bounded { *count } else { usize::MAX })?;
+                    reading.field(*letter, *count, if is_bounded { *count } else { usize::MAX })?;
                 }
             }
         }
-        reading.ms()
+        Some(reading)
     }
 }
 
@@ -118,13 +130,16 @@ struct PartialTime<'a> {
     year: i64,
     month: i64,
     day: i64,
+    day_of_year: Option<i64>,
     hour: i64,
     is_afternoon: bool,
     minute: i64,
     second: i64,
     ms: i64,
     /// Minutes that the clock is ahead of UTC.
-    zone: i64,
+    zone: Option<i64>,
+    /// A field was read only by Java's leniency, such as a year of two digits for `yyyy`.
+    is_doubtful: bool,
 }
 
 impl Default for PartialTime<'_> {
@@ -136,18 +151,20 @@ impl Default for PartialTime<'_> {
             year,
             month,
             day,
+            day_of_year: None,
             hour: 0,
             is_afternoon,
             minute: 0,
             second: 0,
             ms: 0,
-            zone: 0,
+            zone: None,
+            is_doubtful: false,
         }
     }
 }
 
 impl PartialTime<'_> {
-    fn field(&mut self, letter: char, most: usize) -> Option<()> {
+    fn field(&mut self, letter: char, count: usize, most: usize) -> Option<()> {
         match letter {
             'M' | 'L' if self.text.starts_with(|first: char| first.is_alphabetic()) => {
                 self.month = self.name(&MONTHS)? + 1;
@@ -155,12 +172,14 @@ impl PartialTime<'_> {
             'E' => _ = self.name(&WEEKDAYS)?,
             'a' => self.is_afternoon = self.name(&["AM", "PM"])? == 1,
             'G' => _ = self.name(&["AD"])?,
-            'z' | 'Z' | 'X' => self.zone = self.zone()?,
+            'z' | 'Z' | 'X' => self.zone = Some(self.zone()?),
             'y' | 'Y' => {
                 let before = self.text.len();
                 let year = self.number(most)?;
                 // Two digits mean the nearest such year; Java looks from 80 years ago on.
-                let is_short = before - self.text.len() == 2;
+                let digits = before - self.text.len();
+                let is_short = count <= 2 && digits == 2;
+                self.is_doubtful |= letter == 'Y' || !(is_short || digits == 4);
                 self.year =
                     if is_short { year + if year < 46 { 2_000 } else { 1_900 } } else { year };
             }
@@ -169,12 +188,22 @@ impl PartialTime<'_> {
             'H' | 'K' => self.hour = self.number(most)?,
             'h' | 'k' => {
                 let hours = if letter == 'h' { 12 } else { 24 };
-                self.hour = self.number(most)? % hours;
+                let hour = self.number(most)?;
+                self.is_doubtful |= !(1..=hours).contains(&hour);
+                self.hour = if hour == hours { 0 } else { hour };
             }
             'm' => self.minute = self.number(most)?,
             's' => self.second = self.number(most)?,
-            'S' => self.ms = self.number(most)?,
-            _ => _ = self.number(most)?,
+            'S' => {
+                let before = self.text.len();
+                self.ms = self.number(most)?;
+                // Java reads ".5" as 5 milliseconds.
+                self.is_doubtful |= before - self.text.len() != 3;
+            }
+            'D' => self.day_of_year = Some(self.number(most)?),
+            'u' => _ = self.number(most)?,
+            // Dates by weeks are not implemented.
+            _ => return None,
         }
         Some(())
     }
@@ -207,7 +236,9 @@ impl PartialTime<'_> {
         for name in ["UTC", "GMT", "Z"] {
             if let Some(rest) = self.text.strip_prefix(name) {
                 self.text = rest;
-                return Some(0);
+                if name != "GMT" || !rest.starts_with(['+', '-']) {
+                    return Some(0);
+                }
             }
         }
         let sign = if self.text.starts_with('-') { -1 } else { 1 };
@@ -219,11 +250,27 @@ impl PartialTime<'_> {
         Some(sign * (hours * 60 + minutes))
     }
 
-    fn ms(&self) -> Option<i64> {
+    fn days(&self) -> i64 {
         // A thirteenth month is the first of the next year, as in Java.
-        let days = calendar::days(self.year, self.month, self.day);
+        match self.day_of_year {
+            Some(day) => calendar::days(self.year, 1, day),
+            None => calendar::days(self.year, self.month, self.day),
+        }
+    }
+
+    fn is_real(&self) -> bool {
+        let (year, month, day) = calendar::date(self.days());
+        let is_date = self.day_of_year.is_some() || (month, day) == (self.month, self.day);
+        let is_time = (0..if self.is_afternoon { 12 } else { 24 }).contains(&self.hour)
+            && [self.minute, self.second].iter().all(|value| (0..60).contains(value))
+            && (0..1_000).contains(&self.ms);
+        !self.is_doubtful && year == self.year && is_date && is_time
+    }
+
+    fn local_ms(&self) -> Option<i64> {
+        let days = self.days();
         let hours = self.hour + if self.is_afternoon { 12 } else { 0 };
-        let seconds = (hours * 60 + self.minute - self.zone) * 60 + self.second;
+        let seconds = (hours * 60 + self.minute) * 60 + self.second;
         days.checked_mul(DAY_MS)?.checked_add(seconds * 1_000 + self.ms)
     }
 }
@@ -258,20 +305,26 @@ impl Date {
     fn field(&self, letter: char, count: usize, shown: &mut String) {
         let first_of_year = calendar::days(self.year, 1, 1);
         let weekday = self.days.rem_euclid(7) as usize;
+        // Weeks as in Java's root and US locales: they end on Saturday, which gives them their year.
+        let saturday = self.days + (2 - self.days).rem_euclid(7);
+        let week_year = calendar::date(saturday).0;
         let name = |names: &[&str], at: usize, full: bool| {
             let name = names.get(at).copied().unwrap_or_default();
             if full { name.to_owned() } else { name.chars().take(3).collect() }
         };
         let number = match letter {
-            'y' | 'Y' if count == 2 => self.year.rem_euclid(100),
-            'y' | 'Y' => self.year,
+            'y' if count == 2 => self.year.rem_euclid(100),
+            'Y' if count == 2 => week_year.rem_euclid(100),
+            'y' => self.year,
+            'Y' => week_year,
             'M' | 'L' if count >= 3 => {
                 shown.push_str(&name(&MONTHS, self.month, count > 3));
                 return;
             }
             'M' | 'L' => self.month as i64 + 1,
-            'w' => (self.days - first_of_year) / 7 + 1,
-            'W' | 'F' => (self.day - 1) / 7 + 1,
+            'w' => (saturday - calendar::days(week_year, 1, 1)) / 7 + 1,
+            'W' => (saturday - self.days + self.day - 1) / 7 + 1,
+            'F' => (self.day - 1) / 7 + 1,
             'D' => self.days - first_of_year + 1,
             'd' => self.day,
             'E' => {
@@ -309,7 +362,9 @@ mod tests {
         assert_eq!(check("D 'at' h a ''X", time), "60 at 12 PM 'Z");
         assert_eq!(check("yyyy-MM-dd", -1), "1969-12-31");
         assert_eq!(check("yyyy-MM-dd u", 0), "1970-01-01 4");
+        assert_eq!(check("YYYY-ww W", 1_735_516_800_000), "2025-01 5");
         for (pattern, text, expected) in [
+            ("yyyy-DDD HH:mm z", "2024-060 14:34 GMT+02:00", Some(time - 56_007)),
             ("yyyy-MM-dd'T'HH:mm:ss.SSS'Z'", "2024-02-29T12:34:56.007Z", Some(time)),
             ("yyyyMMddHHmmss", "20240229123456", Some(time - 7)),
             ("dd MMM yy hh:mm a Z", "29 Feb 24 02:34 PM +0200", Some(time - 56_007)),
@@ -318,6 +373,11 @@ mod tests {
             ("yyyy-MM-dd", "", None),
         ] {
             assert_eq!(DateFormat::new(pattern).unwrap().read(text), expected, "{text}");
+        }
+        let strictly = |text| DateFormat::new("yyyy-MM-dd").unwrap().read_strictly(text);
+        assert_eq!(strictly("1970-01-02"), Some((DAY_MS, None)));
+        for text in ["02-01-2026", "2026-02-31", "2026-13-01", "2026-01-02 10:00"] {
+            assert_eq!(strictly(text), None, "{text}");
         }
         assert!(DateFormat::new("b").is_err());
         assert!(DateFormat::new("'x").is_err());

@@ -42,7 +42,7 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
         IGNORE_DEFAULTS,
         GENERALIZED,
     ],
-    compat: &[],
+    compat: crate::registry_compat::REGISTRY,
     make,
 };
 

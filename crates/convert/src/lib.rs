@@ -6,7 +6,9 @@
 //! here waits or connects: a converter that needs a schema from a registry says which one.
 
 mod avro;
+mod binary_data;
 mod bytes_and_text;
+mod cloud_events;
 mod converter;
 mod date_format;
 mod header_value;
@@ -17,6 +19,7 @@ mod numbers;
 mod predicates;
 mod protobuf;
 mod registered;
+mod registry_compat;
 mod subject;
 mod text;
 mod transform;
@@ -24,7 +27,7 @@ mod transforms;
 
 pub use converter::{
     CONVERTERS, Converter, ConverterPlugin, Error, MakeConverter, SchemaRequest, SchemaResponse,
-    SchemaType, Side, names_class,
+    SchemaType, Side, names_class, registry_settings,
 };
 pub use date_format::{DateFormat, PatternError};
 pub use json::JsonCodec;

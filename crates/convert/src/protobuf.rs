@@ -47,7 +47,7 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
         IGNORE_DEFAULTS,
         GENERALIZED,
     ],
-    compat: &[],
+    compat: crate::registry_compat::REGISTRY,
     make,
 };
 

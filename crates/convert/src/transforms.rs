@@ -2,10 +2,12 @@
 
 mod cast;
 mod data;
+mod expand_json;
 mod field_path;
 mod flatten;
 mod headers;
 mod insert_field;
+mod logical_table_router;
 mod mask_field;
 mod outbox;
 mod replace_field;
@@ -23,7 +25,7 @@ pub use field_path::FieldPath;
 
 use crate::TransformPlugin;
 
-/// The transforms of Apache Kafka, and two of Debezium.
+/// The transforms of Apache Kafka and Debezium.
 pub const TRANSFORMS: &[TransformPlugin] = &[
     cast::PLUGIN,
     headers::DROP_HEADERS,
@@ -43,6 +45,7 @@ pub const TRANSFORMS: &[TransformPlugin] = &[
     single_fields::VALUE_TO_KEY,
     unwrap::PLUGIN,
     outbox::PLUGIN,
+    logical_table_router::PLUGIN,
 ];
 
 /// Most transforms have it.

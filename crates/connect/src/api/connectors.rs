@@ -13,7 +13,9 @@ use super::call::Call;
 use crate::Properties;
 use crate::error::ApiError;
 use crate::herder::{ConnectorInfo, ConnectorStatus, Restart, target_of};
+use crate::json_config::{ConfigPatch, JsonConfig};
 use crate::store::{Target, TaskId};
+use crate::validate::Depth;
 
 type Answer = Result<Response, ApiError>;
 
@@ -48,16 +50,16 @@ struct New {
     #[serde(default)]
     name: Option<String>,
     #[serde(default)]
-    config: Properties,
+    config: JsonConfig,
     #[serde(default)]
     initial_state: Option<String>,
 }
 
 pub(super) async fn create(call: Call) -> Answer {
-    let New { name, config, initial_state } = call.json()?;
+    let New { name, config: JsonConfig(config), initial_state } = call.json()?;
     let name = name.or_else(|| config.get("name").cloned()).unwrap_or_default();
     let target = target_of(initial_state.as_deref())?;
-    let (_, info) = call.herder.put(&name, config, (target, false)).await?;
+    let (_, info) = call.herder.put(&name, config, (target, false), Depth::Connect).await?;
     created(format!("/connectors/{}", encode(&name)), &info)
 }
 
@@ -71,21 +73,22 @@ pub(super) async fn config(call: Call) -> Answer {
 
 pub(super) async fn put_config(call: Call) -> Answer {
     let name = call.argument(0);
-    let (is_new, info) = call.herder.put(name, call.json()?, (None, true)).await?;
+    let (is_new, info) =
+        call.herder.put(name, call.json::<JsonConfig>()?.0, (None, true), Depth::Connect).await?;
     if is_new { created(format!("/connectors/{}", encode(name)), &info) } else { json(200, &info) }
 }
 
 pub(super) async fn patch_config(call: Call) -> Answer {
     let name = call.argument(0);
     let mut config = Properties::clone(&*call.herder.existing(name)?);
-    let changes: indexmap::IndexMap<String, Option<String>> = call.json()?;
+    let ConfigPatch(changes) = call.json()?;
     for (setting, value) in changes {
         match value {
             Some(value) => _ = config.insert(setting, value),
             None => _ = config.shift_remove(&setting),
         }
     }
-    json(200, &call.herder.put(name, config, (None, true)).await?.1)
+    json(200, &call.herder.put(name, config, (None, true), Depth::Connect).await?.1)
 }
 
 pub(super) async fn delete(call: Call) -> Answer {

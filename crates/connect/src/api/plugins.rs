@@ -14,6 +14,7 @@ use crate::Properties;
 use crate::client_settings::{ClientSettings, Purpose};
 use crate::error::ApiError;
 use crate::herder::kind_of;
+use crate::json_config::JsonConfig;
 use crate::validate::{definitions, sections};
 
 type Answer = Result<Response, ApiError>;
@@ -147,7 +148,7 @@ pub(super) async fn config(call: Call) -> Answer {
 
 /// The settings of the body, whose class has to be that of the path.
 fn settings_of(call: &Call) -> Result<Properties, ApiError> {
-    let settings: Properties = call.json()?;
+    let JsonConfig(settings) = call.json()?;
     let class = call.argument(0);
     let given = settings.get("connector.class").map(String::as_str).unwrap_or_default();
     let catalogue = call.herder.worker().catalogue();
@@ -187,9 +188,10 @@ struct Sample {
     value: String,
 }
 
-/// Returns the beginning of a value as people read it.
+/// Returns the beginning of a value as JSON, without its schema.
 fn shown(data: &Data) -> String {
-    let text = convert::java_text(data);
+    let json = convert::JsonCodec::new(false).write(data);
+    let text = json.map_or_else(|error| error, |json| String::from_utf8_lossy(&json).into_owned());
     match text.char_indices().nth(SHOWN_MAX) {
         Some((end, _)) => format!("{} … ({} bytes)", &text[..end], text.len()),
         None => text,

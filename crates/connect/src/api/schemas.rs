@@ -58,6 +58,7 @@ pub(super) fn all() -> Value {
         "ConfigInfos": object(json!({
             "name": text, "error_count": integer, "groups": list(text.clone()),
             "configs": list(object(json!({"definition": any, "value": any}))),
+            "warnings": list(text.clone()),
         })),
         "ConnectorTest": object(json!({
             "passed": {"type": "boolean"}, "steps": list(step),

@@ -24,7 +24,7 @@ use wire::Str;
 
 pub(crate) use commands::Command;
 pub(crate) use counts::Counts;
-pub(crate) use pipeline::{Pipeline, below};
+pub(crate) use pipeline::Pipeline;
 pub(crate) use topics::NewTopics;
 pub(crate) use transaction::{Transactions, transactional_id};
 
@@ -220,6 +220,11 @@ async fn run(
         Error::Failed(format!("connector class {class} is not available on this worker"))
     })?;
     let settings = worker.providers().resolve(given, Some(plugin))?;
+    // A stored config may be older than the rules, or come from another worker.
+    let review = crate::review::review(&catalogue, plugin, (&worker.settings().all, &settings));
+    if let Some(rejected) = review.rejected.into_iter().next() {
+        return Err(rejected.into());
+    }
     let pipeline = Pipeline::new(&catalogue, (worker.settings(), &settings), &context.env)?;
     let class = plugin.connector().description().class;
     let counts = Arc::clone(&context.counts.errors);

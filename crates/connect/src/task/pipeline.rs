@@ -85,15 +85,6 @@ pub(crate) struct Written {
     pub(crate) headers: Vec<records::Header>,
 }
 
-/// Settings whose names begin with a prefix, without it.
-pub(crate) fn below(settings: &Settings, prefix: &str) -> Settings {
-    let values = settings
-        .values()
-        .iter()
-        .filter_map(|(name, value)| Some((name.strip_prefix(prefix)?.to_owned(), value.clone())));
-    Settings::from(values.collect::<std::collections::BTreeMap<_, _>>())
-}
-
 impl Pipeline {
     /// Makes what a connector's settings ask for.
     ///
@@ -114,6 +105,17 @@ impl Pipeline {
             header: side(&settings::HEADER_CONVERTER, Side::Header, Stage::HeaderConverter)?,
             last: LastHeaders::default(),
         })
+    }
+
+    /// Checks that the converters suit a sink.
+    pub(crate) fn check_reads(&self) -> Result<(), SettingError> {
+        let sides = [("key.converter", &self.key), ("value.converter", &self.value)];
+        match sides.into_iter().find(|(_, side)| !side.converter.can_read()) {
+            Some((name, side)) => {
+                Err(SettingError::new(name, format!("{} is only supported in sources", side.class)))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Applies the transforms; `None` if one of them drops the record.
@@ -195,14 +197,13 @@ fn steps(catalogue: &Catalogue, connector: &Settings) -> Result<Vec<Step>, Setti
     let mut steps = Vec::new();
     for alias in connector.list(&TRANSFORMS)? {
         let prefix = format!("transforms.{alias}.");
-        let own = below(connector, &prefix);
+        let own = connector.below(&prefix);
         let setting = format!("{prefix}type");
         let class = own.given("type").unwrap_or_default().trim();
         let (plugin, part): (_, Part) = catalogue
             .transform(class)
             .ok_or_else(|| SettingError::new(&setting, format!("unknown transform {class:?}")))?;
-        let named =
-            |error: SettingError| SettingError::new(prefix.clone() + &error.name, error.reason);
+        let named = |error: SettingError| error.below(&prefix);
         let negate =
             own.given("negate").is_some_and(|text| text.trim().eq_ignore_ascii_case("true"));
         let predicate = match own.given("predicate").map(str::trim) {
@@ -213,14 +214,14 @@ fn steps(catalogue: &Catalogue, connector: &Settings) -> Result<Vec<Step>, Setti
             }
             Some(name) => {
                 let prefix = format!("predicates.{name}.");
-                let own = below(connector, &prefix);
+                let own = connector.below(&prefix);
                 let class = own.given("type").unwrap_or_default().trim();
                 let plugin = catalogue.predicate(class).ok_or_else(|| {
                     let reason = format!("unknown predicate {class:?}");
                     SettingError::new(format!("{prefix}type"), reason)
                 })?;
                 let made = (plugin.make)(&own);
-                let named = |e: SettingError| SettingError::new(prefix.clone() + &e.name, e.reason);
+                let named = |error: SettingError| error.below(&prefix);
                 Some((made.map_err(named)?, negate))
             }
         };
@@ -249,14 +250,13 @@ impl Conversion {
             SettingError::new(setting.name, format!("unknown converter {class:?}"))
         })?;
         let prefix = format!("{}.", setting.name);
-        let own = below(source, &prefix);
-        let named =
-            |error: SettingError| SettingError::new(prefix.clone() + &error.name, error.reason);
+        let own = source.below(&prefix);
+        let named = |error: SettingError| error.below(&prefix);
         Ok(Conversion {
             class: plugin.class,
             stage,
             converter: (plugin.make)(&own, side).map_err(named)?,
-            registry: Registry::new(env, &own, worker),
+            registry: Registry::new(env, &convert::registry_settings(&own), worker),
         })
     }
 

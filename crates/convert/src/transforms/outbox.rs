@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use connector::debezium::{Envelope, Operation};
+use connector::debezium::{Adjustment, Envelope, Operation};
 use connector::{
-    Data, Field, Header, Kind, Record, Schema, Setting, SettingError, Settings, Value,
+    Compat, Data, Field, Header, Kind, Record, Schema, Setting, SettingError, Settings, Value,
 };
 
 use super::data::schema_like;
+use super::expand_json::Expansion;
 use super::rewrite::Rewrite;
 use crate::{Part, Transform, TransformError, TransformPlugin};
 
@@ -27,9 +28,11 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
         REPLACEMENT,
         TOMBSTONE,
         EXPAND,
+        NULLS,
+        ADJUSTMENT,
         UNEXPECTED,
     ],
-    compat: &[],
+    compat: &[Compat::harmless("table.field.event.type"), Compat::harmless("tracing.*")],
     make,
 };
 
@@ -81,9 +84,22 @@ const TOMBSTONE: Setting = Setting::boolean(
 .default("false");
 const EXPAND: Setting = Setting::boolean(
     "table.expand.json.payload",
-    "Whether to expand a JSON payload into a struct. Only false is supported.",
+    "Whether to expand a JSON payload into a struct. A payload that is not a JSON object, or has an \
+     array of mixed types, stays a string.",
 )
 .default("false");
+const NULLS: Setting = Setting::string(
+    "table.json.payload.null.behavior",
+    "Whether the nulls of an expanded payload are left out or become optional bytes fields.",
+)
+.default("ignore")
+.one_of(&["ignore", "optional_bytes"]);
+const ADJUSTMENT: Setting = Setting::string(
+    "field.name.adjustment.mode",
+    "How to replace characters that Avro does not allow in the field names of an expanded payload.",
+)
+.default("none")
+.one_of(Adjustment::MODES);
 const UNEXPECTED: Setting = Setting::string(
     "table.op.invalid.behavior",
     "How to handle an update of an outbox row: warn and error skip it; fatal fails the record.",
@@ -114,6 +130,7 @@ struct EventRouter {
     ignores_missing: bool,
     route: String,
     rewrite: Rewrite,
+    expansion: Option<Expansion>,
     tombstones: bool,
     updates_are_fatal: bool,
 }
@@ -123,10 +140,10 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
     let optional = |setting| -> Result<Option<String>, SettingError> {
         Ok(settings.text(setting)?.map(|text| text.trim().to_owned()).filter(|t| !t.is_empty()))
     };
-    if settings.boolean(&EXPAND)? {
-        let reason = "is not supported; the payload stays a string";
-        return Err(SettingError::new(EXPAND.name, reason));
-    }
+    let expansion = Expansion {
+        keeps_nulls: !settings.required(&NULLS)?.eq_ignore_ascii_case("ignore"),
+        adjustment: Adjustment::parse(settings.required(&ADJUSTMENT)?),
+    };
     Ok(Box::new(EventRouter {
         id: text(&ID)?,
         key: text(&KEY)?,
@@ -137,6 +154,7 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
         ignores_missing: settings.required(&MISSING)?.eq_ignore_ascii_case("ignore"),
         route: text(&ROUTE)?,
         rewrite: Rewrite::new(settings, &REGEX, &REPLACEMENT)?,
+        expansion: settings.boolean(&EXPAND)?.then_some(expansion),
         tombstones: settings.boolean(&TOMBSTONE)?,
         updates_are_fatal: settings.required(&UNEXPECTED)?.eq_ignore_ascii_case("fatal"),
     }))
@@ -205,6 +223,12 @@ impl EventRouter {
                 }
                 Target::Partition => {
                     let number = value.as_integer().and_then(|number| number.try_into().ok());
+                    if number.is_none() && !value.is_null() {
+                        let column = &additional.column;
+                        return Err(TransformError(format!(
+                            "column {column} is not a partition number"
+                        )));
+                    }
                     record.partition = number;
                 }
             }
@@ -239,13 +263,15 @@ impl Transform for EventRouter {
         record.timestamp = self.time(&row, &change)?;
         let (id, schema) = column(&row, &self.id)?;
         record.headers.push(Header { name: "id".into(), data: Data::new(schema, id) });
-        let (payload, payload_schema) = column(&row, &self.payload)?;
+        let payload = column(&row, &self.payload)?;
+        let expanded = self.expansion.and_then(|it| it.expand(&self.payload, payload.0.as_text()?));
+        let (payload, payload_schema) = expanded.unwrap_or(payload);
         let beside = self.place(&row, &mut record)?;
         let (topic, _) = column(&row, &self.route)?;
         let wrong = || TransformError(format!("column {} is not a string", self.route));
         let topic = topic.as_text().ok_or_else(wrong)?.to_owned();
-        let key = column(&row, &self.key).ok();
-        record.key = key.map_or(Data::NULL, |(value, schema)| Data::new(schema, value));
+        let (key, schema) = column(&row, &self.key)?;
+        record.key = Data::new(schema, key);
         let is_empty = payload.is_null() || payload.as_text().is_some_and(|t| t.trim().is_empty());
         record.value = if is_empty && self.tombstones {
             Data::NULL
@@ -280,10 +306,14 @@ mod tests {
     use super::*;
 
     fn inserted(operation: &str) -> Record {
+        with_payload(operation, "{}")
+    }
+
+    fn with_payload(operation: &str, payload: &str) -> Record {
         let text = || Schema::new(Kind::String);
         let columns = ["id", "aggregatetype", "aggregateid", "type", "payload"];
         let row = Schema::of_fields(columns.map(|name| (name, text()))).named("p.outbox.Value");
-        let values = ["1", "order", "42", "Created", "{}"].map(Value::text).to_vec();
+        let values = ["1", "order", "42", "Created", payload].map(Value::text).to_vec();
         let schema = Schema::of_fields([
             ("after", row.optional()),
             ("op", text()),
@@ -317,6 +347,21 @@ mod tests {
         assert_eq!((event.timestamp, &*event.headers[0].name), (Some(5), "id"));
         assert!(route(&[], inserted("u")).is_none());
         assert!(route(&[], inserted("d")).is_none());
+    }
+
+    #[test]
+    fn a_json_payload_is_expanded_if_it_has_a_schema() {
+        let expanded = |payload| {
+            let event = route(&[("table.expand.json.payload", "true")], with_payload("c", payload));
+            crate::java_text(&event.expect("kept").value)
+        };
+        assert_eq!(
+            expanded(r#"{"a":null,"b":[{"n":1},{"n":5000000000,"t":true}],"c":[],"d":1.5}"#),
+            "Struct{b=[Struct{n=1}, Struct{n=5000000000,t=true}],d=1.5}"
+        );
+        for kept in [r#"{"a":[1,"x"]}"#, "[1]", "{", r#"{"a":99999999999999999999}"#] {
+            assert_eq!(expanded(kept), kept);
+        }
     }
 
     #[test]

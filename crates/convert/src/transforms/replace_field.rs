@@ -1,6 +1,6 @@
 //! ReplaceField: leaves out fields, and renames them.
 
-use connector::{Field, Kind, Record, Schema, Setting, SettingError, Settings, Value};
+use connector::{Compat, Field, Kind, Record, Schema, Setting, SettingError, Settings, Value};
 
 use super::REPLACE_NULL;
 use super::data::{SchemaCache, data_of, data_of_mut, or_default, pairs, schema_like, values};
@@ -10,7 +10,8 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.ReplaceField",
     has_parts: true,
     settings: &[EXCLUDE, INCLUDE, RENAMES, REPLACE_NULL],
-    compat: &[],
+    // The names before Kafka 4.0. To ignore them, as Kafka does, would publish the fields they hide.
+    compat: &[Compat::family("blacklist"), Compat::family("whitelist")],
     make,
 };
 
@@ -30,8 +31,9 @@ struct ReplaceField {
 }
 
 fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingError> {
-    let names = |setting| -> Result<Vec<String>, SettingError> {
-        Ok(settings.list(setting)?.into_iter().map(str::to_owned).collect())
+    let names = |setting: &Setting, former| -> Result<Vec<String>, SettingError> {
+        let name = if settings.given(setting.name).is_some() { setting.name } else { former };
+        Ok(settings.list(&Setting { name, ..*setting })?.into_iter().map(str::to_owned).collect())
     };
     let mut renames = Vec::new();
     for pair in settings.list(&RENAMES)? {
@@ -44,8 +46,8 @@ fn make(settings: &Settings, part: Part) -> Result<Box<dyn Transform>, SettingEr
     }
     Ok(Box::new(ReplaceField {
         part,
-        exclude: names(&EXCLUDE)?,
-        include: names(&INCLUDE)?,
+        exclude: names(&EXCLUDE, "blacklist")?,
+        include: names(&INCLUDE, "whitelist")?,
         renames,
         replace_null: settings.boolean(&REPLACE_NULL)?,
         schemas: SchemaCache::default(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use connector::debezium::Envelope;
 use connector::{
-    Data, Field, Header, Kind, Record, Schema, Setting, SettingError, Settings, Value,
+    Compat, Data, Field, Header, Kind, Record, Schema, Setting, SettingError, Settings, Value,
 };
 
 use super::data::{SchemaCache, or_default, schema_like};
@@ -14,7 +14,15 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     class: "io.debezium.transforms.ExtractNewRecordState",
     has_parts: false,
     settings: &[DELETES, ROUTE, FIELDS, FIELDS_PREFIX, HEADERS, HEADERS_PREFIX, REPLACE_NULL],
-    compat: &[],
+    compat: &[
+        Compat::rejected("delete.handling.mode", "it must be drop, none or rewrite")
+            .unless(&["drop", "none", "rewrite"]),
+        Compat::rejected("drop.tombstones", "it must be true or false").unless(&["true", "false"]),
+        Compat::rejected("drop.fields.header.name", "fields cannot be dropped by a header"),
+        Compat::harmless("drop.fields.*"),
+        Compat::rejected("add.source.fields", "use add.fields"),
+        Compat::rejected("operation.header", "use add.headers=op").unless(&["false"]),
+    ],
     make,
 };
 
@@ -86,10 +94,12 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
 /// Reads the mode, or the two settings that Debezium had before it.
 fn deletes(settings: &Settings) -> Result<Deletes, SettingError> {
     let old = settings.given("delete.handling.mode");
-    let keeps = settings.given("drop.tombstones").is_some_and(|drop| drop.trim() == "false");
+    let keeps = settings
+        .given("drop.tombstones")
+        .is_some_and(|drop| drop.trim().eq_ignore_ascii_case("false"));
     let is_old = old.is_some() || settings.given("drop.tombstones").is_some();
     if settings.given(DELETES.name).is_none() && is_old {
-        return Ok(match (old.unwrap_or("drop").trim(), keeps) {
+        return Ok(match (old.unwrap_or("drop").trim().to_ascii_lowercase().as_str(), keeps) {
             ("rewrite", with_tombstone) => Deletes::Rewrite { with_tombstone },
             ("drop", false) => Deletes::Drop,
             _ => Deletes::ToTombstone,
@@ -200,15 +210,13 @@ impl Unwrap {
         Ok(Data::new(self.schemas.get(schema, make)?, Value::Struct(values)))
     }
 
-    fn route(&self, record: &mut Record) -> Result<(), TransformError> {
-        if self.route.is_empty() {
-            return Ok(());
-        }
-        let topic = record.value.field(&self.route).and_then(|(value, _)| value.as_text());
-        let wrong = || TransformError(format!("column {} is not a string", self.route));
-        let topic = topic.ok_or_else(wrong)?;
-        if !topic.trim().is_empty() {
-            record.topic = topic.into();
+    /// Routes by a column of the row, so that a tombstone follows the row that it deletes.
+    fn route(&self, record: &mut Record, row: Option<Data>) -> Result<(), TransformError> {
+        let found = row.as_ref().and_then(|row| row.field(&self.route));
+        match found.map(|(value, _)| value) {
+            Some(Value::String(topic)) if !topic.trim().is_empty() => record.topic = topic.clone(),
+            Some(Value::String(_) | Value::Null) => {}
+            _ => return Err(TransformError(format!("there is no string column {}", self.route))),
         }
         Ok(())
     }
@@ -229,6 +237,10 @@ impl Transform for Unwrap {
             return Ok(Some(record));
         };
         let (has_after, has_before) = (event.has_after(), event.has_before());
+        if !self.route.is_empty() && (has_after || has_before) {
+            let row = event.after().or_else(|| event.before());
+            self.route(&mut record, row)?;
+        }
         self.add_headers(&mut record);
         let change = std::mem::replace(&mut record.value, Data::NULL);
         let rewrites = matches!(self.deletes, Deletes::Rewrite { .. });
@@ -246,7 +258,6 @@ impl Transform for Unwrap {
                 return Ok(Some(record));
             }
         }
-        self.route(&mut record)?;
         Ok(Some(record))
     }
 }
@@ -306,6 +317,18 @@ mod tests {
             (&*record.headers[0].name, &record.headers[0].data.value),
             ("__lsn", &Value::Int64(7))
         );
+    }
+
+    #[test]
+    fn a_tombstone_is_routed_like_its_row() {
+        let row = Schema::of_fields([("to", Schema::new(Kind::String))]).optional();
+        let schema = Schema::of_fields([("before", row.clone()), ("after", row)]);
+        let value = Value::Struct(vec![Value::Struct(vec![Value::text("eu")]), Value::Null]);
+        let value = Data::new(schema.named("t.Envelope").into(), value);
+        let routed =
+            unwrap(&[("route.by.field", "to")], Record { value, ..change("d", None, None) });
+        let routed = routed.expect("kept");
+        assert_eq!((&*routed.topic, routed.value.value), ("eu", Value::Null));
     }
 
     #[test]

@@ -149,9 +149,9 @@ impl Worker {
                 let file = connector(&file)?;
                 let body = serde_json::to_string(&file.settings).unwrap_or_default();
                 self.ask(Method::PUT, of(&file.name, "/config"), Some(body)).await?;
+                let (name, warnings) = (&file.name, self.warnings(&file).await);
                 format!(
-                    "saved connector {}; check it with `ottla connector status {}`\n",
-                    file.name, file.name
+                    "{warnings}saved connector {name}; check it with `ottla connector status {name}`\n"
                 )
             }
             ConnectorCommand::Status { name } => {
@@ -192,6 +192,16 @@ impl Worker {
     /// What can be created. Workers of Apache Kafka tell only classes and versions.
     async fn available(&self) -> Result<Value, String> {
         self.ask(Method::GET, "/connector-plugins?expand=about".to_owned(), None).await
+    }
+
+    /// One line for each setting that has no effect.
+    async fn warnings(&self, file: &ConnectorFile) -> String {
+        let class = file.settings.get("connector.class").map_or("", String::as_str);
+        let path = format!("/connector-plugins/{}/config/validate", encode(class));
+        let body = serde_json::to_string(&file.settings).unwrap_or_default();
+        let validation = self.ask(Method::PUT, path, Some(body)).await.unwrap_or_default();
+        let warnings = array(&validation["warnings"]).iter().filter_map(Value::as_str);
+        warnings.map(|text| format!("warning: {}\n", text.replace(char::is_control, " "))).collect()
     }
 
     async fn change(&self, method: Method, path: String) -> Result<String, String> {
