@@ -276,7 +276,7 @@ impl SourceConfig {
             Ok(if is_bson { Output::Bson } else { Output::Json })
         };
         let copy_only =
-            named(&COPY_ONLY)?.map(|text| Regex::new(text).map_err(|error| error.to_string()));
+            named(&COPY_ONLY)?.map(|text| Regex::new(&text).map_err(|error| error.to_string()));
         Ok(SourceConfig {
             address,
             partition,
