@@ -7,6 +7,7 @@ use connector::{Data, Importance, Schema, Setting, SettingError, Settings, Value
 use convert::DateFormat;
 use encoding_rs::Encoding;
 use java_regex::Regex;
+use jiff::tz::TimeZone;
 
 use crate::csv::CsvDialect;
 use crate::shape::{TimeParser, schema};
@@ -47,6 +48,7 @@ pub(crate) struct Config {
     pub(crate) finished: Option<PathBuf>,
     pub(crate) errors: Option<PathBuf>,
     pub(crate) pattern: Regex,
+    pub(crate) marker_extension: String,
     pub(crate) cleanup: Cleanup,
     pub(crate) halts: bool,
     pub(crate) age_ms: i64,
@@ -60,7 +62,7 @@ pub(crate) struct Config {
     pub(crate) key_fields: Vec<String>,
     pub(crate) key_name: String,
     pub(crate) times: TimeParser,
-    pub(crate) signs: CsvDialect,
+    pub(crate) dialect: CsvDialect,
     /// The name of the elements that are records.
     pub(crate) element: Option<String>,
     /// Which of how many tasks this is: each has files of its own.
@@ -142,11 +144,23 @@ const STAMP_FIELD: Setting =
         .group("Records");
 const FORMATS: Setting = Setting::list(
     "parser.timestamp.date.formats",
-    "SimpleDateFormat patterns for parsing dates and times, in UTC. The first one that matches is \
-     used.",
+    "SimpleDateFormat patterns for parsing dates and times, which must match the whole value. \
+     The first one that matches is used; ISO 8601 is always accepted.",
 )
 .default("yyyy-MM-dd'T'HH:mm:ss,yyyy-MM-dd HH:mm:ss,yyyy-MM-dd")
 .group("Records");
+const ZONE: Setting =
+    Setting::string("parser.timestamp.timezone", "Time zone of timestamps that have no offset.")
+        .default("UTC")
+        .group("Records");
+const PROCESSING: Setting = Setting::string(
+    "processing.file.extension",
+    "Files with this extension are markers of the original connector, and are not read.",
+)
+.default(".PROCESSING")
+.not_empty()
+.importance(Importance::Low)
+.group("Files");
 const SCHEMA: Setting = Setting::string(
     "value.schema",
     "Schema of record values, as JSON. Without it, all CSV fields are strings.",
@@ -206,10 +220,23 @@ const QUOTE: Setting = Setting::int("csv.quote.char", "Character code of the quo
     .group("Table");
 const ESCAPE: Setting = Setting::int(
     "csv.escape.char",
-    "Character code of the escape character. If not set, quotes are escaped by doubling.",
+    "Character code of the character that escapes a quote or itself. If not set, it is a backslash \
+     in files that need that to be valid, and there is none in others. Doubled quotes always work.",
 )
 .or_nothing()
-.between(1, 127)
+.between(0, 127)
+.group("Table");
+const RFC_4180: Setting =
+    Setting::boolean("csv.rfc.4180.parser.enabled", "Whether there is never an escape character.")
+        .default("false")
+        .importance(Importance::Low)
+        .group("Table");
+const NULLS: Setting = Setting::string(
+    "csv.null.field.indicator",
+    "Which empty fields are null: those without quotes, those with quotes, both or neither.",
+)
+.default("BOTH")
+.one_of(&["EMPTY_SEPARATORS", "EMPTY_QUOTES", "BOTH", "NEITHER"])
 .group("Table");
 const SKIP: Setting = Setting::int(
     "csv.skip.lines",
@@ -241,7 +268,7 @@ macro_rules! with_common {
     ($($own:expr),*) => {
         &[
             TOPIC, INPUT, PATTERN, CLEANUP, FINISHED, ERRORS, HALT_ON_ERROR, AGE, POLL_INTERVAL,
-            BATCH, METADATA, STAMP,
+            BATCH, METADATA, STAMP, PROCESSING,
             $($own),*
         ]
     };
@@ -254,6 +281,8 @@ impl Format {
             SEPARATOR,
             QUOTE,
             ESCAPE,
+            RFC_4180,
+            NULLS,
             SKIP,
             EXACT,
             CSV_CHARSET,
@@ -263,10 +292,19 @@ impl Format {
             KEY_NAME,
             VALUE_NAME,
             STAMP_FIELD,
-            FORMATS
+            FORMATS,
+            ZONE
         ];
-        const JSON: &[Setting] =
-            with_common![CHARSET, SCHEMA, KEY_SCHEMA, KEY_FIELDS, KEY_NAME, STAMP_FIELD, FORMATS];
+        const JSON: &[Setting] = with_common![
+            CHARSET,
+            SCHEMA,
+            KEY_SCHEMA,
+            KEY_FIELDS,
+            KEY_NAME,
+            STAMP_FIELD,
+            FORMATS,
+            ZONE
+        ];
         const XML: &[Setting] = with_common![
             ELEMENT,
             CHARSET,
@@ -275,7 +313,8 @@ impl Format {
             KEY_FIELDS,
             KEY_NAME,
             STAMP_FIELD,
-            FORMATS
+            FORMATS,
+            ZONE
         ];
         const TEXTS: &[Setting] = with_common![CHARSET];
         match self {
@@ -308,6 +347,7 @@ impl Config {
             finished: path(&FINISHED)?,
             errors: path(&ERRORS)?,
             pattern: pattern.map_err(|e| SettingError::new(PATTERN.name, e.to_string()))?,
+            marker_extension: settings.required(&PROCESSING)?.to_owned(),
             cleanup: cleanup(settings)?,
             halts: settings.boolean(&HALT_ON_ERROR)?,
             age_ms: settings.integer(&AGE)?,
@@ -330,7 +370,7 @@ impl Config {
                 None => owned(settings.list(&KEY_FIELDS)?),
             },
             times: times(settings)?,
-            signs: signs(settings)?,
+            dialect: dialect(settings)?,
             element: settings.text(&ELEMENT)?.map(str::to_owned),
             share: (size(&TASK)?, size(&TASKS)?),
         };
@@ -400,21 +440,35 @@ fn times(settings: &Settings) -> Result<TimeParser, SettingError> {
         let format = DateFormat::new(text);
         format.map(Arc::new).map_err(|error| SettingError::new(FORMATS.name, error.to_string()))
     });
-    Ok(TimeParser { formats: formats.collect::<Result<_, _>>()? })
+    let name = settings.required(&ZONE)?.trim();
+    let unknown = || SettingError::new(ZONE.name, format!("{name:?} is not a known time zone"));
+    let zone = match name {
+        "UTC" | "GMT" | "Z" => TimeZone::UTC,
+        name => TimeZone::get(name).map_err(|_| unknown())?,
+    };
+    Ok(TimeParser { formats: formats.collect::<Result<_, _>>()?, zone })
 }
 
-fn signs(settings: &Settings) -> Result<CsvDialect, SettingError> {
+fn dialect(settings: &Settings) -> Result<CsvDialect, SettingError> {
     let optional = |setting: &Setting| -> Result<Option<i64>, SettingError> {
         settings.text(setting)?.map(|_| settings.integer(setting)).transpose()
     };
     let sign = |number: i64| u8::try_from(number).ok();
     let quote = settings.integer(&QUOTE)?;
+    let is_rfc_4180 = settings.boolean(&RFC_4180)?;
     Ok(CsvDialect {
         separator: optional(&SEPARATOR)?.and_then(sign),
         quote: sign(quote).unwrap_or(b'"'),
-        escape: optional(&ESCAPE)?.and_then(sign),
+        escape: optional(&ESCAPE)?.and_then(sign).filter(|_| !is_rfc_4180),
+        is_rfc_4180,
+        nulls: match settings.required(&NULLS)?.to_ascii_uppercase().as_str() {
+            "EMPTY_SEPARATORS" => (true, false),
+            "EMPTY_QUOTES" => (false, true),
+            "NEITHER" => (false, false),
+            _ => (true, true),
+        },
         has_header: settings.boolean(&HEADER)?,
-        skip: optional(&SKIP)?.and_then(|count| usize::try_from(count).ok()),
+        skip: optional(&SKIP)?.map(i64::unsigned_abs),
         exact_names: settings.boolean(&EXACT)?,
     })
 }

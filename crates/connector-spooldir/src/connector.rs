@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ::connector::{
-    Connector, Description, Error, Plugin, Report, Setting, SettingError, Settings, Source,
+    Compat, Connector, Description, Error, Plugin, Report, Setting, SettingError, Settings, Source,
     SourceOffsets, SourceTask,
 };
 use async_trait::async_trait;
@@ -109,6 +109,10 @@ impl Connector for SpoolDir {
 
     fn settings(&self) -> &'static [Setting] {
         self.format.settings()
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        crate::compat::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

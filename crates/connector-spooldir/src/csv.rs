@@ -1,241 +1,204 @@
-//! Tables as text, as spreadsheets and databases save them.
+//! CSV files as records: the header, and the fields of each row by name and type.
 
-use std::io::BufRead as _;
+mod detect;
+mod rows;
+
 use std::sync::Arc;
 
-use connector::{Data, Kind, Schema, Value};
-use csv::{ByteRecord, Reader, ReaderBuilder};
+use connector::{Data, Field, Kind, Schema, Value};
 
+use self::rows::{Row, Rows, Syntax};
 use crate::config::Config;
-use crate::records::{Records, reason};
-use crate::text::{ByteCounter, Text};
+use crate::records::Records;
+use crate::text::Text;
 
-/// Signs between fields that are looked for, the most likely first.
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
-/// Rows by which a file is judged.
-const SAMPLE_ROWS: usize = 50;
-
-/// The signs of `csv.…` settings.
+/// The `csv.` settings.
 #[derive(Clone, Debug)]
 pub(crate) struct CsvDialect {
-    /// `None` is found out.
+    /// Detected if `None`.
     pub(crate) separator: Option<u8>,
     pub(crate) quote: u8,
     pub(crate) escape: Option<u8>,
+    pub(crate) is_rfc_4180: bool,
     pub(crate) has_header: bool,
-    /// `None`: titles above the header are left out.
-    pub(crate) skip: Option<usize>,
+    /// If `None`, titles above the header are detected.
+    pub(crate) skip: Option<u64>,
     pub(crate) exact_names: bool,
+    /// Whether an empty field is null, without quotes and with them.
+    pub(crate) nulls: (bool, bool),
 }
 
 pub(crate) struct Csv {
-    reader: Reader<Text>,
-    meter: ByteCounter,
-    row: ByteRecord,
+    rows: Rows<Text>,
+    row: Row,
     schema: Arc<Schema>,
     /// For each field of the schema its column, if the file has one.
     columns: Vec<Option<usize>>,
-    /// The number of columns with a name.
+    /// The number of fields that a row must have.
     width: usize,
     config: Arc<Config>,
 }
 
 impl Csv {
-    pub(crate) fn open(mut text: Text, config: &Arc<Config>) -> Result<Self, String> {
-        let signs = &config.signs;
-        let meter = text.meter();
-        let declared = declared_separator(&mut text)?;
-        let sample = text.fill_buf().map_err(|error| reason(&error))?;
-        let separator = signs.separator.or(declared).unwrap_or_else(|| {
-            let fit = |separator: &u8| fit(sample, *separator, signs);
-            // Of equals the last one counts, so the most likely comes last.
-            SEPARATORS.into_iter().rev().max_by_key(fit).unwrap_or(b',')
-        });
-        let skip = signs.skip.unwrap_or_else(|| match signs.has_header {
-            true => titles(&rows(sample, separator, signs)),
-            false => 0,
-        });
+    pub(crate) fn open(text: Text, config: &Arc<Config>) -> Result<Self, String> {
+        let dialect = &config.dialect;
+        let mut rows = Rows::new(text, Syntax { separator: b',', quote: b'"', escape: None });
+        let io = |error: rows::RowError| error.to_string();
+        // Spreadsheets may name the separator in a first line of its own.
+        let declared = match rows.peek().map_err(io)? {
+            [b's', b'e', b'p', b'=', separator, b'\r' | b'\n', ..] => Some(*separator),
+            _ => None,
+        };
+        rows.skip_lines(dialect.skip.unwrap_or(0).max(declared.is_some().into())).map_err(io)?;
+        let titles;
+        (rows.syntax, titles) = detect::detect(rows.sample().map_err(io)?, dialect, declared)?;
+        rows.skip_lines(titles).map_err(io)?;
         let mut csv = Csv {
-            reader: reader(separator, signs).from_reader(text),
-            meter,
-            row: ByteRecord::new(),
+            rows,
+            row: Row::default(),
             schema: Arc::new(Schema::new(Kind::String)),
             columns: Vec::new(),
             width: 0,
             config: Arc::clone(config),
         };
-        for _ in 0..skip {
-            csv.read()?;
+        match (dialect.has_header && csv.read()?, &config.schema) {
+            (true, None) => csv.name_fields(&names(&csv.row)?),
+            (true, Some(schema)) => csv.match_fields(schema, &names(&csv.row)?)?,
+            (false, Some(schema)) => csv.use_schema(Arc::clone(schema)),
+            (false, None) => {}
         }
-        let names = match signs.has_header {
-            true if !csv.read()? => Vec::new(),
-            true => names(&csv.row)?,
-            false => Vec::new(),
-        };
-        csv.shape(names)?;
         Ok(csv)
     }
 
-    /// Reads the next row; false at the end.
+    /// Reads the next row that is not blank; false at the end.
     fn read(&mut self) -> Result<bool, String> {
-        self.meter.restart();
-        self.reader.read_byte_record(&mut self.row).map_err(|error| match error.into_kind() {
-            csv::ErrorKind::Io(error) => reason(&error),
-            other => format!("{other:?}"),
-        })
+        self.rows.input.restart();
+        while self.rows.read(&mut self.row).map_err(|error| error.to_string())? {
+            if !self.row.is_blank() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
-    /// Finds the schema, and the columns of its fields.
-    fn shape(&mut self, names: Vec<String>) -> Result<(), String> {
-        self.width = names.len();
-        if let Some(schema) = &self.config.schema {
-            let same = |one: &str, other: &str| match self.config.signs.exact_names {
-                true => one == other,
-                false => one.eq_ignore_ascii_case(other),
-            };
-            let fields = schema.fields().iter().enumerate();
-            let column =
-                |(at, field): (usize, &connector::Field)| match self.config.signs.has_header {
-                    true => names.iter().position(|name| same(name, &field.name)),
-                    false => Some(at),
-                };
-            self.columns = fields.map(column).collect();
-            if self.width == 0 {
-                self.width = self.columns.len();
-            } else if self.columns.iter().all(Option::is_none) {
-                return Err(format!(
-                    "the header has none of the schema's fields: {}",
-                    names.join(", ")
-                ));
+    /// Finds the column of each field of a given schema.
+    fn match_fields(&mut self, schema: &Arc<Schema>, names: &[String]) -> Result<(), String> {
+        let line = self.row.line;
+        let column = |field: &Field| {
+            let exact = names.iter().position(|name| **name == *field.name);
+            let alike = || names.iter().position(|name| name.eq_ignore_ascii_case(&field.name));
+            match exact.or_else(|| alike().filter(|_| !self.config.dialect.exact_names)) {
+                None if !field.schema.optional => Err(format!(
+                    "line {line}: the header has no column {}, which the schema requires",
+                    field.name
+                )),
+                found => Ok(found),
             }
-            self.schema = Arc::clone(schema);
-            return Ok(());
+        };
+        self.columns = schema.fields().iter().map(column).collect::<Result<_, _>>()?;
+        if self.columns.iter().all(Option::is_none) {
+            let names = names.join(", ");
+            return Err(format!(
+                "line {line}: the header has none of the schema's fields: {names}"
+            ));
         }
-        if self.config.signs.has_header {
-            self.name_fields(names);
-        }
+        (self.width, self.schema) = (names.len(), Arc::clone(schema));
         Ok(())
     }
 
-    fn name_fields(&mut self, names: Vec<String>) {
+    fn name_fields(&mut self, names: &[String]) {
         let fields = names.iter().map(|name| (&**name, Schema::new(Kind::String).optional()));
-        let schema = Schema::of_fields(fields).named(&*self.config.value_name);
-        (self.width, self.schema) = (names.len(), Arc::new(schema));
-        self.columns = (0..names.len()).map(Some).collect();
+        self.use_schema(Arc::new(Schema::of_fields(fields).named(&*self.config.value_name)));
+    }
+
+    /// Takes the columns in the order of the schema's fields.
+    fn use_schema(&mut self, schema: Arc<Schema>) {
+        self.width = schema.fields().len();
+        self.columns = (0..self.width).map(Some).collect();
+        self.schema = schema;
     }
 
     fn field(&self, at: usize) -> Result<Value, String> {
+        let (bare_is_null, quoted_is_null) = self.config.dialect.nulls;
         match self.row.get(at) {
-            None | Some([]) => Ok(Value::Null),
-            Some(bytes) => {
+            None => Ok(Value::Null),
+            Some(([], false)) if bare_is_null => Ok(Value::Null),
+            Some(([], true)) if quoted_is_null => Ok(Value::Null),
+            Some((bytes, _)) => {
                 std::str::from_utf8(bytes).map(Value::text).map_err(|error| error.to_string())
             }
         }
+    }
+
+    /// Empty fields after the last column are padding. A short row may be a file that was cut off.
+    fn check_width(&self) -> Result<(), String> {
+        let (line, found, width) = (self.row.line, self.row.len(), self.width);
+        if found >= width && self.row.iter().skip(width).all(|field| field.trim_ascii().is_empty())
+        {
+            return Ok(());
+        }
+        let first = match (self.config.dialect.has_header, &self.config.schema) {
+            (true, _) => "the header",
+            (false, Some(_)) => "the schema",
+            (false, None) => "the first row",
+        };
+        let hint = match width {
+            1 => {
+                "; set csv.skip.lines to skip a title, or csv.separator.char if there is one column"
+            }
+            _ => "",
+        };
+        let plural = if found == 1 { "" } else { "s" };
+        Err(format!("line {line} has {found} field{plural}, but {first} has {width}{hint}"))
     }
 }
 
 impl Records for Csv {
     fn next(&mut self) -> Result<Option<Data>, String> {
-        // Spreadsheets save empty rows with all their separators.
-        while self.read()? {
-            if self.row.iter().all(<[u8]>::is_empty) {
-                continue;
-            }
-            if self.columns.is_empty() {
-                // Without a header and a schema, columns are numbered.
-                let names = (1..=self.row.len()).map(|number| format!("column{number:02}"));
-                self.name_fields(names.collect());
-            }
-            let line = self.row.position().map_or(0, csv::Position::line);
-            if self.row.iter().skip(self.width).any(|field| !field.is_empty()) {
-                let (found, width) = (self.row.len(), self.width);
-                return Err(format!("line {line} has {found} fields, but the header has {width}"));
-            }
-            let mut values = Vec::with_capacity(self.columns.len());
-            for (field, column) in self.schema.fields().iter().zip(&self.columns) {
-                let value = column.map_or(Ok(Value::Null), |at| self.field(at))?;
-                values.push(match (value, &field.schema.kind, field.schema.optional) {
-                    (text @ Value::String(_), Kind::String, _) => text,
-                    // An empty text is one, if there has to be something.
-                    (Value::Null, Kind::String, false) => Value::text(""),
-                    (value, ..) => {
-                        let fitted = self.config.times.fit(value, &field.schema);
-                        fitted.map_err(|why| format!("line {line}: {} {why}", field.name))?
-                    }
-                });
-            }
-            return Ok(Some(Data::new(Arc::clone(&self.schema), Value::Struct(values))));
+        if !self.read()? {
+            return Ok(None);
         }
-        Ok(None)
-    }
-}
-
-fn reader(separator: u8, signs: &CsvDialect) -> ReaderBuilder {
-    let mut builder = ReaderBuilder::new();
-    builder.delimiter(separator).quote(signs.quote).escape(signs.escape);
-    builder.has_headers(false).flexible(true).buffer_capacity(64 << 10);
-    builder
-}
-
-/// Takes away the line with which spreadsheets name the separator, such as `sep=;`.
-fn declared_separator(text: &mut Text) -> Result<Option<u8>, String> {
-    let first = text.fill_buf().map_err(|error| reason(&error))?;
-    let Some(rest) = first.strip_prefix(b"sep=") else { return Ok(None) };
-    let (Some(separator), Some(end)) =
-        (rest.first().copied(), rest.iter().position(|b| *b == b'\n'))
-    else {
-        return Ok(None);
-    };
-    text.consume(4 + end + 1);
-    Ok(Some(separator))
-}
-
-/// The first rows, without one that may be cut off.
-fn rows(sample: &[u8], separator: u8, signs: &CsvDialect) -> Vec<ByteRecord> {
-    let reader = reader(separator, signs).from_reader(sample);
-    let mut rows: Vec<ByteRecord> =
-        reader.into_byte_records().take(SAMPLE_ROWS + 1).map_while(Result::ok).collect();
-    if rows.len() > 1 {
-        rows.pop();
-    }
-    rows
-}
-
-/// How well a separator fits: how many rows have the most frequent number of fields, if it is more
-/// than one, and that number.
-fn fit(sample: &[u8], separator: u8, signs: &CsvDialect) -> (usize, usize) {
-    let widths: Vec<usize> = rows(sample, separator, signs).iter().map(ByteRecord::len).collect();
-    let count = |width: usize| widths.iter().filter(|other| **other == width).count();
-    let several = widths.iter().filter(|width| **width > 1);
-    several.map(|width| (count(*width), *width)).max().unwrap_or_default()
-}
-
-/// Counts the rows above the header: in a table of several columns they have one text at most.
-fn titles(rows: &[ByteRecord]) -> usize {
-    let filled = |row: &ByteRecord| row.iter().filter(|field| !field.is_empty()).count();
-    match rows.iter().map(filled).max() {
-        Some(2..) => rows.iter().take_while(|row| filled(row) < 2).count(),
-        _ => 0,
+        if self.columns.is_empty() {
+            // Without a header and a schema, columns are numbered.
+            let names = (1..=self.row.len()).map(|number| format!("column{number:02}"));
+            self.name_fields(&names.collect::<Vec<_>>());
+        }
+        self.check_width()?;
+        let mut values = Vec::with_capacity(self.columns.len());
+        for (field, column) in self.schema.fields().iter().zip(&self.columns) {
+            let value = column.map_or(Ok(Value::Null), |at| self.field(at))?;
+            values.push(match (value, &field.schema.kind, field.schema.optional) {
+                (text @ Value::String(_), Kind::String, _) => text,
+                // A required string that is empty is the empty string.
+                (Value::Null, Kind::String, false) => Value::text(""),
+                (value, ..) => {
+                    let fitted = self.config.times.fit(value, &field.schema);
+                    fitted.map_err(|why| format!("line {}: {} {why}", self.row.line, field.name))?
+                }
+            });
+        }
+        Ok(Some(Data::new(Arc::clone(&self.schema), Value::Struct(values))))
     }
 }
 
 /// The names in a header. Empty columns at its end have none.
-fn names(row: &ByteRecord) -> Result<Vec<String>, String> {
+fn names(row: &Row) -> Result<Vec<String>, String> {
     let names = row.iter().map(|name| String::from_utf8_lossy(name).trim().to_owned());
     let mut names: Vec<String> = names.collect();
     while names.last().is_some_and(String::is_empty) {
         names.pop();
     }
-    let line = row.position().map_or(0, csv::Position::line);
+    let mut seen = std::collections::HashSet::new();
     for (at, name) in names.iter().enumerate() {
         let wrong = match name.is_empty() {
             true => format!("column {} has no name", at + 1),
-            false if names[..at].contains(name) => format!("two columns are named {name}"),
+            false if !seen.insert(name) => format!("two columns are named {name}"),
             false => continue,
         };
         return Err(format!(
-            "line {line} is not a valid header: {wrong}; set csv.skip.lines to skip lines before \
-             the header"
+            "line {} is not a valid header: {wrong}; set csv.skip.lines to skip lines before the \
+             header",
+            row.line
         ));
     }
     Ok(names)

@@ -4,7 +4,7 @@ use std::io::BufRead as _;
 use std::sync::Arc;
 
 use connector::{Data, Kind, Schema, Value};
-use convert::JsonCodec;
+use schema::json::{self, Dialect, Number};
 
 use crate::config::Config;
 use crate::records::{RECORD_BYTES_MAX, Records, reason};
@@ -14,9 +14,12 @@ pub(crate) struct Json {
     text: Text,
     has_begun: bool,
     value: Vec<u8>,
-    count: u64,
-    /// `None` leaves each value as the text that it is.
-    converter: Option<JsonCodec>,
+    /// The line on which the value starts.
+    line: u64,
+    /// An array around all values has been opened and not closed.
+    in_array: bool,
+    /// False leaves each value as the text that it is.
+    is_read: bool,
     as_text: Arc<Schema>,
     config: Arc<Config>,
 }
@@ -28,8 +31,9 @@ impl Json {
             text,
             has_begun: false,
             value: Vec::new(),
-            count: 0,
-            converter: is_read.then(|| JsonCodec::new(false)),
+            line: 1,
+            in_array: false,
+            is_read,
             as_text: Arc::new(Schema::new(Kind::String)),
             config: Arc::clone(config),
         }
@@ -39,28 +43,30 @@ impl Json {
     fn skip(&mut self) -> Result<bool, String> {
         loop {
             let piece = self.text.fill_buf().map_err(|error| reason(&error))?;
-            if piece.is_empty() {
-                return Ok(false);
+            match piece.first() {
+                None if self.in_array => return Err("the file ends inside a JSON array".to_owned()),
+                None => return Ok(false),
+                // An array around all values is none itself.
+                Some(b'[') if !self.has_begun => (self.has_begun, self.in_array) = (true, true),
+                Some(b']') if self.in_array => self.in_array = false,
+                Some(b']') => return Err("there is a ] without an open array".to_owned()),
+                Some(byte) if is_between(*byte) => {}
+                Some(_) => {
+                    self.has_begun = true;
+                    return Ok(true);
+                }
             }
-            let Some(at) = piece.iter().position(|byte| !is_between(*byte)) else {
-                let length = piece.len();
-                self.text.consume(length);
-                continue;
-            };
-            // An array around all values is none itself.
-            let opens = piece[at] == b'[' && !self.has_begun;
-            self.has_begun = true;
-            self.text.consume(at + usize::from(opens));
-            if !opens {
-                return Ok(true);
-            }
+            self.text.consume(1);
         }
     }
 
     /// Puts the text of the next value into `value`; false at the end of the file.
     fn cut(&mut self) -> Result<bool, String> {
         self.value.clear();
-        if !self.skip()? {
+        self.text.restart();
+        let found = self.skip();
+        self.line = self.text.line();
+        if !found? {
             return Ok(false);
         }
         let mut nesting = Nesting::default();
@@ -127,19 +133,53 @@ impl Nesting {
     }
 }
 
-impl Records for Json {
-    fn next(&mut self) -> Result<Option<Data>, String> {
+impl Json {
+    fn record(&mut self) -> Result<Option<Data>, String> {
         if !self.cut()? {
             return Ok(None);
         }
-        self.count += 1;
-        let bytes = bytes::Bytes::copy_from_slice(&self.value);
-        let wrong = |why: String| format!("value {}: {why}", self.count);
-        let Some(converter) = &mut self.converter else {
-            let text = std::str::from_utf8(&bytes).map_err(|error| wrong(error.to_string()))?;
+        let text = std::str::from_utf8(&self.value).map_err(|error| error.to_string())?;
+        let json = json::read_at_most(text, Dialect::Plain, RECORD_BYTES_MAX, "bytes of a value");
+        let json = json.map_err(|error| format!("in the value that starts there: {error}"))?;
+        if !self.is_read {
             return Ok(Some(Data::new(Arc::clone(&self.as_text), Value::text(text))));
-        };
-        let data = converter.read(&bytes).map_err(wrong)?;
-        self.config.fit(data.value).map(Some).map_err(wrong)
+        }
+        self.config.fit(value(json, self.config.schema.is_some())?).map(Some)
+    }
+}
+
+/// With `exact`, numbers that an `i64` cannot hold stay text, for a schema to give them their type.
+fn value(json: json::Json, exact: bool) -> Result<Value, String> {
+    Ok(match json.value {
+        json::Value::Null => Value::Null,
+        json::Value::Bool(value) => Value::Boolean(value),
+        json::Value::Text(text) => Value::text(text),
+        json::Value::Number(Number::Int(number)) => Value::Int64(number),
+        json::Value::Number(Number::Big(text) | Number::Decimal(text)) if exact => {
+            Value::text(text)
+        }
+        json::Value::Number(Number::Big(text)) => {
+            return Err(format!(
+                "{text} does not fit into 64 bits; make it a Decimal in value.schema"
+            ));
+        }
+        json::Value::Number(number) if number.as_f64().is_finite() => {
+            Value::Float64(number.as_f64())
+        }
+        json::Value::Number(_) => return Err("a number is too large for a double".to_owned()),
+        json::Value::Array(elements) => {
+            let elements = elements.into_iter().map(|element| value(element, exact));
+            Value::Array(elements.collect::<Result<_, _>>()?)
+        }
+        json::Value::Object(members) => {
+            let member = |(name, json)| Ok::<_, String>((Value::text(name), value(json, exact)?));
+            Value::Map((*members).into_iter().map(member).collect::<Result<_, _>>()?)
+        }
+    })
+}
+
+impl Records for Json {
+    fn next(&mut self) -> Result<Option<Data>, String> {
+        self.record().map_err(|why| format!("line {}: {why}", self.line))
     }
 }

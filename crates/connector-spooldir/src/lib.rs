@@ -3,6 +3,8 @@
 //! It has the class names and settings of the connectors known as "spool dir". A file is moved or
 //! deleted only once all of its records are safe.
 
+mod archive;
+mod compat;
 mod config;
 mod connector;
 mod csv;

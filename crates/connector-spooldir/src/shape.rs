@@ -5,12 +5,17 @@ use std::sync::Arc;
 
 use connector::{Decimal, Kind, Schema, Value, logical};
 use convert::DateFormat;
+use jiff::civil::DateTime;
+use jiff::tz::{AmbiguousOffset, TimeZone};
 use serde_json::Value as Json;
+
+const DAY_MS: i64 = 86_400_000;
 
 /// How texts become dates and times.
 #[derive(Clone, Debug)]
 pub(crate) struct TimeParser {
     pub(crate) formats: Vec<Arc<DateFormat>>,
+    pub(crate) zone: TimeZone,
 }
 
 /// Reads a schema as the settings `value.schema` and `key.schema` have it.
@@ -107,11 +112,14 @@ impl TimeParser {
 
     fn read(&self, text: &str, schema: &Schema) -> Result<Value, String> {
         let bare = text.trim();
+        // Only these may be infinite; 1e999 is out of range.
+        let is_literal = matches!(bare, "NaN" | "Infinity" | "-Infinity");
         let found = match &schema.kind {
             Kind::String => Some(Value::text(text)),
             _ if schema.is(logical::TIMESTAMP) => self.ms(bare).map(Value::Int64),
             _ if schema.is(logical::DATE) => {
-                let days = self.ms(bare).map(|ms| ms.div_euclid(86_400_000));
+                let days = self.local(bare).filter(|(ms, _)| ms % DAY_MS == 0);
+                let days = days.map(|(ms, _)| ms / DAY_MS);
                 days.and_then(|days| i32::try_from(days).ok()).map(Value::Int32)
             }
             _ if schema.is(logical::TIME) => {
@@ -135,8 +143,12 @@ impl TimeParser {
             Kind::Int16 => bare.parse().ok().map(Value::Int16),
             Kind::Int32 => bare.parse().ok().map(Value::Int32),
             Kind::Int64 => bare.parse().ok().map(Value::Int64),
-            Kind::Float32 => bare.parse().ok().map(Value::Float32),
-            Kind::Float64 => bare.parse().ok().map(Value::Float64),
+            Kind::Float32 => {
+                bare.parse().ok().filter(|n: &f32| is_literal || n.is_finite()).map(Value::Float32)
+            }
+            Kind::Float64 => {
+                bare.parse().ok().filter(|n: &f64| is_literal || n.is_finite()).map(Value::Float64)
+            }
             _ => None,
         };
         found.ok_or_else(|| {
@@ -145,6 +157,9 @@ impl TimeParser {
             // 1,5 and 1.234 mean different numbers in different countries: nobody may guess.
             let hint = match bare.contains(',') && bare.starts_with(|c: char| c.is_ascii_digit()) {
                 true => "; numbers must use a decimal point and no grouping separators",
+                false if schema.is(logical::TIMESTAMP) || schema.is(logical::DATE) => {
+                    "; check parser.timestamp.date.formats"
+                }
                 false => "",
             };
             format!(
@@ -154,8 +169,36 @@ impl TimeParser {
         })
     }
 
-    /// Milliseconds since 1970.
+    /// Milliseconds since 1970. As in Java, a local time that occurs twice is the later one.
     fn ms(&self, text: &str) -> Option<i64> {
-        self.formats.iter().find_map(|format| format.read(text))
+        let (local, offset_minutes) = self.local(text)?;
+        if let Some(minutes) = offset_minutes {
+            return Some(local - minutes * 60_000);
+        }
+        if self.zone == TimeZone::UTC {
+            return Some(local);
+        }
+        let civil = TimeZone::UTC.to_datetime(jiff::Timestamp::from_millisecond(local).ok()?);
+        match self.zone.to_ambiguous_timestamp(civil).offset() {
+            AmbiguousOffset::Unambiguous { offset }
+            | AmbiguousOffset::Fold { after: offset, .. } => {
+                Some(local - i64::from(offset.seconds()) * 1_000)
+            }
+            AmbiguousOffset::Gap { .. } => None,
+        }
+    }
+
+    /// The local time in milliseconds since 1970, and the UTC offset in minutes if the text has one.
+    fn local(&self, text: &str) -> Option<(i64, Option<i64>)> {
+        self.formats.iter().find_map(|format| format.read_strictly(text)).or_else(|| {
+            let since_1970 =
+                |time: DateTime| time.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0));
+            match text.parse::<jiff::Timestamp>() {
+                Ok(time) => Some((time.as_millisecond(), Some(0))),
+                // Without hyphens, 20260102 might as well be a day, a month and a year.
+                Err(_) if text.as_bytes().get(4) != Some(&b'-') => None,
+                Err(_) => Some((since_1970(text.parse().ok()?).as_millis().try_into().ok()?, None)),
+            }
+        })
     }
 }

@@ -108,10 +108,16 @@ impl Task {
         let folder = &self.config.input;
         let failed = |error: io::Error| Error::Retry(format!("{}: {error}", folder.display()));
         let files = self.env.files().read_dir(folder).map_err(failed)?;
-        let pattern = &self.config.pattern;
-        let names = files.into_iter().filter(|file| !file.is_dir).map(|file| file.name);
-        self.found =
-            names.filter(|name| self.is_ours(name) && pattern.matches(name) == Ok(true)).collect();
+        self.found.clear();
+        for name in files.into_iter().filter(|file| !file.is_dir).map(|file| file.name) {
+            let matches = self.config.pattern.matches(&name);
+            if matches.map_err(|error| Error::Failed(error.to_string()))?
+                && self.is_ours(&name)
+                && !name.ends_with(&self.config.marker_extension)
+            {
+                self.found.push_back(name);
+            }
+        }
         self.looks += 1;
         let found = &self.found;
         self.left.retain(|name, _| found.binary_search(name).is_ok());
@@ -182,7 +188,7 @@ impl Task {
         let Some((mut input, mut file)) = self.current.take() else { return records };
         let (now, mut is_open) = (self.env.clock().wall_ms(), input.fault.is_none());
         while records.len() < self.config.batch && is_open {
-            match file.next() {
+            match file.next().and_then(|value| value.map(|it| self.checked(it)).transpose()) {
                 Ok(Some(value)) => {
                     input.count += 1;
                     records.push(self.record(&input, value, now));
@@ -202,6 +208,21 @@ impl Task {
             false => self.read.push(input),
         }
         records
+    }
+
+    /// Rejects a value that lacks a field which the settings name.
+    fn checked(&self, value: Data) -> Result<Data, String> {
+        if let Some(name) = self.config.key_fields.iter().find(|name| value.field(name).is_none()) {
+            return Err(format!("a record has no field {name}, which its key needs"));
+        }
+        if let TimestampSource::Field(name) = &self.config.stamp
+            && !value.field(name).is_some_and(|(it, _)| it.is_null() || it.as_integer().is_some())
+        {
+            return Err(format!(
+                "timestamp.field {name} is missing in a record, or is not a timestamp"
+            ));
+        }
+        Ok(value)
     }
 
     fn record(&mut self, input: &Input, value: Data, now: i64) -> SourceRecord {
@@ -311,14 +332,8 @@ impl Task {
         }
     }
 
-    /// Moves a file; one with the same name stays what it is.
     fn move_to(&self, input: &Input, folder: &Path) -> io::Result<bool> {
-        let files = self.env.files();
-        let mut target = folder.join(&input.name);
-        if files.exists(&target)? {
-            target = folder.join(format!("{}.{}", input.name, self.env.clock().wall_ms()));
-        }
-        files.rename(&input.path, &target).map(|()| true)
+        crate::archive::move_into(&self.env, &input.path, &input.name, folder).map(|()| true)
     }
 }
 
@@ -343,8 +358,12 @@ fn header(name: &str, schema: Schema, value: Value) -> Header {
 
 fn headers(name: &str, path: &Path, len: u64, modified_ms: i64) -> Vec<Header> {
     let text = || Schema::new(Kind::String);
+    let part =
+        |part: Option<&std::ffi::OsStr>| Value::text(part.unwrap_or_default().to_string_lossy());
     vec![
         header("file.name", text(), Value::text(name)),
+        header("file.name.without.extension", text(), part(path.file_stem())),
+        header("file.parent.dir.name", text(), part(path.parent().and_then(Path::file_name))),
         header("file.path", text(), Value::text(path.to_string_lossy())),
         header("file.length", long(), Value::Int64(len.cast_signed())),
         header(

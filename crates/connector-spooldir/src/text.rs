@@ -1,16 +1,14 @@
 //! A file as text in UTF-8, whatever its encoding is.
 
 use std::io::{self, BufRead, Read};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use env::File;
 
+use crate::records::RECORD_BYTES_MAX;
+
 /// Bytes that are read at a time; the first ones tell the encoding.
 const CHUNK_BYTES: usize = 256 << 10;
-/// A longer record is refused. Most often a quote or an element is not closed.
-const RECORD_BYTES_MAX: usize = 16 << 20;
 
 pub(crate) struct Text {
     file: File,
@@ -22,18 +20,10 @@ pub(crate) struct Text {
     /// How many of those were taken.
     taken: usize,
     is_at_end: bool,
-    since_record: ByteCounter,
-}
-
-/// Counts the bytes since the last record.
-#[derive(Clone, Default)]
-pub(crate) struct ByteCounter(Arc<AtomicUsize>);
-
-impl ByteCounter {
-    /// Notes that a record begins.
-    pub(crate) fn restart(&self) {
-        self.0.store(0, Ordering::Relaxed);
-    }
+    /// The line of the next byte.
+    line: u64,
+    /// The bytes taken since [`Text::restart`].
+    since_record: usize,
 }
 
 impl Text {
@@ -52,17 +42,18 @@ impl Text {
             ready: Vec::new(),
             taken: 0,
             is_at_end: false,
-            since_record: ByteCounter::default(),
+            line: 1,
+            since_record: 0,
         })
     }
 
-    pub(crate) fn meter(&self) -> ByteCounter {
-        self.since_record.clone()
+    pub(crate) fn line(&self) -> u64 {
+        self.line
     }
 
     /// Notes that a record begins.
-    pub(crate) fn restart(&self) {
-        self.since_record.restart();
+    pub(crate) fn restart(&mut self) {
+        self.since_record = 0;
     }
 
     fn decode(&mut self) -> io::Result<()> {
@@ -93,6 +84,10 @@ impl Text {
 
 impl BufRead for Text {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        if self.since_record > RECORD_BYTES_MAX + CHUNK_BYTES {
+            let text = format!("a record is larger than {RECORD_BYTES_MAX} bytes");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
         while self.taken == self.ready.len() && !self.is_at_end {
             self.decode()?;
         }
@@ -100,20 +95,15 @@ impl BufRead for Text {
     }
 
     fn consume(&mut self, count: usize) {
+        let taken = &self.ready[self.taken..self.taken + count];
+        self.line += taken.iter().filter(|byte| **byte == b'\n').count() as u64;
         self.taken += count;
-        self.since_record.0.fetch_add(count, Ordering::Relaxed);
+        self.since_record += count;
     }
 }
 
 impl Read for Text {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.since_record.0.load(Ordering::Relaxed) > RECORD_BYTES_MAX {
-            let text = format!(
-                "a record is larger than {RECORD_BYTES_MAX} bytes; check for an unclosed quote or \
-                 element"
-            );
-            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
-        }
         let ready = self.fill_buf()?;
         let count = ready.len().min(buffer.len());
         buffer[..count].copy_from_slice(&ready[..count]);
@@ -145,8 +135,20 @@ fn guess(first: &[u8]) -> &'static Encoding {
         Ok(_) => UTF_8,
         // The last sign may be cut off.
         Err(error) if error.error_len().is_none() => UTF_8,
-        Err(_) => WINDOWS_1252,
+        Err(_) if looks_western(first) => WINDOWS_1252,
+        // Decoding reports the byte, and asks for the character set.
+        Err(_) => UTF_8,
     }
+}
+
+/// Western text has accented letters one or two at a time. Cyrillic, Greek and East Asian encodings
+/// have whole words of such bytes, and damaged UTF-8 has valid sequences.
+fn looks_western(bytes: &[u8]) -> bool {
+    let is_letter = |byte: &u8| *byte >= 0xC0;
+    !bytes.windows(4).any(|run| run.iter().all(|byte| !byte.is_ascii()))
+        && !bytes.windows(3).any(|run| run.iter().all(is_letter))
+        && !bytes.windows(2).any(|pair| matches!(pair, [0xC2 | 0xC3, 0x80..=0xBF]))
+        && !bytes.iter().any(|byte| matches!(byte, 0x81 | 0x8D | 0x8F | 0x90 | 0x9D))
 }
 
 /// The encoding in the first line of an XML document.
@@ -171,6 +173,8 @@ mod tests {
             (b"\xff\xfei\0", UTF_16LE),
             (&wide, UTF_16LE),
             (b"caf\xe9, cr\xe8me", WINDOWS_1252),
+            (b"\xcc\xee\xf1\xea\xe2\xe0 in windows-1251", UTF_8),
+            (b"caf\xc3\xa9 and caf\xe9 mixed", UTF_8),
             ("café".as_bytes(), UTF_8),
             (b"<?xml version='1.0' encoding='ISO-8859-2'?>", encoding_rs::ISO_8859_2),
             (b"", UTF_8),

@@ -8,17 +8,20 @@ use quick_xml::events::{BytesRef, BytesStart, Event};
 
 use crate::config::Config;
 use crate::records::{Records, reason};
-use crate::text::{ByteCounter, Text};
+use crate::text::Text;
 
 /// Elements may be so deep in one another.
 const DEPTH_MAX: usize = 100;
+const SKIPPED_NAMES_MAX: usize = 10;
 
 pub(crate) struct Xml {
     reader: Reader<Text>,
-    meter: ByteCounter,
     buffer: Vec<u8>,
     /// Elements that are open around the records.
     depth: usize,
+    has_records: bool,
+    /// The first few names of elements that are not records.
+    skipped: Vec<String>,
     config: Arc<Config>,
 }
 
@@ -32,10 +35,16 @@ struct Element {
 
 impl Xml {
     pub(crate) fn open(text: Text, config: &Arc<Config>) -> Self {
-        let meter = text.meter();
         let mut reader = Reader::from_reader(text);
         reader.config_mut().expand_empty_elements = true;
-        Xml { reader, meter, buffer: Vec::new(), depth: 0, config: Arc::clone(config) }
+        Xml {
+            reader,
+            buffer: Vec::new(),
+            depth: 0,
+            has_records: false,
+            skipped: Vec::new(),
+            config: Arc::clone(config),
+        }
     }
 
     fn event(&mut self) -> Result<Event<'static>, String> {
@@ -128,32 +137,47 @@ impl Element {
     }
 }
 
-impl Records for Xml {
-    fn next(&mut self) -> Result<Option<Data>, String> {
-        self.meter.restart();
+impl Xml {
+    fn record(&mut self) -> Result<Option<Data>, String> {
         loop {
+            self.reader.get_mut().restart();
             match self.event()? {
                 Event::Start(start) => {
-                    let is_record = match &self.config.element {
-                        Some(name) => start.local_name().as_ref() == name,
-                        None => self.depth == 1,
-                    };
-                    if !is_record {
-                        self.depth += 1;
-                        continue;
+                    let name = start.local_name();
+                    let wanted = self.config.element.as_deref();
+                    if wanted.map_or(self.depth == 1, |wanted| name.as_ref() == wanted) {
+                        self.has_records = true;
+                        let value = self.element(&start)?;
+                        return self.config.fit(value).map(Some);
                     }
-                    let value = self.element(&start);
-                    let at = self.reader.buffer_position();
-                    let value = value.and_then(|value| self.config.fit(value));
-                    return value.map(Some).map_err(|why| format!("before byte {at}: {why}"));
+                    let is_new = !self.skipped.iter().any(|known| known == name.as_ref());
+                    if is_new && self.skipped.len() < SKIPPED_NAMES_MAX {
+                        self.skipped.push(name.as_ref().to_owned());
+                    }
+                    self.depth += 1;
                 }
                 Event::End(_) => self.depth = self.depth.saturating_sub(1),
-                Event::Eof if self.depth > 0 => {
-                    return Err("the document is incomplete".to_owned());
+                Event::Text(text) if self.depth == 0 && !text.xml10_content().trim().is_empty() => {
+                    return Err("there is text outside the root element".to_owned());
+                }
+                Event::Eof if self.depth > 0 => return Err("the document is incomplete".to_owned()),
+                // An empty root is a document without records; other elements mean a wrong name.
+                Event::Eof if !self.has_records && self.skipped.len() > 1 => {
+                    return Err(format!(
+                        "no element is named {}; the document has {}",
+                        self.config.element.as_deref().unwrap_or_default(),
+                        self.skipped.join(", ")
+                    ));
                 }
                 Event::Eof => return Ok(None),
                 _ => {}
             }
         }
+    }
+}
+
+impl Records for Xml {
+    fn next(&mut self) -> Result<Option<Data>, String> {
+        self.record().map_err(|why| format!("line {}: {why}", self.reader.get_ref().line()))
     }
 }

@@ -56,6 +56,19 @@ impl SpoolDir {
         })
     }
 
+    /// The error that a file with good records before its fault ends in.
+    fn fault(&self, class: &str, more: &[(&str, &str)]) -> String {
+        self.env.block_on(async {
+            let source = self.source(class);
+            let started = source.start(self.settings(more), SourceOffsets::default());
+            let mut task = started.await.expect("it starts");
+            match task.poll().await {
+                Ok(_) => task.poll().await.expect_err("the file is rejected").to_string(),
+                Err(error) => error.to_string(),
+            }
+        })
+    }
+
     fn names(&self, folder: &str) -> Vec<String> {
         let entries = self.env.files().read_dir(self.folder.path().join(folder));
         entries.expect("a folder").into_iter().map(|entry| entry.name).collect()
@@ -96,6 +109,9 @@ fn tables_are_read_however_they_were_saved() {
         format!("sep=;\r\n{european}").into_bytes(),
         format!("Customers of May\n\n{plain}").into_bytes(),
         format!("Customers;;\n;;\n{}", european.replace('\n', ";\n")).into_bytes(),
+        plain.replace("\"\"A\"\"", "\\\"A\\\"").into_bytes(),
+        plain.replace("1,", "1, ").replace("\n2", " \n  \n2").into_bytes(),
+        plain.replace('\n', "\r").into_bytes(),
         plain.trim_end().as_bytes().to_vec(),
     ] {
         check(CSV, &[HEADER], &content);
@@ -134,6 +150,75 @@ fn what_is_no_table_is_named() {
 }
 
 #[test]
+fn skipped_lines_are_physical_lines() {
+    let content = "Report \"May\n\nid,name\n1,\"Müller, \"\"A\"\"\"\n2,\n";
+    check(CSV, &[HEADER, ("csv.skip.lines", "2")], content.as_bytes());
+}
+
+#[test]
+fn a_backslash_is_text_in_a_file_that_is_valid_without_escapes() {
+    let folder = SpoolDir::new(&[("a", br#""C:\dir\","",5" disk"#)]);
+    let records = folder.read(CSV, &[("csv.null.field.indicator", "NEITHER")]).expect("a row");
+    assert_eq!(values(&records), [r#"Struct{column01=C:\dir\,column02=,column03=5" disk}"#]);
+}
+
+#[test]
+fn what_would_need_a_guess_is_rejected_with_its_line() {
+    const JSON: &str = "SpoolDirJsonSourceConnector";
+    let order = [("xml.record.element", "order")];
+    let key = [HEADER, ("schema.generation.key.fields", "ID")];
+    for (class, more, content, expected) in [
+        (
+            CSV,
+            &[HEADER][..],
+            &b"id,name\n1,\"Ann\n2,Bob\n"[..],
+            "line 2: a quoted field is not closed",
+        ),
+        (CSV, &[HEADER], b"id,name\n1,\"Weird\" Al\n", "line 2: text follows a closing quote"),
+        (
+            CSV,
+            &[HEADER],
+            b"name\nBerg; Ann\nReed; Bob\n",
+            "line 2 has 2 fields, but the header has 1",
+        ),
+        (CSV, &[HEADER], b"id,name\n1,Ann\n2", "line 3 has 1 field, but the header has 2"),
+        (CSV, &[], b"1,5;2,5\n3,5;4,5\n", "set csv.separator.char"),
+        (CSV, &[HEADER], b"city\n\xcc\xee\xf1\xea\xe2\xe0\n", "set the file's charset"),
+        (CSV, &key, b"id\n1\n", "no field ID"),
+        (JSON, &[], b"[{\"a\": 1},\n", "line 2: the file ends inside a JSON array"),
+        (JSON, &[], b"1\n99999999999999999999", "line 2: 99999999999999999999 does not fit"),
+        ("SchemaLessJsonSourceConnector", &[], b"id,name", "line 1"),
+        ("XmlFolderSource", &order, b"<r><Order>1</Order></r>", "the document has r, Order"),
+        ("XmlFolderSource", &[], b"id,name", "line 1: there is text outside the root"),
+    ] {
+        let error = SpoolDir::new(&[("a", content)]).fault(class, more);
+        assert!(error.contains(expected), "{expected}: {error}");
+    }
+}
+
+#[test]
+fn dates_times_and_decimals_are_exact_or_rejected() {
+    let read = |name: &str, kind: &str, json: &str| {
+        let schema = format!(
+            r#"{{"type": "STRUCT", "fieldSchemas": {{"v": {{"type": "{kind}",
+            "name": "org.apache.kafka.connect.data.{name}", "parameters": {{"scale": "2"}}}}}}}}"#
+        );
+        let more = [("value.schema", &*schema), ("parser.timestamp.timezone", "Asia/Tokyo")];
+        let folder = SpoolDir::new(&[("a", format!("{{\"v\": {json}}}").as_bytes())]);
+        folder.read("SpoolDirJsonSourceConnector", &more).ok().map(|it| values(&it).concat())
+    };
+    let one = Some("Struct{v=Fri Jan 02 01:00:00 UTC 2026}".to_owned());
+    assert_eq!(read("Timestamp", "INT64", r#""2026-01-02 10:00:00""#), one);
+    assert_eq!(read("Timestamp", "INT64", r#""2026-01-02T03:00:00+02:00""#), one);
+    let exact = read("Decimal", "BYTES", "12345678901234567.89");
+    assert_eq!(exact.as_deref(), Some("Struct{v=12345678901234567.89}"));
+    assert!(read("Date", "INT32", r#""2026-01-02""#).is_some_and(|text| text.contains("Jan 02")));
+    for date in [r#""02-01-2026""#, r#""2026-02-31""#] {
+        assert_eq!(read("Date", "INT32", date), None, "{date}");
+    }
+}
+
+#[test]
 fn json_comes_in_lines_in_arrays_and_over_many_lines() {
     for content in [
         "{\"a\": \"}\\\"]\", \"b\": [1, {}]}\n2\n\"x\"",
@@ -148,7 +233,7 @@ fn json_comes_in_lines_in_arrays_and_over_many_lines() {
     }
     let folder = SpoolDir::new(&[("a.json", b"{\"a\": 1")]);
     let error = folder.read("SpoolDirJsonSourceConnector", &[]).expect_err("half").to_string();
-    assert_eq!(error, "a.json: the file ends in the middle of a JSON value");
+    assert_eq!(error, "a.json: line 1: the file ends in the middle of a JSON value");
 }
 
 #[test]
@@ -170,20 +255,7 @@ fn elements_become_records() {
         ("<x><a>1</a>".to_owned(), "incomplete"),
     ] {
         let folder = SpoolDir::new(&[("a.xml", content.as_bytes())]);
-        let mut read = folder.read("XmlFolderSource", &[]);
-        if read.is_ok() {
-            // The fault comes after a good record.
-            read = folder.env.block_on(async {
-                let source = folder.source("XmlFolderSource");
-                let mut task = source
-                    .start(folder.settings(&[]), SourceOffsets::default())
-                    .await
-                    .expect("it starts");
-                task.poll().await.expect("a record");
-                task.poll().await
-            });
-        }
-        let error = read.expect_err(expected).to_string();
+        let error = folder.fault("XmlFolderSource", &[]);
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use ::connector::{
-    Connector, Description, Error, Report, Setting, SettingError, Settings, Source, SourceOffsets,
-    SourceTask,
+    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
+    SourceOffsets, SourceTask,
 };
 use async_trait::async_trait;
 use env::Env;
 
-use crate::settings::{ALL, Config, Transport};
+use crate::settings::{ALL, COMPAT, Config, Transport};
 use crate::task::Task;
 
 /// How long a test waits for messages to show.
@@ -38,6 +38,10 @@ impl Connector for Syslog {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use connector::{Importance, Setting, SettingError, Settings};
+use connector::{Compat, Importance, Setting, SettingError, Settings};
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
 
@@ -113,6 +113,18 @@ const SELF_SIGNED: Setting = Setting::boolean(
 .default("false")
 .importance(Importance::Low)
 .group("TLS");
+
+/// The original's other settings.
+pub(crate) const COMPAT: &[Compat] = &[
+    Compat::family(TOPIC_PREFIX),
+    Compat::harmless("syslog.ssl.provider"),
+    Compat::family("syslog.ssl.*"),
+    Compat::rejected("syslog.reverse.dns.remote.ip", "remoteAddress is the sender's IP address")
+        .unless(&["false"]),
+    Compat::harmless("syslog.reverse.dns.cache.ms"),
+    Compat::harmless("syslog.*.timeout.millis"),
+    Compat::harmless("backoff.millis"),
+];
 
 pub(crate) const ALL: &[Setting] = &[
     PORT,
