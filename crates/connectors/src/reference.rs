@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use connector::{Allowed, Connector, Default, Description, Plugin, Setting, SettingType};
+use connector::{
+    Allowed, Compat, Connector, Default, Description, Handling, Plugin, Setting, SettingType,
+};
 use convert::{CONVERTERS, PREDICATES, TRANSFORMS};
 
 const INTRODUCTION: &str = "\
@@ -60,11 +62,13 @@ pub fn reference_page(connectors: &[Plugin]) -> String {
     page.push_str(CONVERTERS_HEADING);
     for plugin in CONVERTERS {
         plugin_section(&mut page, plugin.class, &[""], plugin.settings);
+        rejected_list(&mut page, plugin.settings, plugin.compat);
     }
     page.push_str(TRANSFORMS_HEADING);
     for plugin in TRANSFORMS {
         let suffixes: &[&str] = if plugin.has_parts { &["$Key", "$Value"] } else { &[""] };
         plugin_section(&mut page, plugin.class, suffixes, plugin.settings);
+        rejected_list(&mut page, plugin.settings, plugin.compat);
     }
     page.push_str(PREDICATES_HEADING);
     for plugin in PREDICATES {
@@ -89,6 +93,18 @@ fn connector_section(page: &mut String, connector: &dyn Connector) {
         let _ = write!(page, "\nClass aliases: {}.\n", code_list(aliases.iter()));
     }
     settings_table(page, connector.settings());
+    rejected_list(page, connector.settings(), connector.compat());
+}
+
+/// Names the original's settings that validation rejects; its message has the reason.
+fn rejected_list(page: &mut String, defined: &[Setting], compat: &[Compat]) {
+    let is_defined = |entry: &&Compat| defined.iter().any(|setting| setting.name == entry.name);
+    let rejected =
+        compat.iter().filter(|entry| matches!(entry.handling, Handling::Rejected { .. }));
+    let names = code_list(rejected.filter(|entry| !is_defined(entry)).map(|entry| entry.name));
+    if !names.is_empty() {
+        let _ = write!(page, "\nRejected, unless set to what Ottla does anyway: {names}.\n");
+    }
 }
 
 fn plugin_section(page: &mut String, class: &str, suffixes: &[&str], settings: &[Setting]) {

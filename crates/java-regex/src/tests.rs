@@ -23,6 +23,7 @@ fn whole_texts_match_as_in_java() {
         (r"[]\w-.~~]+", "]a-.~", "["),
         (r"a.b", "a-b", "a\rb"),
         (r"^a$", "a", "a\n"),
+        (r"^?a$*\R{2}", "a\r\n\n", "a\r\n"),
         (r"a*+a|b", "b", "aa"),
         ("(?x) a b # c\n d", "abd", "a b d"),
         (r"\u00e4\uD83D\uDE00\0101\x41\cJ\<", "ä😀AA\n<", ""),

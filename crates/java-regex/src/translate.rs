@@ -147,10 +147,21 @@ impl Parser {
                 out.push('|');
                 continue;
             }
+            let is_line_break = self.text.get(self.at) == Some(&'R');
             let atom = self.atom(c)?;
             // Flags are no atom, so a quantifier after them dangles.
             let quantifier = if atom.is_empty() { atom.clone() } else { self.quantifier()? };
-            _ = write!(out, "{atom}{quantifier}");
+            let is_optional = ["*", "?", "{0"].iter().any(|start| quantifier.starts_with(start));
+            _ = match c {
+                // Java lets an anchor be repeated, which makes it optional or changes nothing.
+                '^' | '$' if is_optional => Ok(()),
+                '^' | '$' => write!(out, "{atom}"),
+                // It does not backtrack into a repeated line break.
+                '\\' if is_line_break && !quantifier.is_empty() => {
+                    write!(out, "(?>{atom}){quantifier}")
+                }
+                _ => write!(out, "{atom}{quantifier}"),
+            };
         }
         Ok(out)
     }
