@@ -76,7 +76,7 @@ MARIADB_TYPES = [
 
 class MySqlGenerator(Generator):
     QUOTE = "`"
-    SETTINGS = {"bigint.unsigned.handling.mode": ["precise"]}
+    SETTINGS = {"bigint.unsigned.handling.mode": ["long"]}
     KEY_TYPES = [Type("int", ["1", "2"]), Type("varchar(9)", quoted("a", "b", "")),
                  Type("date", quoted("2020-01-02", "1950-03-04")), Type("decimal(5,2)", ["1.5", "-0.01"])]
     TEXT = TEXT
@@ -85,7 +85,8 @@ class MySqlGenerator(Generator):
     charset = ""
 
     def server_options(self, number: int) -> tuple[str, ...]:
-        return (LOWER_CASE,) if number % 5 == 2 else ("--binlog-row-metadata=FULL",) if number % 5 == 4 else ()
+        compression = ["--binlog-transaction-compression=ON"] if self.database == "mysql" else []
+        return {2: (LOWER_CASE,), 4: ("--binlog-row-metadata=FULL", *compression)}.get(number % 5, ())
 
     def types(self) -> Sequence[Type]:
         times = [it for it in TYPES if it.values is TIMES]

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from case import NAMESPACE, Step, tagged
+from case import NAMESPACE, Phase, Step, tagged
 from generator import Column, Generator, Table, Type, quoted
 
 #: 9,600 characters that do not compress, and so are stored out of line.
@@ -143,10 +143,16 @@ class PostgresGenerator(Generator):
 
     def rename_table(self, table: Table) -> None:
         # Debezium looks the key up under the old name, and finds none for the changes that it reads after the rename.
-        if any(step.phase == self.phase and table.tag in step.tags and not step.is_ddl for step in self.steps):
+        earlier = [step for step in self.steps if step.phase == self.phase and table.tag in step.tags]
+        if any(not step.is_ddl or step.statements[0].startswith("TRUNCATE") for step in earlier):
             return
         old, table.name = self.path(table), self.table_name()
         self.ddl(table, f"ALTER TABLE {old} RENAME TO {self.quote(table.name)}")
+
+    def truncate(self, table: Table) -> None:
+        # Its event has a schema, which must not race with the DDL that may follow.
+        if self.phase == Phase.CONNECTOR_STOPPED:
+            super().truncate(table)
 
     def replica_identity(self, table: Table) -> None:
         if table.has_primary_key and not table.partitions:

@@ -84,8 +84,9 @@ def normalize(topics: dict[str, list[Any]]) -> Events:
         for message in messages:
             event, own_position = facts(message)
             position = own_position or position
-            identity = [event.get(name) for name in ("op", "before/id", "after/id")]
-            unique.setdefault(canonical([position, identity, event.get("key/id")]), event)
+            # All events of a compressed transaction have one position.
+            data = [text for name, text in event.items() if name.startswith(("key/", "before/", "after/"))]
+            unique.setdefault(canonical([position, event["op"], data]), event)
         ordered = sorted(unique.values(), key=lambda it: (0, it.get("after/id", "")) if it["op"] == "r" else (1, ""))
         events[anonymous(topic)] = ordered
     return events

@@ -78,20 +78,20 @@ class Rig:
             groups.setdefault(case.profile, []).append((case, result))
         for group in groups.values():
             for start in range(0, len(group), BATCH_SIZE):
-                self.evaluate_batch(group[start:start + BATCH_SIZE], oracles)
+                batch = group[start:start + BATCH_SIZE]
+                if "events" in oracles:
+                    self.record([case for case, _ in batch])
+                self.run_ottla(batch, oracles)
         for result in results:
             findings = list(dict.fromkeys(result.findings))
             result.deliberate = [it for it in findings if any(rule.search(str(it)) for rule in self.deliberate)]
             result.findings = [it for it in findings if it not in result.deliberate]
+            result.not_compared += [str(it) for it in result.deliberate if it.kind.startswith("failed")]
         return results
 
-    def evaluate_batch(self, group: list[tuple[Case, Result]], oracles: Collection[str]) -> None:
-        if "events" in oracles:
-            self.record([case for case, _ in group if not case.unsupported() and self.cache.get(case) is None])
-        self.run_ottla(group, oracles)
-
     def record(self, cases: list[Case]) -> None:
-        """Puts Debezium's result for each case into the cache."""
+        """Puts Debezium's result for each case into the cache, unless it is there."""
+        cases = [case for case in cases if not case.unsupported() and not self.cache.path(case).exists()]
         if not cases:
             return
         batch = Batch(self.source(cases[0].profile.server), self.broker, cases, self.debezium)

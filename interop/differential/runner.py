@@ -58,6 +58,7 @@ def parse_arguments() -> argparse.Namespace:
     option("--shrink-seconds", type=float, default=120, metavar="S", help="time limit for each; default: 120")
     option("--only", default="", metavar="TEXT", help="shrink only findings that contain this text")
     option("--print", action="store_true", help="print the seeds' SQL without running it")
+    option("--record", action="store_true", help="only fill the cache, and print the seeds on which Debezium fails")
     option("--verbose", action="store_true", help="also print rejected statements and deliberate differences")
     option("--keep", action="store_true", help="keep the servers' directory, with the logs")
     option("--ci", action="store_true", help="seeds 0..12 with the jdbc oracle on PostgreSQL and MariaDB")
@@ -127,6 +128,15 @@ def report(rig: Rig, results: list[tuple[Case, Result]], arguments: argparse.Nam
     return clean > 0 and not failed
 
 
+def record(rig: Rig, batches: list[list[Case]]) -> bool:
+    for cases in batches:
+        rig.record(cases)
+        for case in cases:
+            if isinstance(error := rig.cache.get(case), str):
+                print(f"{rig.database} seed {case.seed}: Debezium fails: {' '.join(error.split())[-400:]}")
+    return True
+
+
 def run(database: str, arguments: argparse.Namespace) -> bool:
     profiles: dict[int, list[Case]] = collections.defaultdict(list)
     for seed in arguments.seeds:
@@ -144,6 +154,8 @@ def run(database: str, arguments: argparse.Namespace) -> bool:
             stack.callback(shutil.rmtree, directory, ignore_errors=True)
         rig = Rig(database, directory, arguments.cache, stack)
         with contextlib.closing(rig):
+            if arguments.record:
+                return record(rig, list(profiles.values()))
             results = []
             for cases in profiles.values():
                 print(f"{database}: seeds {cases[0].seed} to {cases[-1].seed}")

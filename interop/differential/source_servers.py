@@ -219,6 +219,8 @@ class MySql(Source):
     def connector(self, name: str, bootstrap: str) -> dict[str, str]:
         config = self.server.connector(name, bootstrap)
         del config["provide.transaction.metadata"]
+        # The default, `long`, wraps large values around, which no sink can undo.
+        config["bigint.unsigned.handling.mode"] = "precise"
         return config | {"database.server.id": str(int(name[-6:]) + 100), "include.schema.changes": "false",
                          "database.include.list": r"ns\d+,control"}
 
