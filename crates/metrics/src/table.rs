@@ -5,6 +5,7 @@
 
 pub mod cluster;
 pub mod connect;
+pub mod console;
 pub mod groups;
 pub mod logs;
 pub mod network;
@@ -37,6 +38,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Metadata quorum", rows: quorum::ROWS },
     Area { title: "Process", rows: process::ROWS },
     Area { title: "Kafka Connect (at /metrics of its REST API)", rows: connect::ROWS },
+    Area { title: "Console (at /metrics of its listener)", rows: console::ROWS },
 ];
 
 /// All rows, in the order of the areas.

@@ -103,7 +103,9 @@ fn everything_in_the_table_is_told() {
         commit(&user, &cluster, "g", 0).await;
         let (_, page) = get(&env, "/metrics").await;
         // Only followers lag behind a leader; the test `replication` looks at one.
-        let elsewhere = |name: &str| name == FOLLOWERS_LAG || name.contains("_connect_");
+        let elsewhere = |name: &str| {
+            name == FOLLOWERS_LAG || name.contains("_connect_") || name.contains("_console_")
+        };
         for row in table::rows().filter(|row| !elsewhere(row.name)) {
             assert!(page.contains(&format!("\n# TYPE {} ", row.name)), "{} is missing", row.name);
         }

@@ -4,7 +4,7 @@
 use crate::endpoint::{HostPort, Voter, parse_bootstrap_servers, parse_voters};
 use crate::setting::Kind;
 use crate::typed::{Typed, typed};
-use crate::value::Value;
+use crate::value::{Password, Value};
 
 typed! {
     /// Identity and general behaviour of the node.
@@ -51,6 +51,9 @@ typed! {
         /// `NONE`, `BASIC`, or empty.
         authentication_method: String = "authentication.method",
         schema_registry_url: String = "confluent.schema.registry.url",
+        console_assistant_api_key: Option<Password> = "console.assistant.api.key",
+        console_assistant_model: String = "console.assistant.model",
+        console_assistant_url: String = "console.assistant.url",
         console_connect_url: String = "console.connect.url",
         /// As `http://host:port`.
         console_listeners: Vec<String> = "console.listeners",

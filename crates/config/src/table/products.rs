@@ -1,6 +1,6 @@
 //! What a node serves besides Kafka's protocol: its registry of schemas, and itself over HTTP.
 
-use crate::setting::{Setting, list, string};
+use crate::setting::{Setting, list, password, string};
 use crate::valid::Items;
 
 /// The rows, by name.
@@ -18,6 +18,19 @@ pub(super) const ROWS: &[Setting] = &[
     list("connect.listeners", "http://localhost:8083").items(Items::ANY).own().works().doc(
         "Listeners of the Kafka Connect REST API, in the format of `schema.registry.listeners`. \
          Worker settings take the prefix `connect.`, such as `connect.key.converter`.",
+    ),
+    password("console.assistant.api.key")
+        .own()
+        .works()
+        .doc("API key that the console's assistant sends to its endpoint as a bearer token."),
+    string("console.assistant.model", "")
+        .own()
+        .works()
+        .doc("Model that the console's assistant uses. It must support tool calls."),
+    string("console.assistant.url", "").own().works().doc(
+        "Base URL of an OpenAI-compatible API for the console's assistant, such as \
+         `http://localhost:11434/v1`. If empty, the assistant is off. Questions and tool results, \
+         including records, are sent there.",
     ),
     string("console.connect.url", "http://localhost:8083")
         .own()
