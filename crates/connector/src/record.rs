@@ -75,6 +75,26 @@ pub struct Original {
     pub headers: Vec<(Arc<str>, Option<Bytes>)>,
 }
 
+impl SourceRecord {
+    /// Stores an offset without writing a record, once all records before it are safe.
+    pub fn checkpoint(source_partition: Arc<JsonObject>, source_offset: Arc<JsonObject>) -> Self {
+        let record = Record {
+            topic: "".into(),
+            partition: None,
+            key: Data::NULL,
+            value: Data::NULL,
+            headers: Vec::new(),
+            timestamp: None,
+        };
+        SourceRecord { record, source_partition, source_offset, happened_at: None }
+    }
+
+    /// Returns whether this is a [`SourceRecord::checkpoint`].
+    pub fn is_checkpoint(&self) -> bool {
+        self.record.topic.is_empty() && self.record.value == Data::NULL
+    }
+}
+
 impl Data {
     /// Nothing, as the value of a tombstone.
     pub const NULL: Data = Data { schema: None, value: Value::Null };

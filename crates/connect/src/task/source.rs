@@ -152,7 +152,9 @@ impl SourceRun<'_> {
                 Ok(records) => {
                     backoff.reset();
                     self.context.goes_on().await;
-                    self.context.counts.polled(records.len());
+                    self.context
+                        .counts
+                        .polled(records.iter().filter(|r| !r.is_checkpoint()).count());
                     let began = env.now();
                     self.send(records).await?;
                     if self.transactions.as_ref().is_some_and(Transactions::ends_with_poll) {
@@ -182,6 +184,10 @@ impl SourceRun<'_> {
             transactions.has_part = true;
         }
         for source_record in records {
+            if source_record.is_checkpoint() {
+                self.sent.push((source_record.source_partition, source_record.source_offset), None);
+                continue;
+            }
             let SourceRecord { record, source_partition, source_offset, happened_at } =
                 source_record;
             let delivery = match self.write(record).await? {
