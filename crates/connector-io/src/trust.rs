@@ -56,6 +56,15 @@ impl Trust {
         let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
         Self(Arc::new(builder.with_no_client_auth()))
     }
+
+    /// Keeps the client certificate, but accepts any server, as [`Trust::anyone`] does.
+    #[must_use]
+    pub fn without_verification(self) -> Self {
+        let mut config = Arc::unwrap_or_clone(self.0);
+        let verifier = Arc::new(AcceptAnyCertificate(tls::provider()));
+        config.dangerous().set_certificate_verifier(verifier);
+        Self(Arc::new(config))
+    }
 }
 
 #[derive(Debug)]
