@@ -69,8 +69,9 @@ async fn run(env: Env, config: &str, stored: &str, quiet: Duration) {
                 break;
             }
             Ok(Ok(records)) => {
-                count += records.len() as u64;
-                for record in records.iter().filter(|_| !count_only) {
+                let written = || records.iter().filter(|record| !record.is_checkpoint());
+                count += written().count() as u64;
+                for record in written().filter(|_| !count_only) {
                     writeln!(out, "{}", line(&record.record)).expect("output");
                 }
                 if let Some(end) = records.last() {

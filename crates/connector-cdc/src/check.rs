@@ -1,10 +1,13 @@
 //! What the tests of all databases have in common.
 
+use std::fmt::Display;
 use std::time::Duration;
 
-use connector::{Record, Report};
+use connector::{Outcome, Record, Report, SettingError};
 use env::Env;
 use tokio::time::error::Elapsed;
+
+use crate::settings::HOSTNAME;
 
 /// A whole test ends within this time.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(9);
@@ -34,6 +37,18 @@ pub(crate) fn complete(
     report
 }
 
+/// Runs a login for config validation. As in Debezium, any failure is an error at the host name.
+pub(crate) async fn validate_connection(
+    login: impl Future<Output = Result<(), impl Display>>,
+) -> Vec<SettingError> {
+    let reason = match tokio::time::timeout(TEST_TIMEOUT, login).await {
+        Ok(Ok(())) => return Vec::new(),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "timed out".to_owned(),
+    };
+    vec![SettingError::new(HOSTNAME.name, format!("cannot connect: {reason}"))]
+}
+
 /// Notes whether something accepts connections at an address.
 pub(crate) async fn address(
     env: &Env,
@@ -51,10 +66,24 @@ pub(crate) fn tables(names: &[String], form: &str, report: &mut Report) -> Resul
     if names.is_empty() {
         return Err(format!("no table matches; check that table.include.list has the form {form}"));
     }
-    let shown = names.iter().take(NAMES_MAX).cloned().collect::<Vec<_>>().join(", ");
-    let more = if names.len() > NAMES_MAX { ", …" } else { "" };
-    report.good("tables", format!("{}: {shown}{more}", names.len()));
+    report.good("tables", format!("{}: {}", names.len(), some(names)));
     Ok(())
+}
+
+/// Turns the last step into a warning, if there are any.
+pub(crate) fn warn(report: &mut Report, warnings: Vec<String>) {
+    if let Some(step) = report.steps.last_mut().filter(|_| !warnings.is_empty()) {
+        let more = warnings.len().saturating_sub(NAMES_MAX);
+        let more = (more > 0).then(|| format!("And {more} more"));
+        let shown: Vec<String> = warnings.into_iter().take(NAMES_MAX).chain(more).collect();
+        (step.outcome, step.detail) = (Outcome::Warning, shown.join(". "));
+    }
+}
+
+/// Lists the first of some names.
+pub(crate) fn some(names: &[String]) -> String {
+    let more = if names.len() > NAMES_MAX { ", …" } else { "" };
+    format!("{}{more}", names[..names.len().min(NAMES_MAX)].join(", "))
 }
 
 /// Notes the records that the connector would write for the first rows.

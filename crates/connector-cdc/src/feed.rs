@@ -20,7 +20,8 @@ pub(crate) trait SourcePosition: Clone + Send + Sync + 'static {
 /// A record on its way to the runtime.
 #[derive(Debug)]
 pub(crate) struct Event<P> {
-    pub(crate) record: Record,
+    /// `None` only stores the position.
+    pub(crate) record: Option<Record>,
     /// Where to go on after this record; `None` if more records of the same change follow.
     pub(crate) position: Option<P>,
     pub(crate) happened_at: i64,
@@ -37,7 +38,7 @@ pub(crate) struct Outbox<P> {
     limits: Limits,
 }
 
-/// How much may wait.
+/// How much may wait, and how often a reader starts again.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     /// Records in one chunk.
@@ -45,13 +46,16 @@ pub(crate) struct Limits {
     /// Bytes in one chunk; a single record may be larger.
     pub(crate) bytes: usize,
     pub(crate) chunks: usize,
+    /// Consecutive retries; `None` is unlimited.
+    pub(crate) retries: Option<u32>,
 }
 
 impl Limits {
     /// Shares what the settings allow among chunks.
     pub(crate) fn new(batch: usize, queue: usize, queue_bytes: usize) -> Self {
         let chunks = (queue / batch.max(1)).clamp(1, 64);
-        Limits { records: batch.max(1), bytes: (queue_bytes / (chunks + 1)).max(1), chunks }
+        let bytes = (queue_bytes / (chunks + 1)).max(1);
+        Limits { records: batch.max(1), bytes, chunks, retries: None }
     }
 }
 
@@ -66,7 +70,7 @@ impl<P> Outbox<P> {
     ) {
         let start = self.chunk.len();
         self.chunk.extend(records.into_iter().map(|record| Event {
-            record,
+            record: Some(record),
             position: None,
             happened_at,
         }));
@@ -79,6 +83,12 @@ impl<P> Outbox<P> {
         if self.chunk.len() >= self.limits.records || self.bytes >= self.limits.bytes {
             self.flush().await;
         }
+    }
+
+    /// Has a position stored without writing a record, after everything that was pushed.
+    pub(crate) async fn checkpoint(&mut self, position: P) {
+        self.chunk.push(Event { record: None, position: Some(position), happened_at: 0 });
+        self.flush().await;
     }
 
     /// Hands over what has gathered.
@@ -102,6 +112,8 @@ pub(crate) struct Feed<P> {
     limits: Limits,
     running: Option<Running<P>>,
     is_done: bool,
+    /// Retries since the last records.
+    retries: u32,
     position: Option<P>,
     partition: Arc<JsonObject>,
     offset: Arc<JsonObject>,
@@ -147,6 +159,7 @@ impl<P: SourcePosition> Feed<P> {
             limits,
             running: None,
             is_done: false,
+            retries: 0,
             position,
             partition: Arc::new(partition),
             offset: Arc::new(offset),
@@ -169,16 +182,27 @@ impl<P: SourcePosition> Feed<P> {
             Ok(chunk) => Ok(self.hand_over(chunk)),
             Err(ended) => {
                 self.running = None;
-                ended?;
+                ended.map_err(|error| self.count_retry(error))?;
                 self.is_done = true;
                 std::future::pending().await
             }
         }
     }
 
+    fn count_retry(&mut self, error: Error) -> Error {
+        self.retries = self.retries.saturating_add(1);
+        match (error, self.limits.retries) {
+            (Error::Retry(reason), Some(max)) if self.retries > max => {
+                Error::Failed(format!("{reason} (errors.max.retries is {max})"))
+            }
+            (error, _) => error,
+        }
+    }
+
     /// Only the last complete change of a chunk gets an offset of its own; to make one for each
     /// record costs more than to read a few records again.
     fn hand_over(&mut self, chunk: Chunk<P>) -> Vec<SourceRecord> {
+        self.retries = 0;
         let last = chunk.iter().rposition(|event| event.position.is_some());
         let mut records = Vec::with_capacity(chunk.len());
         for (at, event) in chunk.into_iter().enumerate() {
@@ -188,19 +212,17 @@ impl<P: SourcePosition> Feed<P> {
                 self.offset = Arc::new(position.offset());
                 self.position = Some(position);
             }
-            records.push(SourceRecord {
-                record: event.record,
-                source_partition: Arc::clone(&self.partition),
-                source_offset: Arc::clone(&self.offset),
-                happened_at: Some(event.happened_at),
+            let (source_partition, source_offset) =
+                (Arc::clone(&self.partition), Arc::clone(&self.offset));
+            let happened_at = Some(event.happened_at);
+            records.push(match event.record {
+                Some(record) => {
+                    SourceRecord { record, source_partition, source_offset, happened_at }
+                }
+                None => SourceRecord::checkpoint(source_partition, source_offset),
             });
         }
         records
-    }
-
-    /// Returns the place of the last record that was returned, if this is its offset.
-    pub(crate) fn place_of(&self, offset: &JsonObject) -> Option<&P> {
-        self.position.as_ref().filter(|_| *self.offset == *offset)
     }
 
     /// Ends the reader.
@@ -238,7 +260,7 @@ mod tests {
 
     /// A reader of three changes with two records each, which fails after them.
     fn feed() -> Feed<Number> {
-        let limits = Limits { records: 4, bytes: 1 << 20, chunks: 1 };
+        let limits = Limits { records: 4, bytes: 1 << 20, chunks: 1, retries: Some(1) };
         let start: Start<Number> = Box::new(|position, mut out| {
             let first = position.map_or(0, |position| position.0) + 1;
             Box::pin(async move {
@@ -250,6 +272,27 @@ mod tests {
             })
         });
         Feed::new(JsonObject::new(), None, limits, start)
+    }
+
+    #[test]
+    fn a_checkpoint_has_an_offset_and_retries_are_limited() {
+        let start: Start<Number> = Box::new(|position, mut out| {
+            Box::pin(async move {
+                if position.is_none() {
+                    out.checkpoint(Number(7)).await;
+                }
+                Err(Error::Retry("away".to_owned()))
+            })
+        });
+        let limits = Limits { retries: Some(1), ..Limits::new(4, 4, 100) };
+        env::Env::sim(1).block_on(async move {
+            let mut feed = Feed::new(JsonObject::new(), None, limits, start);
+            let records = feed.poll().await.unwrap();
+            assert!(records.len() == 1 && records[0].is_checkpoint());
+            assert_eq!(records[0].source_offset["n"], 7);
+            assert!(matches!(feed.poll().await, Err(Error::Retry(_))));
+            assert!(matches!(feed.poll().await, Err(Error::Failed(_))));
+        });
     }
 
     #[test]

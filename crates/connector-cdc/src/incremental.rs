@@ -10,18 +10,16 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use connector::Value;
+use connector::{SettingError, Value};
 use env::Env;
 use serde_json::{Value as Json, json};
 
-use crate::filter::Names;
 use crate::modes::hex;
 use crate::notifications::{INCREMENTAL, Notice};
 use crate::records::RowValues;
+pub(crate) use crate::signal::{COLUMNS, Signal};
 use crate::table::Table;
 
-/// The columns of the signal table.
-pub(crate) const COLUMNS: [&str; 3] = ["id", "type", "data"];
 /// The key of offsets with what is still to read, in our own form: Debezium's holds Java objects.
 pub(crate) const OFFSET: &str = "incremental_snapshot";
 
@@ -86,16 +84,11 @@ pub(crate) struct Chunk<M> {
     pub(crate) rows: Vec<RowValues>,
 }
 
-/// What the signal table has in a row.
-#[derive(Debug, Default)]
-pub(crate) struct Signal {
-    pub(crate) id: String,
-    pub(crate) kind: String,
-    pub(crate) data: String,
+impl PendingTable {
+    pub(crate) fn new(signal: &str, path: [String; 2]) -> Self {
+        PendingTable { signal: signal.to_owned(), path, ..PendingTable::default() }
+    }
 }
-
-/// Finds the tables whose names, such as `schema.table`, fit.
-pub(crate) type FindTables<'a> = &'a (dyn Fn(&Names) -> Vec<[String; 2]> + Sync);
 
 impl<M: AsRef<Table>> Window<M> {
     /// A window without rows, under a name that no other has.
@@ -177,10 +170,6 @@ impl<M: AsRef<Table>> Incremental<M> {
         (!jobs.is_empty()).then(|| Json::Array(jobs).to_string().into())
     }
 
-    pub(crate) fn is_idle(&self) -> bool {
-        self.jobs.is_empty() && self.blocking.is_empty()
-    }
-
     /// Whether tables have to be read before changes are followed again.
     pub(crate) fn is_blocked(&self) -> bool {
         !self.blocking.is_empty()
@@ -241,9 +230,10 @@ impl<M: AsRef<Table>> Incremental<M> {
         self.window = Some(window);
     }
 
-    /// Takes a signal. Returns the chunk that it completes.
-    pub(crate) fn signal(&mut self, signal: &Signal, find: FindTables<'_>) -> Option<Chunk<M>> {
+    /// Takes a signal about the `captured` tables. Returns the chunk that it completes.
+    pub(crate) fn signal(&mut self, signal: &Signal, captured: &[[String; 2]]) -> Option<Chunk<M>> {
         let is = |own: [String; 2]| own[0] == signal.id;
+        let ignore = |error| tracing::warn!("ignoring signal {}: {error}", signal.id);
         match signal.kind.as_str() {
             "snapshot-window-open" => {
                 if let Some(window) = self.window.as_mut().filter(|window| is(window.opening())) {
@@ -254,8 +244,8 @@ impl<M: AsRef<Table>> Incremental<M> {
                 let is_own = self.window.as_ref().is_some_and(|window| is(window.closing()));
                 return if is_own { self.close() } else { None };
             }
-            "execute-snapshot" => self.execute(signal, find),
-            "stop-snapshot" => self.stop(signal),
+            "execute-snapshot" => self.execute(signal, captured).unwrap_or_else(ignore),
+            "stop-snapshot" => self.stop(signal).unwrap_or_else(ignore),
             "pause-snapshot" => self.pause(signal, true),
             "resume-snapshot" => self.pause(signal, false),
             "log" => {
@@ -267,59 +257,36 @@ impl<M: AsRef<Table>> Incremental<M> {
         None
     }
 
-    fn execute(&mut self, signal: &Signal, find: FindTables<'_>) {
-        let data: Json = serde_json::from_str(&signal.data).unwrap_or_default();
-        let kind = data["type"].as_str().unwrap_or("incremental").to_ascii_lowercase();
-        if !["incremental", "blocking"].contains(&kind.as_str()) {
-            tracing::warn!("signal {}: snapshot type {kind:?} is not supported", signal.id);
-            return;
+    /// Queues a blocking snapshot of a table, unless it has one.
+    pub(crate) fn block(&mut self, job: PendingTable) {
+        if !self.blocking.iter().any(|known| known.path == job.path) {
+            self.blocking.push(job);
         }
-        let (had_jobs, is_blocking) = (!self.jobs.is_empty(), kind == "blocking");
-        let wanted = data["data-collections"].as_array().into_iter().flatten();
-        for pattern in wanted.filter_map(Json::as_str) {
-            let Ok(names) = Names::new(&[&plain(pattern)]) else {
-                tracing::warn!(
-                    "signal {}: {pattern:?} is not a valid regular expression",
-                    signal.id
-                );
-                continue;
-            };
-            let tables = find(&names);
-            if tables.is_empty() {
-                tracing::warn!("signal {}: no captured table matches {pattern:?}", signal.id);
-            }
-            for path in tables {
-                let condition = condition(&data, &path.join("."));
-                let job = PendingTable {
-                    signal: signal.id.clone(),
-                    path,
-                    condition,
-                    ..PendingTable::default()
-                };
-                let is_same = |known: &PendingTable| known.path == job.path;
-                match is_blocking {
-                    true if !self.blocking.iter().any(is_same) => self.blocking.push(job),
-                    false if !self.jobs.iter().any(is_same) => self.jobs.push_back(job),
-                    _ => {}
-                }
+    }
+
+    fn execute(&mut self, signal: &Signal, captured: &[[String; 2]]) -> Result<(), SettingError> {
+        let had_jobs = !self.jobs.is_empty();
+        let request = signal.snapshot_request(captured)?;
+        for (path, condition) in request.tables {
+            let job = PendingTable { condition, ..PendingTable::new(&signal.id, path) };
+            if request.is_blocking {
+                self.block(job);
+            } else if !self.jobs.iter().any(|known| known.path == job.path) {
+                self.jobs.push_back(job);
             }
         }
         if !had_jobs && !self.jobs.is_empty() {
             let tables = self.tables();
             self.tell(&signal.id, "STARTED", vec![tables]);
         }
+        Ok(())
     }
 
     /// Forgets the tables that a signal names, or all.
-    fn stop(&mut self, signal: &Signal) {
-        let data: Json = serde_json::from_str(&signal.data).unwrap_or_default();
-        let list = data["data-collections"].as_array().map(Vec::as_slice).unwrap_or_default();
-        let names: Vec<String> = list.iter().filter_map(Json::as_str).map(plain).collect();
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let names = Names::new(&names).ok().filter(|_| !names.is_empty());
-        let is_named = |job: &PendingTable| {
-            names.as_ref().is_none_or(|names| names.matches(&job.path.join(".")))
-        };
+    fn stop(&mut self, signal: &Signal) -> Result<(), SettingError> {
+        let pending: Vec<[String; 2]> = self.jobs.iter().map(|job| job.path.clone()).collect();
+        let named = signal.tables_to_stop(pending)?;
+        let is_named = |job: &PendingTable| named.contains(&job.path);
         if self.jobs.front().is_some_and(is_named) {
             self.window = None;
         }
@@ -329,6 +296,7 @@ impl<M: AsRef<Table>> Incremental<M> {
             let stopped: Vec<String> = stopped.iter().map(|job| job.path.join(".")).collect();
             self.tell(&signal.id, "ABORTED", vec![("data_collections", stopped.join(","))]);
         }
+        Ok(())
     }
 
     fn pause(&mut self, signal: &Signal, is_paused: bool) {
@@ -397,43 +365,10 @@ impl Outcome {
     }
 }
 
-/// Finds the condition that a signal has for a table.
-fn condition(data: &Json, table: &str) -> Option<String> {
-    let conditions = data["additional-conditions"].as_array().into_iter().flatten();
-    let of_table = |condition: &&Json| {
-        let of = plain(condition["data-collection"].as_str().unwrap_or_default());
-        Names::new(&[&of]).is_ok_and(|names| names.matches(table))
-    };
-    { conditions }.find(of_table)?["filter"].as_str().map(str::to_owned)
-}
-
-/// Names of tables may be quoted in signals.
-fn plain(pattern: &str) -> String {
-    pattern.replace(['"', '`'], "")
-}
-
 /// A text that is the same for equal keys.
 fn key_text(table: &Table, row: &RowValues) -> String {
-    let places = table.key.as_ref().map(|key| key.places.as_slice()).unwrap_or_default();
-    let key: Vec<&Value> = places.iter().map(|place| &row[*place]).collect();
+    let key: Vec<&Value> = table.identity.iter().map(|place| &row[*place]).collect();
     format!("{key:?}")
-}
-
-impl Signal {
-    /// Reads a row of the signal table from its columns and their texts.
-    pub(crate) fn read<'a>(columns: impl Iterator<Item = (&'a str, Option<String>)>) -> Self {
-        let mut signal = Signal::default();
-        for (name, text) in columns {
-            let place = match COLUMNS.iter().position(|known| name.eq_ignore_ascii_case(known)) {
-                Some(0) => &mut signal.id,
-                Some(1) => &mut signal.kind,
-                Some(2) => &mut signal.data,
-                _ => continue,
-            };
-            *place = text.unwrap_or_default();
-        }
-        signal
-    }
 }
 
 #[cfg(test)]
@@ -444,7 +379,7 @@ mod tests {
 
     use super::*;
     use crate::options::Options;
-    use crate::table::Column;
+    use crate::table::{Column, SourceType};
 
     struct Mapped(Table);
 
@@ -457,18 +392,21 @@ mod tests {
     fn table(env: &Env) -> Table {
         let values = BTreeMap::from([("topic.prefix".to_owned(), "p".to_owned())]);
         let options = Options::read(env, &Settings::from(values), "test").expect("they are good");
-        let column = Column { name: "id".to_owned(), schema: Schema::new(Kind::Int32) };
+        let column = Column {
+            name: "id".to_owned(),
+            schema: Schema::new(Kind::Int32),
+            source: SourceType::default(),
+        };
         let source = Schema::new(Kind::String).into();
-        Table::new(&options, &source, ["shop", "orders"], vec![column], &["id".to_owned()])
+        Table::new(&options, &source, ["shop", "orders"], vec![column], &["id".to_owned()]).unwrap()
     }
 
     fn signal(id: &str, kind: &str, data: &str) -> Signal {
         Signal { id: id.to_owned(), kind: kind.to_owned(), data: data.to_owned() }
     }
 
-    fn find(names: &Names) -> Vec<[String; 2]> {
-        let all = [["shop", "orders"], ["shop", "people"]].map(|path| path.map(str::to_owned));
-        all.into_iter().filter(|path| names.matches(&path.join("."))).collect()
+    fn captured() -> [[String; 2]; 2] {
+        [["shop", "orders"], ["shop", "people"]].map(|path| path.map(str::to_owned))
     }
 
     /// What has been told since the last call.
@@ -490,7 +428,7 @@ mod tests {
         let signals = [window.opening(), window.closing()];
         incremental.expect(window);
         for [id, kind] in signals {
-            incremental.signal(&signal(&id, &kind, ""), &find);
+            incremental.signal(&signal(&id, &kind, ""), &captured());
         }
     }
 
@@ -499,7 +437,7 @@ mod tests {
         let mut incremental = Incremental::<Mapped>::restore(None);
         let wanted = r#"{"data-collections": ["shop.*"], "additional-conditions":
             [{"data-collection": "shop.orders", "filter": "colour = 'red'"}]}"#;
-        incremental.signal(&signal("1", "execute-snapshot", wanted), &find);
+        incremental.signal(&signal("1", "execute-snapshot", wanted), &captured());
         assert_eq!(events(&mut incremental), ["STARTED"]);
         let due =
             |incremental: &Incremental<Mapped>| incremental.due().map(|job| job.path.join("."));
@@ -515,27 +453,27 @@ mod tests {
         assert_eq!(events(&mut incremental), ["TABLE_SCAN_COMPLETED SQL_EXCEPTION"]);
         chunk(&mut incremental, None);
         assert_eq!(events(&mut incremental), ["TABLE_SCAN_COMPLETED EMPTY", "COMPLETED"]);
-        assert!(incremental.is_idle());
+        assert!(incremental.state().is_none());
     }
 
     #[test]
     fn a_blocking_snapshot_survives_a_restart_and_a_paused_one_waits() {
         let mut incremental = Incremental::<Mapped>::restore(None);
         let wanted = r#"{"data-collections": ["shop.people"], "type": "BLOCKING"}"#;
-        incremental.signal(&signal("1", "execute-snapshot", wanted), &find);
+        incremental.signal(&signal("1", "execute-snapshot", wanted), &captured());
         assert!(incremental.due().is_none() && incremental.is_blocked());
         let mut restored = Incremental::<Mapped>::restore(incremental.state().as_deref());
         let paths: Vec<_> = restored.take_blocking().iter().map(|job| job.path.join(".")).collect();
         assert_eq!(paths, ["shop.people"]);
-        assert!(restored.is_idle() && restored.state().is_none());
+        assert!(restored.state().is_none());
 
         let wanted = r#"{"data-collections": ["shop.people"]}"#;
-        restored.signal(&signal("2", "execute-snapshot", wanted), &find);
-        restored.signal(&signal("3", "pause-snapshot", ""), &find);
+        restored.signal(&signal("2", "execute-snapshot", wanted), &captured());
+        restored.signal(&signal("3", "pause-snapshot", ""), &captured());
         assert!(restored.due().is_none());
-        restored.signal(&signal("4", "resume-snapshot", ""), &find);
+        restored.signal(&signal("4", "resume-snapshot", ""), &captured());
         assert!(restored.due().is_some());
-        restored.signal(&signal("5", "stop-snapshot", ""), &find);
+        restored.signal(&signal("5", "stop-snapshot", ""), &captured());
         assert_eq!(events(&mut restored), ["STARTED", "PAUSED", "RESUMED", "ABORTED"]);
     }
 
@@ -544,7 +482,9 @@ mod tests {
         let env = Env::sim(1);
         let mut incremental = Incremental::<Mapped>::restore(None);
         let wanted = r#"{"data-collections": ["`shop`.`orders`"]}"#;
-        assert!(incremental.signal(&signal("1", "execute-snapshot", wanted), &find).is_none());
+        assert!(
+            incremental.signal(&signal("1", "execute-snapshot", wanted), &captured()).is_none()
+        );
         assert_eq!(incremental.due().map(|job| job.path.join(".")).as_deref(), Some("shop.orders"));
 
         let mut window = Window::new(&env, Mapped(table(&env)));
@@ -556,9 +496,9 @@ mod tests {
         let row = |id| Some(vec![Value::Int32(id)]);
         // This change is older than the chunk, which has it already.
         incremental.changed(&table(&env), &row(1));
-        assert!(incremental.signal(&signal(&opening[0], &opening[1], ""), &find).is_none());
+        assert!(incremental.signal(&signal(&opening[0], &opening[1], ""), &captured()).is_none());
         incremental.changed(&table(&env), &row(2));
-        let chunk = incremental.signal(&signal(&closing[0], &closing[1], ""), &find);
+        let chunk = incremental.signal(&signal(&closing[0], &closing[1], ""), &captured());
         let rows = chunk.map(|chunk| chunk.rows);
         assert_eq!(rows, Some(vec![vec![Value::Int32(1)], vec![Value::Int32(3)]]));
 
@@ -566,7 +506,7 @@ mod tests {
         let state = incremental.state();
         let restored = Incremental::<Mapped>::restore(state.as_deref());
         assert_eq!(restored.due().map(|job| job.after.clone()), Some(vec!["3".to_owned()]));
-        assert!(incremental.signal(&signal("2", "stop-snapshot", ""), &find).is_none());
-        assert!(incremental.is_idle() && incremental.state().is_none());
+        assert!(incremental.signal(&signal("2", "stop-snapshot", ""), &captured()).is_none());
+        assert!(incremental.state().is_none());
     }
 }

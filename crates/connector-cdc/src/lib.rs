@@ -5,10 +5,13 @@
 //! a record looks like is the same for all, and lies beside the folders.
 
 mod check;
+mod columns;
+mod compat;
 mod decimal;
 mod feed;
 mod filter;
 mod incremental;
+mod mask;
 mod modes;
 #[cfg(test)]
 mod mutations;
@@ -19,6 +22,7 @@ mod options;
 pub mod postgres;
 mod records;
 mod settings;
+mod signal;
 mod table;
 
 use connector::Plugin;

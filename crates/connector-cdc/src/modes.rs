@@ -193,6 +193,14 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(*byte)]).collect()
 }
 
+/// Reads pairs of hexadecimal digits.
+pub(crate) fn unhex(text: &str) -> Option<Bytes> {
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    let pairs = text.as_bytes().chunks(2);
+    let byte = |pair: &[u8]| Some((digit(pair[0])? << 4 | digit(*pair.get(1)?)?) as u8);
+    pairs.map(byte).collect::<Option<Vec<u8>>>().map(Bytes::from)
+}
+
 /// The value that a column has in a record when the database did not say it, but null is not
 /// allowed.
 pub(crate) fn zero(schema: &Schema) -> Value {
@@ -215,12 +223,24 @@ pub(crate) fn zero(schema: &Schema) -> Value {
         Kind::String => Value::String(match schema.name.as_deref() {
             Some("io.debezium.time.ZonedTimestamp") => "1970-01-01T00:00:00Z".into(),
             Some("io.debezium.time.ZonedTime") => "00:00:00Z".into(),
+            Some("io.debezium.time.Interval") => "P0Y0M0DT0H0M0S".into(),
+            Some("io.debezium.time.IsoDate") => "1970-01-01Z".into(),
+            Some("io.debezium.time.IsoTime") => "00:00:00Z".into(),
+            Some("io.debezium.time.IsoTimestamp") => "1970-01-01T00:00:00Z".into(),
             Some("io.debezium.data.Json") => "{}".into(),
             Some("io.debezium.data.Uuid") => "00000000-0000-0000-0000-000000000000".into(),
             _ => Arc::from(""),
         }),
         Kind::Array(_) => Value::Array(Vec::new()),
         Kind::Map(..) => Value::Map(Vec::new()),
+        Kind::Struct(_) if schema.is("io.debezium.data.VariableScaleDecimal") => {
+            Value::Struct(vec![Value::Int32(0), Value::Bytes(Bytes::from_static(&[0]))])
+        }
+        Kind::Struct(_) if schema.is("io.debezium.data.geometry.Point") => {
+            // Little-endian, a point, two coordinates.
+            let wkb = Value::Bytes([[1, 1].as_slice(), &[0; 19]].concat().into());
+            Value::Struct(vec![Value::Float64(0.0), Value::Float64(0.0), wkb, Value::Null])
+        }
         Kind::Struct(fields) => {
             Value::Struct(fields.iter().map(|field| zero(&field.schema)).collect())
         }
@@ -240,6 +260,16 @@ fn iso_date(days: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_zero_of_a_logical_type_is_valid() {
+        let decimal = crate::decimal::variable_schema(Decimals::Precise);
+        assert_eq!(Some(zero(&decimal)), crate::decimal::variable_value(Decimals::Precise, "0"));
+        let iso = TimePrecision::IsoString;
+        assert_eq!(zero(&iso.date_schema()), iso.date(0));
+        assert_eq!(zero(&iso.time_schema(6)), iso.time(6, 0));
+        assert_eq!(zero(&iso.timestamp_schema(6)), iso.timestamp(6, 0));
+    }
 
     #[test]
     fn years_beyond_four_digits_have_a_sign() {

@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
-use connector::{Data, Header, Kind, Schema, SettingError, Settings, Value};
+use connector::debezium::Adjustment;
+use connector::{Data, Header, Kind, Schema, Setting, SettingError, Settings, Value};
 use env::Env;
 
+use crate::columns::ColumnRules;
+use crate::feed::Limits;
 use crate::filter::{IncludeExclude, Names};
-use crate::modes::hex;
-use crate::names::{self, Adjustment};
+use crate::modes::{hex, unhex};
+use crate::names;
 use crate::notifications::Notifications;
 use crate::settings as s;
 
@@ -42,8 +45,12 @@ impl SnapshotMode {
 pub(crate) struct Options {
     pub(crate) prefix: Arc<str>,
     pub(crate) delimiter: String,
+    /// Whether topic names have the schema or database of the table.
+    pub(crate) topics_have_container: bool,
     pub(crate) tables: IncludeExclude,
-    pub(crate) columns: IncludeExclude,
+    pub(crate) columns: ColumnRules,
+    /// Stands for a value that the database did not send.
+    pub(crate) placeholder: Arc<[u8]>,
     pub(crate) snapshot: SnapshotMode,
     pub(crate) snapshot_tables: Option<Names>,
     /// Tables as `schema.table`, with the statements that read their rows.
@@ -53,7 +60,6 @@ pub(crate) struct Options {
     /// How many rows are read at a time when a signal asks for them.
     pub(crate) chunk: usize,
     pub(crate) notifications: Notifications,
-    pub(crate) keys: Vec<KeyRule>,
     pub(crate) tombstones: bool,
     pub(crate) skipped: Skipped,
     pub(crate) skip_unchanged: bool,
@@ -62,9 +68,7 @@ pub(crate) struct Options {
     /// The topic of transactions, if there is one.
     pub(crate) transactions: Option<Arc<str>>,
     pub(crate) heartbeat: Option<Heartbeat>,
-    pub(crate) batch: usize,
-    pub(crate) queue: usize,
-    pub(crate) queue_bytes: usize,
+    pub(crate) limits: Limits,
     /// Headers that every change has.
     pub(crate) headers: Vec<Header>,
 }
@@ -78,13 +82,6 @@ pub(crate) struct Skipped {
     pub(crate) truncates: bool,
 }
 
-/// Columns that make the key of some tables.
-#[derive(Clone, Debug)]
-pub(crate) struct KeyRule {
-    pub(crate) table: Names,
-    pub(crate) columns: Vec<String>,
-}
-
 #[derive(Clone, Debug)]
 pub(crate) struct Heartbeat {
     pub(crate) every_ms: u64,
@@ -95,49 +92,77 @@ pub(crate) struct Heartbeat {
 impl Options {
     /// Reads them; `kind` is the database as Debezium's headers call it.
     pub(crate) fn read(env: &Env, settings: &Settings, kind: &str) -> Result<Self, SettingError> {
-        let prefix = settings.required(&s::TOPIC_PREFIX)?.trim().to_owned();
-        if names::topic(&[&prefix], ".") != prefix {
-            let reason = "may contain only letters, digits, dots, hyphens and underscores";
-            return Err(SettingError::new(s::TOPIC_PREFIX.name, reason));
-        }
-        let delimiter = settings.required(&s::TOPIC_DELIMITER)?.to_owned();
+        let prefix = topic_part(&s::TOPIC_PREFIX, settings.required(&s::TOPIC_PREFIX)?.trim())?;
+        let delimiter = topic_part(&s::TOPIC_DELIMITER, settings.required(&s::TOPIC_DELIMITER)?)?;
         let transaction_topic = settings.required(&s::TRANSACTION_TOPIC)?;
         let transactions = settings
             .boolean(&s::TRANSACTIONS)?
             .then(|| names::topic(&[&prefix, transaction_topic], &delimiter).into());
-        let queue_bytes = match settings.integer(&s::QUEUE_BYTES)? {
-            0 => 16 << 20,
-            bytes => usize::try_from(bytes).unwrap_or(usize::MAX),
-        };
         let headers = match settings.boolean(&s::CONTEXT_HEADERS)? {
             true => context_headers(env, &prefix, kind),
             false => Vec::new(),
         };
         Ok(Options {
             tables: IncludeExclude::read(settings, &s::TABLE_INCLUDE, &s::TABLE_EXCLUDE)?,
-            columns: IncludeExclude::read(settings, &s::COLUMN_INCLUDE, &s::COLUMN_EXCLUDE)?,
+            columns: ColumnRules::read(settings)?,
+            placeholder: placeholder(settings)?,
             snapshot: SnapshotMode::read(settings)?,
             snapshot_tables: Names::read(settings, &s::SNAPSHOT_TABLES)?,
             statements: statements(settings)?,
-            signals: settings.text(&s::SIGNAL_TABLE)?.map(|table| table.trim().to_owned()),
+            signals: settings.text(&s::SIGNAL_TABLE)?.map(unquoted).filter(|name| !name.is_empty()),
             chunk: settings.integer(&s::CHUNK)? as usize,
             notifications: Notifications::read(settings)?,
-            keys: key_rules(settings)?,
             tombstones: settings.boolean(&s::TOMBSTONES)?,
             skipped: skipped(settings)?,
             skip_unchanged: settings.boolean(&s::SKIP_UNCHANGED)?,
-            schema_names: Adjustment::read(settings.required(&s::SCHEMA_NAMES)?)?,
-            field_names: Adjustment::read(settings.required(&s::FIELD_NAMES)?)?,
+            schema_names: Adjustment::parse(settings.required(&s::SCHEMA_NAMES)?),
+            field_names: Adjustment::parse(settings.required(&s::FIELD_NAMES)?),
             transactions,
             heartbeat: heartbeat(settings, &prefix, &delimiter)?,
-            batch: settings.integer(&s::BATCH)? as usize,
-            queue: settings.integer(&s::QUEUE)? as usize,
-            queue_bytes,
+            limits: limits(settings)?,
+            topics_have_container: topics_have_container(settings, kind)?,
             headers,
             prefix: prefix.into(),
             delimiter,
         })
     }
+}
+
+fn topic_part(setting: &Setting, text: &str) -> Result<String, SettingError> {
+    if names::topic(&["_", text], "") != format!("_{text}") {
+        let reason = "may contain only letters, digits, dots, hyphens and underscores";
+        return Err(SettingError::new(setting.name, reason));
+    }
+    Ok(text.to_owned())
+}
+
+/// One of Debezium's strategies names the database and the other the schema, and a table has only
+/// one of the two.
+fn topics_have_container(settings: &Settings, kind: &str) -> Result<bool, SettingError> {
+    let Some(strategy) = settings.text(&s::TOPIC_NAMING)? else { return Ok(true) };
+    Ok(strategy.eq_ignore_ascii_case(s::SCHEMA_NAMING) == (kind == "postgresql"))
+}
+
+fn limits(settings: &Settings) -> Result<Limits, SettingError> {
+    let queue_bytes = match settings.integer(&s::QUEUE_BYTES)? {
+        0 => 16 << 20,
+        bytes => usize::try_from(bytes).unwrap_or(usize::MAX),
+    };
+    let (batch, queue) = (settings.integer(&s::BATCH)?, settings.integer(&s::QUEUE)?);
+    let retries = u32::try_from(settings.integer(&s::MAX_RETRIES)?).ok();
+    Ok(Limits { retries, ..Limits::new(batch as usize, queue as usize, queue_bytes) })
+}
+
+fn placeholder(settings: &Settings) -> Result<Arc<[u8]>, SettingError> {
+    let text = settings.required(&s::PLACEHOLDER)?;
+    let Some(digits) = text.strip_prefix("hex:") else { return Ok(text.as_bytes().into()) };
+    let invalid = || SettingError::new(s::PLACEHOLDER.name, "has invalid hexadecimal digits");
+    unhex(digits).map(|bytes| Arc::from(&*bytes)).ok_or_else(invalid)
+}
+
+/// Debezium accepts the parts of a table name in quotes.
+fn unquoted(table: &str) -> String {
+    table.trim().replace(['"', '`'], "")
 }
 
 fn skipped(settings: &Settings) -> Result<Skipped, SettingError> {
@@ -167,29 +192,15 @@ fn heartbeat(
     // The name that the setting had before.
     let old = settings.given("heartbeat.topics.prefix");
     let start = old.map_or_else(|| settings.required(&s::HEARTBEAT_TOPIC), Ok)?;
+    let topic = match settings.text(&s::HEARTBEAT_NAME)?.map(str::trim) {
+        None | Some("") => names::topic(&[start, prefix], delimiter),
+        Some(name) => topic_part(&s::HEARTBEAT_NAME, name)?,
+    };
     Ok((every_ms > 0).then_some(Heartbeat {
         every_ms,
-        topic: names::topic(&[start, prefix], delimiter).into(),
+        topic: topic.into(),
         query: settings.text(&s::HEARTBEAT_QUERY)?.map(str::to_owned),
     }))
-}
-
-/// Reads `schema.table:column,column;…`.
-fn key_rules(settings: &Settings) -> Result<Vec<KeyRule>, SettingError> {
-    let wrong = |reason: String| SettingError::new(s::KEY_COLUMNS.name, reason);
-    let text = settings.text(&s::KEY_COLUMNS)?.unwrap_or_default();
-    let rules = text.split(';').filter(|rule| !rule.trim().is_empty());
-    let rule = |rule: &str| {
-        let parts = rule.rsplit_once(':');
-        let (table, columns) =
-            parts.ok_or_else(|| wrong(format!("lists no columns in {rule:?}")))?;
-        let columns = columns.split(',').map(|column| column.trim().to_owned());
-        Ok(KeyRule {
-            table: Names::new(&[table.trim()]).map_err(wrong)?,
-            columns: columns.filter(|column| !column.is_empty()).collect(),
-        })
-    };
-    rules.map(rule).collect()
 }
 
 /// Reads the statements that tables have instead of all their rows.
@@ -198,7 +209,7 @@ fn statements(settings: &Settings) -> Result<Vec<(String, String)>, SettingError
     let statement = |table: &str| {
         let own = format!("{name}.{table}");
         match settings.given(&own) {
-            Some(statement) => Ok((table.to_owned(), statement.to_owned())),
+            Some(statement) => Ok((unquoted(table), statement.to_owned())),
             None => Err(SettingError::new(
                 own,
                 "is required; set it to the SELECT statement for that table",

@@ -69,7 +69,7 @@ impl Recorder {
         &mut self,
         table: &Table,
         operation: Operation,
-        (before, after): (Option<RowValues>, Option<RowValues>),
+        (mut before, mut after): (Option<RowValues>, Option<RowValues>),
         source: Value,
         transaction: &str,
         out: &mut Vec<Record>,
@@ -77,15 +77,19 @@ impl Recorder {
         let (skipped, start) = (self.options.skipped, out.len());
         let key = |row: &Option<RowValues>| row.as_ref().and_then(|row| key_of(table, row));
         let (old_key, new_key) = (key(&before), key(&after));
+        for row in [&mut before, &mut after].into_iter().flatten() {
+            table.publish(row);
+        }
+        let changes_key = operation == Operation::Update && old_key.is_some() && old_key != new_key;
+        let skips_unchanged = self.options.skip_unchanged && !changes_key;
         match operation {
             Operation::Truncate if skipped.truncates => return,
             Operation::Create if skipped.inserts => return,
             Operation::Update if skipped.updates => return,
             Operation::Delete if skipped.deletes => return,
-            Operation::Update if self.options.skip_unchanged && before == after => return,
+            Operation::Update if skips_unchanged && before == after => return,
             _ => {}
         }
-        let changes_key = operation == Operation::Update && old_key.is_some() && old_key != new_key;
         if !changes_key {
             let key = if operation == Operation::Delete { old_key } else { new_key };
             let value = self.envelope(table, operation, (before, after), source, transaction);
@@ -96,14 +100,18 @@ impl Recorder {
             return;
         }
         let (new, old) = (header("newkey", &new_key), header("oldkey", &old_key));
-        let deleted = (before, None);
-        let value = self.envelope(table, Operation::Delete, deleted, source.clone(), transaction);
-        out.push(self.record(table, old_key, value, new));
-        if self.options.tombstones {
-            out.push(tombstone(&out[start]));
+        if !skipped.deletes {
+            let rows = (before, None);
+            let value = self.envelope(table, Operation::Delete, rows, source.clone(), transaction);
+            out.push(self.record(table, old_key, value, new));
+            if self.options.tombstones {
+                out.push(tombstone(&out[start]));
+            }
         }
-        let value = self.envelope(table, Operation::Create, (None, after), source, transaction);
-        out.push(self.record(table, new_key, value, old));
+        if !skipped.inserts {
+            let value = self.envelope(table, Operation::Create, (None, after), source, transaction);
+            out.push(self.record(table, new_key, value, old));
+        }
     }
 
     fn envelope(
@@ -277,7 +285,7 @@ mod tests {
     use connector::Settings;
 
     use super::*;
-    use crate::table::Column;
+    use crate::table::{Column, SourceType};
 
     fn recorder(settings: &[(&str, &str)]) -> (Recorder, Table) {
         let given = settings.iter().chain(&[("topic.prefix", "p")]);
@@ -285,12 +293,15 @@ mod tests {
         let env = Env::sim(1);
         let settings = Settings::from(given.collect::<BTreeMap<_, _>>());
         let options = Options::read(&env, &settings, "postgresql").expect("good settings");
-        let column =
-            |name: &str| Column { name: name.to_owned(), schema: Schema::new(Kind::Int32) };
+        let column = |name: &str| Column {
+            name: name.to_owned(),
+            schema: Schema::new(Kind::Int32),
+            source: SourceType::default(),
+        };
         let source = Arc::new(Schema::new(Kind::Struct(Vec::new())));
         let columns = vec![column("note"), column("id")];
         let table = Table::new(&options, &source, ["public", "t"], columns, &["id".to_owned()]);
-        (Recorder::new(&env, Arc::new(options)), table)
+        (Recorder::new(&env, Arc::new(options)), table.expect("a valid table"))
     }
 
     /// Writes a change, and shows of each record the key, the operation and the row.
@@ -336,6 +347,26 @@ mod tests {
         let expected =
             ["1 d __debezium.newkey", "1 tombstone __debezium.newkey", "2 c __debezium.oldkey"];
         assert_eq!(records, expected);
+    }
+
+    #[test]
+    fn skipped_operations_apply_to_both_halves_of_a_key_change() {
+        let skipping = |operation| {
+            let settings = [PLAIN[0], ("skipped.operations", operation)];
+            change(&settings, Operation::Update, Some([5, 1]), Some([5, 2]))
+        };
+        assert_eq!(skipping("d"), ["2 c __debezium.oldkey"]);
+        assert_eq!(skipping("c"), ["1 d __debezium.newkey", "1 tombstone __debezium.newkey"]);
+    }
+
+    #[test]
+    fn a_change_of_an_excluded_key_column_is_a_change() {
+        let settings = [
+            PLAIN[0],
+            ("skip.messages.without.change", "true"),
+            ("column.exclude.list", "public.t.id"),
+        ];
+        assert_eq!(change(&settings, Operation::Update, Some([5, 1]), Some([5, 2])).len(), 3);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Settings that all databases have, under Debezium's names.
 
+use connector::debezium::Adjustment;
 use connector::{Importance, Setting};
 
 pub(crate) const HOSTNAME: Setting =
@@ -74,9 +75,29 @@ pub(crate) const COLUMN_EXCLUDE: Setting =
 pub(crate) const KEY_COLUMNS: Setting = Setting::string(
     "message.key.columns",
     "Columns to use as the record key instead of the primary key: `schema.table:column,column;…`. \
-     The table may be a regular expression.",
+     Tables and columns are regular expressions.",
 )
 .or_nothing()
+.group("Records");
+pub(crate) const PROPAGATE_COLUMNS: Setting = Setting::list(
+    "column.propagate.source.type",
+    "Columns whose schemas get the database's type name, length and scale as parameters: regular \
+     expressions that match `schema.table.column`.",
+)
+.or_nothing()
+.group("Records");
+pub(crate) const PROPAGATE_TYPES: Setting = Setting::list(
+    "datatype.propagate.source.type",
+    "As column.propagate.source.type, with regular expressions that match `schema.table.type`.",
+)
+.or_nothing()
+.group("Records");
+pub(crate) const PLACEHOLDER: Setting = Setting::string(
+    "unavailable.value.placeholder",
+    "Placeholder for an unchanged value that the log does not have, such as PostgreSQL's TOAST \
+     values. With the prefix `hex:`, its bytes in hexadecimal.",
+)
+.default("__debezium_unavailable_value")
 .group("Records");
 
 pub(crate) const TOMBSTONES: Setting = Setting::boolean(
@@ -132,14 +153,14 @@ pub(crate) const SCHEMA_NAMES: Setting = Setting::string(
      avro_unicode with a Unicode escape.",
 )
 .default("none")
-.one_of(&["none", "avro", "avro_unicode"])
+.one_of(Adjustment::MODES)
 .group("Records");
 pub(crate) const FIELD_NAMES: Setting = Setting::string(
     "field.name.adjustment.mode",
     "How field names are adjusted for Avro; see schema.name.adjustment.mode.",
 )
 .default("none")
-.one_of(&["none", "avro", "avro_unicode"])
+.one_of(Adjustment::MODES)
 .group("Records");
 
 pub(crate) const TRANSACTIONS: Setting = Setting::boolean(
@@ -159,6 +180,16 @@ pub(crate) const TOPIC_DELIMITER: Setting =
     Setting::string("topic.delimiter", "Delimiter between the parts of a topic name.")
         .default(".")
         .group("Topics");
+pub(crate) const SCHEMA_NAMING: &str = "io.debezium.schema.SchemaTopicNamingStrategy";
+pub(crate) const TOPIC_NAMING: Setting = Setting::class(
+    "topic.naming.strategy",
+    "SchemaTopicNamingStrategy (PostgreSQL's default) puts the schema into topic names, \
+     DefaultTopicNamingStrategy (MySQL's default) the database. The other one gives `prefix.table`.",
+)
+.or_nothing()
+.one_of(&[SCHEMA_NAMING, "io.debezium.schema.DefaultTopicNamingStrategy"])
+.importance(Importance::Low)
+.group("Topics");
 pub(crate) const HEARTBEAT: Setting = Setting::int(
     "heartbeat.interval.ms",
     "Interval between heartbeat records, which advance the offset while nothing changes, in \
@@ -172,6 +203,12 @@ pub(crate) const HEARTBEAT_TOPIC: Setting = Setting::string(
     "Prefix of the heartbeat topic's name, which continues with topic.prefix.",
 )
 .default("__debezium-heartbeat")
+.group("Topics");
+pub(crate) const HEARTBEAT_NAME: Setting = Setting::string(
+    "topic.heartbeat.name",
+    "Full name of the heartbeat topic. It overrides topic.heartbeat.prefix.",
+)
+.or_nothing()
 .group("Topics");
 pub(crate) const HEARTBEAT_QUERY: Setting = Setting::string(
     "heartbeat.action.query",
@@ -262,6 +299,15 @@ pub(crate) const POLL: Setting = Setting::int(
     "Accepted for compatibility, but has no effect: records are delivered as they arrive.",
 )
 .default("500")
+.between(1, i32::MAX as i64)
+.importance(Importance::Low)
+.group("Advanced");
+pub(crate) const MAX_RETRIES: Setting = Setting::int(
+    "errors.max.retries",
+    "Number of consecutive retries after connection errors before the task fails. -1 means no limit.",
+)
+.default("-1")
+.between(-1, i32::MAX as i64)
 .importance(Importance::Low)
 .group("Advanced");
 
@@ -280,6 +326,9 @@ pub(crate) const COMMON: &[Setting] = &[
     NOTIFICATIONS,
     NOTIFICATION_TOPIC,
     KEY_COLUMNS,
+    PROPAGATE_COLUMNS,
+    PROPAGATE_TYPES,
+    PLACEHOLDER,
     TOMBSTONES,
     SKIPPED,
     SKIP_UNCHANGED,
@@ -290,14 +339,17 @@ pub(crate) const COMMON: &[Setting] = &[
     TRANSACTIONS,
     TRANSACTION_TOPIC,
     TOPIC_DELIMITER,
+    TOPIC_NAMING,
     HEARTBEAT,
     HEARTBEAT_TOPIC,
+    HEARTBEAT_NAME,
     HEARTBEAT_QUERY,
     BATCH,
     QUEUE,
     QUEUE_BYTES,
     CONTEXT_HEADERS,
     POLL,
+    MAX_RETRIES,
 ];
 
 /// Puts a database's own settings before those that all have.

@@ -63,8 +63,7 @@ async fn steps(
     report.good("server id", format!("{} differs from the server's own ID", config.server_id));
     let rows: Vec<Row> = connection.query(TABLES).await.map_err(|error| error.to_string())?;
     let names = rows.iter().filter_map(|row| Some((text(row, 0)?, text(row, 1)?)));
-    let wanted: Vec<TableId> =
-        names.filter(|(database, table)| config.takes(database, table)).collect();
+    let wanted = config.captured(&names.collect::<Vec<_>>()).map_err(|error| error.to_string())?;
     let names: Vec<String> =
         wanted.iter().map(|(database, table)| format!("{database}.{table}")).collect();
     check::tables(&names, "database.table", report)?;
@@ -90,7 +89,7 @@ async fn samples(
         let mut schemas = Schemas::default();
         schemas.apply(&ddl, &id.0).map_err(|error| MySqlError::Wrong(error.to_string()))?;
         let Some(definition) = schemas.0.get(id) else { continue };
-        let mapped = config.mapped(id, definition);
+        let mapped = config.mapped(id, definition)?;
         let query = rows::query(&config.options.statements, &mapped);
         if !config.options.statements.is_empty() {
             expect_one_statement(connection, &query).await?;

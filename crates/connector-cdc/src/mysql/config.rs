@@ -65,17 +65,36 @@ impl Config {
     }
 
     /// Whether the changes of a table are wanted.
-    pub(crate) fn takes(&self, database: &str, table: &str) -> bool {
-        self.takes_database(database) && self.options.tables.takes(&format!("{database}.{table}"))
+    pub(crate) fn takes(&self, database: &str, table: &str) -> Result<bool, SettingError> {
+        Ok(self.takes_database(database)?
+            && self.options.tables.takes(&format!("{database}.{table}"))?)
+    }
+
+    /// Keeps the tables that are captured.
+    pub(crate) fn captured<'a>(
+        &self,
+        tables: impl IntoIterator<Item = &'a TableId>,
+    ) -> Result<Vec<TableId>, SettingError> {
+        let mut captured = Vec::new();
+        for id in tables {
+            if self.takes(&id.0, &id.1)? {
+                captured.push(id.clone());
+            }
+        }
+        Ok(captured)
     }
 
     /// Describes a table as its records have it.
-    pub(crate) fn mapped(&self, (database, table): &TableId, definition: &Definition) -> Mapped {
+    pub(crate) fn mapped(
+        &self,
+        (database, table): &TableId,
+        definition: &Definition,
+    ) -> Result<Mapped, SettingError> {
         let path = [database.as_str(), table.as_str()];
         Mapped::new(&self.options, &self.forms, &self.source.schema, path, definition)
     }
 
-    pub(crate) fn takes_database(&self, database: &str) -> bool {
-        !SYSTEM.contains(&database) && self.databases.takes(database)
+    pub(crate) fn takes_database(&self, database: &str) -> Result<bool, SettingError> {
+        Ok(!SYSTEM.contains(&database) && self.databases.takes(database)?)
     }
 }

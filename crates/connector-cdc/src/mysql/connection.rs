@@ -40,6 +40,12 @@ impl MySqlError {
     }
 }
 
+impl From<SettingError> for MySqlError {
+    fn from(error: SettingError) -> Self {
+        MySqlError::Other(error.into())
+    }
+}
+
 impl From<std::io::Error> for MySqlError {
     fn from(error: std::io::Error) -> Self {
         MySqlError::Wrong(format!("cannot parse a binlog event: {error}"))

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use connector::{Schema, Value};
+use connector::{Schema, SettingError, Value};
 use mysql_async::Value as Raw;
 
 use super::connection::MySqlError;
@@ -10,7 +10,7 @@ use super::definition::{Column as Defined, Definition};
 use super::form::{ColumnFormat, ColumnFormats, From};
 use crate::options::Options;
 use crate::records::RowValues;
-use crate::table::{Column, Table};
+use crate::table::{Column, SourceType, Table};
 
 #[derive(Debug)]
 pub(crate) struct Mapped {
@@ -34,11 +34,11 @@ impl Mapped {
         source: &Arc<Schema>,
         path: [&str; 2],
         definition: &Definition,
-    ) -> Self {
+    ) -> Result<Self, SettingError> {
         let (mut columns, mut described, mut names) = (Vec::new(), Vec::new(), Vec::new());
         for column in &definition.columns {
-            let name = format!("{}.{}.{}", path[0], path[1], column.name);
-            let form = options.columns.takes(&name).then(|| forms.of(column)).flatten();
+            let is_read = options.columns.is_read(path, &column.name, definition.key())?;
+            let form = is_read.then(|| forms.of(column)).flatten();
             let Some((form, mut schema)) = form else {
                 columns.push(None);
                 continue;
@@ -47,10 +47,12 @@ impl Mapped {
             schema.default = default(forms, &form, column);
             columns.push(Some((described.len(), form)));
             names.push(column.name.clone());
-            described.push(Column { name: column.name.clone(), schema });
+            let (length, scale) = (column.length.map(i64::from), column.scale.map(i64::from));
+            let source = SourceType { name: column.type_name.clone(), length, scale };
+            described.push(Column { name: column.name.clone(), schema, source });
         }
-        let table = Table::new(options, source, path, described, definition.key());
-        Mapped { table, columns, names }
+        let table = Table::new(options, source, path, described, definition.key())?;
+        Ok(Mapped { table, columns, names })
     }
 
     /// Reads the rows of a query that selects [`names`](Self::names) in this order.
@@ -87,17 +89,9 @@ impl Mapped {
         let read = wanted.map(|((at, form), raw)| match raw {
             Some(raw) => self.value(forms, *at, form, raw, From::Log),
             // binlog_row_image is not FULL.
-            None => Ok(self.missing(*at)),
+            None => Ok(self.table.missing(*at)),
         });
         read.collect()
-    }
-
-    /// No value, or a zero where the schema allows no null.
-    fn missing(&self, at: usize) -> Value {
-        match self.table.row.fields()[at].schema.optional {
-            true => Value::Null,
-            false => self.table.zeros[at].clone(),
-        }
     }
 
     fn value(
@@ -109,11 +103,11 @@ impl Mapped {
         from: From,
     ) -> Result<Value, MySqlError> {
         if *raw == Raw::NULL {
-            return Ok(self.missing(at));
+            return Ok(self.table.missing(at));
         }
         match forms.value(form, raw, from) {
             Ok(value) => {
-                Ok(value.filter(|value| !value.is_null()).unwrap_or_else(|| self.missing(at)))
+                Ok(value.filter(|value| !value.is_null()).unwrap_or_else(|| self.table.missing(at)))
             }
             Err(()) => Err(MySqlError::Wrong(format!(
                 "{}: cannot decode a value of column {} as {form:?}; exclude the column with \

@@ -32,7 +32,7 @@ use env::Env;
 use self::config::Config;
 use self::history::History;
 use self::position::BinlogPosition;
-use crate::feed::{Feed, Limits, Start};
+use crate::feed::{Feed, Start};
 
 /// Which of the two it is. They differ in the names of transactions and in some types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,8 +143,7 @@ impl connector::Source for MySqlSource {
         let mut partition = JsonObject::new();
         partition.insert("server".to_owned(), (&**prefix).into());
         let position = offsets.get(&partition).and_then(BinlogPosition::read);
-        let options = &config.options;
-        let limits = Limits::new(options.batch, options.queue, options.queue_bytes);
+        let limits = config.options.limits;
         let env = self.env.clone();
         let start: Start<BinlogPosition> = Box::new(move |position, out| {
             let (config, history) = (Arc::clone(&config), Arc::clone(&history));

@@ -141,7 +141,9 @@ impl Reader<'_> {
             let ddl = table_ddl(queries, database, table).await;
             let Ok(Some(ddl)) = ddl else { continue };
             if schemas.apply(&ddl, database).is_ok() {
-                tables.extend(schemas.0.iter().map(|(id, table)| self.config.mapped(id, table)));
+                for (id, table) in &schemas.0 {
+                    tables.push(self.config.mapped(id, table)?);
+                }
             }
         }
         tables.sort_by_key(|mapped| self.config.options.tables.order(&mapped.table.name()));

@@ -84,14 +84,14 @@ impl Snapshot<'_> {
         let names: BTreeSet<TableId> = names.collect();
         let mut schemas = Schemas::default();
         for (database, table) in names {
-            if !self.config.takes_database(&database) {
+            if !self.config.takes_database(&database)? {
                 continue;
             }
             let Some(ddl) = table_ddl(self.connection, &database, &table).await? else { continue };
             let changes = schemas.apply(&ddl, &database);
             let changes = match changes {
                 Ok(changes) => changes_json(&changes, &schemas),
-                Err(error) if self.config.skip_ddl || !self.config.takes(&database, &table) => {
+                Err(error) if self.config.skip_ddl || !self.config.takes(&database, &table)? => {
                     tracing::warn!("{error}");
                     continue;
                 }
@@ -99,7 +99,7 @@ impl Snapshot<'_> {
             };
             let now = self.env.clock().wall_ms();
             self.history.store(place, now, &database, &ddl, &changes).await?;
-            if self.config.schema_changes && self.config.takes(&database, &table) {
+            if self.config.schema_changes && self.config.takes(&database, &table)? {
                 let source = self.config.source.value(&Origin {
                     at: now * 1000,
                     snapshot: "true",
@@ -123,15 +123,15 @@ impl Snapshot<'_> {
         has_rows: bool,
     ) -> Result<(), MySqlError> {
         let options = &self.config.options;
-        let is_wanted = |id: &TableId| {
+        let mut tables: Vec<Mapped> = Vec::new();
+        for (id, definition) in schemas.0.iter().filter(|_| has_rows) {
             let names = options.snapshot_tables.as_ref();
-            has_rows
-                && self.config.takes(&id.0, &id.1)
-                && names.is_none_or(|names| names.matches(&format!("{}.{}", id.0, id.1)))
-        };
-        let tables = schemas.0.iter().filter(|(id, _)| is_wanted(id));
-        let mut tables: Vec<Mapped> =
-            tables.map(|(id, definition)| self.config.mapped(id, definition)).collect();
+            if self.config.takes(&id.0, &id.1)?
+                && names.map_or(Ok(true), |names| names.matches(&format!("{}.{}", id.0, id.1)))?
+            {
+                tables.push(self.config.mapped(id, definition)?);
+            }
+        }
         tables.sort_by_key(|mapped| options.tables.order(&mapped.table.name()));
         let mut rows = Rows {
             config: self.config,

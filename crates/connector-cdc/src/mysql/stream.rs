@@ -22,7 +22,6 @@ use super::position::{BinlogPosition, Gtids};
 use super::schema_change::ChangeSchemas;
 use super::source::Origin;
 use crate::feed::Outbox;
-use crate::filter::Names;
 use crate::incremental::{COLUMNS, Incremental, Outcome, Signal};
 use crate::records::{Operation, Recorder};
 
@@ -326,8 +325,8 @@ impl Stream<'_> {
             Change::Truncated(_) | Change::Database(_) => None,
         });
         let wanted = match table {
-            Some((database, table)) => self.config.takes(database, table),
-            None => self.config.takes_database(database),
+            Some((database, table)) => self.config.takes(database, table)?,
+            None => self.config.takes_database(database)?,
         };
         if self.config.schema_changes && wanted {
             let of = table.map(|(_, table)| table.clone());
@@ -341,7 +340,7 @@ impl Stream<'_> {
     }
 
     async fn truncated(&mut self, id: TableId, start: u64) -> Result<(), MySqlError> {
-        if let Some(mapped) = self.mapped(&id) {
+        if let Some(mapped) = self.mapped(&id)? {
             let source = self.source([&id.0, &id.1], start, 0);
             // MySQL has no transaction around a statement.
             let (transaction, mut records) = match self.config.flavor {
@@ -369,15 +368,19 @@ impl Stream<'_> {
         self.numbers.insert(map.table_id(), id);
     }
 
-    fn mapped(&mut self, id: &TableId) -> Option<Arc<Mapped>> {
+    fn mapped(&mut self, id: &TableId) -> Result<Option<Arc<Mapped>>, MySqlError> {
         if let Some(known) = self.tables.get(id) {
-            return known.clone();
+            return Ok(known.clone());
         }
         let definition = self.schemas.0.get(id);
-        let wanted = definition.filter(|_| self.config.takes(&id.0, &id.1));
-        let mapped = wanted.map(|definition| Arc::new(self.config.mapped(id, definition)));
+        let mapped = match definition {
+            Some(definition) if self.config.takes(&id.0, &id.1)? => {
+                Some(Arc::new(self.config.mapped(id, definition)?))
+            }
+            _ => None,
+        };
         self.tables.insert(id.clone(), mapped.clone());
-        mapped
+        Ok(mapped)
     }
 
     async fn rows(
@@ -396,8 +399,8 @@ impl Stream<'_> {
         if self.config.options.signals.as_ref() == Some(&format!("{}.{}", id.0, id.1)) {
             self.signals(log, rows, start).await?;
         }
-        let Some(mapped) = self.mapped(&id) else {
-            return match self.config.takes(&id.0, &id.1) {
+        let Some(mapped) = self.mapped(&id)? else {
+            return match self.config.takes(&id.0, &id.1)? {
                 true => Err(MySqlError::Wrong(format!(
                     "the binlog has rows of {}.{}, which is not in the schema history; restart \
                      the connector once with snapshot.mode=recovery",
@@ -463,26 +466,22 @@ impl Stream<'_> {
                 _ => None,
             });
             let signal = Signal::read(names.iter().map(String::as_str).zip(texts));
-            self.signal(&signal, start).await;
+            self.signal(&signal, start).await?;
         }
         Ok(())
     }
 
     /// Follows a signal, and writes the chunk that it completes.
-    async fn signal(&mut self, signal: &Signal, start: u64) {
-        let (schemas, config) = (&self.schemas, self.config);
-        let find = |names: &Names| {
-            let ids = schemas.0.keys().filter(|(database, table)| {
-                config.takes(database, table) && names.matches(&format!("{database}.{table}"))
-            });
-            ids.map(|(database, table)| [database.clone(), table.clone()]).collect()
-        };
-        let chunk = self.incremental.signal(signal, &find);
+    async fn signal(&mut self, signal: &Signal, start: u64) -> Result<(), MySqlError> {
+        let captured = self.config.captured(self.schemas.0.keys())?;
+        let captured: Vec<[String; 2]> = captured.into_iter().map(Into::into).collect();
+        let chunk = self.incremental.signal(signal, &captured);
         let state = self.incremental.state();
         let rows = chunk.as_ref().map_or(0, |chunk| chunk.rows.len());
         let Some(chunk) = chunk.filter(|_| rows > 0) else {
             self.position.incremental = state;
-            return self.tell().await;
+            self.tell().await;
+            return Ok(());
         };
         let table = &chunk.mapped.table;
         for (at, row) in chunk.rows.into_iter().enumerate() {
@@ -499,13 +498,15 @@ impl Stream<'_> {
             self.push(records, 256).await;
         }
         self.tell().await;
+        Ok(())
     }
 
     /// Reads a chunk if a signal asked for it and none is on its way.
     async fn read_chunk(&mut self) -> Result<(), MySqlError> {
         let Some(job) = self.incremental.due() else { return Ok(()) };
         let id = (job.path[0].clone(), job.path[1].clone());
-        let definition = self.schemas.0.get(&id).filter(|_| self.config.takes(&id.0, &id.1));
+        let is_captured = self.config.takes(&id.0, &id.1)?;
+        let definition = self.schemas.0.get(&id).filter(|_| is_captured);
         let Some(definition) = definition.filter(|_| self.config.options.signals.is_some()) else {
             let reason = "the table is not captured, or signaling is disabled";
             self.incremental.give_up(Outcome::UnknownSchema, reason);
@@ -513,7 +514,7 @@ impl Stream<'_> {
             self.tell().await;
             return Ok(());
         };
-        let mapped = self.config.mapped(&id, definition);
+        let mapped = self.config.mapped(&id, definition)?;
         let from = (self.env, self.config);
         chunks::read(&mut self.incremental, from, self.queries, (mapped, definition)).await?;
         // The table may have been given up.

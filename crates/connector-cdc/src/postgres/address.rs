@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use connector::{SettingError, Settings};
 use connector_io::Trust;
 use env::Env;
@@ -18,6 +20,8 @@ pub(crate) struct Address {
     pub(crate) password: String,
     pub(crate) database: String,
     pub(crate) encryption: Encryption,
+    /// Run on each connection that is not for replication.
+    pub(crate) initial_statements: Vec<String>,
     /// For each step of connecting.
     pub(crate) timeout: Duration,
 }
@@ -61,9 +65,19 @@ impl Address {
             password: settings.text(&common::PASSWORD)?.unwrap_or_default().to_owned(),
             database: settings.required(&s::DBNAME)?.to_owned(),
             encryption: encryption(env, settings)?,
+            initial_statements: statements(
+                settings.text(&s::INITIAL_STATEMENTS)?.unwrap_or_default(),
+            ),
             timeout: Duration::from_secs(10),
         })
     }
+}
+
+/// Splits at semicolons; two of them are one that belongs to the statement.
+fn statements(text: &str) -> Vec<String> {
+    let text = text.replace(";;", "\0");
+    let statements = text.split(';').map(|statement| statement.trim().replace('\0', ";"));
+    statements.filter(|statement| !statement.is_empty()).collect()
 }
 
 fn encryption(env: &Env, settings: &Settings) -> Result<Encryption, SettingError> {
@@ -74,6 +88,9 @@ fn encryption(env: &Env, settings: &Settings) -> Result<Encryption, SettingError
         "verify-ca" | "verify-full" => checked(env, settings, mode == "verify-full")?,
         // As PostgreSQL's own clients: with a root certificate the server is checked.
         "require" if root.is_some() => checked(env, settings, false)?,
+        _ if settings.text(&s::SSL_CERT)?.is_some_and(|path| !path.is_empty()) => {
+            checked(env, settings, false)?.without_verification()
+        }
         _ => Trust::anyone(),
     };
     Ok(match mode.as_str() {
@@ -85,10 +102,14 @@ fn encryption(env: &Env, settings: &Settings) -> Result<Encryption, SettingError
 
 /// Trust in the authorities of the settings, or of this machine, with the own certificate.
 fn checked(env: &Env, settings: &Settings, with_name: bool) -> Result<Trust, SettingError> {
+    let password = settings.text(&s::SSL_PASSWORD)?.filter(|password| !password.is_empty());
     let content = |setting: &connector::Setting| match settings.text(setting)? {
         None | Some("") => Ok(None),
         Some(path) => match env.files().read(path).map(String::from_utf8) {
             Ok(Ok(text)) => Ok(Some(text)),
+            Ok(Err(der)) if setting.name == s::SSL_KEY.name => {
+                Ok(Some(pem_key(der.as_bytes(), password.is_some())))
+            }
             Ok(Err(_)) => {
                 Err(SettingError::new(setting.name, format!("{path} is not a valid PEM file")))
             }
@@ -101,9 +122,24 @@ fn checked(env: &Env, settings: &Settings, with_name: bool) -> Result<Trust, Set
         "ssl.truststore.certificates" => root.clone(),
         "ssl.keystore.certificate.chain" => chain.clone(),
         "ssl.keystore.key" => key.clone(),
+        "ssl.key.password" => password.map(str::to_owned),
         "ssl.endpoint.identification.algorithm" if !with_name => Some(String::new()),
         _ => None,
     };
     let trust = Trust::settings(env.files(), get);
     trust.map_err(|error| SettingError::new(s::SSL_MODE.name, error.to_string()))
+}
+
+/// Converts a key in PKCS #8 DER, which the JDBC driver needs and so Debezium's configs have.
+fn pem_key(der: &[u8], is_encrypted: bool) -> String {
+    let label = if is_encrypted { "ENCRYPTED PRIVATE KEY" } else { "PRIVATE KEY" };
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_doubled_semicolon_is_part_of_an_initial_statement() {
+        assert_eq!(super::statements("SET a = ';;'; SET b = 2;"), ["SET a = ';'", "SET b = 2"]);
+    }
 }

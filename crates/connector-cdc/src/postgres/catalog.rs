@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::connection::{Connection, Row};
 use super::error::PgError;
 use super::form::{CatalogKind, CatalogType};
+use super::quote;
 
 /// Types with smaller numbers are PostgreSQL's own, and never change.
 const FIRST_OWN_TYPE: u32 = 16_384;
@@ -19,11 +20,14 @@ const COLUMNS: &str = "SELECT a.attname, a.atttypid, a.atttypmod, \
     FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid \
     LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
     WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
-/// The columns of the primary key, else of the first unique index of whole columns.
-const KEY: &str = "SELECT a.attname FROM (SELECT i.indexrelid, i.indrelid, i.indkey, i.indnkeyatts \
+/// The columns of the primary key, else of the replica identity, else of the first unique index of
+/// whole columns.
+const KEY: &str = "SELECT a.attname, i.indisprimary OR i.indisreplident \
+    FROM (SELECT i.indrelid, i.indkey, i.indnkeyatts, i.indisprimary, i.indisreplident \
     FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid \
     WHERE i.indrelid = $1::oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL \
-    AND i.indexprs IS NULL ORDER BY i.indisprimary DESC, c.relname LIMIT 1) i, \
+    AND i.indexprs IS NULL ORDER BY i.indisprimary DESC, i.indisreplident DESC, c.relname \
+    LIMIT 1) i, \
     unnest(i.indkey) WITH ORDINALITY k (number, place) \
     JOIN pg_attribute a ON a.attnum = k.number \
     WHERE a.attrelid = i.indrelid AND k.place <= i.indnkeyatts ORDER BY k.place";
@@ -31,13 +35,19 @@ const TYPE: &str = "SELECT t.typname, t.typtype, t.typbasetype, t.typtypmod, \
     CASE WHEN t.typcategory = 'A' THEN t.typelem ELSE 0 END, \
     (SELECT string_agg(e.enumlabel, E'\\x1f' ORDER BY e.enumsortorder) FROM pg_enum e \
     WHERE e.enumtypid = t.oid) FROM pg_type t WHERE t.oid = $1::oid";
-const TABLES: &str = "SELECT c.oid, n.nspname, c.relname, c.relkind, c.relispartition \
+/// `spatial_ref_sys` belongs to PostGIS, and Debezium leaves it out, too.
+const TABLES: &str = "SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', n.oid, \
+    (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid AND c.relispartition), \
+    c.relpersistence = 'u', c.relreplident, (SELECT x.relname FROM pg_index i JOIN pg_class x \
+    ON x.oid = i.indexrelid WHERE i.indrelid = c.oid AND i.indisreplident), \
+    EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) \
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
-    WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname <> 'information_schema' \
-    AND n.nspname NOT LIKE 'pg\\_%' ORDER BY n.nspname COLLATE \"C\", c.relname COLLATE \"C\"";
+    WHERE c.relkind IN ('r', 'p') AND n.nspname <> 'information_schema' \
+    AND n.nspname NOT LIKE 'pg\\_%' AND c.relname <> 'spatial_ref_sys' \
+    ORDER BY n.nspname COLLATE \"C\", c.relname COLLATE \"C\"";
 
 /// A column of a table as it is now.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct CatalogColumn {
     pub(crate) name: String,
     pub(crate) type_oid: u32,
@@ -45,25 +55,124 @@ pub(crate) struct CatalogColumn {
     pub(crate) required: bool,
     /// The expression of the default.
     pub(crate) default: Option<String>,
-    /// Whether the value is computed; replication leaves such columns out.
-    pub(crate) generated: bool,
+    /// `s` for a stored generated column, `v` for a virtual one.
+    pub(crate) generated: Option<char>,
 }
 
 /// A table of the database.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct CatalogTable {
     pub(crate) oid: u32,
     pub(crate) schema: String,
     pub(crate) table: String,
+    pub(crate) schema_oid: u32,
     /// Whether it has no rows of its own, only partitions.
     pub(crate) is_partitioned: bool,
-    pub(crate) is_partition: bool,
+    /// The table of which it is a partition.
+    pub(crate) parent: Option<u32>,
+    pub(crate) is_unlogged: bool,
+    pub(crate) identity: ReplicaIdentity,
+    /// Whether it has a primary key that can serve as its replica identity.
+    pub(crate) has_primary_key: bool,
+}
+
+/// Which columns of the old row an update or delete logs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ReplicaIdentity {
+    #[default]
+    Default,
+    Nothing,
+    Full,
+    Index(String),
+}
+
+impl ReplicaIdentity {
+    /// What follows `REPLICA IDENTITY`.
+    pub(crate) fn sql(&self) -> String {
+        match self {
+            ReplicaIdentity::Default => "DEFAULT".to_owned(),
+            ReplicaIdentity::Nothing => "NOTHING".to_owned(),
+            ReplicaIdentity::Full => "FULL".to_owned(),
+            ReplicaIdentity::Index(name) => format!("USING INDEX {}", quote::name(name)),
+        }
+    }
 }
 
 impl CatalogTable {
     pub(crate) fn name(&self) -> String {
         format!("{}.{}", self.schema, self.table)
     }
+
+    pub(crate) fn path(&self) -> [String; 2] {
+        [self.schema.clone(), self.table.clone()]
+    }
+
+    /// What follows `FROM`. The rows of tables that inherit are read with those tables.
+    pub(crate) fn rows(&self) -> String {
+        let only = if self.is_partitioned { "" } else { "ONLY " };
+        format!("{only}{}", quote::table(&self.schema, &self.table))
+    }
+}
+
+/// The user tables of the database, sorted by name.
+#[derive(Debug)]
+pub(crate) struct Catalog {
+    tables: Vec<CatalogTable>,
+    by_oid: HashMap<u32, usize>,
+}
+
+impl Catalog {
+    pub(crate) fn new(tables: Vec<CatalogTable>) -> Self {
+        let by_oid = tables.iter().enumerate().map(|(at, table)| (table.oid, at)).collect();
+        Catalog { tables, by_oid }
+    }
+
+    pub(crate) async fn read(connection: &mut Connection) -> Result<Self, PgError> {
+        let rows = connection.query(TABLES, &[]).await?;
+        let table = |row: Row| {
+            Ok(CatalogTable {
+                oid: number(&row, 0)?,
+                schema: text(&row, 1).unwrap_or_default(),
+                table: text(&row, 2).unwrap_or_default(),
+                is_partitioned: is_true(&row, 3),
+                schema_oid: number(&row, 4)?,
+                parent: number(&row, 5).ok(),
+                is_unlogged: is_true(&row, 6),
+                identity: match (text(&row, 7).as_deref(), text(&row, 8)) {
+                    (Some("d"), _) => ReplicaIdentity::Default,
+                    (Some("f"), _) => ReplicaIdentity::Full,
+                    (Some("i"), Some(index)) => ReplicaIdentity::Index(index),
+                    _ => ReplicaIdentity::Nothing,
+                },
+                has_primary_key: is_true(&row, 9),
+            })
+        };
+        rows.into_iter().map(table).collect::<Result<_, PgError>>().map(Catalog::new)
+    }
+
+    pub(crate) fn tables(&self) -> impl Iterator<Item = &CatalogTable> {
+        self.tables.iter()
+    }
+
+    pub(crate) fn get(&self, oid: u32) -> Option<&CatalogTable> {
+        self.by_oid.get(&oid).map(|at| &self.tables[*at])
+    }
+
+    /// The table, then the partitioned tables above it up to the root.
+    pub(crate) fn lineage<'a>(
+        &'a self,
+        table: &'a CatalogTable,
+    ) -> impl Iterator<Item = &'a CatalogTable> {
+        std::iter::successors(Some(table), |table| self.get(table.parent?))
+    }
+}
+
+/// The columns that tell the rows of a table apart.
+#[derive(Debug, Default)]
+pub(crate) struct CatalogKey {
+    pub(crate) columns: Vec<String>,
+    /// Whether they are the primary key or the replica identity, not just any unique index.
+    pub(crate) is_declared: bool,
 }
 
 /// Types that were looked up.
@@ -87,19 +196,12 @@ pub(crate) fn is_true(row: &Row, at: usize) -> bool {
     row.get(at).is_some_and(|value| value.as_deref() == Some(b"t"))
 }
 
-/// Lists the tables that people made.
-pub(crate) async fn tables(connection: &mut Connection) -> Result<Vec<CatalogTable>, PgError> {
-    let rows = connection.query(TABLES, &[]).await?;
-    let table = |row: Row| {
-        Ok(CatalogTable {
-            oid: number(&row, 0)?,
-            schema: text(&row, 1).unwrap_or_default(),
-            table: text(&row, 2).unwrap_or_default(),
-            is_partitioned: text(&row, 3).as_deref() == Some("p"),
-            is_partition: is_true(&row, 4),
-        })
-    };
-    rows.into_iter().map(table).collect()
+/// Returns whether nothing was ever written to a table or its partitions. It needs no privilege.
+pub(crate) async fn is_empty(connection: &mut Connection, table: u32) -> Result<bool, PgError> {
+    let query = "SELECT coalesce(pg_relation_size($1::oid), 0) = 0 AND NOT EXISTS (SELECT FROM \
+                 pg_partition_tree($1::oid) WHERE pg_relation_size(relid) > 0)";
+    let rows = connection.query(query, &[&table.to_string()]).await?;
+    Ok(rows.first().is_some_and(|row| is_true(row, 0)))
 }
 
 /// Lists the columns of a table; none if it is gone.
@@ -115,16 +217,18 @@ pub(crate) async fn columns(
             type_modifier: number(&row, 2)?,
             required: is_true(&row, 3),
             default: text(&row, 4),
-            generated: text(&row, 5).is_some_and(|kind| !kind.is_empty()),
+            generated: text(&row, 5).and_then(|kind| kind.chars().next()),
         })
     };
     rows.into_iter().map(column).collect()
 }
 
-/// Lists the columns that tell the rows of a table apart.
-pub(crate) async fn key(connection: &mut Connection, table: u32) -> Result<Vec<String>, PgError> {
+pub(crate) async fn key(connection: &mut Connection, table: u32) -> Result<CatalogKey, PgError> {
     let rows = connection.query(KEY, &[&table.to_string()]).await?;
-    Ok(rows.iter().filter_map(|row| text(row, 0)).collect())
+    Ok(CatalogKey {
+        columns: rows.iter().filter_map(|row| text(row, 0)).collect(),
+        is_declared: rows.first().is_some_and(|row| is_true(row, 1)),
+    })
 }
 
 impl Types {

@@ -4,19 +4,21 @@ use connector::{Error, Record, Report, Settings};
 use env::Env;
 
 use super::address::{Address, Encryption};
-use super::catalog::{self, CatalogTable, Types};
+use super::capture::{CapturedTable, Plan, Selection};
+use super::catalog::{self, Catalog, CatalogTable, Types};
 use super::config::{Config, PublicationMode};
 use super::connection::Connection;
 use super::error::PgError;
 use super::position::PgPosition;
+use super::publication::Publication;
 use super::relation::Describer;
-use super::setup;
-use super::{TABLES, snapshot};
+use super::slot::{self, Slot};
+use super::{TABLES, snapshot, warnings};
 use crate::check;
 use crate::records::Recorder;
 use crate::settings as common;
 
-const STEPS: [&str; 9] = [
+const STEPS: [&str; 11] = [
     "settings",
     "address",
     "login",
@@ -25,6 +27,8 @@ const STEPS: [&str; 9] = [
     "slots",
     "tables",
     "publication",
+    "replica identity",
+    "columns",
     "samples",
 ];
 
@@ -37,7 +41,7 @@ pub(super) async fn check(env: &Env, settings: &Settings) -> Report {
 
 /// Notes each step in the order of [`STEPS`]; an error belongs to the next one.
 async fn steps(env: &Env, settings: &Settings, report: &mut Report) -> Result<(), String> {
-    let text = |error: PgError| setup::explained(error).to_string();
+    let text = |error: PgError| slot::explained(error).to_string();
     let config = Config::read(env, settings).map_err(|error| error.to_string())?;
     report.good("settings", "the config is valid");
     let address = &config.address;
@@ -46,14 +50,48 @@ async fn steps(env: &Env, settings: &Settings, report: &mut Report) -> Result<()
     report.good("login", logged_in(&connection, address));
     wal_level(&mut connection, report).await.map_err(text)?;
     rights(&mut connection, report).await.map_err(text)?;
-    slots(&mut connection, &config, report).await.map_err(text)?;
-    let tables = setup::tables(&mut connection, &config).await.map_err(text)?;
-    let names: Vec<String> = tables.iter().map(CatalogTable::name).collect();
-    check::tables(&names, "schema.table", report)?;
-    publication(&mut connection, &config, &tables, report).await.map_err(text)?;
-    let records = samples(env, &mut connection, &config, &tables).await.map_err(text)?;
-    check::samples(records, report);
+    let slot = slot::find(&mut connection, &config).await.map_err(text)?;
+    slots(&mut connection, &config, slot.as_ref(), report).await.map_err(text)?;
+    let may_remove = slot.is_some_and(|slot| slot.is_alone && !slot.is_active);
+    let tables = tables(&mut connection, (&config, settings), may_remove, report).await;
+    let records = samples(env, &mut connection, &config, &tables.map_err(text)?).await;
+    check::samples(records.map_err(text)?, report);
     Ok(())
+}
+
+/// Notes the steps from `tables` to `columns`, and returns the captured tables.
+async fn tables(
+    connection: &mut Connection,
+    (config, settings): (&Config, &Settings),
+    may_remove: bool,
+    report: &mut Report,
+) -> Result<Vec<CapturedTable>, PgError> {
+    let catalog = Catalog::read(connection).await?;
+    let selection = Selection::new(config, &catalog)?;
+    let existing = Publication::read(connection, &config.publication).await?;
+    let plan = selection.plan(existing.as_ref(), connection.version, may_remove);
+    let capture = match &plan {
+        Ok(plan) => selection.capture(&plan.publication),
+        Err(_) => selection.capture(&Publication::default()),
+    };
+    let names: Vec<String> = capture.tables.iter().map(|captured| captured.table.name()).collect();
+    check::tables(&names, "schema.table", report).map_err(PgError::Value)?;
+    check::warn(report, warnings::tables(connection, config, &selection, &capture).await?);
+    let plan = plan?;
+    capture.check()?;
+    publication(connection, config, (existing.as_ref(), &plan), report).await?;
+    check::warn(report, warnings::publication(config, &plan, existing.is_none(), &capture));
+    let (mut identity, mut columns) = (Vec::new(), Vec::new());
+    let found =
+        warnings::Tables { config, catalog: &catalog, selection: &selection, capture: &capture };
+    identity.extend(found.without_identity(&plan.publication)?);
+    let described = found.describe(connection, settings, &mut identity, &mut columns).await;
+    report.good("replica identity", "updates and deletes are logged with their key and all values");
+    check::warn(report, identity);
+    described?;
+    report.good("columns", "all selected columns are captured");
+    check::warn(report, columns);
+    Ok(capture.tables)
 }
 
 fn logged_in(connection: &Connection, address: &Address) -> String {
@@ -99,9 +137,9 @@ async fn rights(connection: &mut Connection, report: &mut Report) -> Result<(), 
 async fn slots(
     connection: &mut Connection,
     config: &Config,
+    slot: Option<&Slot>,
     report: &mut Report,
 ) -> Result<(), PgError> {
-    let slot = setup::find_slot(connection, config).await?;
     let name = &config.slot;
     match slot {
         Some(slot) if slot.is_lost => report.warning(
@@ -130,57 +168,55 @@ async fn slots(
     Ok(())
 }
 
+/// Notes what would happen to the publication, if the user has the privileges for it.
 async fn publication(
     connection: &mut Connection,
     config: &Config,
-    tables: &[CatalogTable],
+    (existing, plan): (Option<&Publication>, &Plan),
     report: &mut Report,
 ) -> Result<(), PgError> {
     let name = &config.publication;
-    let query = "SELECT puballtables FROM pg_publication WHERE pubname = $1";
-    let rows = connection.query(query, &[name]).await?;
-    if !rows.is_empty() && config.publication_mode != PublicationMode::Filtered {
-        let query = "SELECT schemaname || '.' || tablename FROM pg_publication_tables \
-                     WHERE pubname = $1";
-        let rows = connection.query(query, &[name]).await?;
-        let published: Vec<String> = rows.iter().filter_map(|row| catalog::text(row, 0)).collect();
-        let missing = tables.iter().map(CatalogTable::name).find(|t| !published.contains(t));
-        match missing {
-            Some(table) => report.warning(
-                "publication",
-                format!(
-                    "{name} exists, but does not include {table}, whose changes will not be \
-                     captured"
-                ),
-            ),
-            None => report.good("publication", format!("{name} includes all captured tables")),
-        }
+    if plan.statements.is_empty() {
+        let state = if existing.is_some() { "exists and stays unchanged" } else { "is not needed" };
+        report.good("publication", format!("{name} {state}"));
         return Ok(());
     }
-    let query = "SELECT rolsuper, has_database_privilege(current_database(), 'CREATE') \
-                 FROM pg_roles WHERE rolname = current_user";
-    let rows = connection.query(query, &[]).await?;
-    let is = |at| rows.first().is_some_and(|row| catalog::is_true(row, at));
-    let refused = match config.publication_mode {
-        PublicationMode::Disabled => {
-            Some("does not exist, and publication.autocreate.mode is disabled")
-        }
-        PublicationMode::AllTables if !is(0) => Some(
+    let before = existing.map(|existing| &existing.members);
+    let added = plan
+        .publication
+        .members
+        .keys()
+        .filter(|oid| !before.is_some_and(|before| before.contains_key(oid)));
+    let added = format!("{{{}}}", added.map(u32::to_string).collect::<Vec<_>>().join(","));
+    let query = "SELECT rolsuper, has_database_privilege(current_database(), 'CREATE'), \
+                 (SELECT pg_has_role(pubowner, 'USAGE') FROM pg_publication WHERE pubname = $1), \
+                 (SELECT min(oid::regclass::text) FROM pg_class WHERE oid = ANY ($2::oid[]) AND \
+                 NOT pg_has_role(relowner, 'USAGE')) FROM pg_roles WHERE rolname = current_user";
+    let rows = connection.query(query, &[name, &added]).await?;
+    let row = rows.first().ok_or_else(|| PgError::malformed("answer"))?;
+    let is = |at| catalog::is_true(row, at);
+    let refused = match (existing, catalog::text(row, 3)) {
+        (None, _) if config.publication_mode == PublicationMode::AllTables && !is(0) => {
             "can be created for all tables only by a superuser; set publication.autocreate.mode \
-             to filtered, or run CREATE PUBLICATION as a superuser",
-        ),
-        _ if !is(1) => {
-            Some("cannot be created; the user needs the CREATE privilege on the database")
+             to filtered, or run CREATE PUBLICATION as a superuser"
+                .to_owned()
         }
-        _ => None,
-    };
-    match refused {
-        Some(reason) => Err(PgError::Value(format!("{name} {reason}"))),
-        None => {
+        (None, _) if !is(1) => {
+            "cannot be created; the user needs the CREATE privilege on the database".to_owned()
+        }
+        (Some(_), _) if !is(2) => "has to be altered, but the user does not own it".to_owned(),
+        (_, Some(table)) => format!("cannot include {table}, which the user does not own"),
+        (None, None) => {
             report.good("publication", format!("{name} will be created"));
-            Ok(())
+            return Ok(());
         }
-    }
+        (Some(_), None) => {
+            let statements = plan.statements.join("; ");
+            report.good("publication", format!("{name} exists and will be altered: {statements}"));
+            return Ok(());
+        }
+    };
+    Err(PgError::Value(format!("{name} {refused}")))
 }
 
 /// Reads a few rows as the connector would write them.
@@ -188,24 +224,21 @@ async fn samples(
     env: &Env,
     connection: &mut Connection,
     config: &Config,
-    tables: &[CatalogTable],
+    tables: &[CapturedTable],
 ) -> Result<Vec<Record>, PgError> {
     let mut recorder = Recorder::new(env, std::sync::Arc::clone(&config.options));
     let (mut types, mut samples) = (Types::default(), Vec::new());
     let position = PgPosition { at: env.clock().wall_ms() * 1000, ..PgPosition::default() };
     // The user's own statements may call functions that write.
     connection.simple("BEGIN TRANSACTION READ ONLY").await?;
-    for table in tables.iter().take(check::SAMPLE_TABLES) {
-        let mut describer = Describer {
-            connection: &mut *connection,
-            types: &mut types,
-            forms: &config.forms,
-            options: &config.options,
-            source: &config.source.schema,
-        };
-        let mapped = describer.current(table.oid, [&table.schema, &table.table]).await?;
+    for captured in tables.iter().take(check::SAMPLE_TABLES) {
+        let mapped = Describer { connection: &mut *connection, types: &mut types, config }
+            .current(captured)
+            .await?;
         let wanted = check::SAMPLES - samples.len();
-        let query = snapshot::query(&config.options.statements, table, &mapped);
+        let query =
+            snapshot::query(connection, &config.options.statements, &captured.table, &mapped)
+                .await?;
         for row in connection.query(&format!("{query} LIMIT {wanted}"), &[]).await? {
             let row = mapped.selected(&config.forms, &row)?;
             let row = (&mapped, row);
@@ -231,10 +264,10 @@ pub(super) async fn recommend(
     }
     let address = Address::read(env, settings)?;
     let mut connection = Connection::open(env, &address, false).await?;
-    let tables = catalog::tables(&mut connection).await?;
+    let catalog = Catalog::read(&mut connection).await?;
     let mut names: Vec<String> = match of_schemas.contains(&setting) {
-        true => tables.into_iter().map(|table| table.schema).collect(),
-        false => tables.iter().map(CatalogTable::name).collect(),
+        true => catalog.tables().map(|table| table.schema.clone()).collect(),
+        false => catalog.tables().map(CatalogTable::name).collect(),
     };
     names.dedup();
     Ok(names)

@@ -2,6 +2,7 @@
 
 use env::Env;
 
+use super::capture::CapturedTable;
 use super::catalog::{self, CatalogTable};
 use super::config::Config;
 use super::connection::Connection;
@@ -15,23 +16,23 @@ pub(crate) async fn read(
     incremental: &mut Incremental<Mapped>,
     (env, config, signals): (&Env, &Config, &str),
     describer: &mut Describer<'_>,
-    tables: &[CatalogTable],
+    tables: &[CapturedTable],
 ) -> Result<(), PgError> {
     let Some(job) = incremental.due() else { return Ok(()) };
-    let [schema, name] = &job.path;
-    let Some(table) = tables.iter().find(|t| t.schema == *schema && t.table == *name) else {
+    let Some(captured) = tables.iter().find(|captured| captured.table.path() == job.path) else {
         incremental.give_up(Outcome::UnknownSchema, "the table is not captured");
         return Ok(());
     };
-    let key = catalog::key(describer.connection, table.oid).await?;
+    let key = catalog::key(describer.connection, captured.table.oid).await?.columns;
     if key.is_empty() {
         let reason = "the table has no primary key, so it cannot be read in chunks";
         incremental.give_up(Outcome::NoPrimaryKey, reason);
         return Ok(());
     }
-    let mapped = describer.current(table.oid, [schema, name]).await?;
+    let mapped = describer.current(captured).await?;
     let window = Window::new(env, mapped);
-    match fill(window, (config, signals), describer.connection, (job, &key)).await {
+    match fill(window, (config, signals), describer.connection, (job, &captured.table, &key)).await
+    {
         Ok(window) => incremental.expect(window),
         // Without rows in the signal table nobody knows when a chunk was read.
         Err(error) if error.is_refusal() => {
@@ -46,11 +47,11 @@ async fn fill(
     mut window: Window<Mapped>,
     (config, signals): (&Config, &str),
     connection: &mut Connection,
-    (job, key): (&PendingTable, &[String]),
+    (job, table, key): (&PendingTable, &CatalogTable, &[String]),
 ) -> Result<Window<Mapped>, PgError> {
     mark(connection, signals, &window.opening()).await?;
     let chunk = config.options.chunk;
-    let (query, width) = select(job, window.mapped(), key, chunk);
+    let (query, width) = select(job, table, window.mapped(), key, chunk);
     let after: Vec<&str> = job.after.iter().map(String::as_str).collect();
     let read = match connection.query(&query, &after).await {
         Err(error) if error.is_refusal() => {
@@ -73,7 +74,13 @@ async fn fill(
 }
 
 /// Makes the query for a chunk; after the row's columns come those of the key as text.
-fn select(job: &PendingTable, mapped: &Mapped, key: &[String], chunk: usize) -> (String, usize) {
+fn select(
+    job: &PendingTable,
+    table: &CatalogTable,
+    mapped: &Mapped,
+    key: &[String],
+    chunk: usize,
+) -> (String, usize) {
     let key: Vec<String> = key.iter().map(|name| quote::name(name)).collect();
     let names = mapped.names.iter().map(|name| quote::name(name));
     let names: Vec<String> = names
@@ -91,8 +98,7 @@ fn select(job: &PendingTable, mapped: &Mapped, key: &[String], chunk: usize) -> 
         true => String::new(),
         false => format!(" WHERE {}", conditions.join(" AND ")),
     };
-    let [schema, table] = &job.path;
-    let table = quote::table(schema, table);
+    let table = table.rows();
     let names = names.join(", ");
     let query = format!("SELECT {names} FROM {table}{conditions} ORDER BY {order} LIMIT {chunk}");
     (query, mapped.names.len())

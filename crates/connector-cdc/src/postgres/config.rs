@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use aws_lc_rs::digest;
 use connector::{SettingError, Settings};
 use env::Env;
 
 use super::address::Address;
-use super::catalog::CatalogTable;
+use super::catalog::ReplicaIdentity;
 use super::form::ColumnFormats;
-use super::quote;
 use super::settings as s;
 use super::source::Source;
 use crate::filter::{IncludeExclude, Names};
@@ -25,6 +25,15 @@ pub(crate) enum PublicationMode {
     Disabled,
 }
 
+/// What happens if the slot is ahead of the stored offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OffsetMismatch {
+    Fail,
+    /// Fails if the offset says how far the slot may be.
+    FailIfKnown,
+    Resume,
+}
+
 #[derive(Debug)]
 pub(crate) struct Config {
     pub(crate) address: Address,
@@ -38,8 +47,14 @@ pub(crate) struct Config {
     pub(crate) publication: String,
     pub(crate) publication_mode: PublicationMode,
     pub(crate) via_root: bool,
-    /// Tables as `schema.table`, with what follows `REPLICA IDENTITY`.
-    pub(crate) identities: Vec<(Names, String)>,
+    pub(crate) identities: Vec<(Names, ReplicaIdentity)>,
+    /// A hash of the settings that select tables.
+    pub(crate) table_filter: u32,
+    pub(crate) mismatch: OffsetMismatch,
+    /// The option `origin` of pgoutput.
+    pub(crate) origin: Option<String>,
+    /// The time limit in milliseconds, if a snapshot locks its tables.
+    pub(crate) snapshot_lock: Option<i64>,
     pub(crate) status_interval: Duration,
     pub(crate) confirms: bool,
     pub(crate) messages: IncludeExclude,
@@ -59,8 +74,8 @@ impl Config {
         Ok(Config {
             source: Source::new(&options.prefix, &address.database),
             address,
+            forms: ColumnFormats::read(settings, Arc::clone(&options.placeholder))?,
             options: Arc::new(options),
-            forms: ColumnFormats::read(settings)?,
             schemas: IncludeExclude::read(
                 settings,
                 &common::SCHEMA_INCLUDE,
@@ -81,20 +96,42 @@ impl Config {
             status_interval: Duration::from_millis(
                 settings.integer(&s::STATUS_INTERVAL)?.unsigned_abs(),
             ),
-            confirms: word(&s::FLUSH_MODE)? != "manual",
+            confirms: match settings.given(s::FLUSH_MODE.name) {
+                Some(_) => word(&s::FLUSH_MODE)? != "manual",
+                None => settings.boolean(&s::FLUSH_SOURCE)?,
+            },
+            table_filter: table_filter(settings),
+            mismatch: match settings.text(&s::OFFSET_MISMATCH)? {
+                None => OffsetMismatch::FailIfKnown,
+                Some(word) if word.eq_ignore_ascii_case("trust_offset") => OffsetMismatch::Fail,
+                Some(_) => OffsetMismatch::Resume,
+            },
+            origin: settings.text(&s::STREAM_PARAMS)?.and_then(|params| {
+                params.split_once('=').map(|(_, origin)| origin.to_ascii_lowercase())
+            }),
+            snapshot_lock: (word(&s::LOCKING)? == "shared")
+                .then_some(settings.integer(&s::LOCK_TIMEOUT)?),
             messages: IncludeExclude::read(settings, &s::MESSAGE_INCLUDE, &s::MESSAGE_EXCLUDE)?,
         })
     }
 
     /// Whether the changes of a table are wanted.
-    pub(crate) fn takes(&self, schema: &str, table: &str) -> bool {
-        self.schemas.takes(schema) && self.options.tables.takes(&format!("{schema}.{table}"))
+    pub(crate) fn takes(&self, schema: &str, table: &str) -> Result<bool, SettingError> {
+        Ok(self.schemas.takes(schema)?
+            && self.options.tables.takes(&format!("{schema}.{table}"))?)
     }
+}
 
-    /// Whether rows of a table are counted there, not in its partitions or its root.
-    pub(crate) fn has_rows(&self, table: &CatalogTable) -> bool {
-        if self.via_root { !table.is_partition } else { !table.is_partitioned }
-    }
+fn table_filter(settings: &Settings) -> u32 {
+    let lists = [
+        common::SCHEMA_INCLUDE,
+        common::SCHEMA_EXCLUDE,
+        common::TABLE_INCLUDE,
+        common::TABLE_EXCLUDE,
+    ];
+    let lists = lists.map(|list| settings.given(list.name).unwrap_or_default()).join("\0");
+    let hash = digest::digest(&digest::SHA256, lists.as_bytes());
+    hash.as_ref().first_chunk().copied().map_or(0, u32::from_be_bytes)
 }
 
 fn slot(settings: &Settings) -> Result<String, SettingError> {
@@ -109,7 +146,7 @@ fn slot(settings: &Settings) -> Result<String, SettingError> {
 }
 
 /// Reads `schema.table:FULL,schema.other:INDEX name`.
-fn identities(settings: &Settings) -> Result<Vec<(Names, String)>, SettingError> {
+fn identities(settings: &Settings) -> Result<Vec<(Names, ReplicaIdentity)>, SettingError> {
     let wrong = |reason: String| SettingError::new(s::IDENTITIES.name, reason);
     let rule = |rule: &str| {
         let parts = rule.rsplit_once(':');
@@ -117,13 +154,11 @@ fn identities(settings: &Settings) -> Result<Vec<(Names, String)>, SettingError>
             parts.ok_or_else(|| wrong(format!("is missing a colon in {rule:?}")))?;
         let words: Vec<&str> = identity.split_whitespace().collect();
         let identity = match words.as_slice() {
-            [word]
-                if ["FULL", "DEFAULT", "NOTHING"].iter().any(|w| w.eq_ignore_ascii_case(word)) =>
-            {
-                word.to_ascii_uppercase()
-            }
+            [word] if word.eq_ignore_ascii_case("FULL") => ReplicaIdentity::Full,
+            [word] if word.eq_ignore_ascii_case("DEFAULT") => ReplicaIdentity::Default,
+            [word] if word.eq_ignore_ascii_case("NOTHING") => ReplicaIdentity::Nothing,
             [word, index] if word.eq_ignore_ascii_case("INDEX") => {
-                format!("USING INDEX {}", quote::name(index))
+                ReplicaIdentity::Index((*index).to_owned())
             }
             _ => {
                 let reason = format!(
@@ -133,7 +168,7 @@ fn identities(settings: &Settings) -> Result<Vec<(Names, String)>, SettingError>
                 return Err(wrong(reason));
             }
         };
-        Ok((Names::new(&[table.trim()]).map_err(wrong)?, identity))
+        Ok((Names::new(s::IDENTITIES.name, &[table.trim()])?, identity))
     };
     settings.list(&s::IDENTITIES)?.into_iter().map(rule).collect()
 }

@@ -22,7 +22,7 @@ const MESSAGE_BYTES_MAX: usize = (1 << 30) + (64 << 20);
 const READ: usize = 64 << 10;
 
 /// How values look, whatever the server's settings are.
-const SESSION: &[(&str, &str)] = &[
+const FORMATS: &[(&str, &str)] = &[
     ("client_encoding", "UTF8"),
     ("DateStyle", "ISO, YMD"),
     ("IntervalStyle", "iso_8601"),
@@ -31,14 +31,16 @@ const SESSION: &[(&str, &str)] = &[
     ("bytea_output", "hex"),
     ("xmlbinary", "base64"),
     ("lc_monetary", "C"),
-    ("application_name", "Ottla CDC"),
 ];
+const SESSION: &[(&str, &str)] =
+    &[("client_min_messages", "warning"), ("application_name", "Ottla CDC")];
 
 /// One connection.
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: Stream,
     input: BytesMut,
+    is_streaming: bool,
     /// The version as a number, such as 150018.
     pub(crate) version: u32,
 }
@@ -80,10 +82,20 @@ impl Connection {
         let timeout = address.timeout;
         let stream = connector_io::connect(env, &address.host, address.port, timeout).await?;
         let stream = encrypted(stream, address, encryption, timeout).await?;
-        let mut connection = Connection { stream, input: BytesMut::new(), version: 0 };
+        let mut connection =
+            Connection { stream, input: BytesMut::new(), is_streaming: false, version: 0 };
         let login = connection.log_in(address, replication);
         let late = || PgError::Broken("authentication timed out".to_owned());
         tokio::time::timeout(timeout, login).await.unwrap_or_else(|_| Err(late()))?;
+        if !replication {
+            for statement in &address.initial_statements {
+                connection.simple(statement).await?;
+            }
+            // The statements must not change how values look.
+            for (name, value) in FORMATS.iter().filter(|_| !address.initial_statements.is_empty()) {
+                connection.query("SELECT set_config($1, $2, false)", &[name, value]).await?;
+            }
+        }
         Ok(connection)
     }
 
@@ -91,7 +103,7 @@ impl Connection {
         let mut out = BytesMut::new();
         let own = [("user", address.user.as_str()), ("database", address.database.as_str())];
         let kind = replication.then_some(("replication", "database"));
-        let parameters = own.into_iter().chain(kind).chain(SESSION.iter().copied());
+        let parameters = own.into_iter().chain(kind).chain(FORMATS.iter().chain(SESSION).copied());
         frontend::startup_message(parameters, &mut out)?;
         self.send(&out).await?;
         loop {
@@ -193,8 +205,18 @@ impl Connection {
     fn ready(&mut self) -> Result<Option<Message>, PgError> {
         while let Some(message) = self.buffered()? {
             match message.tag {
-                b'E' => return Err(PgError::server(&message.body)),
-                b'N' => tracing::debug!("{}", PgError::server(&message.body)),
+                b'E' | b'N' => {
+                    let error = PgError::server(&message.body);
+                    // Without the publication, PostgreSQL 18 warns and skips the changes.
+                    let missing = if message.tag == b'E' { "42704" } else { "55000" };
+                    if self.is_streaming && error.is(missing) {
+                        tracing::warn!("{error}");
+                        return Err(PgError::PublicationMissing);
+                    } else if message.tag == b'E' {
+                        return Err(error);
+                    }
+                    tracing::debug!("{error}");
+                }
                 _ => return Ok(Some(message)),
             }
         }
@@ -255,8 +277,32 @@ impl Connection {
         self.send(&out).await
     }
 
+    /// Returns the names of the columns of a query, without running it.
+    pub(crate) async fn column_names(&mut self, sql: &str) -> Result<Vec<String>, PgError> {
+        let mut out = BytesMut::new();
+        frontend::parse("", sql, [], &mut out)?;
+        frontend::describe(b'S', "", &mut out)?;
+        frontend::sync(&mut out);
+        self.send(&out).await?;
+        let mut names = Vec::new();
+        while let Some(body) = self.next_result(b'T').await? {
+            // After the count, each name is followed by 18 bytes about its type.
+            let mut rest = body.get(2..).unwrap_or_default();
+            while let Some(end) = rest.iter().position(|byte| *byte == 0) {
+                names.push(String::from_utf8_lossy(&rest[..end]).into_owned());
+                rest = rest.get(end + 19..).unwrap_or_default();
+            }
+        }
+        Ok(names)
+    }
+
     /// Waits for a row; `None` after the last one.
     pub(crate) async fn next_row(&mut self) -> Result<Option<Row>, PgError> {
+        self.next_result(b'D').await?.map(read_row).transpose()
+    }
+
+    /// Waits for a message with this tag; `None` when the server is ready for the next query.
+    async fn next_result(&mut self, wanted: u8) -> Result<Option<Bytes>, PgError> {
         loop {
             let message = match self.message().await {
                 Ok(message) => message,
@@ -268,7 +314,7 @@ impl Connection {
                 Err(error) => return Err(error),
             };
             match message.tag {
-                b'D' => return read_row(message.body).map(Some),
+                tag if tag == wanted => return Ok(Some(message.body)),
                 b'Z' => return Ok(None),
                 _ => {}
             }
@@ -290,11 +336,13 @@ impl Connection {
         self.send(&out).await?;
         loop {
             match self.message().await?.tag {
-                b'W' => return Ok(()),
+                b'W' => break,
                 b'Z' => return Err(PgError::malformed("response to START_REPLICATION")),
                 _ => {}
             }
         }
+        self.is_streaming = true;
+        Ok(())
     }
 
     pub(crate) fn is_encrypted(&self) -> bool {

@@ -15,7 +15,13 @@ fn messages() -> [(&'static [u8], Change); 6] {
     let one = || Cell::Text(Bytes::from_static(b"1"));
     let key = || OldRow { complete: false, cells: vec![one()] };
     let id = RelationColumn { name: "id".into(), is_key: true, type_oid: 23, type_modifier: -1 };
-    let table = Relation { id: 7, schema: "public".into(), table: "t".into(), columns: vec![id] };
+    let table = Relation {
+        id: 7,
+        schema: "public".into(),
+        table: "t".into(),
+        has_default_identity: true,
+        columns: vec![id],
+    };
     [
         (
             b"B\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\0\0\0\x03",
@@ -123,8 +129,8 @@ fn column(type_name: &str) -> (Schema, impl Fn(&[u8]) -> Option<Value> + use<>) 
     if type_name.ends_with("[]") {
         of = CatalogType { name: "array".to_owned(), kind: CatalogKind::Array(Box::new(of)) };
     }
-    let forms =
-        ColumnFormats::read(&Settings::from(BTreeMap::new())).expect("the defaults are valid");
+    let forms = ColumnFormats::read(&Settings::from(BTreeMap::new()), [].into())
+        .expect("the defaults are valid");
     let (form, schema) = forms.of(&of, -1).expect("a supported type");
     (schema, move |bytes: &[u8]| forms.value(&form, &Bytes::copy_from_slice(bytes)))
 }

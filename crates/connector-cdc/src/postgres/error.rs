@@ -5,6 +5,9 @@ use std::io;
 use connector::{Error, SettingError};
 use connector_io::Unreachable;
 
+/// The SQLSTATE of a lock timeout.
+pub(crate) const LOCK_NOT_AVAILABLE: &str = "55P03";
+
 /// Texts are for people; they contain no password.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PgError {
@@ -30,6 +33,12 @@ pub(crate) enum PgError {
     /// The server sent what its protocol does not have.
     #[error("PostgreSQL sent a malformed {0}")]
     Malformed(String),
+    #[error(
+        "the publication did not exist when some changes were made, so the server cannot send \
+         them. To take a new snapshot, drop the replication slot and set snapshot.mode to \
+         when_needed"
+    )]
+    PublicationMissing,
     /// A value that the connector cannot make a record of.
     #[error("{0}")]
     Value(String),
@@ -81,9 +90,9 @@ impl PgError {
             PgError::Unreachable(Unreachable::Tls { .. }) => false,
             PgError::Unreachable(_) | PgError::Broken(_) => true,
             // Classes 08 connection, 53 resources, 57P0x shutdown; 55006 the slot is in use.
-            PgError::Server { code, .. } => {
-                ["08", "53", "57P", "55006", "40"].iter().any(|class| code.starts_with(class))
-            }
+            PgError::Server { code, .. } => ["08", "53", "57P", "55006", LOCK_NOT_AVAILABLE, "40"]
+                .iter()
+                .any(|class| code.starts_with(class)),
             _ => false,
         }
     }

@@ -1,6 +1,7 @@
 //! Types of columns: the schema of each, and how its values are read.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use connector::{Kind, Schema, SettingError, Settings, Value};
@@ -69,18 +70,18 @@ pub(crate) struct ColumnFormats {
     intervals_as_text: bool,
     money_digits: i32,
     with_unknown: bool,
-    pub(crate) placeholder: String,
+    placeholder: Arc<[u8]>,
 }
 
 impl ColumnFormats {
-    pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
+    pub(crate) fn read(settings: &Settings, placeholder: Arc<[u8]>) -> Result<Self, SettingError> {
         Ok(ColumnFormats {
             modes: Modes::read(settings, &common::TIMES)?,
             hstore_as_map: settings.required(&s::HSTORE)?.eq_ignore_ascii_case("map"),
             intervals_as_text: settings.required(&s::INTERVALS)?.eq_ignore_ascii_case("string"),
             money_digits: settings.integer(&s::MONEY_DIGITS)? as i32,
             with_unknown: settings.boolean(&s::UNKNOWN_TYPES)?,
-            placeholder: settings.required(&s::PLACEHOLDER)?.to_owned(),
+            placeholder,
         })
     }
 
@@ -255,7 +256,8 @@ impl ColumnFormats {
 
     /// Returns what stands for a large value that the server did not send.
     pub(crate) fn unchanged(&self, form: &ColumnFormat, schema: &Schema) -> Value {
-        let bytes = Bytes::copy_from_slice(self.placeholder.as_bytes());
+        let bytes = Bytes::copy_from_slice(&self.placeholder);
+        let placeholder = String::from_utf8_lossy(&self.placeholder);
         match (form, &schema.kind) {
             (ColumnFormat::Array(element), Kind::Array(of)) => match (&**element, &of.kind) {
                 // The bytes of the text stand for it, one a number.
@@ -269,14 +271,14 @@ impl ColumnFormats {
                 _ => Value::Array(Vec::new()),
             },
             (_, Kind::Map(..)) => {
-                let text = || Value::text(self.placeholder.as_str());
+                let text = || Value::text(&*placeholder);
                 Value::Map(vec![(text(), text())])
             }
             (ColumnFormat::Hstore, Kind::String) => {
-                let pair = BTreeMap::from([(&self.placeholder, &self.placeholder)]);
+                let pair = BTreeMap::from([(&placeholder, &placeholder)]);
                 Value::text(serde_json::json!(pair).to_string())
             }
-            (_, Kind::String) => Value::text(self.placeholder.as_str()),
+            (_, Kind::String) => Value::text(&*placeholder),
             (ColumnFormat::Bytes | ColumnFormat::Unknown, Kind::Bytes) => Value::Bytes(bytes),
             _ => zero(schema),
         }

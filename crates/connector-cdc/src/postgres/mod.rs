@@ -1,9 +1,11 @@
 //! PostgreSQL: rows and changes, by logical replication with `pgoutput`.
 
 mod address;
+mod capture;
 mod catalog;
 mod check;
 mod chunks;
+mod compat;
 mod config;
 mod connection;
 #[cfg(test)]
@@ -14,39 +16,44 @@ mod form;
 mod messages;
 mod pgoutput;
 mod position;
+mod publication;
 mod quote;
 mod reader;
 mod relation;
 mod resume;
 mod settings;
 mod setup;
+mod slot;
 mod snapshot;
 mod source;
+mod source_type;
 mod stream;
 mod text;
+mod warnings;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, JsonObject, Report, Setting, SettingError, Settings,
+    Compat, Connector, Description, Error, JsonObject, Report, Setting, SettingError, Settings,
     SourceOffsets, SourceRecord, SourceTask,
 };
 use env::Env;
 
+use self::address::Address;
 use self::config::Config;
 use self::connection::Connection;
 use self::position::PgPosition;
 use self::stream::Confirmed;
-use crate::feed::{Feed, Limits, Start};
+use crate::feed::{Feed, Start};
 use crate::settings as common;
 
 const DESCRIPTION: Description = Description {
     class: "io.debezium.connector.postgresql.PostgresConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "PostgreSQL",
+    title: "PostgreSQL CDC source (Debezium)",
     summary: "Change data capture (CDC) from PostgreSQL: takes a snapshot of the tables, then \
               streams changes by logical replication.",
     example: &[
@@ -57,8 +64,9 @@ const DESCRIPTION: Description = Description {
         ("database.dbname", "shop"),
         ("topic.prefix", "shop"),
         ("table.include.list", "public.orders"),
+        ("publication.autocreate.mode", "filtered"),
     ],
-    tested_with: "PostgreSQL 15",
+    tested_with: "PostgreSQL 15 and 18",
 };
 
 /// The connector.
@@ -83,8 +91,20 @@ impl Connector for PostgresSource {
         settings::ALL
     }
 
+    fn compat(&self) -> &'static [Compat] {
+        compat::ALL
+    }
+
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
         Config::read(&self.env, settings).err().into_iter().collect()
+    }
+
+    async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {
+        crate::check::validate_connection(async {
+            let address = Address::read(&self.env, settings)?;
+            Connection::open(&self.env, &address, false).await.map(drop)
+        })
+        .await
     }
 
     /// One task, since a slot has one reader.
@@ -113,8 +133,7 @@ impl connector::Source for PostgresSource {
         let mut partition = JsonObject::new();
         partition.insert("server".to_owned(), (&*config.options.prefix).into());
         let position = offsets.get(&partition).and_then(PgPosition::read);
-        let options = &config.options;
-        let limits = Limits::new(options.batch, options.queue, options.queue_bytes);
+        let limits = config.options.limits;
         let confirmed = Arc::new(Confirmed::default());
         let (env, config_of, confirmed_of) =
             (self.env.clone(), Arc::clone(&config), Arc::clone(&confirmed));
@@ -123,7 +142,7 @@ impl connector::Source for PostgresSource {
             Box::pin(reader::read(env.clone(), config, position, out, confirmed))
         });
         let feed = Feed::new(partition, position, limits, start);
-        Ok(Box::new(Task { env: self.env.clone(), config, feed, confirmed }))
+        Ok(Box::new(Task { env: self.env.clone(), config, feed, confirmed, wants_commit: false }))
     }
 }
 
@@ -132,25 +151,26 @@ struct Task {
     config: Arc<Config>,
     feed: Feed<PgPosition>,
     confirmed: Arc<Confirmed>,
+    wants_commit: bool,
 }
 
 #[async_trait]
 impl SourceTask for Task {
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
-        self.feed.poll().await
+        let records = self.feed.poll().await?;
+        self.wants_commit = records.last().is_some_and(SourceRecord::is_checkpoint);
+        Ok(records)
+    }
+
+    /// The server keeps WAL, and delays its shutdown, until a checkpoint is confirmed.
+    fn wants_commit(&self) -> bool {
+        self.wants_commit
     }
 
     async fn committed(&mut self, offsets: &SourceOffsets) -> Result<(), Error> {
-        for (_, offset) in offsets.iter() {
-            let Some(position) = PgPosition::read(offset) else { continue };
-            if position.snapshot.is_none()
-                && let Some(commit) = position.commit
-            {
-                self.confirmed.lsn.fetch_max(commit, Ordering::AcqRel);
-            }
-            if let Some(position) = self.feed.place_of(offset) {
-                self.confirmed.all.store(position.number, Ordering::Release);
-            }
+        for position in offsets.iter().filter_map(|(_, offset)| PgPosition::read(offset)) {
+            let lsn = if position.snapshot.is_none() { position.confirmable() } else { 0 };
+            self.confirmed.lsn.store(lsn, Ordering::Release);
             self.confirmed.changed.notify_one();
         }
         Ok(())
@@ -162,7 +182,7 @@ impl SourceTask for Task {
             let dropped = async {
                 let mut connection =
                     Connection::open(&self.env, &self.config.address, false).await?;
-                setup::drop_slot(&mut connection, &self.config).await
+                slot::remove(&mut connection, &self.config).await
             };
             if let Err(error) = dropped.await {
                 tracing::warn!("cannot drop replication slot {}: {error}", self.config.slot);

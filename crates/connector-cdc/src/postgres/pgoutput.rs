@@ -75,6 +75,8 @@ pub(crate) struct Relation {
     pub(crate) id: u32,
     pub(crate) schema: String,
     pub(crate) table: String,
+    /// Whether the columns that identify a row are those of the primary key.
+    pub(crate) has_default_identity: bool,
     pub(crate) columns: Vec<RelationColumn>,
 }
 
@@ -143,7 +145,7 @@ impl Reader {
     fn relation(&mut self) -> Option<Relation> {
         let id = self.u32()?;
         let (schema, table) = (self.text()?, self.text()?);
-        self.u8()?;
+        let has_default_identity = self.u8()? == b'd';
         let count = self.u16().filter(|count| *count <= COLUMNS_MAX)?;
         let column = |_| {
             Some(RelationColumn {
@@ -156,7 +158,7 @@ impl Reader {
         let columns = (0..count).map(column).collect::<Option<_>>()?;
         // The server calls the system's own schema by an empty name.
         let schema = if schema.is_empty() { "pg_catalog".to_owned() } else { schema };
-        Some(Relation { id, schema, table, columns })
+        Some(Relation { id, schema, table, has_default_identity, columns })
     }
 
     fn update(&mut self) -> Option<Change> {

@@ -11,6 +11,8 @@ use crate::incremental;
 /// How many changes of the last position were handed over, if it has several: a multi-row insert
 /// logs its rows at one place. Debezium neither writes nor minds this key.
 const CHANGES_AT_LSN: &str = "changes_at_lsn";
+const SLOT_LIMIT: &str = "lsn_slot_limit";
+const TABLE_FILTER: &str = "table_filter";
 
 /// A place in the log.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,6 +31,11 @@ pub(crate) struct PgPosition {
     pub(crate) snapshot: Option<SnapshotPosition>,
     /// What a snapshot by signal still has to read.
     pub(crate) incremental: Option<Arc<str>>,
+    /// The slot is at most here or at [`start`](Self::start), whichever is later. Offsets of
+    /// Debezium and of earlier releases make no such promise.
+    pub(crate) slot_limit: Option<u64>,
+    /// The hash of the settings that selected the tables.
+    pub(crate) table_filter: Option<u32>,
     /// Counts what the reader handed over since it started; it is not stored.
     pub(crate) number: u64,
 }
@@ -68,6 +75,8 @@ impl PgPosition {
             changes_at_lsn: number(CHANGES_AT_LSN).and_then(|count| u32::try_from(count).ok()),
             snapshot,
             incremental: offset.get(incremental::OFFSET).and_then(Json::as_str).map(Arc::from),
+            slot_limit: number(SLOT_LIMIT).map(i64::cast_unsigned),
+            table_filter: number(TABLE_FILTER).and_then(|hash| u32::try_from(hash).ok()),
             number: 0,
         })
     }
@@ -79,9 +88,20 @@ impl PgPosition {
             && !matches!(self.message, None | Some("COMMIT"))
     }
 
+    /// The same, but between transactions at `lsn`.
+    pub(crate) fn idle_at(&self, lsn: u64) -> Self {
+        let (commit, message) = (Some(lsn), Some("COMMIT"));
+        PgPosition { lsn, commit, message, snapshot: None, changes_at_lsn: None, ..self.clone() }
+    }
+
     /// Where the server has to start so that nothing is missing.
     pub(crate) fn start(&self) -> u64 {
         self.commit.unwrap_or(self.lsn)
+    }
+
+    /// Up to where the server may forget changes once this position is stored.
+    pub(crate) fn confirmable(&self) -> u64 {
+        self.start().max(self.slot_limit.unwrap_or_default())
     }
 }
 
@@ -93,6 +113,15 @@ impl SourcePosition for PgPosition {
         put("ts_usec", self.at.into());
         if let Some(xid) = self.xid {
             put("txId", xid.into());
+        }
+        if let Some(limit) = self.slot_limit {
+            put(SLOT_LIMIT, limit.cast_signed().into());
+        }
+        if let Some(hash) = self.table_filter {
+            put(TABLE_FILTER, hash.into());
+        }
+        if let Some(state) = &self.incremental {
+            put(incremental::OFFSET, (**state).into());
         }
         if let Some(snapshot) = self.snapshot {
             let complete = snapshot == SnapshotPosition::Complete;
@@ -107,9 +136,6 @@ impl SourcePosition for PgPosition {
         }
         if let Some(message) = self.message {
             put("messageType", message.into());
-        }
-        if let Some(state) = &self.incremental {
-            put(incremental::OFFSET, (**state).into());
         }
         if let Some(count @ 2..) = self.changes_at_lsn {
             put(CHANGES_AT_LSN, count.into());
@@ -166,6 +192,8 @@ mod tests {
             changes_at_lsn: Some(3),
             snapshot: None,
             incremental: None,
+            slot_limit: Some(150),
+            table_filter: Some(u32::MAX),
             number: 0,
         };
         assert_eq!(PgPosition::read(&position.offset()), Some(position.clone()));

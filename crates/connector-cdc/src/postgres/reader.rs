@@ -2,20 +2,23 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use connector::Error;
 use env::Env;
 
-use super::catalog::{CatalogTable, Types};
+use super::capture::{Capture, CapturedTable};
+use super::catalog::Types;
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
 use super::messages::MessageSchemas;
 use super::position::{PgPosition, SnapshotPosition, lsn_text};
 use super::resume::Resume;
-use super::setup::{self, Slot};
+use super::setup::{self, Alteration};
+use super::slot::{self, Slot, WalEnd};
 use super::snapshot::{self, Snapshot};
-use super::stream::{Confirmed, Stream};
+use super::stream::{self, Confirmed, NEW_TABLE, Stream};
 use crate::feed::Outbox;
 use crate::incremental::{Incremental, PendingTable};
 use crate::options::SnapshotMode;
@@ -67,24 +70,33 @@ impl Reader<'_> {
         let address = &self.config.address;
         let mut queries = Connection::open(self.env, address, false).await?;
         let mut changes = Connection::open(self.env, address, true).await?;
-        let tables = setup::tables(&mut queries, self.config).await?;
-        setup::publication(&mut queries, self.config, &tables).await?;
-        setup::identities(&mut queries, self.config, &tables).await?;
-        let slot = setup::find_slot(&mut queries, self.config).await?;
+        let slot = slot::find(&mut queries, self.config).await?;
+        let end = slot::wal_end(&mut queries).await?;
+        let start = self.begin(position.clone(), slot.as_ref(), end)?;
+        let (mut capture, start) = self.publish(&mut queries, slot.as_ref(), start).await?;
         let mut types = Types::default();
-        let position = match self.begin(position, slot.as_ref())? {
-            StartPosition::Changes(position) => position,
-            StartPosition::Now => match &slot {
-                Some(slot) => self.start_of(slot),
-                None => {
-                    let slot = setup::create_slot(&mut changes, self.config).await?;
-                    PgPosition { lsn: slot.start, ..PgPosition::default() }
-                }
-            },
+        let resumed = match start {
+            StartPosition::Changes(position) => {
+                let slot_limit = slot.and_then(|slot| slot.confirmed).max(position.slot_limit);
+                PgPosition { slot_limit, ..position }
+            }
+            StartPosition::Now => {
+                let lsn = match slot {
+                    Some(slot) => slot.confirmed.unwrap_or_default(),
+                    None => slot::create(&mut changes, self.config).await?.start,
+                };
+                PgPosition { lsn, slot_limit: Some(lsn), ..PgPosition::default() }
+            }
             StartPosition::Snapshot => {
-                let made = self.slot(slot, &mut queries, &mut changes).await?;
+                self.confirmed.lsn.store(0, Ordering::Release);
+                let start = self.slot(slot, &mut queries, &mut changes).await?;
+                if start.is_some() {
+                    // Creating a slot waits for transactions, which may create tables.
+                    capture = setup::capture(&mut queries, self.config).await?;
+                }
+                let tables = &capture.tables;
                 let position =
-                    self.snapshot(&mut queries, made, &tables, &mut types, recorder, out);
+                    self.snapshot(&mut queries, start, tables, &mut types, recorder, out);
                 let position = position.await?;
                 if self.config.options.snapshot == SnapshotMode::InitialOnly {
                     return Ok(());
@@ -92,7 +104,45 @@ impl Reader<'_> {
                 position
             }
         };
-        self.follow(position, (queries, changes), tables, types, recorder, out).await
+        let resumed = PgPosition { table_filter: Some(self.config.table_filter), ..resumed };
+        // From here on a restart notices if the slot was dropped, even if nothing changes.
+        if position.as_ref() != Some(&resumed) {
+            out.checkpoint(resumed.clone()).await;
+        }
+        self.follow(resumed, (queries, changes), capture, types, recorder, out).await
+    }
+
+    /// Sets up the publication. A table that it lacks although the table filters are unchanged
+    /// was created or removed while the connector was stopped, and gets a snapshot.
+    async fn publish(
+        &self,
+        queries: &mut Connection,
+        slot: Option<&Slot>,
+        mut start: StartPosition,
+    ) -> Result<(Capture, StartPosition), PgError> {
+        let has_same_filter = matches!(&start, StartPosition::Changes(position)
+            if position.table_filter == Some(self.config.table_filter));
+        let may_remove = slot.is_some_and(|slot| slot.is_alone && !slot.is_active);
+        let alteration = Alteration { may_remove, waits_for_writers: has_same_filter };
+        let published = setup::publish(queries, self.config, alteration).await?;
+        for gap in &published.capture.gaps {
+            tracing::warn!("{}", gap.message);
+        }
+        if let StartPosition::Changes(position) = &mut start {
+            let mut incremental = Incremental::restore(position.incremental.as_deref());
+            if has_same_filter {
+                stream::queue_snapshots(&mut incremental, &published.added);
+                position.incremental = incremental.state();
+            } else {
+                for table in &published.added {
+                    tracing::warn!(
+                        "{} is captured from now on, without its existing rows",
+                        table.name()
+                    );
+                }
+            }
+        }
+        Ok((published.capture, start))
     }
 
     /// Follows changes. What a blocking snapshot has to read comes first, also after a restart.
@@ -100,7 +150,7 @@ impl Reader<'_> {
         &self,
         mut position: PgPosition,
         (mut queries, mut changes): (Connection, Connection),
-        mut tables: Vec<CatalogTable>,
+        mut capture: Capture,
         mut types: Types,
         recorder: &mut Recorder,
         out: &mut Outbox<PgPosition>,
@@ -115,8 +165,11 @@ impl Reader<'_> {
                 let places = [position, rest];
                 let read = self.read_again(places, jobs, &mut queries, &mut types, recorder, out);
                 position = read.await?;
+                out.checkpoint(position.clone()).await;
                 changes = Connection::open(self.env, &self.config.address, true).await?;
             }
+            let (config, wal_end) = (self.config, slot::wal_end(&mut queries).await?.lsn);
+            let binary = config.forms.modes.binary;
             let mut stream = Stream {
                 env: self.env,
                 config: self.config,
@@ -128,18 +181,22 @@ impl Reader<'_> {
                 confirmed: self.confirmed,
                 resume: Resume::after(&position),
                 handed_over: position.number,
-                seen: position.start(),
+                seen: position.confirmable(),
+                checkpointed: position.confirmable(),
+                next_checkpoint: self.env.now() + config.status_interval,
+                wal_end,
                 position,
                 relations: HashMap::new(),
-                messages: MessageSchemas::new(&self.config.options, &self.config.source.schema),
+                messages: MessageSchemas::new(&config.options, &config.source.schema, binary),
                 transaction: None,
                 incremental,
                 signal_table: None,
-                tables,
+                signaled: capture.tables.clone(),
+                capture,
             };
             stream.follow().await?;
             position = PgPosition { number: stream.handed_over, ..stream.position };
-            (incremental, tables) = (stream.incremental, stream.tables);
+            (incremental, capture) = (stream.incremental, stream.capture);
         }
     }
 
@@ -153,13 +210,13 @@ impl Reader<'_> {
         recorder: &mut Recorder,
         out: &mut Outbox<PgPosition>,
     ) -> Result<PgPosition, PgError> {
-        let is_wanted = |table: &&CatalogTable| {
-            jobs.iter().any(|job| job.path == [table.schema.as_str(), table.table.as_str()])
-        };
-        let tables = setup::tables(queries, self.config).await?;
-        let tables: Vec<&CatalogTable> = tables.iter().filter(is_wanted).collect();
+        let is_wanted =
+            |captured: &&CapturedTable| jobs.iter().any(|job| job.path == captured.table.path());
+        let tables = setup::capture(queries, self.config).await?.tables;
+        let tables: Vec<&CapturedTable> = tables.iter().filter(is_wanted).collect();
         let own = jobs.iter().filter_map(|job| Some((job.path.join("."), job.condition.clone()?)));
-        let statements: Vec<(String, String)> = own.collect();
+        let statements: Vec<_> =
+            own.chain(self.config.options.statements.iter().cloned()).collect();
         let number = running.number;
         snapshot::begin(queries, None).await?;
         let now = self.env.clock().wall_ms() * 1000;
@@ -175,23 +232,17 @@ impl Reader<'_> {
             signal: jobs.first().map(|job| job.signal.clone()),
             statements: &statements,
         };
-        let is_handed_over = match snapshot.read(&tables).await {
-            Err(error) if error.is_refusal() => {
-                tracing::warn!("cannot run the signaled incremental snapshot: {error}");
+        match snapshot.read(&tables).await {
+            // Nobody asked for the snapshot of a new table, so nobody would miss it.
+            Err(error) if error.is_refusal() && jobs.iter().all(|job| job.signal != NEW_TABLE) => {
+                tracing::warn!("cannot run the signaled blocking snapshot: {error}");
                 snapshot.running = snapshot.complete.clone();
                 snapshot.tell("ABORTED", Vec::new()).await;
-                // Some rows may have been handed over.
-                true
             }
             read => read?,
-        };
+        }
         queries.simple("ROLLBACK").await?;
-        let number = if is_handed_over { number + 2 } else { number };
-        Ok(PgPosition { number, ..complete })
-    }
-
-    fn start_of(&self, slot: &Slot) -> PgPosition {
-        PgPosition { lsn: slot.confirmed.unwrap_or_default(), ..PgPosition::default() }
+        Ok(PgPosition { number: number + 2, ..complete })
     }
 
     /// Decides where to begin, and refuses to go on where changes would be missing.
@@ -199,9 +250,9 @@ impl Reader<'_> {
         &self,
         position: Option<PgPosition>,
         slot: Option<&Slot>,
+        end: WalEnd,
     ) -> Result<StartPosition, PgError> {
         let mode = self.config.options.snapshot;
-        let is_lost = slot.is_none_or(|slot| slot.is_lost);
         let Some(position) =
             position.filter(|position| position.snapshot != Some(SnapshotPosition::Running))
         else {
@@ -214,27 +265,20 @@ impl Reader<'_> {
         if mode == SnapshotMode::Always && position.number == 0 {
             return Ok(StartPosition::Snapshot);
         }
-        if is_lost && mode == SnapshotMode::WhenNeeded {
-            return Ok(StartPosition::Snapshot);
-        }
-        if is_lost {
-            let name = &self.config.slot;
-            let lost = match slot {
-                None => format!("replication slot {name} no longer exists"),
-                Some(_) => format!(
-                    "the server has removed WAL that slot {name} still needed \
-                     (max_slot_wal_keep_size)"
-                ),
-            };
-            return Err(PgError::Value(format!(
-                "{lost}, so changes after {} may be missing. To take a new snapshot, set \
+        match slot::discontinuity(&self.config.slot, slot, &position, end, self.config.mismatch) {
+            None => Ok(StartPosition::Changes(position)),
+            Some(reason) if mode == SnapshotMode::WhenNeeded => {
+                tracing::warn!("{reason}; taking a new snapshot");
+                Ok(StartPosition::Snapshot)
+            }
+            Some(reason) => Err(PgError::Value(format!(
+                "{reason}, so changes after {} may be missing. To take a new snapshot, set \
                  snapshot.mode to when_needed; to resume without the missing changes, drop the \
                  slot if it exists, delete the connector's offsets, and set snapshot.mode to \
                  no_data",
                 lsn_text(position.start())
-            )));
+            ))),
         }
-        Ok(StartPosition::Changes(position))
     }
 
     /// Finds a moment for the snapshot, from which on the slot has all changes.
@@ -253,7 +297,7 @@ impl Reader<'_> {
                 "replication slot {} is lost ({lost:?}); recreating it",
                 self.config.slot
             );
-            setup::drop_slot(queries, self.config).await?;
+            slot::remove(queries, self.config).await?;
         }
         match slot.filter(|slot| !slot.is_lost) {
             // Changes since the slot's place come again after the rows: none is missing.
@@ -262,7 +306,7 @@ impl Reader<'_> {
                 Ok(slot.confirmed)
             }
             None => {
-                let made = setup::create_slot(changes, self.config).await?;
+                let made = slot::create(changes, self.config).await?;
                 snapshot::begin(queries, Some(&made.snapshot)).await?;
                 Ok(Some(made.start))
             }
@@ -273,19 +317,27 @@ impl Reader<'_> {
         &self,
         queries: &mut Connection,
         start: Option<u64>,
-        tables: &[CatalogTable],
+        tables: &[CapturedTable],
         types: &mut Types,
         recorder: &mut Recorder,
         out: &mut Outbox<PgPosition>,
     ) -> Result<PgPosition, PgError> {
         let now = self.env.clock().wall_ms() * 1000;
         let at = snapshot::moment(queries, start, now).await?;
-        let complete = PgPosition { snapshot: Some(SnapshotPosition::Complete), ..at.clone() };
-        let options = &self.config.options;
-        let is_wanted = |table: &&CatalogTable| {
-            options.snapshot_tables.as_ref().is_none_or(|names| names.matches(&table.name()))
+        let complete = PgPosition {
+            snapshot: Some(SnapshotPosition::Complete),
+            slot_limit: start,
+            table_filter: Some(self.config.table_filter),
+            ..at.clone()
         };
-        let tables: Vec<&CatalogTable> = tables.iter().filter(is_wanted).collect();
+        let options = &self.config.options;
+        let mut wanted = Vec::new();
+        for captured in tables {
+            let names = options.snapshot_tables.as_ref();
+            if names.map_or(Ok(true), |names| names.matches(&captured.table.name()))? {
+                wanted.push(captured);
+            }
+        }
         let mut snapshot = Snapshot {
             config: self.config,
             connection: queries,
@@ -298,7 +350,7 @@ impl Reader<'_> {
             signal: None,
             statements: &options.statements,
         };
-        snapshot.read(&tables).await?;
+        snapshot.read(&wanted).await?;
         queries.simple("COMMIT").await?;
         Ok(complete)
     }

@@ -1,17 +1,16 @@
 //! A table of PostgreSQL: which column of a message goes where in a record.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
-use connector::{Schema, Value};
+use connector::Value;
 
-use super::catalog::{self, CatalogColumn, Types};
+use super::capture::CapturedTable;
+use super::catalog::{self, CatalogColumn, CatalogKey, Types};
+use super::config::Config;
 use super::connection::Connection;
-use super::defaults;
 use super::error::PgError;
 use super::form::{ColumnFormat, ColumnFormats};
-use super::pgoutput::{Cell, Relation};
-use crate::options::Options;
+use super::pgoutput::{Cell, OldRow, Relation};
+use super::{defaults, source_type};
 use crate::records::RowValues;
 use crate::table::{Column, Table};
 
@@ -23,23 +22,28 @@ pub(crate) struct Mapped {
     columns: Vec<Option<(usize, ColumnFormat)>>,
     /// The names of the columns that are wanted, as the database has them.
     pub(crate) names: Vec<String>,
+    /// The selected columns that are left out because their type has no mapping.
+    pub(crate) unmapped: Vec<String>,
 }
 
 /// What it takes to describe tables.
 pub(crate) struct Describer<'a> {
     pub(crate) connection: &'a mut Connection,
     pub(crate) types: &'a mut Types,
-    pub(crate) forms: &'a ColumnFormats,
-    pub(crate) options: &'a Options,
-    pub(crate) source: &'a Arc<Schema>,
+    pub(crate) config: &'a Config,
 }
 
 impl Describer<'_> {
-    /// Describes a table as it is now, for a snapshot.
-    pub(crate) async fn current(&mut self, oid: u32, path: [&str; 2]) -> Result<Mapped, PgError> {
-        let columns = catalog::columns(self.connection, oid).await?;
-        let key = catalog::key(self.connection, oid).await?;
-        self.map(path, columns, &key).await
+    /// Describes a table as it is now, for a snapshot. It has the columns that changes will have.
+    pub(crate) async fn current(&mut self, captured: &CapturedTable) -> Result<Mapped, PgError> {
+        let table = &captured.table;
+        let mut columns = catalog::columns(self.connection, table.oid).await?;
+        columns.retain(|column| captured.columns.has(column));
+        let key = catalog::key(self.connection, table.oid).await?;
+        let is_there = |name: &String| columns.iter().any(|column| column.name == *name);
+        let is_usable = key.is_declared || key.columns.iter().all(is_there);
+        let key = if is_usable { key.columns } else { Vec::new() };
+        self.map([&table.schema, &table.table], columns, &key, true).await
     }
 
     /// Describes a table as replication sends it. The database may already be further, so what it
@@ -47,12 +51,7 @@ impl Describer<'_> {
     pub(crate) async fn replicated(&mut self, relation: &Relation) -> Result<Mapped, PgError> {
         self.types.refresh();
         let now = catalog::columns(self.connection, relation.id).await?;
-        let mut key = catalog::key(self.connection, relation.id).await?;
-        key.retain(|name| relation.columns.iter().any(|column| column.name == *name));
-        if key.is_empty() && !relation.columns.iter().all(|column| column.is_key) {
-            let columns = relation.columns.iter().filter(|column| column.is_key);
-            key = columns.map(|column| column.name.clone()).collect();
-        }
+        let key = key_at(relation, &now, catalog::key(self.connection, relation.id).await?);
         let columns = relation.columns.iter().map(|column| {
             let known = now.iter().find(|known| known.name == column.name);
             CatalogColumn {
@@ -61,11 +60,11 @@ impl Describer<'_> {
                 type_modifier: column.type_modifier,
                 required: known.is_some_and(|known| known.required),
                 default: known.and_then(|known| known.default.clone()),
-                generated: false,
+                ..CatalogColumn::default()
             }
         });
         let columns = columns.collect();
-        self.map([&relation.schema, &relation.table], columns, &key).await
+        self.map([&relation.schema, &relation.table], columns, &key, false).await
     }
 
     async fn map(
@@ -73,30 +72,75 @@ impl Describer<'_> {
         path: [&str; 2],
         columns: Vec<CatalogColumn>,
         key: &[String],
+        is_snapshot: bool,
     ) -> Result<Mapped, PgError> {
-        let (mut mapped, mut described, mut names) = (Vec::new(), Vec::new(), Vec::new());
+        let Config { options, forms, source, .. } = self.config;
+        let (mut mapped, mut described) = (Vec::new(), Vec::new());
+        let (mut names, mut unmapped) = (Vec::new(), Vec::new());
         for column in columns {
-            let name = format!("{}.{}.{}", path[0], path[1], column.name);
-            if !self.options.columns.takes(&name) {
+            if !options.columns.is_read(path, &column.name, key)? {
                 mapped.push(None);
                 continue;
             }
             let of = self.types.get(self.connection, column.type_oid).await?;
-            let Some((form, mut schema)) = self.forms.of(&of, column.type_modifier) else {
+            let Some((form, mut schema)) = forms.of(&of, column.type_modifier) else {
                 mapped.push(None);
+                unmapped.push(column.name);
                 continue;
             };
-            schema.optional = !column.required;
-            schema.default = column.default.and_then(|expression| {
-                defaults::default(self.forms, &of, &form, &schema, &expression)
-            });
+            let default = column.default.as_deref();
+            // In Debezium's key schema, a column that the value excludes is plainly optional.
+            let is_in_value = options.columns.is_in_value(&path.join("."), &column.name)?;
+            schema.optional = !column.required || !is_in_value;
+            schema.default = default
+                .filter(|_| is_in_value)
+                .and_then(|expression| defaults::default(forms, &of, &form, &schema, expression));
+            let source = match is_snapshot {
+                true => source_type::in_snapshot(&of, column.type_modifier, default),
+                false => source_type::streamed(&of, column.type_modifier),
+            };
             mapped.push(Some((described.len(), form)));
             names.push(column.name.clone());
-            described.push(Column { name: column.name, schema });
+            described.push(Column { name: column.name, schema, source });
         }
-        let table = Table::new(self.options, self.source, path, described, key);
-        Ok(Mapped { table, columns: mapped, names })
+        let table = Table::new(options, &source.schema, path, described, key)?;
+        Ok(Mapped { table, columns: mapped, names, unmapped })
     }
+}
+
+/// Returns the key that a table had when the server described it; `key` and `now` may be later.
+/// It is never only a part of a key, which different rows would share.
+fn key_at(relation: &Relation, now: &[CatalogColumn], key: CatalogKey) -> Vec<String> {
+    let is_sent = |name: &String| relation.columns.iter().any(|column| column.name == *name);
+    let is_generated =
+        |name: &String| now.iter().any(|column| column.name == *name && column.generated.is_some());
+    if key.is_declared && key.columns.iter().any(|name| is_generated(name) && !is_sent(name)) {
+        // Describing the table fails with the name of that column.
+        return key.columns;
+    }
+    let identity = relation.columns.iter().filter(|column| column.is_key);
+    let identity: Vec<String> = identity.map(|column| column.name.clone()).collect();
+    let is_same = identity.len() == key.columns.len()
+        && identity.iter().all(|name| key.columns.contains(name));
+    if relation.has_default_identity && !identity.is_empty() && !is_same {
+        return identity;
+    }
+    if !key.columns.is_empty() && key.columns.iter().all(is_sent) {
+        return key.columns;
+    }
+    if identity.len() < relation.columns.len() {
+        return identity;
+    }
+    // With a full identity nothing marks the key. A renamed column is still at its position.
+    let renamed = |name: &String| {
+        if is_sent(name) {
+            return Some(name.clone());
+        }
+        let then = &relation.columns.get(now.iter().position(|column| column.name == *name)?)?.name;
+        let is_gone = now.iter().all(|column| column.name != *then);
+        (is_gone && now.len() == relation.columns.len()).then(|| then.clone())
+    };
+    key.columns.iter().map(renamed).collect::<Option<_>>().unwrap_or_default()
 }
 
 impl AsRef<Table> for Mapped {
@@ -117,7 +161,7 @@ impl Mapped {
         for ((place, form), cell) in forms_of.zip(row) {
             values.push(match cell {
                 Some(text) => self.value(forms, *place, form, text)?,
-                None => self.missing(*place),
+                None => self.table.missing(*place),
             });
         }
         match values.len() == self.names.len() {
@@ -131,7 +175,7 @@ impl Mapped {
         &self,
         forms: &ColumnFormats,
         cells: &[Cell],
-        old: Option<&[Cell]>,
+        old: Option<&OldRow>,
     ) -> Result<RowValues, PgError> {
         if cells.len() != self.columns.len() {
             return Err(PgError::malformed("row"));
@@ -139,25 +183,17 @@ impl Mapped {
         let mut row = Vec::with_capacity(self.names.len());
         for (at, (column, cell)) in self.columns.iter().zip(cells).enumerate() {
             let Some((place, form)) = column else { continue };
-            let cell = match (cell, old.and_then(|old| old.get(at))) {
-                (Cell::Unchanged, Some(old)) => old,
+            let cell = match (cell, old.and_then(|old| Some((old.complete, old.cells.get(at)?)))) {
+                (Cell::Unchanged, Some((true, old) | (false, old @ Cell::Text(_)))) => old,
                 _ => cell,
             };
             row.push(match cell {
-                Cell::Null => self.missing(*place),
+                Cell::Null => self.table.missing(*place),
                 Cell::Text(text) => self.value(forms, *place, form, text)?,
-                Cell::Unchanged => forms.unchanged(form, &self.table.row.fields()[*place].schema),
+                Cell::Unchanged => forms.unchanged(form, self.table.column(*place)),
             });
         }
         Ok(row)
-    }
-
-    /// No value, or a zero where the schema allows no null: the key of a deleted row comes alone.
-    fn missing(&self, place: usize) -> Value {
-        match self.table.row.fields()[place].schema.optional {
-            true => Value::Null,
-            false => self.table.zeros[place].clone(),
-        }
     }
 
     fn value(
@@ -168,7 +204,8 @@ impl Mapped {
         text: &Bytes,
     ) -> Result<Value, PgError> {
         let read = forms.value(form, text);
-        let read = read.map(|value| if value.is_null() { self.missing(place) } else { value });
+        let read =
+            read.map(|value| if value.is_null() { self.table.missing(place) } else { value });
         read.ok_or_else(|| {
             let column = &self.names[place];
             let table = self.table.name();
@@ -184,5 +221,41 @@ impl Mapped {
                 ),
             })
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::postgres::pgoutput::RelationColumn;
+
+    /// In `sent`, a star marks the replica identity.
+    fn key(sent: &str, has_default_identity: bool, now: &str, key: &str) -> String {
+        let column = |name: &str| RelationColumn {
+            name: name.trim_end_matches('*').to_owned(),
+            is_key: name.ends_with('*'),
+            type_oid: 23,
+            type_modifier: -1,
+        };
+        let (schema, table) = ("public".to_owned(), "t".to_owned());
+        let columns = sent.split(' ').map(column).collect();
+        let relation = Relation { id: 1, schema, table, has_default_identity, columns };
+        let column = |name: &str| CatalogColumn { name: name.into(), ..CatalogColumn::default() };
+        let now: Vec<_> = now.split(' ').map(column).collect();
+        let columns = key.split_whitespace().map(str::to_owned).collect();
+        key_at(&relation, &now, CatalogKey { columns, is_declared: true }).join(" ")
+    }
+
+    #[test]
+    fn a_change_has_the_key_of_its_time() {
+        assert_eq!(key("a* b* c", true, "a b c", "b a"), "b a");
+        // Renamed, replaced or dropped since.
+        assert_eq!(key("a* b* c", true, "a x c", "a x"), "a b");
+        assert_eq!(key("a* b c", true, "a b c", "b"), "a");
+        assert_eq!(key("a* b*", true, "", ""), "a b");
+        assert_eq!(key("a* b* c*", false, "a x c", "a x"), "a b");
+        // Added since: a part of it would not be a key.
+        assert_eq!(key("a* b*", false, "a b x", "a x"), "");
+        assert_eq!(key("a b", true, "a b x", "a x"), "");
     }
 }

@@ -31,10 +31,24 @@ pub(crate) const SSL_CERT: Setting =
     Setting::string("database.sslcert", "PEM file with the client certificate, for mTLS.")
         .or_nothing()
         .group("Connection");
-pub(crate) const SSL_KEY: Setting =
-    Setting::string("database.sslkey", "PEM file with the private key of the client certificate.")
+pub(crate) const SSL_KEY: Setting = Setting::string(
+    "database.sslkey",
+    "Private key of the client certificate, as PEM or PKCS #8 DER.",
+)
+.or_nothing()
+.group("Connection");
+pub(crate) const SSL_PASSWORD: Setting =
+    Setting::password("database.sslpassword", "Password of the private key, if it is encrypted.")
         .or_nothing()
         .group("Connection");
+pub(crate) const INITIAL_STATEMENTS: Setting = Setting::string(
+    "database.initial.statements",
+    "Statements to run on each connection except that for replication, separated by semicolons. \
+     `;;` is a semicolon inside a statement.",
+)
+.or_nothing()
+.importance(Importance::Low)
+.group("Connection");
 
 pub(crate) const PLUGIN: Setting = Setting::string(
     "plugin.name",
@@ -113,6 +127,46 @@ pub(crate) const FLUSH_MODE: Setting = Setting::string(
 .one_of(&["connector", "manual", "connector_and_driver"])
 .importance(Importance::Low)
 .group("Replication");
+pub(crate) const FLUSH_SOURCE: Setting =
+    Setting::boolean("flush.lsn.source", "Deprecated: false means lsn.flush.mode=manual.")
+        .default("true")
+        .importance(Importance::Low)
+        .group("Replication");
+pub(crate) const OFFSET_MISMATCH: Setting = Setting::string(
+    "offset.mismatch.strategy",
+    "What happens if the slot is ahead of the stored offset, so that changes are missing: \
+     trust_offset fails the task, the other values resume from the slot. By default the task \
+     fails, unless Debezium or an earlier release stored the offset.",
+)
+.or_nothing()
+.one_of(&["no_validation", "trust_offset", "trust_slot", "trust_greater_lsn"])
+.importance(Importance::Low)
+.group("Replication");
+pub(crate) const STREAM_PARAMS: Setting = Setting::string(
+    "slot.stream.params",
+    "Options of pgoutput. Only origin is supported: `origin=none` skips changes that were \
+     replicated from another server (PostgreSQL 16 or later).",
+)
+.or_nothing()
+.one_of(&["", "origin=none", "origin=any"])
+.importance(Importance::Low)
+.group("Replication");
+pub(crate) const LOCKING: Setting = Setting::string(
+    "snapshot.locking.mode",
+    "With shared, a snapshot locks all its tables against schema changes until it ends.",
+)
+.default("none")
+.one_of(&["none", "shared"])
+.importance(Importance::Low)
+.group("Snapshot");
+pub(crate) const LOCK_TIMEOUT: Setting = Setting::long(
+    "snapshot.lock.timeout.ms",
+    "How long a snapshot waits for its locks before it starts again, in milliseconds.",
+)
+.default("10000")
+.between(0, i32::MAX as i64)
+.importance(Importance::Low)
+.group("Snapshot");
 
 pub(crate) const HSTORE: Setting =
     Setting::string("hstore.handling.mode", "Representation of hstore values.")
@@ -136,12 +190,6 @@ pub(crate) const UNKNOWN_TYPES: Setting = Setting::boolean(
     "Whether to include columns of unsupported types, as the bytes of their text representation.",
 )
 .default("false")
-.group("Records");
-pub(crate) const PLACEHOLDER: Setting = Setting::string(
-    "unavailable.value.placeholder",
-    "Placeholder for an unchanged TOAST value, which the server does not send.",
-)
-.default("__debezium_unavailable_value")
 .group("Records");
 pub(crate) const MESSAGE_INCLUDE: Setting = Setting::list(
     "message.prefix.include.list",
@@ -168,6 +216,8 @@ pub(crate) const ALL: &[Setting] = &{
         SSL_ROOT_CERT,
         SSL_CERT,
         SSL_KEY,
+        SSL_PASSWORD,
+        INITIAL_STATEMENTS,
         PLUGIN,
         SLOT,
         DROP_SLOT,
@@ -178,16 +228,20 @@ pub(crate) const ALL: &[Setting] = &{
         IDENTITIES,
         STATUS_INTERVAL,
         FLUSH_MODE,
+        FLUSH_SOURCE,
+        OFFSET_MISMATCH,
+        STREAM_PARAMS,
+        LOCKING,
+        LOCK_TIMEOUT,
         HSTORE,
         INTERVALS,
         MONEY_DIGITS,
         UNKNOWN_TYPES,
-        PLACEHOLDER,
         MESSAGE_INCLUDE,
         MESSAGE_EXCLUDE,
         common::TIMES,
         common::SCHEMA_INCLUDE,
         common::SCHEMA_EXCLUDE,
     ];
-    crate::settings::joined::<29, { 29 + common::COMMON.len() }>(own)
+    crate::settings::joined::<35, { 35 + common::COMMON.len() }>(own)
 };

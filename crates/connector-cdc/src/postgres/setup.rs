@@ -1,187 +1,161 @@
-//! Makes what replication needs on the server: a publication and a slot.
+//! Creates and alters the publication and replica identities, and watches the publication.
 
-use super::catalog::{self, CatalogTable};
+use super::capture::{Capture, Selection};
+use super::catalog::{self, Catalog, CatalogTable, ReplicaIdentity};
 use super::config::{Config, PublicationMode};
 use super::connection::Connection;
-use super::error::PgError;
-use super::position::read_lsn;
+use super::error::{LOCK_NOT_AVAILABLE, PgError};
+use super::publication::Publication;
 use super::quote;
 
-/// A slot as the server has it.
-#[derive(Debug, PartialEq)]
-pub(crate) struct Slot {
-    /// Up to where changes were confirmed.
-    pub(crate) confirmed: Option<u64>,
-    /// Whether the server has thrown away changes that the slot needs.
-    pub(crate) is_lost: bool,
-    pub(crate) is_active: bool,
+/// How often the publication is planned again after another connector changed it concurrently.
+const ATTEMPTS: usize = 3;
+/// The SQLSTATEs `duplicate_object` and `unique_violation`.
+const CONFLICTS: [&str; 2] = ["42710", "23505"];
+/// Other sessions queue behind a statement that waits for a lock, so it gives up and is retried.
+const LOCK_TIMEOUT: &str = "SET LOCAL lock_timeout = '2s'";
+
+/// What [`publish`] may do to an existing publication.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Alteration {
+    /// No other connector reads it, so it may lose the tables that are not captured.
+    pub(crate) may_remove: bool,
+    /// Added tables get a snapshot, so each of their writes has to be in it or be published.
+    pub(crate) waits_for_writers: bool,
 }
 
-/// A slot that was just made, with the snapshot that fits it.
+/// The state of the publication after [`publish`].
 #[derive(Debug)]
-pub(crate) struct NewSlot {
-    pub(crate) start: u64,
-    pub(crate) snapshot: String,
+pub(crate) struct Published {
+    pub(crate) capture: Capture,
+    /// The captured tables that the publication lacked before.
+    pub(crate) added: Vec<CatalogTable>,
 }
 
-/// Lists the tables whose changes are wanted.
-pub(crate) async fn tables(
+/// Returns what the publication sends now.
+pub(crate) async fn capture(
     connection: &mut Connection,
     config: &Config,
+) -> Result<Capture, PgError> {
+    let catalog = Catalog::read(connection).await?;
+    let Some(publication) = Publication::read(connection, &config.publication).await? else {
+        return Err(PgError::PublicationMissing);
+    };
+    Ok(Selection::new(config, &catalog)?.capture(&publication))
+}
+
+/// Creates or alters the publication. It changes nothing if the result would have a fatal gap.
+pub(crate) async fn publish(
+    connection: &mut Connection,
+    config: &Config,
+    alteration: Alteration,
+) -> Result<Published, PgError> {
+    let mut attempt = 0;
+    loop {
+        attempt += 1;
+        let catalog = Catalog::read(connection).await?;
+        let existing = Publication::read(connection, &config.publication).await?;
+        let selection = Selection::new(config, &catalog)?;
+        let plan = selection.plan(existing.as_ref(), connection.version, alteration.may_remove)?;
+        let capture = selection.capture(&plan.publication);
+        capture.check()?;
+        // First, because a published table without a replica identity rejects updates.
+        for (table, identity) in identity_changes(config, &catalog, &selection)? {
+            let (table, identity) = (quote::table(&table.schema, &table.table), identity.sql());
+            let statement = format!("ALTER TABLE {table} REPLICA IDENTITY {identity}");
+            connection.simple(&format!("{LOCK_TIMEOUT}; {statement}")).await?;
+        }
+        let before = selection.capture(&existing.unwrap_or_default());
+        let tables = capture.tables.iter().map(|captured| &captured.table);
+        let added = tables.filter(|table| before.lacks(table.oid) && !capture.lacks(table.oid));
+        let added: Vec<CatalogTable> = added.cloned().collect();
+        let locks = added.iter().filter(|_| alteration.waits_for_writers).map(|table| {
+            format!("LOCK TABLE {} IN SHARE MODE; ", quote::table(&table.schema, &table.table))
+        });
+        // The statements of one query are one transaction.
+        let (locks, statements) = (locks.collect::<String>(), plan.statements.join("; "));
+        match connection.simple(&format!("{LOCK_TIMEOUT}; {locks}{statements}")).await {
+            Err(error) if CONFLICTS.iter().any(|code| error.is(code)) && attempt < ATTEMPTS => {}
+            Err(error) if error.is("42501") => {
+                return Err(PgError::Value(format!(
+                    "the user cannot set up publication {}: {error}. Run this as a superuser: \
+                     {statements}",
+                    config.publication
+                )));
+            }
+            done => return done.map(|_| Published { capture, added }),
+        }
+    }
+}
+
+/// Lists what `replica.identity.autoset.values` changes. Partitions log their own changes, so they
+/// follow the rule of their root.
+pub(crate) fn identity_changes<'a>(
+    config: &'a Config,
+    catalog: &'a Catalog,
+    selection: &Selection<'_>,
+) -> Result<Vec<(&'a CatalogTable, &'a ReplicaIdentity)>, PgError> {
+    let mut changes = Vec::new();
+    for table in catalog.tables() {
+        let mut wanted = None;
+        for named in catalog.lineage(table).filter(|named| selection.has(named)) {
+            for (names, identity) in &config.identities {
+                // The index of a partition has another name than that of its root.
+                let applies =
+                    named.oid == table.oid || !matches!(identity, ReplicaIdentity::Index(_));
+                if wanted.is_none() && applies && names.matches(&named.name())? {
+                    wanted = Some(identity);
+                }
+            }
+        }
+        // Altering a table locks it exclusively, even if nothing changes.
+        changes.extend(wanted.filter(|wanted| **wanted != table.identity).map(|to| (table, to)));
+    }
+    Ok(changes)
+}
+
+/// Checks while streaming that the publication still sends what is captured, and adds new tables
+/// to a filtered one. Returns the tables whose first rows came before they were added.
+pub(crate) async fn watch(
+    connection: &mut Connection,
+    config: &Config,
+    known: &mut Capture,
 ) -> Result<Vec<CatalogTable>, PgError> {
-    let mut tables = catalog::tables(connection).await?;
-    tables.retain(|table| config.takes(&table.schema, &table.table) && config.has_rows(table));
-    tables.sort_by_key(|table| config.options.tables.order(&table.name()));
-    Ok(tables)
-}
-
-/// Makes the publication, or changes it, as the settings say.
-pub(crate) async fn publication(
-    connection: &mut Connection,
-    config: &Config,
-    tables: &[CatalogTable],
-) -> Result<(), PgError> {
-    let mut tables = tables.to_vec();
-    if let (PublicationMode::Filtered, Some(signals)) =
-        (config.publication_mode, &config.options.signals)
-        && !tables.iter().any(|table| table.name() == *signals)
-    {
-        let all = catalog::tables(connection).await?;
-        tables.extend(all.into_iter().find(|table| table.name() == *signals));
-    }
-    let query = "SELECT 1 FROM pg_publication WHERE pubname = $1";
-    let exists = !connection.query(query, &[&config.publication]).await?.is_empty();
-    let name = quote::name(&config.publication);
-    let list = || {
-        let names = tables.iter().map(|table| quote::table(&table.schema, &table.table));
-        names.collect::<Vec<_>>().join(", ")
-    };
-    let root = match config.via_root && connection.version >= 130_000 {
-        true => " WITH (publish_via_partition_root = true)",
-        false => "",
-    };
-    let command = match (config.publication_mode, exists) {
-        (PublicationMode::Disabled, false) => {
-            let text = format!(
-                "publication {} does not exist, and publication.autocreate.mode is disabled; \
-                 create it with CREATE PUBLICATION {name} FOR TABLE …",
-                config.publication
-            );
-            return Err(PgError::Value(text));
-        }
-        (PublicationMode::AllTables, false) => {
-            format!("CREATE PUBLICATION {name} FOR ALL TABLES{root}")
-        }
-        (PublicationMode::NoTables, false) => format!("CREATE PUBLICATION {name}{root}"),
-        (PublicationMode::Filtered, _) if tables.is_empty() => {
-            let text = "no table matches table.include.list, so there is nothing to capture";
-            return Err(PgError::Value(text.to_owned()));
-        }
-        (PublicationMode::Filtered, false) => {
-            format!("CREATE PUBLICATION {name} FOR TABLE {}{root}", list())
-        }
-        (PublicationMode::Filtered, true) => {
-            format!("ALTER PUBLICATION {name} SET TABLE {}", list())
-        }
-        (_, true) => return Ok(()),
-    };
-    match connection.simple(&command).await {
-        // Somebody else made it in this moment.
-        Err(error) if error.is("42710") => Ok(()),
-        Err(error) if error.is("42501") => Err(PgError::Value(format!(
-            "the user cannot create publication {}: {error}. Run this as a superuser: {command}",
-            config.publication
-        ))),
-        made => made.map(drop),
-    }
-}
-
-/// Sets the replica identities that the settings ask for.
-pub(crate) async fn identities(
-    connection: &mut Connection,
-    config: &Config,
-    tables: &[CatalogTable],
-) -> Result<(), PgError> {
-    for table in tables {
-        let name = table.name();
-        let rule = config.identities.iter().find(|(names, _)| names.matches(&name));
-        if let Some((_, identity)) = rule {
-            let table = quote::table(&table.schema, &table.table);
-            let command = format!("ALTER TABLE {table} REPLICA IDENTITY {identity}");
-            connection.simple(&command).await?;
+    let now = capture(connection, config).await?;
+    let is_filtered = config.publication_mode == PublicationMode::Filtered;
+    for gap in &now.gaps {
+        // Detaching a partition takes it out of the publication, too.
+        let was_captured = |oid| {
+            let (then, now) = (known.table(oid), now.table(oid));
+            then.zip(now).is_some_and(|(then, now)| then.table.parent == now.table.parent)
+        };
+        match gap.unpublished {
+            Some(oid) if was_captured(oid) && !known.lacks(oid) => {
+                return Err(PgError::Value(format!(
+                    "a table was removed from the publication while it was captured: {}. Give each \
+                     connector its own publication.name",
+                    gap.message
+                )));
+            }
+            Some(_) if is_filtered => {}
+            // A migration may be about to add its new table.
+            Some(oid) if gap.is_fatal && catalog::is_empty(connection, oid).await? => {}
+            _ if gap.is_fatal => return Err(PgError::Value(gap.message.clone())),
+            _ if known.gaps.iter().any(|known| known.message == gap.message) => {}
+            _ => tracing::warn!("{}", gap.message),
         }
     }
-    Ok(())
-}
-
-/// Looks for the slot.
-pub(crate) async fn find_slot(
-    connection: &mut Connection,
-    config: &Config,
-) -> Result<Option<Slot>, PgError> {
-    let status = if connection.version >= 130_000 { "wal_status" } else { "''" };
-    let query = format!(
-        "SELECT confirmed_flush_lsn, {status}, active, database, plugin FROM pg_replication_slots \
-         WHERE slot_name = $1"
-    );
-    let rows = connection.query(&query, &[&config.slot]).await?;
-    let Some(row) = rows.first() else { return Ok(None) };
-    let text = |at| catalog::text(row, at).unwrap_or_default();
-    let (database, plugin) = (text(3), text(4));
-    if database != config.address.database || plugin != "pgoutput" {
-        return Err(PgError::Value(format!(
-            "replication slot {} belongs to database {database:?} and plugin {plugin:?}; give \
-             this connector its own slot.name",
-            config.slot
-        )));
+    *known = now;
+    if !is_filtered || known.gaps.iter().all(|gap| gap.unpublished.is_none()) {
+        return Ok(Vec::new());
     }
-    Ok(Some(Slot {
-        confirmed: read_lsn(&text(0)),
-        is_lost: text(1) == "lost",
-        is_active: catalog::is_true(row, 2),
-    }))
-}
-
-/// Makes the slot over a connection for replication. Its snapshot lasts until the next command.
-pub(crate) async fn create_slot(
-    connection: &mut Connection,
-    config: &Config,
-) -> Result<NewSlot, PgError> {
-    let name = quote::name(&config.slot);
-    let options = match connection.version {
-        170_000.. if config.failover => "(SNAPSHOT 'export', FAILOVER)",
-        _ => "EXPORT_SNAPSHOT",
-    };
-    let command = format!("CREATE_REPLICATION_SLOT {name} LOGICAL pgoutput {options}");
-    let rows = connection.simple(&command).await.map_err(explained)?;
-    let row = rows.first().ok_or_else(|| PgError::malformed("answer"))?;
-    let start = catalog::text(row, 1).and_then(|lsn| read_lsn(&lsn));
-    Ok(NewSlot {
-        start: start.ok_or_else(|| PgError::malformed("answer"))?,
-        snapshot: catalog::text(row, 2).unwrap_or_default(),
-    })
-}
-
-/// Drops the slot, if it is there.
-pub(crate) async fn drop_slot(connection: &mut Connection, config: &Config) -> Result<(), PgError> {
-    let query = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots \
-                 WHERE slot_name = $1";
-    connection.query(query, &[&config.slot]).await.map(drop)
-}
-
-/// Adds what to do to refusals that people meet when they begin.
-pub(crate) fn explained(error: PgError) -> PgError {
-    let hint = match &error {
-        PgError::Server { code, message } if message.contains("wal_level") || code == "55000" => {
-            "set wal_level = logical in postgresql.conf and restart the server"
+    let alteration = Alteration { may_remove: false, waits_for_writers: true };
+    match publish(connection, config, alteration).await {
+        Ok(published) => {
+            *known = published.capture;
+            Ok(published.added)
         }
-        PgError::Server { code, .. } if code == "42501" => {
-            "grant the permission with ALTER ROLE … REPLICATION"
-        }
-        PgError::Server { code, .. } if code == "53400" => {
-            "all replication slots are in use; drop an unused one, or raise max_replication_slots"
-        }
-        _ => return error,
-    };
-    PgError::Value(format!("{error}; {hint}"))
+        Err(error) if error.is(LOCK_NOT_AVAILABLE) => Ok(Vec::new()),
+        Err(error) => Err(error),
+    }
 }

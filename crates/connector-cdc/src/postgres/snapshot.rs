@@ -2,6 +2,7 @@
 
 use connector::Record;
 
+use super::capture::CapturedTable;
 use super::catalog::{self, CatalogTable, Types};
 use super::config::Config;
 use super::connection::Connection;
@@ -68,31 +69,32 @@ pub(crate) async fn moment(
     let now = catalog::text(row, 1).and_then(|lsn| read_lsn(&lsn));
     Ok(PgPosition {
         lsn: start.or(now).ok_or_else(|| PgError::malformed("answer"))?,
-        commit: None,
         xid: Some(catalog::number(row, 0)?),
         at: now_micros,
-        message: None,
-        changes_at_lsn: None,
         snapshot: Some(SnapshotPosition::Running),
-        incremental: None,
-        number: 0,
+        ..PgPosition::default()
     })
 }
 
 impl Snapshot<'_> {
-    /// Reads all rows of these tables. Returns whether a record with the last place was handed over.
-    pub(crate) async fn read(&mut self, tables: &[&CatalogTable]) -> Result<bool, PgError> {
+    /// Reads all rows of these tables.
+    pub(crate) async fn read(&mut self, tables: &[&CapturedTable]) -> Result<(), PgError> {
+        self.lock(tables).await?;
         self.tell("STARTED", Vec::new()).await;
-        let all: Vec<String> = tables.iter().map(|table| table.name()).collect();
+        let all: Vec<String> = tables.iter().map(|captured| captured.table.name()).collect();
         let all = ("data_collections", all.join(","));
         let mut described: Vec<Mapped> = Vec::with_capacity(tables.len());
         let mut waiting: Option<PendingRow> = None;
         let mut is_first = true;
-        for table in tables {
-            let mapped = self.describe(table).await?;
-            described.push(mapped);
+        for captured in tables {
+            let table = &captured.table;
+            let (connection, types) = (&mut *self.connection, &mut *self.types);
+            described.push(
+                Describer { connection, types, config: self.config }.current(captured).await?,
+            );
             let at = described.len() - 1;
-            self.select(table, &described[at]).await?;
+            let query = query(self.connection, self.statements, table, &described[at]).await?;
+            self.connection.begin_query(&query, &[]).await?;
             let name = table.name();
             let data = vec![all.clone(), ("current_collection_in_progress", name.clone())];
             self.tell("IN_PROGRESS", data).await;
@@ -118,41 +120,31 @@ impl Snapshot<'_> {
             self.tell("TABLE_SCAN_COMPLETED", data).await;
         }
         self.running = self.complete.clone();
-        let has_rows = waiting.is_some();
         if let Some(last) = waiting {
             self.write(&described[last.table], last, "last").await;
         }
-        let is_told = self.tell("COMPLETED", Vec::new()).await;
+        self.tell("COMPLETED", Vec::new()).await;
         self.out.flush().await;
-        Ok(has_rows || is_told)
+        Ok(())
     }
 
-    /// Says how far the snapshot is. Returns whether there is a record of it.
-    pub(crate) async fn tell(
-        &mut self,
-        event: &'static str,
-        data: Vec<(&'static str, String)>,
-    ) -> bool {
+    /// Says how far the snapshot is.
+    pub(crate) async fn tell(&mut self, event: &'static str, data: Vec<(&'static str, String)>) {
         let notice = Notice { signal: self.signal.clone(), of: INITIAL, event, data };
         let record = self.recorder.notice(notice);
-        let is_told = record.is_some();
         self.out.push(record, self.running.clone(), self.at.at / 1000, 256).await;
-        is_told
     }
 
-    async fn describe(&mut self, table: &CatalogTable) -> Result<Mapped, PgError> {
-        let mut describer = Describer {
-            connection: self.connection,
-            types: self.types,
-            forms: &self.config.forms,
-            options: &self.config.options,
-            source: &self.config.source.schema,
+    async fn lock(&mut self, tables: &[&CapturedTable]) -> Result<(), PgError> {
+        let Some(timeout) = self.config.snapshot_lock.filter(|_| !tables.is_empty()) else {
+            return Ok(());
         };
-        describer.current(table.oid, [&table.schema, &table.table]).await
-    }
-
-    async fn select(&mut self, table: &CatalogTable, mapped: &Mapped) -> Result<(), PgError> {
-        self.connection.begin_query(&query(self.statements, table, mapped), &[]).await
+        let tables = tables.iter().map(|captured| captured.table.rows()).collect::<Vec<_>>();
+        let lock = format!("LOCK TABLE {} IN ACCESS SHARE MODE", tables.join(", "));
+        self.connection
+            .simple(&format!("SET LOCAL lock_timeout = {timeout}; {lock}"))
+            .await
+            .map(drop)
     }
 
     async fn write(&mut self, mapped: &Mapped, waiting: PendingRow, marker: &'static str) {
@@ -162,25 +154,37 @@ impl Snapshot<'_> {
 }
 
 /// Returns the query for all rows of a table, or for those that the user's own statement selects.
-pub(super) fn query(
+pub(super) async fn query(
+    connection: &mut Connection,
     statements: &[(String, String)],
     table: &CatalogTable,
     mapped: &Mapped,
-) -> String {
-    let names: Vec<String> = mapped.names.iter().map(|name| quote::name(name)).collect();
-    let names = names.join(", ");
+) -> Result<String, PgError> {
+    let names = mapped.names.iter().map(|name| quote::name(name));
+    let Some(statement) = statement_for(statements, table) else {
+        return Ok(format!(
+            "SELECT {} FROM {}",
+            names.collect::<Vec<_>>().join(", "),
+            table.rows()
+        ));
+    };
+    let rows = format!("({}\n) AS rows", statement.trim().trim_end_matches(';'));
+    let selected = connection.column_names(&format!("SELECT * FROM {rows}")).await?;
+    // As in Debezium, a nullable column that the statement leaves out is null.
+    let names = names.enumerate().map(|(place, name)| {
+        let is_left_out = !selected.contains(&mapped.names[place]);
+        if is_left_out && mapped.table.column(place).optional { "NULL".to_owned() } else { name }
+    });
+    Ok(format!("SELECT {} FROM {rows}", names.collect::<Vec<_>>().join(", ")))
+}
+
+/// Table names match in any case, as in the include list, unless one matches exactly.
+fn statement_for<'a>(statements: &'a [(String, String)], table: &CatalogTable) -> Option<&'a str> {
     let name = table.name();
-    match statements.iter().find(|(table, _)| *table == name) {
-        Some((_, statement)) => {
-            let statement = statement.trim().trim_end_matches(';');
-            format!("SELECT {names} FROM ({statement}\n) AS rows")
-        }
-        None => {
-            // The rows of tables that inherit are read with those tables.
-            let only = if table.is_partitioned { "" } else { "ONLY " };
-            format!("SELECT {names} FROM {only}{}", quote::table(&table.schema, &table.table))
-        }
-    }
+    let exact = statements.iter().find(|(table, _)| *table == name);
+    let found =
+        exact.or_else(|| statements.iter().find(|(table, _)| table.eq_ignore_ascii_case(&name)));
+    found.map(|(_, statement)| statement.as_str())
 }
 
 /// Returns the records for a row that was there at a moment.

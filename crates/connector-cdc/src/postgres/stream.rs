@@ -9,33 +9,34 @@ use connector::{Data, Record, Value};
 use env::{Env, Instant};
 use tokio::sync::Notify;
 
+use super::capture::{Capture, CapturedTable};
 use super::catalog::{CatalogTable, Types};
-use super::chunks;
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
 use super::messages::{MESSAGE_PATH, MessageSchemas};
 use super::pgoutput::{self, Cell, Change, OldRow, Relation};
 use super::position::{PgPosition, lsn_text};
-use super::quote;
 use super::relation::{Describer, Mapped};
 use super::resume::{Resume, ResumeAction};
 use super::source::Origin;
+use super::{chunks, quote, setup};
 use crate::feed::Outbox;
-use crate::filter::Names;
-use crate::incremental::{Incremental, Signal};
+use crate::incremental::{Incremental, PendingTable, Signal};
 use crate::records::{Operation, Recorder};
 
 /// The time from 1970 to 2000, where PostgreSQL begins to count, in microseconds.
 const EPOCH: i64 = 946_684_800_000_000;
+/// Stands for the signal of a snapshot that the connector starts itself.
+pub(super) const NEW_TABLE: &str = "new-table";
+/// The publication is checked once in so many status intervals.
+const WATCH_INTERVALS: u32 = 3;
 
 /// What the task tells its reader about offsets that are safe.
 #[derive(Debug, Default)]
 pub(crate) struct Confirmed {
     /// The server may forget transactions that end here or before.
     pub(crate) lsn: AtomicU64,
-    /// Whether everything that was handed over is safe.
-    pub(crate) all: AtomicU64,
     pub(crate) changed: Notify,
 }
 
@@ -60,12 +61,19 @@ pub(crate) struct Stream<'a> {
     pub(crate) incremental: Incremental<Mapped>,
     /// The server's number of the table of signals, and the names of its columns.
     pub(crate) signal_table: Option<(u32, Vec<String>)>,
-    /// The tables that were there at the start.
-    pub(crate) tables: Vec<CatalogTable>,
+    /// What the publication sent when it was last checked.
+    pub(crate) capture: Capture,
+    /// The captured tables at the time of the last signal.
+    pub(crate) signaled: Vec<CapturedTable>,
     /// The number of the last change that was handed over.
     pub(crate) handed_over: u64,
     /// The end of what the server has looked through.
     pub(crate) seen: u64,
+    /// Where the last offset that was handed over resumes. Nothing later is confirmed.
+    pub(crate) checkpointed: u64,
+    pub(crate) next_checkpoint: Instant,
+    /// The end of the WAL at the start. A transaction that was cut has committed before it.
+    pub(crate) wal_end: u64,
 }
 
 /// The transaction whose changes come now.
@@ -88,8 +96,18 @@ impl Stream<'_> {
         let heartbeat = heartbeat.map(std::time::Duration::from_millis);
         let mut next_status = self.env.now() + self.config.status_interval;
         let mut next_beat = heartbeat.map(|every| self.env.now() + every);
+        let watch_interval = self.config.status_interval * WATCH_INTERVALS;
+        let mut next_watch = self.env.now() + watch_interval;
         loop {
             if self.transaction.is_none() {
+                let now = self.env.now();
+                if now >= next_watch && !self.resume.is_waiting() {
+                    self.watch().await?;
+                    next_watch = self.env.now() + watch_interval;
+                }
+                if now >= self.next_checkpoint {
+                    self.checkpoint().await;
+                }
                 if self.incremental.is_blocked() {
                     return Ok(());
                 }
@@ -128,10 +146,12 @@ impl Stream<'_> {
 
     async fn start(&mut self) -> Result<(), PgError> {
         let messages = if self.changes.version >= 140_000 { ", messages 'true'" } else { "" };
+        let origin = self.config.origin.as_deref().map(quote::text);
+        let origin = origin.map(|origin| format!(", origin {origin}")).unwrap_or_default();
         let publication = quote::text(&quote::name(&self.config.publication));
         let command = format!(
             "START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', publication_names \
-             {publication}{messages})",
+             {publication}{messages}{origin})",
             quote::name(&self.config.slot),
             lsn_text(self.position.start()),
         );
@@ -173,25 +193,52 @@ impl Stream<'_> {
                 self.seen = self.seen.max(end);
                 match body.try_get_u8().map_err(malformed)? {
                     0 => Ok(()),
-                    _ => self.status(false).await,
+                    _ => {
+                        // A server that shuts down asks until everything is confirmed.
+                        self.next_checkpoint = self.env.now();
+                        self.status(false).await
+                    }
                 }
             }
             _ => Err(PgError::malformed("replication message")),
         }
     }
 
+    /// Has the position stored when the WAL has moved on without records, so that the server can
+    /// remove it. Confirming it unstored would make the slot look like a re-created one.
+    async fn checkpoint(&mut self) {
+        self.next_checkpoint = self.env.now() + self.config.status_interval;
+        if self.seen >= self.wal_end {
+            self.resume.commit();
+        }
+        if self.seen > self.checkpointed && !self.resume.is_waiting() {
+            self.store_position().await;
+        }
+    }
+
+    async fn store_position(&mut self) {
+        self.handed_over += 1;
+        self.checkpointed = self.seen;
+        // Later offsets resume at the last commit, which is before this position.
+        self.position.slot_limit = self.position.slot_limit.max(Some(self.seen));
+        let position = PgPosition { number: self.handed_over, ..self.position.idle_at(self.seen) };
+        self.out.checkpoint(position).await;
+    }
+
+    /// Checks the publication, and queues a snapshot of the tables that were just added to it.
+    async fn watch(&mut self) -> Result<(), PgError> {
+        let added = setup::watch(self.queries, self.config, &mut self.capture).await?;
+        if !added.is_empty() {
+            queue_snapshots(&mut self.incremental, &added);
+            self.position.incremental = self.incremental.state();
+            self.store_position().await;
+        }
+        Ok(())
+    }
+
     /// Tells the server that the connector lives, and what it may forget.
     async fn status(&mut self, reply: bool) -> Result<(), PgError> {
-        let mut flushed = self.confirmed.lsn.load(Ordering::Acquire);
-        let all = self.confirmed.all.load(Ordering::Acquire) == self.handed_over;
-        if all
-            && self.incremental.is_idle()
-            && self.transaction.is_none()
-            && !self.resume.is_waiting()
-        {
-            // Nothing is on its way, so what the server has looked through needs no second look.
-            flushed = flushed.max(self.seen);
-        }
+        let flushed = self.confirmed.lsn.load(Ordering::Acquire).min(self.checkpointed);
         let flushed = if self.config.confirms { flushed } else { 0 };
         let mut out = BytesMut::with_capacity(39);
         out.put_u8(b'd');
@@ -236,7 +283,7 @@ impl Stream<'_> {
             }
             Change::Truncate { relations } => self.truncate(lsn, relations).await?,
             Change::Message { transactional, prefix, content } => {
-                self.message(lsn, transactional, &prefix, content).await;
+                self.message(lsn, transactional, &prefix, content).await?;
             }
             Change::Other => {}
         }
@@ -249,16 +296,11 @@ impl Stream<'_> {
             let names = relation.columns.iter().map(|column| column.name.clone()).collect();
             self.signal_table = Some((relation.id, names));
         }
-        let mapped = match self.config.takes(&relation.schema, &relation.table) {
+        let mapped = match self.config.takes(&relation.schema, &relation.table)? {
             false => None,
             true => {
-                let mut describer = Describer {
-                    connection: self.queries,
-                    types: self.types,
-                    forms: &self.config.forms,
-                    options: &self.config.options,
-                    source: &self.config.source.schema,
-                };
+                let mut describer =
+                    Describer { connection: self.queries, types: self.types, config: self.config };
                 Some(Arc::new(describer.replicated(&relation).await?))
             }
         };
@@ -280,9 +322,8 @@ impl Stream<'_> {
         size: usize,
     ) -> Result<(), PgError> {
         let Some(mapped) = self.mapped(relation)? else { return Ok(()) };
-        let complete = old.as_ref().filter(|old| old.complete).map(|old| old.cells.as_slice());
         let forms = &self.config.forms;
-        let after = new.map(|cells| mapped.row(forms, &cells, complete)).transpose()?;
+        let after = new.map(|cells| mapped.row(forms, &cells, old.as_ref())).transpose()?;
         let before = old.map(|old| mapped.row(forms, &old.cells, None)).transpose()?;
         self.write(lsn, &mapped, operation, (before, after), size).await;
         Ok(())
@@ -381,15 +422,12 @@ impl Stream<'_> {
         };
         let columns = names.iter().map(String::as_str).zip(new.iter().map(text));
         let signal = Signal::read(columns);
+        let mut captured = Vec::new();
         if signal.kind == "execute-snapshot" {
-            self.tables = super::setup::tables(self.queries, self.config).await?;
+            self.signaled = setup::capture(self.queries, self.config).await?.tables;
+            captured.extend(self.signaled.iter().map(|captured| captured.table.path()));
         }
-        let tables = &self.tables;
-        let find = |names: &Names| {
-            let fit = tables.iter().filter(|table| names.matches(&table.name()));
-            fit.map(|table| [table.schema.clone(), table.table.clone()]).collect()
-        };
-        let chunk = self.incremental.signal(&signal, &find);
+        let chunk = self.incremental.signal(&signal, &captured);
         let state = self.incremental.state();
         let rows = chunk.as_ref().map_or(0, |chunk| chunk.rows.len());
         let Some(chunk) = chunk.filter(|_| rows > 0) else {
@@ -430,15 +468,10 @@ impl Stream<'_> {
         let Some(signals) = signals.filter(|_| self.incremental.due().is_some()) else {
             return Ok(());
         };
-        let mut describer = Describer {
-            connection: self.queries,
-            types: self.types,
-            forms: &self.config.forms,
-            options: &self.config.options,
-            source: &self.config.source.schema,
-        };
+        let mut describer =
+            Describer { connection: self.queries, types: self.types, config: self.config };
         let from = (self.env, self.config, signals.as_str());
-        chunks::read(&mut self.incremental, from, &mut describer, &self.tables).await?;
+        chunks::read(&mut self.incremental, from, &mut describer, &self.signaled).await?;
         // The table may have been given up.
         self.position.incremental = self.incremental.state();
         self.tell().await;
@@ -463,10 +496,16 @@ impl Stream<'_> {
         }
     }
 
-    async fn message(&mut self, lsn: u64, transactional: bool, prefix: &Bytes, content: Bytes) {
+    async fn message(
+        &mut self,
+        lsn: u64,
+        transactional: bool,
+        prefix: &Bytes,
+        content: Bytes,
+    ) -> Result<(), PgError> {
         let name = String::from_utf8_lossy(prefix).into_owned();
-        if !self.config.messages.takes(&name) || self.step(lsn, "MESSAGE") == ResumeAction::Seen {
-            return;
+        if !self.config.messages.takes(&name)? || self.step(lsn, "MESSAGE") == ResumeAction::Seen {
+            return Ok(());
         }
         let mut records = Vec::with_capacity(1);
         self.announce(&mut records);
@@ -484,12 +523,14 @@ impl Stream<'_> {
         let (key, value): (Data, Data) = self.messages.data(&name, content, source, block, now);
         records.push(crate::records::plain(Arc::clone(&self.messages.topic), key, value));
         self.push(records, size).await;
+        Ok(())
     }
 
     async fn push(&mut self, records: Vec<Record>, size: usize) {
         if !records.is_empty() {
             self.handed_over += 1;
             let position = PgPosition { number: self.handed_over, ..self.position.clone() };
+            self.checkpointed = self.checkpointed.max(position.start());
             self.out.push(records, position, self.position.at / 1000, size).await;
         }
     }
@@ -504,16 +545,21 @@ impl Stream<'_> {
             return Ok(());
         }
         if !self.resume.is_waiting() {
-            let position = &mut self.position;
-            (position.lsn, position.commit) =
-                (self.seen.max(position.lsn), Some(self.seen.max(position.lsn)));
-            (position.message, position.snapshot) = (Some("COMMIT"), None);
+            self.position = self.position.idle_at(self.seen.max(self.position.lsn));
         }
         if let Some(record) = self.recorder.heartbeat() {
             self.push(vec![record], 64).await;
             self.out.flush().await;
         }
         Ok(())
+    }
+}
+
+/// Queues a blocking snapshot of tables whose first rows were not published.
+pub(super) fn queue_snapshots(incremental: &mut Incremental<Mapped>, tables: &[CatalogTable]) {
+    for table in tables {
+        tracing::info!("added {} to the publication; taking a snapshot of it", table.name());
+        incremental.block(PendingTable::new(NEW_TABLE, table.path()));
     }
 }
 

@@ -2,6 +2,8 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use crate::modes::unhex;
+
 /// The days and microseconds that stand for infinity, as Debezium has them.
 const DATE_INFINITY: i64 = -2_147_472_692;
 const DATE_MINUS_INFINITY: i64 = -2_147_472_691;
@@ -161,13 +163,6 @@ fn seconds(number: &str) -> Option<i64> {
 /// Reads `\xdead`.
 pub(super) fn bytea(text: &str) -> Option<Bytes> {
     unhex(text.strip_prefix("\\x")?)
-}
-
-pub(super) fn unhex(text: &str) -> Option<Bytes> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let pairs = text.as_bytes().chunks(2);
-    let byte = |pair: &[u8]| Some((digit(pair[0])? << 4 | digit(*pair.get(1)?)?) as u8);
-    pairs.map(byte).collect::<Option<Vec<u8>>>().map(Bytes::from)
 }
 
 /// Reads `1010` as bits, the last one first, without zero bytes at the end.

@@ -1,0 +1,199 @@
+//! The replication slot, and whether it still has every change after an offset.
+
+use super::catalog;
+use super::config::{Config, OffsetMismatch};
+use super::connection::Connection;
+use super::error::PgError;
+use super::position::{PgPosition, lsn_text, read_lsn};
+use super::quote;
+
+/// A slot as the server has it.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Slot {
+    /// Up to where changes were confirmed. The server sends nothing before it.
+    pub(crate) confirmed: Option<u64>,
+    /// Whether the server has thrown away changes that the slot needs.
+    pub(crate) is_lost: bool,
+    pub(crate) is_active: bool,
+    /// Whether the database has no other logical slot, and so no other reader of a publication.
+    pub(crate) is_alone: bool,
+}
+
+/// A slot that was just made, with the snapshot that fits it.
+#[derive(Debug)]
+pub(crate) struct NewSlot {
+    pub(crate) start: u64,
+    pub(crate) snapshot: String,
+}
+
+/// The end of the server's WAL.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WalEnd {
+    pub(crate) lsn: u64,
+    /// A standby may yet replay what an offset refers to.
+    pub(crate) is_standby: bool,
+}
+
+pub(crate) async fn wal_end(connection: &mut Connection) -> Result<WalEnd, PgError> {
+    let query = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
+                 ELSE pg_current_wal_flush_lsn() END, pg_is_in_recovery()";
+    let rows = connection.query(query, &[]).await?;
+    let end = rows.first().and_then(|row| {
+        let lsn = read_lsn(&catalog::text(row, 0)?)?;
+        Some(WalEnd { lsn, is_standby: catalog::is_true(row, 1) })
+    });
+    end.ok_or_else(|| PgError::malformed("answer"))
+}
+
+/// Looks for the slot.
+pub(crate) async fn find(
+    connection: &mut Connection,
+    config: &Config,
+) -> Result<Option<Slot>, PgError> {
+    let status = if connection.version >= 130_000 { "wal_status" } else { "''" };
+    let query = format!(
+        "SELECT confirmed_flush_lsn, {status}, active, database, plugin, (SELECT count(*) = 1 FROM \
+         pg_replication_slots WHERE database = current_database()) FROM pg_replication_slots \
+         WHERE slot_name = $1"
+    );
+    let rows = connection.query(&query, &[&config.slot]).await?;
+    let Some(row) = rows.first() else { return Ok(None) };
+    let text = |at| catalog::text(row, at).unwrap_or_default();
+    let (database, plugin) = (text(3), text(4));
+    if database != config.address.database || plugin != "pgoutput" {
+        return Err(PgError::Value(format!(
+            "replication slot {} belongs to database {database:?} and plugin {plugin:?}; give \
+             this connector its own slot.name",
+            config.slot
+        )));
+    }
+    Ok(Some(Slot {
+        confirmed: read_lsn(&text(0)),
+        is_lost: text(1) == "lost",
+        is_active: catalog::is_true(row, 2),
+        is_alone: catalog::is_true(row, 5),
+    }))
+}
+
+/// Returns why streaming from `position` would miss changes, if it would.
+pub(crate) fn discontinuity(
+    name: &str,
+    slot: Option<&Slot>,
+    position: &PgPosition,
+    end: WalEnd,
+    mismatch: OffsetMismatch,
+) -> Option<String> {
+    let Some(slot) = slot else { return Some(format!("replication slot {name} no longer exists")) };
+    if slot.is_lost {
+        return Some(format!(
+            "the server has removed WAL that slot {name} still needed (max_slot_wal_keep_size)"
+        ));
+    }
+    if position.start() > end.lsn && !end.is_standby {
+        return Some(format!(
+            "the server's WAL ends at {}, before the offset: the database was restored or replaced",
+            lsn_text(end.lsn)
+        ));
+    }
+    let allowed = position.confirmable();
+    let confirmed = slot.confirmed.filter(|confirmed| *confirmed > allowed)?;
+    let ahead = format!(
+        "replication slot {name} is at {}, ahead of the offset: it was re-created, advanced or \
+         read by another client",
+        lsn_text(confirmed)
+    );
+    match mismatch {
+        OffsetMismatch::Fail => Some(ahead),
+        OffsetMismatch::FailIfKnown if position.slot_limit.is_some() => Some(ahead),
+        // Debezium and earlier releases may confirm more than they store.
+        OffsetMismatch::FailIfKnown | OffsetMismatch::Resume => {
+            tracing::warn!(
+                "replication slot {name} is at {}, ahead of the offset {}; resuming from the slot",
+                lsn_text(confirmed),
+                lsn_text(allowed)
+            );
+            None
+        }
+    }
+}
+
+/// Makes the slot over a connection for replication. Its snapshot lasts until the next command.
+pub(crate) async fn create(
+    connection: &mut Connection,
+    config: &Config,
+) -> Result<NewSlot, PgError> {
+    let name = quote::name(&config.slot);
+    let options = match connection.version {
+        170_000.. if config.failover => "(SNAPSHOT 'export', FAILOVER)",
+        _ => "EXPORT_SNAPSHOT",
+    };
+    if config.failover && connection.version < 170_000 {
+        tracing::warn!("slot.failover has no effect before PostgreSQL 17");
+    }
+    let command = format!("CREATE_REPLICATION_SLOT {name} LOGICAL pgoutput {options}");
+    let rows = connection.simple(&command).await.map_err(explained)?;
+    let row = rows.first().ok_or_else(|| PgError::malformed("answer"))?;
+    let start = catalog::text(row, 1).and_then(|lsn| read_lsn(&lsn));
+    Ok(NewSlot {
+        start: start.ok_or_else(|| PgError::malformed("answer"))?,
+        snapshot: catalog::text(row, 2).unwrap_or_default(),
+    })
+}
+
+/// Drops the slot, if it is there.
+pub(crate) async fn remove(connection: &mut Connection, config: &Config) -> Result<(), PgError> {
+    let query = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots \
+                 WHERE slot_name = $1";
+    connection.query(query, &[&config.slot]).await.map(drop)
+}
+
+/// Adds what to do to refusals that people meet when they begin.
+pub(crate) fn explained(error: PgError) -> PgError {
+    let hint = match &error {
+        PgError::Server { code, message } if message.contains("wal_level") || code == "55000" => {
+            "set wal_level = logical in postgresql.conf and restart the server"
+        }
+        PgError::Server { code, .. } if code == "42501" => {
+            "grant the permission with ALTER ROLE … REPLICATION"
+        }
+        PgError::Server { code, .. } if code == "53400" => {
+            "all replication slots are in use; drop an unused one, or raise max_replication_slots"
+        }
+        _ => return error,
+    };
+    PgError::Value(format!("{error}; {hint}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Checks a slot against the offset 100, on a primary whose WAL ends at `end`.
+    fn check(confirmed: u64, limit: Option<u64>, end: u64, mismatch: OffsetMismatch) -> String {
+        let slot =
+            Slot { confirmed: Some(confirmed), is_lost: false, is_active: false, is_alone: true };
+        let position = PgPosition { lsn: 100, slot_limit: limit, ..PgPosition::default() };
+        let end = WalEnd { lsn: end, is_standby: false };
+        discontinuity("s", Some(&slot), &position, end, mismatch).unwrap_or_default()
+    }
+
+    #[test]
+    fn a_slot_ahead_of_the_offset_has_lost_changes() {
+        assert!(check(101, Some(90), 200, OffsetMismatch::FailIfKnown).contains("ahead"));
+        assert_eq!(check(100, Some(90), 200, OffsetMismatch::FailIfKnown), "");
+        // A long transaction has changes before the position of the slot.
+        assert_eq!(check(150, Some(150), 200, OffsetMismatch::FailIfKnown), "");
+        assert_eq!(check(101, Some(90), 200, OffsetMismatch::Resume), "");
+    }
+
+    #[test]
+    fn offsets_without_a_limit_are_checked_only_on_request() {
+        assert_eq!(check(150, None, 200, OffsetMismatch::FailIfKnown), "");
+        assert!(check(150, None, 200, OffsetMismatch::Fail).contains("ahead"));
+    }
+
+    #[test]
+    fn an_offset_beyond_the_wal_would_skip_changes() {
+        assert!(check(50, None, 60, OffsetMismatch::Resume).contains("restored"));
+    }
+}

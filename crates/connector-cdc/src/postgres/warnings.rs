@@ -1,0 +1,258 @@
+//! The warnings of the connection test: setups that run, but lose or distort data or harm the
+//! application.
+
+use connector::Settings;
+
+use super::capture::{Capture, CapturedTable, Plan, Selection};
+use super::catalog::{self, Catalog, CatalogTable, ReplicaIdentity, Types};
+use super::config::Config;
+use super::connection::Connection;
+use super::error::PgError;
+use super::publication::Publication;
+use super::relation::{Describer, Mapped};
+use super::setup;
+use crate::check::some;
+use crate::options::SnapshotMode;
+use crate::settings as common;
+
+/// The columns of at most so many tables are checked, to stay within the time limit.
+const TABLES_MAX: usize = 200;
+const NULL_WITH_DEFAULT: &str = "value.converter.replace.null.with.default";
+
+/// Settings that name tables which are not captured, and rows that a snapshot does not see.
+pub(super) async fn tables(
+    connection: &mut Connection,
+    config: &Config,
+    selection: &Selection<'_>,
+    capture: &Capture,
+) -> Result<Vec<String>, PgError> {
+    let options = &config.options;
+    let names: Vec<String> = selection.tables().map(CatalogTable::name).collect();
+    let lists = options.tables.include.iter().chain(&options.snapshot_tables);
+    let mut warnings: Vec<String> =
+        lists.flat_map(|list| list.unused(&names, "captured table")).collect();
+    for (table, _) in &options.statements {
+        if !names.iter().any(|name| name.eq_ignore_ascii_case(table)) {
+            let setting = common::SNAPSHOT_STATEMENTS.name;
+            warnings.push(format!("{setting}: {table} is not a captured table"));
+        }
+    }
+    if let Some(name) = options.signals.as_ref().filter(|_| selection.signal_table().is_none()) {
+        warnings.push(format!("{}: there is no table {name}", common::SIGNAL_TABLE.name));
+    }
+    let query = "SELECT oid FROM pg_class WHERE relrowsecurity AND row_security_active(oid)";
+    for row in connection.query(query, &[]).await? {
+        if let Some(captured) = capture.table(catalog::number(&row, 0)?) {
+            warnings.push(format!(
+                "Row-level security hides rows of {} from snapshots, but not from changes; give \
+                 the user BYPASSRLS",
+                captured.table.name()
+            ));
+        }
+    }
+    Ok(warnings)
+}
+
+/// What the publication sends in excess of the settings, or short of them.
+pub(super) fn publication(
+    config: &Config,
+    plan: &Plan,
+    is_new: bool,
+    capture: &Capture,
+) -> Vec<String> {
+    let (name, publication) = (&config.publication, &plan.publication);
+    let mut warnings: Vec<String> = capture.gaps.iter().map(|gap| gap.message.clone()).collect();
+    if is_new && publication.all_tables && !plan.statements.is_empty() {
+        warnings.push(format!(
+            "{name} will be created FOR ALL TABLES. PostgreSQL then rejects UPDATE and DELETE on \
+             every table without a primary key, also one that is not captured or is created \
+             later; set publication.autocreate.mode=filtered"
+        ));
+    }
+    if config.via_root && !publication.via_root {
+        warnings.push(format!(
+            "publish.via.partition.root has no effect on the existing publication {name}; run \
+             ALTER PUBLICATION … SET (publish_via_partition_root = true)"
+        ));
+    }
+    for CapturedTable { table, .. } in &capture.tables {
+        if publication.members.get(&table.oid).is_some_and(|member| member.has_row_filter) {
+            warnings.push(format!(
+                "{name} has a row filter for {}, which snapshots do not apply; repeat it in \
+                 snapshot.select.statement.overrides",
+                table.name()
+            ));
+        }
+    }
+    warnings
+}
+
+/// The captured tables, with the replica identities that they will have.
+pub(super) struct Tables<'a> {
+    pub(super) config: &'a Config,
+    pub(super) catalog: &'a Catalog,
+    pub(super) selection: &'a Selection<'a>,
+    pub(super) capture: &'a Capture,
+}
+
+/// Columns that deserve a warning, as `schema.table.column`.
+#[derive(Default)]
+struct Findings {
+    all: Vec<String>,
+    toasted: Vec<String>,
+    unlogged_keys: Vec<String>,
+    defaults: Vec<String>,
+    unmapped: Vec<String>,
+    unpublished: Vec<String>,
+}
+
+impl Tables<'_> {
+    fn is_streaming(&self) -> bool {
+        self.config.options.snapshot != SnapshotMode::InitialOnly
+    }
+
+    /// The tables that hold rows, each with its identity after `replica.identity.autoset.values`.
+    fn identities(&self) -> Result<Vec<(&CatalogTable, &ReplicaIdentity)>, PgError> {
+        let changes = setup::identity_changes(self.config, self.catalog, self.selection)?;
+        let tables =
+            self.catalog.tables().filter(|table| !table.is_partitioned && self.is_streaming());
+        let identities = tables.map(|table| {
+            let changed = changes.iter().find(|(changed, _)| changed.oid == table.oid);
+            (table, changed.map_or(&table.identity, |(_, identity)| *identity))
+        });
+        Ok(identities.collect())
+    }
+
+    /// Warns of published tables on which the application's updates would fail.
+    pub(super) fn without_identity(
+        &self,
+        publication: &Publication,
+    ) -> Result<Option<String>, PgError> {
+        let [_, omits_updates, omits_deletes, _] = publication.omits;
+        let lacking = self.identities()?.into_iter().filter(|(table, identity)| {
+            let is_lacking = match identity {
+                ReplicaIdentity::Default => !table.has_primary_key,
+                identity => **identity == ReplicaIdentity::Nothing,
+            };
+            is_lacking && publication.sends_as(self.catalog, table).is_some()
+        });
+        let names: Vec<String> = lacking.map(|(table, _)| table.name()).collect();
+        let is_harmless = names.is_empty() || (omits_updates && omits_deletes);
+        Ok((!is_harmless).then(|| {
+            format!(
+                "UPDATE and DELETE will fail in your application on published tables without a \
+                 replica identity: {}; add a primary key, or run ALTER TABLE … REPLICA IDENTITY FULL",
+                some(&names)
+            )
+        }))
+    }
+
+    /// Describes the tables as the task would, and adds warnings about their columns.
+    pub(super) async fn describe(
+        &self,
+        connection: &mut Connection,
+        settings: &Settings,
+        identity: &mut Vec<String>,
+        columns: &mut Vec<String>,
+    ) -> Result<(), PgError> {
+        let (mut types, mut found) = (Types::default(), Findings::default());
+        let identities = self.identities()?;
+        for captured in self.capture.tables.iter().take(TABLES_MAX) {
+            let (types, config) = (&mut types, self.config);
+            let mapped = Describer { connection, types, config }.current(captured).await?;
+            columns.extend(mapped.table.warnings.iter().cloned());
+            self.inspect(connection, captured, &mapped, &mut found).await?;
+            let is_part = |table| self.catalog.lineage(table).any(|t| t.oid == captured.table.oid);
+            let partial = identities
+                .iter()
+                .find(|(table, identity)| **identity != ReplicaIdentity::Full && is_part(table));
+            if let Some((table, _)) = partial {
+                unlogged(connection, table, &mapped, &mut found).await?;
+            }
+        }
+        if settings.given(NULL_WITH_DEFAULT).is_some_and(|v| v.eq_ignore_ascii_case("false")) {
+            found.defaults.clear();
+        }
+        match self.capture.tables.len() {
+            ..=TABLES_MAX => columns.extend(self.config.options.columns.unused(&found.all)),
+            _ => columns.push(format!("Only the first {TABLES_MAX} tables were checked")),
+        }
+        found.report(identity, columns);
+        Ok(())
+    }
+
+    async fn inspect(
+        &self,
+        connection: &mut Connection,
+        captured: &CapturedTable,
+        mapped: &Mapped,
+        found: &mut Findings,
+    ) -> Result<(), PgError> {
+        let table = captured.table.name();
+        for column in catalog::columns(connection, captured.table.oid).await? {
+            let name = format!("{table}.{}", column.name);
+            found.all.push(name.clone());
+            if !self.config.options.columns.is_in_value(&table, &column.name)? {
+                continue;
+            }
+            let place = mapped.names.iter().position(|name| *name == column.name);
+            match place.map(|place| mapped.table.column(place)) {
+                Some(schema) if schema.optional && schema.default.is_some() => {
+                    found.defaults.push(name);
+                }
+                Some(_) => {}
+                None if mapped.unmapped.contains(&column.name) => found.unmapped.push(name),
+                None => found.unpublished.push(name),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Finds the columns that updates and deletes of a table without a full identity do not log.
+async fn unlogged(
+    connection: &mut Connection,
+    table: &CatalogTable,
+    mapped: &Mapped,
+    found: &mut Findings,
+) -> Result<(), PgError> {
+    let query = "SELECT a.attname, c.reltoastrelid <> 0 AND a.attstorage IN ('x', 'e'), EXISTS \
+                 (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND a.attnum = ANY (i.indkey) AND \
+                 CASE c.relreplident WHEN 'i' THEN i.indisreplident ELSE i.indisprimary END) \
+                 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid WHERE c.oid = $1::oid \
+                 ORDER BY a.attnum";
+    let key = mapped.table.key.as_ref().map(|key| key.places.as_slice()).unwrap_or_default();
+    for row in connection.query(query, &[&table.oid.to_string()]).await? {
+        let column = catalog::text(&row, 0).unwrap_or_default();
+        let Some(place) = mapped.names.iter().position(|name| *name == column) else { continue };
+        let name = format!("{}.{column}", table.name());
+        match (catalog::is_true(&row, 1), catalog::is_true(&row, 2)) {
+            (_, false) if key.contains(&place) => found.unlogged_keys.push(name),
+            (true, false) => found.toasted.push(name),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+impl Findings {
+    fn report(&self, identity: &mut Vec<String>, columns: &mut Vec<String>) {
+        const FULL: &str = "run ALTER TABLE … REPLICA IDENTITY FULL";
+        let warning = |names: &[String], problem: &str, remedy: &str| {
+            (!names.is_empty()).then(|| format!("{problem}: {}; {remedy}", some(names)))
+        };
+        let problem = "Deletes lack these key columns, so their records have a wrong key";
+        identity.extend(warning(&self.unlogged_keys, problem, FULL));
+        let problem =
+            "Updates of other columns replace large (TOASTed) values with a placeholder in";
+        identity.extend(warning(&self.toasted, problem, FULL));
+        let remedy = format!("set value.converter and {NULL_WITH_DEFAULT}=false here and in sinks");
+        let problem = "Converters replace NULL with the column's default in";
+        columns.extend(warning(&self.defaults, problem, &remedy));
+        let problem = "Left out because their type has no mapping";
+        columns.extend(warning(&self.unmapped, problem, "set include.unknown.datatypes=true"));
+        let problem = "Left out because the publication does not send them";
+        let remedy = "generated columns need PostgreSQL 18 and publish_generated_columns";
+        columns.extend(warning(&self.unpublished, problem, remedy));
+    }
+}

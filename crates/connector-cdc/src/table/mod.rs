@@ -1,0 +1,231 @@
+//! What a table looks like in records: the schemas of keys, rows and changes.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use connector::{Field, Kind, Schema, SettingError, Value};
+
+pub(crate) use crate::columns::{Column, SourceType};
+use crate::mask::Mask;
+use crate::modes::zero;
+use crate::names;
+use crate::options::Options;
+use crate::records::RowValues;
+use crate::settings as s;
+
+/// The release of Debezium whose records these are.
+pub(crate) const RECORDS_OF: &str = "3.6.1.Final";
+
+/// A captured table. Its rows have a value for each column that is read, including key columns
+/// that are excluded from the record's value.
+#[derive(Clone, Debug)]
+pub(crate) struct Table {
+    /// The parts of its name, such as schema and table.
+    pub(crate) path: [Arc<str>; 2],
+    pub(crate) topic: Arc<str>,
+    pub(crate) key: Option<Key>,
+    /// The columns that tell rows apart, which a custom key need not do.
+    pub(crate) identity: Vec<usize>,
+    pub(crate) envelope: Arc<Schema>,
+    /// Where the settings probably do not have the intended effect.
+    pub(crate) warnings: Vec<String>,
+    columns: Vec<Column>,
+    masks: Vec<(usize, Mask)>,
+    /// The columns that are only in the key, in ascending order.
+    excluded: Vec<usize>,
+    /// Stands for a value that the database did not send.
+    placeholder: Arc<[u8]>,
+}
+
+/// What makes the key of records.
+#[derive(Clone, Debug)]
+pub(crate) struct Key {
+    pub(crate) schema: Arc<Schema>,
+    /// The places of its columns in the row.
+    pub(crate) places: Vec<usize>,
+}
+
+impl Table {
+    /// Describes a table. `primary` has the names of the columns that identify a row.
+    pub(crate) fn new(
+        options: &Options,
+        source: &Arc<Schema>,
+        path: [&str; 2],
+        columns: Vec<Column>,
+        primary: &[String],
+    ) -> Result<Self, SettingError> {
+        let container = if options.topics_have_container { path[0] } else { "" };
+        let topic = names::topic(&[&options.prefix, container, path[1]], &options.delimiter);
+        let (name, mut warnings) = (path.join("."), Vec::new());
+        let custom = options.columns.custom_key(&name, &columns, &mut warnings)?;
+        let (places, identity) = match primary_places(&name, &columns, primary) {
+            Ok(primary) if custom.is_empty() => (primary.clone(), primary),
+            Err(error) if custom.is_empty() => return Err(error),
+            Ok(primary) if !primary.is_empty() => (custom, primary),
+            _ => (custom.clone(), custom),
+        };
+        let (mut fields, mut masks, mut excluded) = (Vec::new(), Vec::new(), Vec::new());
+        for (place, column) in columns.iter().enumerate() {
+            if !options.columns.is_in_value(&name, &column.name)? {
+                excluded.push(place);
+                continue;
+            }
+            let (schema, mask) = options.columns.value_field(&name, column)?;
+            if matches!(mask, Some(Mask::Constant(_) | Mask::Hash(_))) && places.contains(&place) {
+                warnings.push(format!(
+                    "{name}.{} is masked in the value, but the record key has it in clear text; \
+                     choose other key columns with message.key.columns",
+                    column.name
+                ));
+            }
+            masks.extend(mask.map(|mask| (place, mask)));
+            fields.push(field(options, &column.name, schema));
+        }
+        check_unique(&name, &fields)?;
+        let schema_name = |end: &str| options.schema_names.schema_name(&format!("{topic}.{end}"));
+        let key = (!places.is_empty()).then(|| {
+            let columns = places.iter().map(|place| &columns[*place]);
+            let fields = columns.map(|column| field(options, &column.name, column.schema.clone()));
+            let schema = Schema::new(Kind::Struct(fields.collect())).named(schema_name("Key"));
+            Key { schema: schema.into(), places }
+        });
+        let row = Schema::new(Kind::Struct(fields)).named(schema_name("Value")).optional();
+        let envelope = envelope(&row.into(), source, schema_name("Envelope"));
+        for warning in &warnings {
+            tracing::warn!("{warning}");
+        }
+        Ok(Table {
+            path: path.map(Arc::from),
+            topic: topic.into(),
+            key,
+            identity,
+            envelope: envelope.into(),
+            warnings,
+            columns,
+            masks,
+            excluded,
+            placeholder: Arc::clone(&options.placeholder),
+        })
+    }
+
+    /// The name by which transactions count changes.
+    pub(crate) fn name(&self) -> String {
+        format!("{}.{}", self.path[0], self.path[1])
+    }
+
+    /// The schema of the column at a place in the row.
+    pub(crate) fn column(&self, place: usize) -> &Schema {
+        &self.columns[place].schema
+    }
+
+    /// The value of a column that the database did not send: null, or a zero if it is required.
+    pub(crate) fn missing(&self, place: usize) -> Value {
+        let schema = self.column(place);
+        if schema.optional { Value::Null } else { zero(schema) }
+    }
+
+    /// Turns a row into `before` or `after`: applies masks and drops excluded key columns.
+    pub(crate) fn publish(&self, row: &mut RowValues) {
+        for (place, mask) in &self.masks {
+            // Hashed or truncated, the placeholder would pass for a new value.
+            let is_placeholder = match &row[*place] {
+                Value::String(text) => text.as_bytes() == &*self.placeholder,
+                Value::Bytes(bytes) => **bytes == *self.placeholder,
+                _ => false,
+            };
+            if !is_placeholder || matches!(mask, Mask::Constant(_)) {
+                mask.apply(&mut row[*place]);
+            }
+        }
+        for place in self.excluded.iter().rev() {
+            row.remove(*place);
+        }
+    }
+}
+
+fn primary_places(
+    table: &str,
+    columns: &[Column],
+    primary: &[String],
+) -> Result<Vec<usize>, SettingError> {
+    let place = |name: &String| {
+        columns.iter().position(|column| column.name == *name).ok_or_else(|| {
+            let reason = format!(
+                "is required for {table}: its key column {name} cannot be captured (its type has \
+                 no mapping, or the log does not have it), so different rows could get the same key"
+            );
+            SettingError::new(s::KEY_COLUMNS.name, reason)
+        })
+    };
+    primary.iter().map(place).collect()
+}
+
+fn check_unique(table: &str, fields: &[Field]) -> Result<(), SettingError> {
+    let mut names = HashSet::new();
+    let Some(twice) = fields.iter().find(|field| !names.insert(&field.name)) else { return Ok(()) };
+    let reason = format!("gives two columns of {table} the name {}; use avro_unicode", twice.name);
+    Err(SettingError::new(s::FIELD_NAMES.name, reason))
+}
+
+fn field(options: &Options, column: &str, schema: Schema) -> Field {
+    Field { name: options.field_names.field_name(column).into(), schema: schema.into() }
+}
+
+fn envelope(row: &Arc<Schema>, source: &Arc<Schema>, name: String) -> Schema {
+    let shared =
+        |name: &str, schema: &Arc<Schema>| Field { name: name.into(), schema: Arc::clone(schema) };
+    let number = Arc::new(Schema::new(Kind::Int64).optional());
+    let fields = vec![
+        shared("before", row),
+        shared("after", row),
+        shared("source", source),
+        shared("transaction", &Arc::new(transaction_block())),
+        shared("op", &Arc::new(Schema::new(Kind::String))),
+        shared("ts_ms", &number),
+        shared("ts_us", &number),
+        shared("ts_ns", &number),
+    ];
+    Schema::new(Kind::Struct(fields)).named(name).version(2)
+}
+
+/// The place of a change in its transaction.
+pub(crate) fn transaction_block() -> Schema {
+    let number = || Schema::new(Kind::Int64);
+    let fields = [
+        ("id", Schema::new(Kind::String)),
+        ("total_order", number()),
+        ("data_collection_order", number()),
+    ];
+    Schema::of_fields(fields).named("event.block").version(1).optional()
+}
+
+/// Fields with their names.
+type Fields = Vec<(&'static str, Schema)>;
+
+/// The part of `source` that is the same for all databases: the first fields, then the times.
+pub(crate) fn source_fields() -> (Fields, Fields) {
+    let text = || Schema::new(Kind::String);
+    let snapshot = text()
+        .named("io.debezium.data.Enum")
+        .version(1)
+        .parameter(
+            "allowed",
+            "true,first,first_in_data_collection,last_in_data_collection,last,false,incremental",
+        )
+        .default_value(Value::text("false"))
+        .optional();
+    let first = vec![
+        ("version", text()),
+        ("connector", text()),
+        ("name", text()),
+        ("ts_ms", Schema::new(Kind::Int64)),
+        ("snapshot", snapshot),
+        ("db", text()),
+        ("sequence", text().optional()),
+    ];
+    let number = || Schema::new(Kind::Int64).optional();
+    (first, vec![("ts_us", number()), ("ts_ns", number())])
+}
+
+#[cfg(test)]
+mod tests;
