@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use ::schema::json::{Json, Value as JsonValue, write_text};
+use ::schema::json::{Json, Value as JsonValue};
 use connector::{Field, Kind, Schema};
 
+use super::write::write_text;
 use super::{Options, read, write};
 use crate::Error;
 

@@ -110,3 +110,9 @@ fn what_does_not_fit_is_refused() {
     let more = Bytes::from(r#"{"schema":{"type":"int8"},"payload":1,"x":2}"#);
     assert!(converter.read("t", Some(&more)).is_err());
 }
+
+#[test]
+fn characters_beyond_the_basic_plane_are_escaped_as_by_kafka() {
+    let data = Data::plain(Value::text("ä😀"));
+    round(&[("schemas.enable", "false")], &data, r#""ä\uD83D\uDE00""#);
+}

@@ -1,6 +1,5 @@
 //! Data as JSON.
 
-use ::schema::json::write_text;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use connector::{Kind, Schema, Value};
@@ -141,4 +140,20 @@ fn object(
     }
     out.push('}');
     Ok(())
+}
+
+/// Writes a string as Kafka's converter does, which escapes characters beyond U+FFFF. The bytes
+/// matter, because a key's bytes select its partition.
+pub(super) fn write_text(out: &mut String, text: &str) {
+    let start = out.len();
+    ::schema::json::write_text(out, text);
+    if text.is_ascii() || text.chars().all(|c| c.len_utf16() == 1) {
+        return;
+    }
+    for c in out.split_off(start).chars() {
+        match c.encode_utf16(&mut [0; 2]) {
+            [high, low] => out.push_str(&format!("\\u{high:04X}\\u{low:04X}")),
+            _ => out.push(c),
+        }
+    }
 }
