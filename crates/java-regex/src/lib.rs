@@ -101,6 +101,23 @@ impl Regex {
         Ok(Some([&text[..found.start()], &middle, &text[found.end()..]].concat()))
     }
 
+    /// Replaces every match, as `String.replaceAll` does.
+    ///
+    /// # Errors
+    /// As [`Regex::replace_whole`].
+    pub fn replace_all(&self, text: &str, replacement: &str) -> Result<String, Error> {
+        let (mut replaced, mut copied) = (String::new(), 0);
+        for captures in self.anywhere()?.captures_iter(text) {
+            let captures = captures.map_err(|_| self.backtracking())?;
+            let Some(found) = captures.get(0) else { continue };
+            replaced.push_str(&text[copied..found.start()]);
+            let group = |number| captures.get(number).map_or("", |group| group.as_str());
+            replaced.push_str(&self.expand(replacement, &group)?);
+            copied = found.end();
+        }
+        Ok(replaced + &text[copied..])
+    }
+
     /// Checks a replacement before it is needed.
     ///
     /// # Errors
