@@ -3,6 +3,7 @@
 mod cast;
 mod data;
 mod expand_json;
+mod extended_json;
 mod field_path;
 mod flatten;
 mod headers;
@@ -17,6 +18,7 @@ mod set_schema_metadata;
 mod single_fields;
 mod timestamp_converter;
 mod unwrap;
+mod unwrap_document;
 
 use connector::Setting;
 
@@ -44,6 +46,7 @@ pub const TRANSFORMS: &[TransformPlugin] = &[
     routers::TIMESTAMP_ROUTER,
     single_fields::VALUE_TO_KEY,
     unwrap::PLUGIN,
+    unwrap_document::PLUGIN,
     outbox::PLUGIN,
     logical_table_router::PLUGIN,
 ];

@@ -26,7 +26,7 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     make,
 };
 
-const DELETES: Setting = Setting::string(
+pub(super) const DELETES: Setting = Setting::string(
     "delete.tombstone.handling.mode",
     "How to handle delete events: drop, tombstone (one record with a null value), rewrite (the \
      old row with __deleted=true), rewrite-with-tombstone (both) or delete-to-tombstone.",
@@ -35,16 +35,16 @@ const DELETES: Setting = Setting::string(
 .one_of(&["drop", "tombstone", "rewrite", "rewrite-with-tombstone", "delete-to-tombstone"]);
 const ROUTE: Setting =
     Setting::string("route.by.field", "Column whose value becomes the topic name.").default("");
-const FIELDS: Setting = Setting::list(
+pub(super) const FIELDS: Setting = Setting::list(
     "add.fields",
     "Change event metadata to add as fields, such as op, table, source.ts_ms or lsn:position.",
 )
 .default("");
-const FIELDS_PREFIX: Setting =
+pub(super) const FIELDS_PREFIX: Setting =
     Setting::string("add.fields.prefix", "Prefix of the added fields.").default("__");
-const HEADERS: Setting =
+pub(super) const HEADERS: Setting =
     Setting::list("add.headers", "Change event metadata to add as headers.").default("");
-const HEADERS_PREFIX: Setting =
+pub(super) const HEADERS_PREFIX: Setting =
     Setting::string("add.headers.prefix", "Prefix of the added headers.").default("__");
 const REPLACE_NULL: Setting = Setting::boolean(
     "replace.null.with.default",
@@ -53,7 +53,7 @@ const REPLACE_NULL: Setting = Setting::boolean(
 .default("true");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Deletes {
+pub(super) enum Deletes {
     Drop,
     Tombstone,
     Rewrite { with_tombstone: bool },
@@ -70,29 +70,25 @@ struct Unwrap {
 }
 
 /// A part of a change under a new name.
-struct Reference {
+pub(super) struct Reference {
     parent: Option<String>,
     field: String,
-    name: Arc<str>,
+    pub(super) name: Arc<str>,
 }
 
 fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError> {
-    let references = |list, prefix| -> Result<Vec<Reference>, SettingError> {
-        let prefix = settings.required(prefix)?;
-        Ok(settings.list(list)?.into_iter().map(|text| Reference::read(prefix, text)).collect())
-    };
     Ok(Box::new(Unwrap {
         deletes: deletes(settings)?,
         route: settings.required(&ROUTE)?.trim().to_owned(),
-        fields: references(&FIELDS, &FIELDS_PREFIX)?,
-        headers: references(&HEADERS, &HEADERS_PREFIX)?,
+        fields: references(settings, &FIELDS, &FIELDS_PREFIX)?,
+        headers: references(settings, &HEADERS, &HEADERS_PREFIX)?,
         replace_null: settings.boolean(&REPLACE_NULL)?,
         schemas: SchemaCache::default(),
     }))
 }
 
 /// Reads the mode, or the two settings that Debezium had before it.
-fn deletes(settings: &Settings) -> Result<Deletes, SettingError> {
+pub(super) fn deletes(settings: &Settings) -> Result<Deletes, SettingError> {
     let old = settings.given("delete.handling.mode");
     let keeps = settings
         .given("drop.tombstones")
@@ -135,7 +131,7 @@ impl Reference {
     }
 
     /// Finds the part; `None` if changes have none of that name.
-    fn find(&self, change: &Data) -> Option<(Schema, Value)> {
+    pub(super) fn find(&self, change: &Data) -> Option<(Schema, Value)> {
         let own =
             || change.field(&self.field).map(|(value, schema)| (value.clone(), schema.cloned()));
         let found = match &self.parent {
@@ -161,21 +157,30 @@ impl Reference {
     }
 }
 
-impl Unwrap {
-    fn add_headers(&self, record: &mut Record) {
-        for reference in &self.headers {
-            let found = match (record.value.value.is_null(), reference.field.as_str()) {
-                (true, "op") => Some((Schema::new(Kind::String), Value::text("d"))),
-                (true, _) => None,
-                (false, _) => reference.find(&record.value),
-            };
-            if let Some((schema, value)) = found {
-                let data = Data::new(Arc::new(schema), value);
-                record.headers.push(Header { name: Arc::clone(&reference.name), data });
-            }
+pub(super) fn references(
+    settings: &Settings,
+    list: &Setting,
+    prefix: &Setting,
+) -> Result<Vec<Reference>, SettingError> {
+    let prefix = settings.required(prefix)?;
+    Ok(settings.list(list)?.into_iter().map(|text| Reference::read(prefix, text)).collect())
+}
+
+pub(super) fn add_headers(headers: &[Reference], record: &mut Record) {
+    for reference in headers {
+        let found = match (record.value.value.is_null(), reference.field.as_str()) {
+            (true, "op") => Some((Schema::new(Kind::String), Value::text("d"))),
+            (true, _) => None,
+            (false, _) => reference.find(&record.value),
+        };
+        if let Some((schema, value)) = found {
+            let data = Data::new(Arc::new(schema), value);
+            record.headers.push(Header { name: Arc::clone(&reference.name), data });
         }
     }
+}
 
+impl Unwrap {
     /// Makes the row with the fields that are added to it.
     fn row(
         &mut self,
@@ -229,7 +234,7 @@ impl Transform for Unwrap {
         _: Option<i64>,
     ) -> Result<Option<Record>, TransformError> {
         if record.value.value.is_null() {
-            self.add_headers(&mut record);
+            add_headers(&self.headers, &mut record);
             let kept = self.deletes == Deletes::Rewrite { with_tombstone: true };
             return Ok(kept.then_some(record));
         }
@@ -241,7 +246,7 @@ impl Transform for Unwrap {
             let row = event.after().or_else(|| event.before());
             self.route(&mut record, row)?;
         }
-        self.add_headers(&mut record);
+        add_headers(&self.headers, &mut record);
         let change = std::mem::replace(&mut record.value, Data::NULL);
         let rewrites = matches!(self.deletes, Deletes::Rewrite { .. });
         match (has_after, has_before, self.deletes) {
