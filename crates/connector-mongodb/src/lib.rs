@@ -1,99 +1,43 @@
-//! Writes records as documents into MongoDB, and brings changes of documents into topics.
+//! Connectors for MongoDB on the official driver: MongoDB's source and sink, and Debezium's source.
 //!
-//! It has the class names and settings of MongoDB's own connector. The official driver for Rust
-//! brings a second library for TLS, so this crate speaks the little of the protocol that connectors
-//! need.
+//! Commands and their replies are raw BSON. The driver's typed operations are generic and slow to
+//! compile, and its bulk write needs MongoDB 8.
 
-mod changes;
-mod check;
-mod document;
-mod login;
-mod model;
-mod server;
-mod settings;
+mod capture;
+mod connection;
+mod debezium;
+mod error;
+mod json;
+mod sink;
 mod source;
-mod task;
-mod wire;
+mod uri;
 
-use std::sync::Arc;
-
-use async_trait::async_trait;
-use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
-};
+use connector::{Plugin, Report, SettingError};
 use env::Env;
 
-use crate::settings::{ALL, Configs};
-use crate::task::Task;
-
-const TESTED_WITH: &str = "MongoDB 8";
-
-const DESCRIPTION: Description = Description {
-    class: "com.mongodb.kafka.connect.MongoSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
-    title: "MongoDB",
-    summary: "Writes records and change events as documents to MongoDB.",
-    example: &[
-        ("topics", "orders"),
-        ("connection.uri", "mongodb://writer:secret@localhost:27017/?authSource=admin"),
-        ("database", "shop"),
-        (
-            "document.id.strategy",
-            "com.mongodb.kafka.connect.sink.processor.id.strategy.FullKeyStrategy",
-        ),
-        ("delete.on.null.values", "true"),
-    ],
-    tested_with: TESTED_WITH,
-};
-
-#[derive(Debug)]
-struct Mongo {
-    env: Env,
-}
+const TESTED_WITH: &str = "MongoDB 8.3 (replica set, sharded cluster)";
 
 /// Returns the connectors of this crate.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
     vec![
         Plugin::Source(Box::new(source::MongoSource { env: env.clone() })),
-        Plugin::Sink(Box::new(Mongo { env: env.clone() })),
+        Plugin::Source(Box::new(debezium::DebeziumSource { env: env.clone() })),
+        Plugin::Sink(Box::new(sink::MongoSink { env: env.clone() })),
     ]
 }
 
-#[async_trait]
-impl Connector for Mongo {
-    fn description(&self) -> &Description {
-        &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        Configs::read(settings).err().into_iter().collect()
-    }
-
-    async fn test(&self, settings: &Settings) -> Report {
-        match Configs::read(settings) {
-            Ok(configs) => check::check(&self.env, &configs, settings).await,
-            Err(error) => {
-                let mut report = Report::default();
-                report.bad("settings", error.to_string());
-                report
-            }
-        }
-    }
+/// The name of a Java class without its package.
+fn simple_name(class: &str) -> &str {
+    class.rsplit('.').next().unwrap_or(class)
 }
 
-#[async_trait]
-impl Sink for Mongo {
-    async fn start(
-        &self,
-        settings: Settings,
-        errors: Arc<dyn Errors>,
-    ) -> Result<Box<dyn SinkTask>, Error> {
-        Ok(Box::new(Task::new(self.env.clone(), Configs::read(&settings)?, errors)))
-    }
+fn invalid_settings(error: &SettingError) -> Report {
+    let mut report = Report::default();
+    report.bad("settings", error.to_string());
+    report
+}
+
+#[cfg(test)]
+fn settings(values: &[(&str, &str)]) -> connector::Settings {
+    values.iter().copied().collect()
 }

@@ -218,6 +218,10 @@ const TASK_CLASSES: &[(&str, &str)] = &[
         "com.mongodb.kafka.connect.MongoSinkConnector",
         "com.mongodb.kafka.connect.sink.MongoSinkTask",
     ),
+    (
+        "com.mongodb.kafka.connect.MongoSourceConnector",
+        "com.mongodb.kafka.connect.source.MongoSourceTask",
+    ),
     ("io.aiven.connect.jdbc.JdbcSinkConnector", "io.aiven.connect.jdbc.sink.JdbcSinkTask"),
     (
         "io.aiven.kafka.connect.s3.AivenKafkaConnectS3SinkConnector",

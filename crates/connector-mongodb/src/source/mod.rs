@@ -1,30 +1,24 @@
-//! Brings changes of documents into topics, with the settings and events of MongoDB's connector.
+//! MongoDB's source connector: publishes change events as the server sends them.
 
-mod json;
+mod avro;
+mod infer;
+mod offsets;
+mod plan;
+mod records;
 mod settings;
-mod stream;
-mod task;
-
-use std::time::Duration;
+mod structured;
+mod topics;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Report, Setting, SettingError, Settings, Source, SourceOffsets,
-    SourceTask,
+    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
+    SourceOffsets, SourceTask,
 };
-use connector_io::Error as RemoteError;
 use env::Env;
-use settings::{ALL, SourceConfig, StartPosition};
-use stream::{Stop, start};
-use task::Task;
+use offsets::Offsets;
+use records::Records;
 
-use crate::server::Server;
-
-/// How long a test waits for the stream to open.
-const OPEN_MAX: Duration = Duration::from_secs(4);
-/// How long a test waits for documents to show.
-const SAMPLES_TIME: Duration = Duration::from_secs(2);
-const SAMPLES: i32 = 3;
+use crate::capture::{self, Plan, Start, Task};
 
 const DESCRIPTION: Description = Description {
     class: "com.mongodb.kafka.connect.MongoSourceConnector",
@@ -46,6 +40,21 @@ pub(crate) struct MongoSource {
     pub(crate) env: Env,
 }
 
+fn read(
+    settings: &Settings,
+    stored: &SourceOffsets,
+) -> Result<(Plan, Records, Start), SettingError> {
+    let plan = plan::read(settings)?;
+    let offsets = Offsets::new(settings, &plan, stored)?;
+    let start = offsets.start(stored, plan::startup(settings)?)?;
+    Ok((plan, Records::new(settings, offsets)?, start))
+}
+
+pub(crate) fn task(env: &Env, settings: &Settings, stored: &SourceOffsets) -> Result<Task, Error> {
+    let (plan, records, start) = read(settings, stored)?;
+    Ok(Task::new(env, plan, Box::new(records), start))
+}
+
 #[async_trait]
 impl Connector for MongoSource {
     fn description(&self) -> &Description {
@@ -53,64 +62,34 @@ impl Connector for MongoSource {
     }
 
     fn settings(&self) -> &'static [Setting] {
-        ALL
+        settings::ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        settings::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
-        SourceConfig::read(settings).err().into_iter().collect()
+        Vec::from_iter(read(settings, &SourceOffsets::default()).err())
     }
 
-    /// A stream of changes is one.
+    async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {
+        match plan::read(settings) {
+            Ok(plan) => capture::validate_connection(&self.env, &plan, &crate::uri::URI).await,
+            Err(error) => vec![error],
+        }
+    }
+
+    /// A change stream cannot be divided.
     fn tasks(&self, settings: &Settings, _: usize) -> Result<Vec<Settings>, SettingError> {
         Ok(vec![settings.clone()])
     }
 
     async fn test(&self, settings: &Settings) -> Report {
-        let mut report = Report::default();
-        let config = match SourceConfig::read(settings) {
-            Ok(config) => config,
-            Err(error) => {
-                report.bad("settings", error.to_string());
-                return report;
-            }
-        };
-        match Server::connect(&self.env, &config.address).await {
-            Ok(_) => report.good("login", "authentication succeeded"),
-            Err(error) => {
-                let step = match error {
-                    RemoteError::Retriable(_) => "address",
-                    RemoteError::Tls(_) => "TLS",
-                    RemoteError::Auth(_) | RemoteError::Rejected(_) | RemoteError::Fatal(_) => {
-                        "login"
-                    }
-                };
-                report.bad(step, error.to_string());
-                report.skipped(&["changes"]);
-                return report;
-            }
+        match read(settings, &SourceOffsets::default()) {
+            Ok((plan, records, _)) => capture::test(&self.env, plan, Box::new(records)).await,
+            Err(error) => crate::invalid_settings(&error),
         }
-        let begin =
-            if config.begin == StartPosition::Copy { StartPosition::Latest } else { config.begin };
-        let mut batches = start(&self.env, &SourceConfig { begin, ..config.clone() }, None);
-        match tokio::time::timeout(OPEN_MAX, batches.recv()).await {
-            Ok(Some(Err(Stop::Retriable(reason) | Stop::Fatal(reason)))) => {
-                report.bad("changes", reason);
-                report.skipped(&["samples"]);
-                return report;
-            }
-            _ => report.good("changes", "a change stream can be opened"),
-        }
-        let config = SourceConfig { begin: StartPosition::Copy, batch: SAMPLES, ..config };
-        let task = Task::new(&self.env, config, &SourceOffsets::default());
-        match tokio::time::timeout(SAMPLES_TIME, task.first_documents()).await {
-            Ok(Ok(records)) => {
-                report.good("samples", format!("read {} sample documents", records.len()));
-                report.samples = records;
-            }
-            Ok(Err(error)) => report.bad("samples", error.to_string()),
-            Err(_) => report.warning("samples", "no document arrived within two seconds"),
-        }
-        report
     }
 }
 
@@ -121,6 +100,26 @@ impl Source for MongoSource {
         settings: Settings,
         offsets: SourceOffsets,
     ) -> Result<Box<dyn SourceTask>, Error> {
-        Ok(Box::new(Task::new(&self.env, SourceConfig::read(&settings)?, &offsets)))
+        Ok(Box::new(task(&self.env, &settings, &offsets)?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_settings_are_named() {
+        for (name, value) in [
+            ("pipeline", "{}"),
+            ("output.json.formatter", "x.Own"),
+            ("collection", "alone"),
+            ("topic.namespace.map", "[]"),
+            ("topic.namespace.map", r#"{"/a": "{table}"}"#),
+            ("copy.existing.namespace.regex", "("),
+        ] {
+            let read = read(&crate::settings(&[(name, value)]), &SourceOffsets::default());
+            assert_eq!(read.err().expect("invalid").name, name);
+        }
     }
 }

@@ -1,11 +1,10 @@
-//! Values as MongoDB stores them.
-
-use std::collections::BTreeMap;
+//! Converts keys and values of records to BSON documents.
 
 use bson::spec::BinarySubtype;
-use bson::{Binary, Bson, DateTime, Document};
+use bson::{Binary, Bson, DateTime, Document, RawBsonRef, RawDocument};
 use connector::{Data, Decimal, Refused, Schema, Value, logical};
-use schema::json::{Dialect, Json, read};
+
+use crate::json;
 
 /// Turns the key or the value of a record into a document; `None` for null. A text is read as
 /// JSON, also as MongoDB extends it.
@@ -13,13 +12,16 @@ pub(crate) fn document(data: &Data, what: &str) -> Result<Option<Document>, Refu
     let wrong = |reason: String| Refused(format!("the {what} {reason}"));
     let found = match &data.value {
         Value::Null => return Ok(None),
-        Value::String(text) => from_json(text).map_err(wrong)?,
+        Value::String(text) => json::parse(text).map_err(wrong)?,
         Value::Bytes(bytes) => {
             // MongoDB's own format, as its source can write it.
-            let read = Document::from_reader(&mut &bytes[..]);
-            Bson::Document(
-                read.map_err(|error| wrong(format!("is not a valid document: {error}")))?,
-            )
+            let invalid = |error| wrong(format!("is not a valid document: {error}"));
+            let raw = RawDocument::from_bytes(bytes).map_err(invalid)?;
+            // Parsing is recursive.
+            if !fits_depth(RawBsonRef::Document(raw), json::DEPTH_MAX) {
+                return Err(wrong("is nested too deeply".to_owned()));
+            }
+            Bson::Document(Document::try_from(raw).map_err(invalid)?)
         }
         value => from_value(value, data.schema.as_deref()).map_err(wrong)?,
     };
@@ -29,41 +31,6 @@ pub(crate) fn document(data: &Data, what: &str) -> Result<Option<Document>, Refu
             Err(wrong("is not a document: it must be a struct, a map or a JSON object".to_owned()))
         }
     }
-}
-
-/// Reads JSON. The order of fields stays.
-pub(crate) fn from_json(text: &str) -> Result<Bson, String> {
-    let json = read(text, Dialect::Plain).map_err(|error| format!("is not valid JSON: {error}"))?;
-    bson_of(&json)
-}
-
-fn bson_of(json: &Json) -> Result<Bson, String> {
-    use schema::json::Value as Is;
-    Ok(match &json.value {
-        Is::Null => Bson::Null,
-        Is::Bool(value) => Bson::Boolean(*value),
-        Is::Text(text) => Bson::String(text.clone()),
-        Is::Number(number) => match number.as_i64().filter(|_| number.is_whole()) {
-            Some(whole) => i32::try_from(whole).map_or(Bson::Int64(whole), Bson::Int32),
-            None => Bson::Double(number.as_f64()),
-        },
-        Is::Array(values) => Bson::Array(values.iter().map(bson_of).collect::<Result<_, _>>()?),
-        // `{"$oid": …}` and its kin.
-        Is::Object(fields) if fields.keys().next().is_some_and(|name| name.starts_with('$')) => {
-            let mut text = String::new();
-            json.write(&mut text);
-            let plain: serde_json::Value =
-                serde_json::from_str(&text).map_err(|error| error.to_string())?;
-            Bson::try_from(plain).map_err(|error| format!("contains {text}: {error}"))?
-        }
-        Is::Object(fields) => {
-            let mut document = Document::new();
-            for (name, value) in fields.iter() {
-                document.insert(name.clone(), bson_of(value)?);
-            }
-            Bson::Document(document)
-        }
-    })
 }
 
 fn from_value(value: &Value, schema: Option<&Schema>) -> Result<Bson, String> {
@@ -78,10 +45,9 @@ fn from_value(value: &Value, schema: Option<&Schema>) -> Result<Bson, String> {
             let scale = schema.and_then(|schema| schema.parameters.get("scale")?.parse().ok());
             let number = Decimal::from_bytes(bytes, scale.unwrap_or(0));
             let text = number.ok_or("contains a decimal with too many digits")?.to_string();
-            Bson::Decimal128(
-                text.parse()
-                    .map_err(|_| format!("contains the number {text}, which is too large"))?,
-            )
+            Bson::Decimal128(text.parse().map_err(|_| {
+                format!("contains the number {text}, which Decimal128 cannot represent exactly")
+            })?)
         }
         Value::Bytes(bytes) => {
             Bson::Binary(Binary { subtype: BinarySubtype::Generic, bytes: bytes.to_vec() })
@@ -144,27 +110,31 @@ pub(crate) fn equals(document: Document) -> Document {
 
 /// Names the fields of nested documents by their path, `a.b`.
 pub(crate) fn flat(document: Document) -> Document {
-    let mut flattened = BTreeMap::new();
-    let mut order = Vec::new();
-    let mut waiting: Vec<(String, Bson)> = document.into_iter().collect();
-    waiting.reverse();
-    while let Some((path, value)) = waiting.pop() {
+    let mut flattened = Document::new();
+    for (name, value) in document {
         match value {
             Bson::Document(inner) if !inner.is_empty() => {
-                let mut inner: Vec<_> = inner
-                    .into_iter()
-                    .map(|(name, value)| (format!("{path}.{name}"), value))
-                    .collect();
-                inner.reverse();
-                waiting.extend(inner);
+                flattened.extend(
+                    flat(inner).into_iter().map(|(path, value)| (format!("{name}.{path}"), value)),
+                );
             }
-            value => {
-                order.push(path.clone());
-                flattened.insert(path, value);
-            }
+            value => _ = flattened.insert(name, value),
         }
     }
-    order.into_iter().filter_map(|path| Some((path.clone(), flattened.remove(&path)?))).collect()
+    flattened
+}
+
+/// Whether a value has at most this many levels of documents and arrays.
+pub(crate) fn fits_depth(value: RawBsonRef<'_>, levels: usize) -> bool {
+    let fits = |inner| fits_depth(inner, levels - 1);
+    match value {
+        RawBsonRef::Document(document) => {
+            levels > 0 && document.iter().flatten().all(|(_, v)| fits(v))
+        }
+        RawBsonRef::Array(values) => levels > 0 && values.into_iter().flatten().all(fits),
+        RawBsonRef::JavaScriptCodeWithScope(code) => levels > 0 && fits(code.scope.into()),
+        _ => true,
+    }
 }
 
 #[cfg(test)]

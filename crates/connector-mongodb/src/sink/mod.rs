@@ -1,0 +1,91 @@
+//! MongoDB's sink connector: writes records and change events as documents.
+
+mod changes;
+mod check;
+mod config;
+mod document;
+mod id;
+mod model;
+mod namespace;
+mod processors;
+mod projection;
+mod settings;
+mod task;
+mod timeseries;
+mod writer;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use config::Configs;
+use connector::{
+    Compat, Connector, Description, Error, Errors, Outcome, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
+};
+use env::Env;
+
+const DESCRIPTION: Description = Description {
+    class: "com.mongodb.kafka.connect.MongoSinkConnector",
+    aliases: &[],
+    version: env!("CARGO_PKG_VERSION"),
+    title: "MongoDB sink",
+    summary: "Writes records and change events as documents to MongoDB.",
+    example: &[
+        ("topics", "orders"),
+        ("connection.uri", "mongodb://writer:secret@localhost:27017/?authSource=admin"),
+        ("database", "shop"),
+        (
+            "document.id.strategy",
+            "com.mongodb.kafka.connect.sink.processor.id.strategy.FullKeyStrategy",
+        ),
+        ("delete.on.null.values", "true"),
+    ],
+    tested_with: "MongoDB 8.3 (standalone, replica set, sharded cluster)",
+};
+
+pub(crate) struct MongoSink {
+    pub(crate) env: Env,
+}
+
+#[async_trait]
+impl Connector for MongoSink {
+    fn description(&self) -> &Description {
+        &DESCRIPTION
+    }
+
+    fn settings(&self) -> &'static [Setting] {
+        settings::ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        settings::COMPAT
+    }
+
+    fn validate(&self, settings: &Settings) -> Vec<SettingError> {
+        Vec::from_iter(Configs::read(settings).err())
+    }
+
+    async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {
+        let failed =
+            self.test(settings).await.steps.into_iter().filter(|step| step.outcome == Outcome::Bad);
+        failed.map(|step| SettingError::new(crate::uri::URI.name, step.detail)).collect()
+    }
+
+    async fn test(&self, settings: &Settings) -> Report {
+        match Configs::read(settings) {
+            Ok(configs) => check::check(&self.env, &configs, settings).await,
+            Err(error) => crate::invalid_settings(&error),
+        }
+    }
+}
+
+#[async_trait]
+impl Sink for MongoSink {
+    async fn start(
+        &self,
+        settings: Settings,
+        errors: Arc<dyn Errors>,
+    ) -> Result<Box<dyn SinkTask>, Error> {
+        Ok(Box::new(task::Task::new(&self.env, Configs::read(&settings)?, errors)))
+    }
+}
