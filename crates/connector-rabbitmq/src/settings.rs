@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use connector::{Importance, Setting, SettingError, Settings};
+use connector::{Compat, Importance, Setting, SettingError, Settings};
 
 use crate::values::SHORT_BYTES_MAX;
 
@@ -34,13 +34,11 @@ pub(crate) const VIRTUAL_HOST: Setting =
         .default("/")
         .importance(Importance::High)
         .group(GROUP);
-pub(crate) const PROTOCOL: Setting = Setting::string(
-    "rabbitmq.security.protocol",
-    "TLS provider. Any value other than None enables TLS.",
-)
-.default("PLAINTEXT")
-.one_of(&["PLAINTEXT", "SSL"])
-.group(GROUP);
+pub(crate) const PROTOCOL: Setting =
+    Setting::string("rabbitmq.security.protocol", "SSL enables TLS.")
+        .default("PLAINTEXT")
+        .one_of(&["PLAINTEXT", "SSL"])
+        .group(GROUP);
 pub(crate) const TRUSTSTORE: Setting = Setting::string(
     "rabbitmq.https.ssl.truststore.location",
     "Truststore file (PEM, PKCS#12 or JKS). Defaults to the system's CA certificates. Kafka's \
@@ -66,12 +64,14 @@ pub(crate) const KEYSTORE_PASSWORD: Setting = Setting::password(
 )
 .or_nothing()
 .group(GROUP);
-pub(crate) const CONNECT: Setting =
-    Setting::int("rabbitmq.connection.timeout.ms", "Connection timeout, in milliseconds.")
-        .default("60000")
-        .between(1, 3_600_000)
-        .importance(Importance::Low)
-        .group(GROUP);
+pub(crate) const CONNECT: Setting = Setting::int(
+    "rabbitmq.connection.timeout.ms",
+    "Connection timeout, in milliseconds. 0 means an hour.",
+)
+.default("60000")
+.between(0, 3_600_000)
+.importance(Importance::Low)
+.group(GROUP);
 pub(crate) const HANDSHAKE: Setting = Setting::int(
     "rabbitmq.handshake.timeout.ms",
     "Timeout of the AMQP handshake, including authentication, in milliseconds.",
@@ -89,6 +89,34 @@ pub(crate) const HEARTBEAT: Setting = Setting::int(
 .between(0, 65_535)
 .importance(Importance::Low)
 .group(GROUP);
+
+/// The other settings of Confluent's source and sink.
+pub(crate) const COMPAT: &[Compat] = &[
+    Compat::family("rabbitmq.https.ssl.key.password"),
+    Compat::family("rabbitmq.https.ssl.keystore.key"),
+    Compat::family("rabbitmq.https.ssl.keystore.certificate.chain"),
+    Compat::family("rabbitmq.https.ssl.truststore.certificates"),
+    Compat::family("rabbitmq.https.ssl.cipher.suites"),
+    Compat::family("rabbitmq.https.ssl.enabled.protocols"),
+    Compat::family("rabbitmq.https.ssl.endpoint.identification.algorithm"),
+    Compat::rejected("rabbitmq.https.ssl.engine.factory.class", "Java classes cannot be loaded"),
+    // A store's type is detected, and Java's providers and algorithms do not apply.
+    Compat::harmless("rabbitmq.https.ssl.*store.type"),
+    Compat::harmless("rabbitmq.https.ssl.*manager.algorithm"),
+    Compat::harmless("rabbitmq.https.ssl.protocol"),
+    Compat::harmless("rabbitmq.https.ssl.provider"),
+    Compat::harmless("rabbitmq.https.ssl.secure.random.implementation"),
+    // A task always reconnects and retries, and uses one channel.
+    Compat::harmless("rabbitmq.automatic.recovery.enabled"),
+    Compat::harmless("rabbitmq.topology.recovery.enabled"),
+    Compat::harmless("rabbitmq.network.recovery.interval.ms"),
+    Compat::harmless("rabbitmq.publish.max.retries"),
+    Compat::harmless("rabbitmq.shutdown.timeout.ms"),
+    Compat::harmless("rabbitmq.requested.channel.max"),
+    Compat::harmless("rabbitmq.requested.frame.max"),
+    Compat::harmless("batch.size"),
+    Compat::harmless("backoff.time.ms"),
+];
 
 /// Where RabbitMQ is, and how to log in.
 #[derive(Clone)]
@@ -126,7 +154,9 @@ impl Address {
             username: settings.required(&USERNAME)?.to_owned(),
             password: settings.required(&PASSWORD)?.to_owned(),
             virtual_host: short(VIRTUAL_HOST.name, settings.required(&VIRTUAL_HOST)?)?,
-            connect_timeout: ms(&CONNECT)?,
+            connect_timeout: Some(ms(&CONNECT)?)
+                .filter(|ms| !ms.is_zero())
+                .unwrap_or(Duration::from_secs(3_600)),
             handshake_timeout: ms(&HANDSHAKE)?,
             heartbeat: small(&HEARTBEAT)?,
             secure: is_secure.then(|| settings.clone()),

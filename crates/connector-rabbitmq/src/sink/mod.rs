@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink, SinkTask,
+    Compat, Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink,
+    SinkTask,
 };
 use connector_io::Error as RemoteError;
 use env::Env;
@@ -25,7 +26,7 @@ const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.rabbitmq.sink.RabbitMQSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "RabbitMQ",
+    title: "RabbitMQ sink",
     summary: "Publishes records to a RabbitMQ exchange or queue.",
     example: &[
         ("topics", "orders"),
@@ -54,6 +55,10 @@ impl Connector for RabbitSink {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        crate::settings::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -8,8 +8,8 @@ mod task;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Report, Setting, SettingError, Settings, Source, SourceOffsets,
-    SourceTask, Value,
+    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
+    SourceOffsets, SourceTask, Value,
 };
 use connector_io::Error as RemoteError;
 use env::Env;
@@ -54,6 +54,10 @@ impl Connector for RabbitSource {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        crate::settings::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
