@@ -1,6 +1,6 @@
 """Sinks and sources against real systems: what they write is compared with what the vendors' connectors write, and with the records.
 
-sinks.py [compare] [systems] [tls] [web] [sources] [queues] [rows] [crash [TIMES]] [speed [RECORDS]]     without words: compare, systems, tls, web, sources, queues, rows, crash 32
+sinks.py [compare] [systems] [tls] [web] [sources] [mongodb [SEED]] [mongodb-faults] [queues] [rows] [crash [TIMES]] [speed [RECORDS]]     without words: compare, systems, tls, web, sources, mongodb, mongodb-faults, queues, rows, crash 32
 
 compare   the same settings on a worker of Apache Kafka, with Debezium's JDBC sink and MongoDB's, and on Ottla's:
           tables, column types and documents are the same
@@ -8,6 +8,9 @@ systems   MariaDB, SQLite, S3 (every format), ClickHouse: each has every record
 tls       all of them accept only connections with TLS, and certificates of an authority of their own
 web       OpenSearch, which is killed meanwhile, and a web server that is busy at times: each has every record
 sources   MongoDB's changes as its own connector has them; rows of PostgreSQL and MariaDB, which are killed meanwhile; Redis
+mongodb   generated documents through MongoDB's source and sink and Debezium's source, on both workers: records and documents are
+          equal, also after the workers swap their offsets
+mongodb-faults   restarts, broken connections, a failover, write concerns, X.509: no change is lost and no record is blamed wrongly
 queues    records go into RabbitMQ and from there back into a topic, while server and worker are killed: each arrives
 rows      records become rows of Cassandra, while it is killed: each is there, and the last value of each key
 crash     worker and systems are killed with kill -9 in turn while records come, 32 times unless told otherwise: nothing is

@@ -7,6 +7,8 @@ import sys
 import time
 
 import look
+import mongo_compare
+import mongo_faults
 import queues
 import records
 import rows
@@ -301,7 +303,7 @@ def speed(run, count):
 
 
 def main(words):
-    words, chosen = words or ["compare", "systems", "tls", "web", "sources", "queues", "rows", "crash"], []
+    words, chosen = words or ["compare", "systems", "tls", "web", "sources", "mongodb", "mongodb-faults", "queues", "rows", "crash"], []
     for word in words:
         if word.isdigit():
             chosen[-1].append(int(word))
@@ -309,6 +311,8 @@ def main(words):
             chosen.append([word])
     known = {"compare": (compare, []), "systems": (systems, []), "tls": (tls, []), "crash": (crash, [32]), "speed": (speed, [100_000]),
              "sources": (lambda run, count: sources.run(expect, run, count), [200]),
+             "mongodb": (lambda run, seed: mongo_compare.run(sys.modules[__name__], run, seed, 60), [1]),
+             "mongodb-faults": (lambda run: mongo_faults.run(sys.modules[__name__], run), []),
              "queues": (lambda run, count: queues.run(sys.modules[__name__], run, count), [2_000]),
              "rows": (lambda run, count: rows.run(sys.modules[__name__], run, count), [2_000]),
              "web": (lambda run, rows: web.run(sys.modules[__name__], run, rows), [ROWS])}
