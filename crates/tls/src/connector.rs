@@ -109,10 +109,24 @@ impl Connector {
 /// # Errors
 /// The settings cannot be used.
 pub fn client_config(files: &Files, settings: &Settings) -> Result<Arc<ClientConfig>, TlsError> {
+    client_config_with_aliases(files, settings, &[])
+}
+
+/// As [`client_config`], for a library that resolves host names itself and then verifies only the
+/// IP address. A certificate for one of `aliases` is accepted too.
+///
+/// # Errors
+/// The settings cannot be used.
+pub fn client_config_with_aliases(
+    files: &Files,
+    settings: &Settings,
+    aliases: &[String],
+) -> Result<Arc<ClientConfig>, TlsError> {
     let provider = settings.provider()?;
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder.with_protocol_versions(&settings.versions()?).map_err(unusable)?;
-    let verifier = ServerVerifier::new(settings.truststore(files)?, &provider, settings);
+    let mut verifier = ServerVerifier::new(settings.truststore(files)?, &provider, settings);
+    verifier.aliases = aliases.iter().filter_map(|name| name.clone().try_into().ok()).collect();
     let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
     let config = match settings.identity(files)? {
         Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),

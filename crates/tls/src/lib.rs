@@ -7,6 +7,7 @@ mod chain;
 mod connector;
 mod der;
 mod encrypted_key;
+mod export;
 mod host_name;
 mod identity;
 mod inspect;
@@ -25,7 +26,8 @@ mod tests;
 mod verifier;
 
 pub use acceptor::Acceptor;
-pub use connector::{Connector, client_config};
+pub use connector::{Connector, client_config, client_config_with_aliases};
+pub use export::PemStores;
 pub use inspect::{Inspection, Problem, inspect};
 pub use session::Peer;
 pub use settings::{Settings, TlsError, provider};

@@ -122,7 +122,7 @@ impl Settings {
     }
 
     /// Parses the file that a setting names, if it is set.
-    fn file<T>(
+    pub(crate) fn file<T>(
         &self,
         files: &Files,
         setting: &'static str,

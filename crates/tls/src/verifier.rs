@@ -24,6 +24,8 @@ pub(crate) struct ServerVerifier {
     roots: RootCertStore,
     algorithms: WebPkiSupportedAlgorithms,
     verifies_host_name: bool,
+    /// Names that are accepted besides the one that was dialed.
+    pub(crate) aliases: Vec<ServerName<'static>>,
 }
 
 impl ServerVerifier {
@@ -37,6 +39,7 @@ impl ServerVerifier {
             truststore,
             algorithms: provider.signature_verification_algorithms,
             verifies_host_name: settings.verifies_host_name(),
+            aliases: Vec::new(),
         }
     }
 
@@ -69,8 +72,13 @@ impl ServerCertVerifier for ServerVerifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.verify(leaf, intermediates, Some(host), now)?;
-        Ok(ServerCertVerified::assertion())
+        let verify = |host| self.verify(leaf, intermediates, Some(host), now);
+        match verify(host) {
+            Err(rejection) if self.aliases.iter().all(|alias| verify(alias).is_err()) => {
+                Err(rejection.into())
+            }
+            _ => Ok(ServerCertVerified::assertion()),
+        }
     }
 
     fn verify_tls12_signature(
