@@ -1,9 +1,10 @@
 //! Writes the latest value of each key into Redis, or what speaks its protocol.
 //!
-//! It has the class name and settings of Jeremy Custenborder's connector. Records and their offsets
-//! are written together, so that a crash leaves neither a gap nor a repetition.
+//! It has the class name and settings of Jeremy Custenborder's connector. Offsets are stored in
+//! Redis too, so a task resumes from what the server has.
 
-mod server;
+mod connection;
+mod replay;
 mod settings;
 mod task;
 
@@ -11,21 +12,21 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
+    Sink, SinkTask,
 };
 use connector_io::Error as RemoteError;
 use env::Env;
 
-use crate::server::Server;
-use crate::settings::{ALL, Config};
+use crate::connection::Connection;
+use crate::settings::{ALL, COMPAT, Config};
 use crate::task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "com.github.jcustenborder.kafka.connect.redis.RedisSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Redis",
+    title: "Redis sink",
     summary: "Writes the latest value of each key to Redis.",
     example: &[
         ("topics", "prices"),
@@ -34,7 +35,7 @@ const DESCRIPTION: Description = Description {
         ("key.converter", "org.apache.kafka.connect.storage.StringConverter"),
         ("value.converter", "org.apache.kafka.connect.storage.StringConverter"),
     ],
-    tested_with: "Redis 8",
+    tested_with: "Redis 8.8: standalone, Sentinel and Cluster",
 };
 
 #[derive(Debug)]
@@ -57,6 +58,10 @@ impl Connector for Redis {
         ALL
     }
 
+    fn compat(&self) -> &'static [Compat] {
+        COMPAT
+    }
+
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
         Config::read(settings).err().into_iter().collect()
     }
@@ -70,11 +75,14 @@ impl Connector for Redis {
                 return report;
             }
         };
-        match Server::connect(&self.env, &config).await {
+        match Connection::open(&self.env, &config).await {
             Ok(_) => report.good("login", format!("database {} is accessible", config.database)),
             Err(error) => {
-                let step =
-                    if matches!(error, RemoteError::Retriable(_)) { "address" } else { "login" };
+                let step = match error {
+                    RemoteError::Retriable(_) => "address",
+                    RemoteError::Tls(_) => "TLS",
+                    _ => "login",
+                };
                 report.bad(step, error.to_string());
             }
         }

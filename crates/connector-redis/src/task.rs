@@ -1,4 +1,4 @@
-//! A task: each batch is one transaction, with the offsets after it.
+//! A task: writes each batch together with its offsets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,44 +8,91 @@ use connector::{Assigned, Error, Errors, Refused, SinkRecord, SinkTask, TopicPar
 use env::Env;
 use serde_json::json;
 
-use crate::server::{Commands, Response, Server};
-use crate::settings::Config;
+use crate::connection::{Connection, Write};
+use crate::replay::{Entry, ReplayLog};
+use crate::settings::{Config, Mode};
+
+type Offsets = BTreeMap<TopicPartition, i64>;
 
 pub(crate) struct Task {
     env: Env,
     config: Config,
     errors: Arc<dyn Errors>,
-    server: Option<Server>,
+    connection: Option<Connection>,
+    /// Stays empty for a cluster, where an offset says nothing about the keys of other nodes.
+    log: ReplayLog,
 }
 
 impl Task {
     pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Self {
-        Task { env: env.clone(), config, errors, server: None }
+        Task { env: env.clone(), config, errors, connection: None, log: ReplayLog::default() }
     }
 
-    async fn run(&mut self, commands: &Commands) -> Result<Vec<Response>, Error> {
-        // A connection that was given up halfway has answers to what nobody asks any more.
-        let mut server = match self.server.take() {
-            Some(server) => server,
-            None => Server::connect(&self.env, &self.config).await?,
-        };
-        let replies = server.run(commands).await?;
-        self.server = Some(server);
-        Ok(replies)
+    /// Takes the connection, which the caller puts back after a success. A new one may lead to
+    /// another master, which first gets the writes that it lacks.
+    async fn connection(&mut self) -> Result<Connection, Error> {
+        if let Some(connection) = self.connection.take() {
+            // A cluster's connection outlives errors: it knows nodes that the settings may not.
+            if let Connection::Cluster(cluster) = &connection {
+                self.connection = Some(Connection::Cluster(cluster.clone()));
+            }
+            return Ok(connection);
+        }
+        let mut connection = Connection::open(&self.env, &self.config).await?;
+        let stored = read_offsets(&mut connection, self.log.written.keys().collect()).await?;
+        let missing = self.log.missing(&stored)?;
+        if !missing.is_empty() {
+            tracing::warn!(records = missing.len(), "Redis has lost writes; repeating them");
+            connection.write(&missing, &offset_writes(&self.log.written)).await?;
+        }
+        Ok(connection)
+    }
+
+    fn remembers_writes(&self) -> bool {
+        !matches!(self.config.mode, Mode::Cluster)
     }
 }
 
-/// The key under which the offset of a partition is, as the connector for Java has it.
-fn place(at: &TopicPartition) -> String {
+/// The key that holds the offset of a partition, as in the Java connector.
+fn offset_key(at: &TopicPartition) -> String {
     format!("__kafka.offset.{}.{}", at.topic, at.partition)
 }
 
-/// The bytes of a key or a value; `None` if there is none.
-fn bytes<'a>(value: &'a Value, what: &str) -> Result<Option<&'a [u8]>, Refused> {
+fn offset_writes(offsets: &Offsets) -> Vec<Write> {
+    let write = |(at, offset): (&TopicPartition, &i64)| {
+        let state = json!({"topic": &*at.topic, "partition": at.partition, "offset": offset});
+        Write { key: offset_key(at).into_bytes(), value: Some(state.to_string().into_bytes()) }
+    };
+    offsets.iter().map(write).collect()
+}
+
+async fn read_offsets(
+    connection: &mut Connection,
+    partitions: Vec<&TopicPartition>,
+) -> Result<Offsets, Error> {
+    let mut offsets = Offsets::new();
+    if partitions.is_empty() {
+        return Ok(offsets);
+    }
+    let keys: Vec<String> = partitions.iter().copied().map(offset_key).collect();
+    let values = connection.get(&keys).await?;
+    for (at, value) in partitions.into_iter().zip(values) {
+        let Some(value) = value else { continue };
+        let state = serde_json::from_slice::<serde_json::Value>(&value).unwrap_or_default();
+        let offset = state["offset"].as_i64().filter(|offset| *offset >= 0).ok_or_else(|| {
+            Error::Failed(format!("the key {} does not hold an offset; delete it", offset_key(at)))
+        })?;
+        offsets.insert(at.clone(), offset);
+    }
+    Ok(offsets)
+}
+
+/// The bytes of a key or a value; `None` if it is null.
+fn bytes(value: &Value, what: &str) -> Result<Option<Vec<u8>>, Refused> {
     match value {
         Value::Null => Ok(None),
-        Value::String(text) => Ok(Some(text.as_bytes())),
-        Value::Bytes(bytes) => Ok(Some(bytes)),
+        Value::String(text) => Ok(Some(text.as_bytes().to_vec())),
+        Value::Bytes(bytes) => Ok(Some(bytes.to_vec())),
         _ => Err(Refused(format!(
             "the record {what} must be a string or bytes; set {what}.converter to \
              org.apache.kafka.connect.storage.StringConverter"
@@ -53,15 +100,11 @@ fn bytes<'a>(value: &'a Value, what: &str) -> Result<Option<&'a [u8]>, Refused> 
     }
 }
 
-/// Adds the command for a record.
-fn add(commands: &mut Commands, record: &SinkRecord) -> Result<(), Refused> {
+fn entry(record: &SinkRecord) -> Result<Entry, Refused> {
     let key = bytes(&record.record.key.value, "key")?.filter(|key| !key.is_empty());
     let key = key.ok_or_else(|| Refused("the record has no key".to_owned()))?;
-    match bytes(&record.record.value.value, "value")? {
-        Some(value) => commands.add(&[b"SET", key, value]),
-        None => commands.add(&[b"DEL", key]),
-    }
-    Ok(())
+    let write = Write { key, value: bytes(&record.record.value.value, "value")? };
+    Ok(Entry { partition: record.origin.clone(), offset: record.offset, write })
 }
 
 #[async_trait]
@@ -70,20 +113,16 @@ impl SinkTask for Task {
         if partitions.is_empty() {
             return Ok(());
         }
-        let places: Vec<String> = partitions.keys().map(place).collect();
-        let mut words: Vec<&[u8]> = vec![b"MGET"];
-        words.extend(places.iter().map(String::as_bytes));
-        let mut ask = Commands::default();
-        ask.add(&words);
-        let found = match self.run(&ask).await?.pop() {
-            Some(Response::Several(found)) => found,
-            _ => Vec::new(),
-        };
-        for (offset, found) in partitions.values_mut().zip(found) {
-            let state =
-                found.and_then(|text| serde_json::from_slice::<serde_json::Value>(&text).ok());
-            // It is that of the last record.
-            *offset = state.and_then(|state| state["offset"].as_i64()).map(|last| last + 1);
+        let mut connection = self.connection().await?;
+        let stored = read_offsets(&mut connection, partitions.keys().collect()).await?;
+        self.connection = Some(connection);
+        for (at, offset) in stored {
+            if self.remembers_writes() {
+                self.log.open(&at, offset);
+            }
+            // This sink stores the offset of the last record, the Java connector that of the next
+            // one. Reading from there skips nothing in either case, and writes are idempotent.
+            partitions.insert(at, Some(offset));
         }
         Ok(())
     }
@@ -92,28 +131,39 @@ impl SinkTask for Task {
         if records.is_empty() {
             return Ok(());
         }
-        let mut commands = Commands::default();
-        commands.add(&[b"MULTI"]);
-        let mut last = BTreeMap::new();
+        let mut connection = self.connection().await?;
+        let (mut entries, mut offsets) = (Vec::with_capacity(records.len()), Offsets::new());
         for record in records {
-            if let Err(server_error) = add(&mut commands, record) {
-                self.errors.report(record, server_error).await?;
+            match entry(record) {
+                Ok(entry) => entries.push(entry),
+                Err(reason) => self.errors.report(record, reason).await?,
             }
-            last.insert(&record.origin, record.offset);
+            offsets.insert(record.origin.clone(), record.offset);
         }
-        for (at, offset) in last {
-            let state = json!({"topic": &*at.topic, "partition": at.partition, "offset": offset});
-            commands.add(&[b"SET", place(at).as_bytes(), state.to_string().as_bytes()]);
+        let writes: Vec<_> = entries.iter().map(|entry| &entry.write).collect();
+        connection.write(&writes, &offset_writes(&offsets)).await?;
+        self.connection = Some(connection);
+        if self.remembers_writes() {
+            entries.into_iter().for_each(|entry| self.log.push(entry));
+            self.log.written.extend(offsets);
         }
-        commands.add(&[b"EXEC"]);
-        self.run(&commands).await?;
         Ok(())
     }
 
-    async fn flush(
-        &mut self,
-        read: &BTreeMap<TopicPartition, i64>,
-    ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
+    async fn flush(&mut self, read: &Offsets) -> Result<Offsets, Error> {
+        // Without new records, this is where a failover is noticed.
+        if !self.log.written.is_empty() {
+            if let Some(connection) = &mut self.connection
+                && !connection.is_master().await
+            {
+                self.connection = None;
+            }
+            self.connection = Some(self.connection().await?);
+        }
         Ok(read.clone())
+    }
+
+    async fn close(&mut self, partitions: &[TopicPartition]) {
+        self.log.close(partitions);
     }
 }

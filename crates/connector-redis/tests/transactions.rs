@@ -11,11 +11,16 @@ use connector::{
 };
 use env::{ListenOptions, Sim};
 
+const OFFSET_KEY: &str = "__kafka.offset.prices.0";
+
 /// What the server has, and whether it dies instead of ending the next transaction.
 #[derive(Debug, Default)]
 struct Server {
     keys: BTreeMap<String, String>,
     dies: bool,
+    /// The error with which it refuses every write.
+    refuses: Option<&'static str>,
+    is_replica: bool,
 }
 
 impl Server {
@@ -24,6 +29,10 @@ impl Server {
         let words: Vec<&str> = command.iter().map(String::as_str).collect();
         Some(match *words {
             ["EXEC"] if self.dies => return None,
+            ["EXEC"] if self.refuses.is_some() => "-EXECABORT discarded\r\n".to_owned(),
+            ["SET" | "DEL", ..] if self.refuses.is_some() => format!("-{}\r\n", self.refuses?),
+            ["ROLE"] if self.is_replica => "*1\r\n$5\r\nslave\r\n".to_owned(),
+            ["ROLE"] => "*1\r\n$6\r\nmaster\r\n".to_owned(),
             ["EXEC"] => {
                 let all = std::mem::take(waiting);
                 for command in &all {
@@ -162,14 +171,14 @@ fn records_and_their_offsets_are_written_together() {
 
         server.lock().expect("not poisoned").dies = false;
         task.put(&records).await.expect("it writes");
-        let keys = server.lock().expect("not poisoned").keys.clone();
-        let offset = r#"{"offset":6,"partition":0,"topic":"prices"}"#;
-        let wanted = [("__kafka.offset.prices.0", offset), ("apple", "2.00")];
-        assert_eq!(keys, wanted.map(|(key, value)| (key.to_owned(), value.to_owned())).into());
+        let mut keys = server.lock().expect("not poisoned").keys.clone();
+        let offset: serde_json::Value = keys.remove(OFFSET_KEY).unwrap().parse().unwrap();
+        assert_eq!(offset, serde_json::json!({"offset": 6, "partition": 0, "topic": "prices"}));
+        assert_eq!(keys, [("apple".to_owned(), "2.00".to_owned())].into());
         assert_eq!(errors.0.lock().expect("not poisoned").last().unwrap(), "the record has no key");
 
         task.open(&mut partitions).await.expect("it answers");
-        assert_eq!(partitions[&place()], Some(7));
+        assert_eq!(partitions[&place()], Some(6), "the Java connector means the next record");
     });
 }
 
@@ -178,5 +187,66 @@ fn a_wrong_password_is_told() {
     run(async |sink, _| {
         let report = format!("{:?}", sink.test(&settings("wrong")).await);
         assert!(report.contains("Redis error: WRONGPASS invalid password"), "{report}");
+    });
+}
+
+#[test]
+fn a_replica_is_not_written_to() {
+    run(async |sink, server| {
+        server.lock().unwrap().is_replica = true;
+        let mut task = sink.start(settings(""), Arc::<Reported>::default()).await.unwrap();
+        let error = task.put(&[record(0, Value::text("a"), Value::Null)]).await.unwrap_err();
+        assert!(matches!(&error, Error::Retry(text) if text.contains("is a replica")), "{error}");
+    });
+}
+
+#[test]
+fn server_errors_retry_or_stop_and_blame_no_record() {
+    run(async |sink, server| {
+        let errors = Arc::<Reported>::default();
+        let mut task = sink.start(settings(""), errors.clone()).await.unwrap();
+        for (reply, retries) in [
+            ("READONLY replica", true),
+            ("OOM no memory", true),
+            ("NOREPLICAS too few", true),
+            ("NOPERM no access to the key", false),
+            ("ERR unknown", false),
+        ] {
+            server.lock().unwrap().refuses = Some(reply);
+            let error = task.put(&[record(0, Value::text("a"), Value::Null)]).await.unwrap_err();
+            assert!(error.to_string().contains(reply), "{error}");
+            assert_eq!(matches!(error, Error::Retry(_)), retries, "{error}");
+        }
+        assert!(errors.0.lock().unwrap().is_empty());
+    });
+}
+
+#[test]
+fn writes_that_a_failover_lost_are_repeated_or_stop_the_task() {
+    run(async |sink, server| {
+        let put = |offset, key: &str| [record(offset, Value::text(key), Value::text("1"))];
+        let fail_over = |keys: &BTreeMap<String, String>, dies| {
+            *server.lock().unwrap() = Server { keys: keys.clone(), dies, ..Server::default() };
+        };
+        let mut task = sink.start(settings(""), Arc::<Reported>::default()).await.unwrap();
+        task.put(&put(0, "a")).await.unwrap();
+        let replica = server.lock().unwrap().keys.clone();
+        task.put(&put(1, "b")).await.unwrap();
+        fail_over(&replica, true);
+        task.put(&put(2, "c")).await.unwrap_err();
+        fail_over(&replica, false);
+        task.put(&put(2, "c")).await.unwrap();
+        let keys: Vec<_> = server.lock().unwrap().keys.keys().cloned().collect();
+        assert_eq!(keys, [OFFSET_KEY, "a", "b", "c"]);
+
+        let mut task = sink.start(settings(""), Arc::<Reported>::default()).await.unwrap();
+        task.open(&mut Assigned::from([(place(), None)])).await.unwrap();
+        fail_over(&replica, true);
+        task.put(&put(3, "d")).await.unwrap_err();
+        let error = task.put(&put(3, "d")).await.unwrap_err();
+        assert!(
+            matches!(&error, Error::Failed(text) if text.contains("after offset 0")),
+            "{error}"
+        );
     });
 }
