@@ -1,5 +1,5 @@
-//! Writes a corpus for `connector_protocols`: the messages that syslog's tests read, frames of AMQP, and
-//! an answer of Cassandra.
+//! Writes a corpus for `connector_protocols`: the messages that syslog's tests read, and frames of
+//! AMQP.
 
 use std::fs;
 
@@ -19,8 +19,5 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
     let length = (payload.len() as u32).to_be_bytes();
     let header = [&b"\x02\0\x01"[..], &length, &payload, b"\xce"].concat();
     let body = b"\x03\0\x01\0\0\0\x02hi\xce\x08\0\0\0\0\0\0\xce";
-    fs::write(folder.join("seed-amqp"), [&b"\x01"[..], &header, body].concat())?;
-    // One table with a map of texts to a type of two fields.
-    let columns = b"\0\x01k\0\x01t\0\x01m\0\x21\0\x0d\0\x30\0\x01k\0\x01u\0\x02\0\x01a\0\x09\0\x01b\0\x31\0\x01\0\x02";
-    fs::write(folder.join("seed-cassandra"), [&b"\x02\x01\x01"[..], columns].concat())
+    fs::write(folder.join("seed-amqp"), [&b"\x01"[..], &header, body].concat())
 }

@@ -1,4 +1,4 @@
-//! What connectors hear from the other side: syslog, AMQP 0-9-1, and Cassandra's protocol.
+//! What connectors hear from the other side: syslog and AMQP 0-9-1.
 
 #![no_main]
 
@@ -7,9 +7,8 @@ use libfuzzer_sys::fuzz_target;
 // A byte that chooses the protocol, then the bytes of a connection or an answer.
 fuzz_target!(|data: &[u8]| {
     let [kind, bytes @ ..] = data else { return };
-    match kind % 3 {
+    match kind % 2 {
         0 => _ = connector_syslog::read_stream(bytes),
-        1 => _ = connector_rabbitmq::read_stream(bytes),
-        _ => connector_cassandra::read_answer(bytes),
+        _ => _ = connector_rabbitmq::read_stream(bytes),
     }
 });

@@ -3,10 +3,10 @@
 use connector::Report;
 use connector_io::Error as RemoteError;
 use env::Env;
+use scylla::value::MaybeUnset;
 
-use crate::session::{Session, Writer, server_error};
-use crate::settings::{Config, Table};
-use crate::wire::{Bound, Requests, Response};
+use crate::session::{Connection, Writer};
+use crate::settings::Config;
 
 /// Looks whether a task could write with these settings. It changes nothing.
 pub(crate) async fn check(env: &Env, config: &Config) -> Report {
@@ -15,10 +15,10 @@ pub(crate) async fn check(env: &Env, config: &Config) -> Report {
     let place = format!("connected to {} on port {}", address.hosts.join(" or "), address.port);
     let mut steps = vec![("address", place), ("login", "authentication succeeded".to_owned())];
     steps.push(("data center", "the data center matches loadBalancing.localDc".to_owned()));
-    if address.tls().is_some() {
+    if address.has_tls() {
         steps.insert(1, ("TLS", "the node's certificate is trusted".to_owned()));
     }
-    let opened = Session::open(env, &address).await;
+    let opened = Connection::open(env, &address).await;
     let bad = opened.as_ref().err().map(|error| match error {
         RemoteError::Retriable(_) => "address",
         RemoteError::Tls(_) => "TLS",
@@ -29,7 +29,7 @@ pub(crate) async fn check(env: &Env, config: &Config) -> Report {
     for (name, detail) in &steps[..count] {
         report.good(name, detail.clone());
     }
-    let mut session = match opened {
+    let session = match opened {
         Ok(session) => session,
         Err(error) => {
             report.bad(bad.unwrap_or("address"), error.to_string());
@@ -52,8 +52,8 @@ pub(crate) async fn check(env: &Env, config: &Config) -> Report {
         }
     }
     report.good("tables", "all mapped columns exist");
-    for (table, writer) in config.tables.iter().zip(&writers) {
-        match may_write(&mut session, table, writer).await {
+    for writer in &writers {
+        match may_write(&session, writer).await {
             Ok(()) => {}
             Err(error) => {
                 report.bad("rights", error.to_string());
@@ -65,25 +65,16 @@ pub(crate) async fn check(env: &Env, config: &Config) -> Report {
     report
 }
 
-/// Writes a row whose key is null: Cassandra looks at the rights first and then refuses, so that the
-/// table stays as it is.
-async fn may_write(
-    session: &mut Session,
-    table: &Table,
-    writer: &Writer,
-) -> Result<(), RemoteError> {
+/// Writes a row whose key is null. Cassandra checks the permission first and then rejects the row,
+/// so the table stays as it is.
+async fn may_write(session: &Connection, writer: &Writer) -> Result<(), RemoteError> {
     if writer.key.is_empty() {
-        // Nobody knows what a statement of the user's own does with nulls.
+        // What a custom statement does with nulls is unknown.
         return Ok(());
     }
-    let mut requests = Requests::default();
-    let nulls = vec![Bound::Null; writer.insert.variables.len()];
-    requests.execute(&writer.insert.id, table.consistency, &nulls);
-    match session.write(&requests).await?.pop() {
-        Some(Response::Error { code, text }) => match server_error(code, &text) {
-            RemoteError::Rejected(_) => Ok(()),
-            error => Err(error),
-        },
-        _ => Ok(()),
+    let nulls = vec![MaybeUnset::Set(None); writer.insert.get_variable_col_specs().len()];
+    match session.execute(&writer.insert, nulls).await {
+        Err(RemoteError::Rejected(_)) => Ok(()),
+        result => result,
     }
 }

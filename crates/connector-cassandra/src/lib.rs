@@ -1,37 +1,36 @@
 //! Writes records as rows into Cassandra.
 //!
-//! It has the class name and settings of DataStax's connector. The usual driver opens sockets and
-//! starts tasks by itself, so this crate speaks the little of the protocol that a sink needs.
+//! It has the class name and settings of DataStax's connector.
 
 mod check;
+mod errors;
 mod mapping;
 mod row;
 mod session;
 mod settings;
+mod table;
 mod task;
-#[cfg(test)]
-mod tests;
+mod temporal;
 mod times;
 mod values;
-mod wire;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
+    Sink, SinkTask,
 };
 use env::Env;
 
-use crate::settings::{ALL, Config};
+use crate::settings::{ALL, COMPAT, Config};
 use crate::task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "com.datastax.oss.kafka.sink.CassandraSinkConnector",
-    aliases: &[],
+    aliases: &["com.datastax.kafkaconnector.DseSinkConnector"],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Cassandra",
+    title: "Apache Cassandra sink (DataStax)",
     summary: "Writes records as rows to Cassandra tables.",
     example: &[
         ("topics", "orders"),
@@ -43,7 +42,7 @@ const DESCRIPTION: Description = Description {
         ("topic.orders.shop.orders.mapping", "id=key, city=value.city, total=value.total"),
         ("topic.orders.shop.orders.consistencyLevel", "LOCAL_QUORUM"),
     ],
-    tested_with: "Cassandra 5.0",
+    tested_with: "Apache Cassandra 5.0.6",
 };
 
 #[derive(Debug)]
@@ -64,6 +63,10 @@ impl Connector for Cassandra {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
@@ -91,12 +94,4 @@ impl Sink for Cassandra {
     ) -> Result<Box<dyn SinkTask>, Error> {
         Ok(Box::new(Task::new(&self.env, Config::read(&settings)?, errors)))
     }
-}
-
-/// Reads an answer of a server: its kind and flags, then the body. For fuzzing.
-#[doc(hidden)]
-pub fn read_answer(bytes: &[u8]) {
-    let [kind, flags, body @ ..] = bytes else { return };
-    _ = wire::read(*kind, *flags, bytes::Bytes::copy_from_slice(body));
-    _ = wire::Input(body).columns((*flags).into(), (*kind).into());
 }

@@ -2,12 +2,14 @@
 
 use connector::{Data, Refused, Schema, SinkRecord, Value};
 use env::Env;
+use scylla::statement::prepared::PreparedStatement;
+use scylla::value::{CqlValue, MaybeUnset};
 
 use crate::mapping::Origin;
-use crate::session::{Statement, TIMESTAMP, TTL, Writer, origin};
-use crate::settings::Table;
-use crate::values::encode;
-use crate::wire::Bound;
+use crate::session::{TIMESTAMP, TTL, Values, Writer, origin};
+use crate::table::Table;
+use crate::temporal;
+use crate::values::convert;
 
 /// From 1582-10-15, where the times of UUIDs begin, to 1970, in steps of 100 nanoseconds.
 const GREGORIAN: i64 = 0x01B2_1DD2_1381_4000;
@@ -20,7 +22,7 @@ pub(crate) fn bind<'a>(
     writer: &'a Writer,
     record: &SinkRecord,
     at: i64,
-) -> Result<(&'a Statement, Vec<Bound>), Refused> {
+) -> Result<(&'a PreparedStatement, Values), Refused> {
     let has_values = || {
         let others = table.mapping.iter().filter(|mapped| !writer.key.contains(&mapped.column));
         let mut values = others.map(|mapped| value(record, &mapped.origin));
@@ -30,40 +32,31 @@ pub(crate) fn bind<'a>(
         Some(delete) if !has_values() => delete,
         _ => &writer.insert,
     };
-    let mut bound = Vec::with_capacity(statement.variables.len());
-    for variable in &statement.variables {
-        let name = &variable.name;
+    let mut bound = Values::new();
+    for variable in statement.get_variable_col_specs().iter() {
+        let name = variable.name();
         let wrong = |why: String| Refused(format!("column {name}: {why}"));
-        bound.push(match &**name {
-            TIMESTAMP => long(written_at(table, record, at).map_err(wrong)?),
-            TTL => lifetime(table, record).map_err(wrong)?,
-            _ => {
-                let origin = origin(table, name);
-                let origin =
-                    origin.ok_or_else(|| wrong("the mapping gives it no value".to_owned()))?;
-                let encoded = match origin {
-                    Origin::Now => Some(new_uuid(env)),
-                    origin => {
-                        let (value, schema) = value(record, origin).map_err(wrong)?;
-                        encode(&variable.kind, value, schema).map_err(wrong)?
-                    }
-                };
-                match encoded {
-                    Some(bytes) => Bound::Value(bytes),
-                    None if writer.key.contains(name) => {
-                        return Err(wrong("a primary key column cannot be null".to_owned()));
-                    }
-                    None if table.null_is_unset => Bound::Unset,
-                    None => Bound::Null,
-                }
+        let converted = match (name, origin(table, name)) {
+            (TIMESTAMP, _) => {
+                Ok(Some(CqlValue::BigInt(written_at(table, record, at).map_err(wrong)?)))
             }
+            (TTL, _) => lifetime(table, record),
+            (_, Some(Origin::Now)) => {
+                convert(variable.typ(), &Value::Bytes(new_uuid(env).into()), None)
+            }
+            (_, Some(origin)) => value(record, origin)
+                .and_then(|(value, schema)| convert(variable.typ(), value, schema)),
+            (_, None) => Ok(None),
+        };
+        bound.push(match converted.map_err(wrong)? {
+            None if writer.key.contains(name) => {
+                return Err(wrong("a primary key column cannot be null".to_owned()));
+            }
+            None if table.null_is_unset || name == TTL => MaybeUnset::Unset,
+            converted => MaybeUnset::Set(converted),
         });
     }
     Ok((statement, bound))
-}
-
-fn long(value: i64) -> Bound {
-    Bound::Value(value.to_be_bytes().to_vec())
 }
 
 /// Finds a part of a record. A record without a value has no fields either, so they are null.
@@ -102,19 +95,20 @@ fn value<'a>(
 /// The time of the write in microseconds.
 fn written_at(table: &Table, record: &SinkRecord, at: i64) -> Result<i64, String> {
     let Some(origin) = origin(table, TIMESTAMP) else { return Ok(at) };
-    let (value, _) = value(record, origin)?;
+    let (value, schema) = value(record, origin)?;
     match value.as_integer() {
-        Some(number) => Ok(table.timestamp_micros(number)),
+        Some(number) => Ok(temporal::epoch_micros(number, schema)
+            .unwrap_or_else(|| table.timestamp_micros(number))),
         // A tombstone has no fields.
         None if value.is_null() => Ok(at),
         None => Err("__timestamp must be an integer".to_owned()),
     }
 }
 
-fn lifetime(table: &Table, record: &SinkRecord) -> Result<Bound, String> {
+fn lifetime(table: &Table, record: &SinkRecord) -> Result<Option<CqlValue>, String> {
     let seconds = match origin(table, TTL) {
         Some(origin) => match value(record, origin)? {
-            (Value::Null, _) => return Ok(Bound::Unset),
+            (Value::Null, _) => return Ok(None),
             (value, _) => match value.as_integer() {
                 Some(number) => table.ttl_seconds(number),
                 None => return Err("__ttl must be an integer".to_owned()),
@@ -123,7 +117,7 @@ fn lifetime(table: &Table, record: &SinkRecord) -> Result<Bound, String> {
         None => table.ttl.unwrap_or_default(),
     };
     let seconds = i32::try_from(seconds).map_err(|_| "__ttl is too large".to_owned())?;
-    Ok(Bound::Value(seconds.to_be_bytes().to_vec()))
+    Ok(Some(CqlValue::Int(seconds)))
 }
 
 /// A UUID with the time in it (version 1), as Cassandra's `now()`.

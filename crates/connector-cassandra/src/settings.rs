@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use connector::{Importance, Setting, SettingError, Settings};
+use connector::{Compat, Importance, Setting, SettingError, Settings};
+use env::Files;
+use scylla::frame::Compression;
 
-use crate::mapping::{self, Mapped};
+use crate::table::{Table, tables};
 
-const HOSTS: Setting = Setting::list(
-    "contactPoints",
-    "Hosts of the cluster. The first reachable one coordinates all writes.",
-)
-.default("")
-.importance(Importance::High)
-.group("Connection");
+const HOSTS: Setting =
+    Setting::list("contactPoints", "Some hosts of the cluster. The other nodes are discovered.")
+        .default("")
+        .importance(Importance::High)
+        .group("Connection");
 const PORT: Setting = Setting::int("port", "Native protocol port of all nodes.")
     .default("9042")
     .between(1, 65_535)
@@ -57,9 +57,21 @@ const KEYSTORE_PASSWORD: Setting =
     Setting::password("ssl.keystore.password", "Password of the store, if it has one.")
         .or_nothing()
         .group("Connection");
+const CHAIN: Setting =
+    Setting::string("ssl.openssl.keyCertChain", "PEM file with the client's certificate chain.")
+        .default("")
+        .group("Connection");
+const PRIVATE_KEY: Setting =
+    Setting::string("ssl.openssl.privateKey", "PEM file with the client's private key.")
+        .default("")
+        .group("Connection");
+const COMPRESSION: Setting = Setting::string("compression", "Compression of the native protocol.")
+    .default("None")
+    .one_of(&["None", "LZ4", "Snappy"])
+    .group("Connection");
 const NAMES: Setting = Setting::boolean(
     "ssl.hostnameValidation",
-    "Whether to verify that a node's certificate matches its host name.",
+    "Whether to verify that a node's certificate matches its IP address or a contact point.",
 )
 .default("true")
 .group("Connection");
@@ -84,58 +96,32 @@ pub(crate) const ALL: &[Setting] = &[
     TRUSTSTORE_PASSWORD,
     KEYSTORE,
     KEYSTORE_PASSWORD,
+    CHAIN,
+    PRIVATE_KEY,
     NAMES,
+    COMPRESSION,
     TIMEOUT,
     REQUESTS,
 ];
 
-/// Settings of the connector for Java that have only these values here, and what to do instead.
-const FIXED: [(&str, &[&str], &str); 4] = [
-    ("auth.provider", &["None", "PLAIN"], "supports only None and PLAIN"),
-    ("ignoreErrors", &["none", "false"], "is not supported; set errors.tolerance=all instead"),
-    (
-        "cloud.secureConnectBundle",
-        &[""],
-        "is not supported; list the nodes in contactPoints instead",
-    ),
-    (
-        "ssl.openssl.keyCertChain",
-        &[""],
-        "is not supported; use ssl.keystore.path, which accepts PEM",
-    ),
-];
-
-/// What a text may mean in `topic.T.codec.*`; only these are supported.
-const CODECS: [(&str, &str); 6] = [
-    ("locale", "en_US"),
-    ("timeZone", "UTC"),
-    ("timestamp", "CQL_TIMESTAMP"),
-    ("date", "ISO_LOCAL_DATE"),
-    ("time", "ISO_LOCAL_TIME"),
-    ("unit", "MILLISECONDS"),
-];
-
-const CONSISTENCY: [(&str, u16); 9] = [
-    ("ANY", 0),
-    ("ONE", 1),
-    ("TWO", 2),
-    ("THREE", 3),
-    ("QUORUM", 4),
-    ("ALL", 5),
-    ("LOCAL_QUORUM", 6),
-    ("EACH_QUORUM", 7),
-    ("LOCAL_ONE", 10),
-];
-
-/// Nanoseconds of Java's units.
-const UNITS: [(&str, i128); 7] = [
-    ("NANOSECONDS", 1),
-    ("MICROSECONDS", 1_000),
-    ("MILLISECONDS", 1_000_000),
-    ("SECONDS", 1_000_000_000),
-    ("MINUTES", 60_000_000_000),
-    ("HOURS", 3_600_000_000_000),
-    ("DAYS", 86_400_000_000_000),
+pub(crate) const COMPAT: &[Compat] = &[
+    Compat::family("topic.*"),
+    Compat::family("ssl.cipherSuites"),
+    Compat::rejected("auth.provider", "only None and PLAIN are").unless(&["None", "PLAIN"]),
+    // They apply only to the provider GSSAPI.
+    Compat::harmless("auth.gssapi.*"),
+    Compat::rejected("ignoreErrors", "set errors.tolerance=all instead").unless(&["None", "false"]),
+    Compat::rejected("cloud.secureConnectBundle", "list the nodes in contactPoints instead"),
+    Compat::harmless("connectionPoolLocalSize"),
+    Compat::harmless("jmx"),
+    Compat::harmless("maxNumberOfRecordsInBatch"),
+    Compat::harmless("metricsHighestLatency"),
+    Compat::harmless("datastax-java-driver.advanced.connection.*"),
+    Compat::harmless("datastax-java-driver.advanced.heartbeat.*"),
+    Compat::harmless("datastax-java-driver.advanced.metrics.*"),
+    Compat::harmless("datastax-java-driver.advanced.reconnect*"),
+    Compat::harmless("datastax-java-driver.*timeout"),
+    Compat::rejected("datastax-java-driver.*", "use the connector's own settings instead"),
 ];
 
 /// Where Cassandra is, and how to log in.
@@ -148,27 +134,8 @@ pub(crate) struct Address {
     pub(crate) password: String,
     /// The settings, if there is TLS.
     secure: Option<Settings>,
+    pub(crate) compression: Option<Compression>,
     pub(crate) timeout: Duration,
-}
-
-/// What becomes of the records of a topic in one table.
-#[derive(Clone, Debug)]
-pub(crate) struct Table {
-    pub(crate) topic: String,
-    pub(crate) keyspace: String,
-    pub(crate) name: String,
-    pub(crate) mapping: Vec<Mapped>,
-    /// The name of the setting, for errors.
-    pub(crate) setting: String,
-    pub(crate) consistency: u16,
-    /// Seconds.
-    pub(crate) ttl: Option<i64>,
-    ttl_unit: i128,
-    timestamp_unit: i128,
-    pub(crate) null_is_unset: bool,
-    pub(crate) deletes: bool,
-    /// A statement of the user's own.
-    pub(crate) query: Option<String>,
 }
 
 #[derive(Clone)]
@@ -184,13 +151,6 @@ impl Config {
     /// # Errors
     /// The first that is wrong.
     pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
-        for (name, known, instead) in FIXED {
-            let is_known =
-                |value: &str| known.iter().any(|known| known.eq_ignore_ascii_case(value));
-            if settings.given(name).is_some_and(|value| !is_known(value.trim())) {
-                return Err(SettingError::new(name, instead));
-            }
-        }
         let tables = tables(settings)?;
         for topic in settings.given("topics").unwrap_or_default().split(',').map(str::trim) {
             if !topic.is_empty() && !tables.iter().any(|table| table.topic == topic) {
@@ -209,7 +169,16 @@ impl Address {
         let hosts: Vec<String> = settings.list(&HOSTS)?.into_iter().map(str::to_owned).collect();
         let has_tls = !settings.required(&TLS)?.eq_ignore_ascii_case("None");
         settings.boolean(&NAMES)?;
+        if settings.required(&CHAIN)?.is_empty() != settings.required(&PRIVATE_KEY)?.is_empty() {
+            let reason = format!("must be set together with {}", CHAIN.name);
+            return Err(SettingError::new(PRIVATE_KEY.name, reason));
+        }
         Ok(Address {
+            compression: match settings.required(&COMPRESSION)?.to_ascii_lowercase().as_str() {
+                "lz4" => Some(Compression::Lz4),
+                "snappy" => Some(Compression::Snappy),
+                _ => None,
+            },
             hosts: if hosts.is_empty() { vec!["localhost".to_owned()] } else { hosts },
             port: u16::try_from(settings.integer(&PORT)?).unwrap_or_default(),
             datacenter: settings.required(&DATACENTER)?.to_owned(),
@@ -220,22 +189,35 @@ impl Address {
         })
     }
 
-    /// The settings `ssl.*` by the names of Kafka's clients, if there is TLS.
-    pub(crate) fn tls(&self) -> Option<impl Fn(&str) -> Option<String>> {
-        let settings = self.secure.as_ref()?;
-        Some(|name: &str| {
-            let given = |setting: &Setting| settings.given(setting.name).map(str::to_owned);
-            match name {
-                "ssl.truststore.location" => given(&TRUSTSTORE),
-                "ssl.truststore.password" => given(&TRUSTSTORE_PASSWORD),
-                "ssl.keystore.location" => given(&KEYSTORE),
-                "ssl.keystore.password" => given(&KEYSTORE_PASSWORD),
-                "ssl.endpoint.identification.algorithm" => {
-                    (settings.boolean(&NAMES) == Ok(false)).then(String::new)
-                }
-                _ => None,
+    pub(crate) fn has_tls(&self) -> bool {
+        self.secure.is_some()
+    }
+
+    /// The TLS settings, if TLS is enabled. `Err` names a file that cannot be read.
+    pub(crate) fn tls(&self, files: &Files) -> Result<Option<tls::Settings>, String> {
+        let Some(settings) = &self.secure else { return Ok(None) };
+        let given =
+            |name: &str| settings.given(name).filter(|it| !it.is_empty()).map(str::to_owned);
+        let read = |setting: &Setting| -> Result<Option<String>, String> {
+            let Some(path) = given(setting.name) else { return Ok(None) };
+            let content =
+                files.read(&path).map_err(|error| format!("{}: {error}", setting.name))?;
+            Ok(Some(String::from_utf8_lossy(&content).into_owned()))
+        };
+        let (chain, key) = (read(&CHAIN)?, read(&PRIVATE_KEY)?);
+        Ok(Some(tls::Settings::new(|name| match name {
+            "ssl.truststore.location" => given(TRUSTSTORE.name),
+            "ssl.truststore.password" => given(TRUSTSTORE_PASSWORD.name),
+            "ssl.keystore.location" => given(KEYSTORE.name),
+            "ssl.keystore.password" => given(KEYSTORE_PASSWORD.name),
+            "ssl.keystore.certificate.chain" => chain.clone(),
+            "ssl.keystore.key" => key.clone(),
+            "ssl.cipher.suites" => given("ssl.cipherSuites"),
+            "ssl.endpoint.identification.algorithm" => {
+                (settings.boolean(&NAMES) == Ok(false)).then(String::new)
             }
-        })
+            _ => None,
+        })))
     }
 
     /// The same with the patience of somebody who looks at a form.
@@ -244,119 +226,11 @@ impl Address {
     }
 }
 
-/// Reads all settings `topic.TOPIC.KEYSPACE.TABLE.*`. A topic's name may have dots.
-fn tables(settings: &Settings) -> Result<Vec<Table>, SettingError> {
-    let wrong = |name: &str, reason: String| Err(SettingError::new(name, reason));
-    let mut tables = Vec::new();
-    for (name, value) in settings.values() {
-        let Some(rest) = name.strip_prefix("topic.") else { continue };
-        let parts: Vec<&str> = rest.rsplitn(4, '.').collect();
-        let codec = CODECS.iter().find(|(known, _)| parts.starts_with(&[known, "codec"]));
-        match (codec, &*parts) {
-            (Some((_, only)), _) if *only == value.trim() => {}
-            (Some((_, only)), _) => return wrong(name, format!("supports only the value {only}")),
-            (None, ["mapping", table, keyspace, topic]) => {
-                tables.push(Table::read(settings, [topic, keyspace, table])?);
-            }
-            (None, [part, _, _, _]) if OF_TABLES.contains(part) => {}
-            _ => {
-                let known = OF_TABLES.join(", ");
-                let reason = format!(
-                    "must have the form topic.TOPIC.KEYSPACE.TABLE.SETTING, where SETTING is one \
-                     of mapping, {known}"
-                );
-                return wrong(name, reason);
-            }
-        }
-    }
-    if tables.is_empty() {
-        let reason = "is required; it maps fields to columns, such as id=key, name=value.name";
-        return wrong("topic.TOPIC.KEYSPACE.TABLE.mapping", reason.to_owned());
-    }
-    Ok(tables)
-}
-
-/// The settings of a table beside its mapping.
-const OF_TABLES: [&str; 7] = [
-    "consistencyLevel",
-    "ttl",
-    "ttlTimeUnit",
-    "timestampTimeUnit",
-    "nullToUnset",
-    "deletesEnabled",
-    "query",
-];
-
-impl Table {
-    fn read(settings: &Settings, names: [&str; 3]) -> Result<Self, SettingError> {
-        let [topic, keyspace, name] = names;
-        let full = |part: &str| format!("topic.{topic}.{keyspace}.{name}.{part}");
-        let given = |part: &str| settings.given(&full(part)).map(str::trim);
-        let wrong = |part: &str, reason: String| SettingError::new(full(part), reason);
-        let flag = |part: &str| match given(part).unwrap_or("true") {
-            value if value.eq_ignore_ascii_case("true") => Ok(true),
-            value if value.eq_ignore_ascii_case("false") => Ok(false),
-            value => Err(wrong(part, format!("must be true or false, not {value:?}"))),
-        };
-        let unit = |part: &str, usual: &str| {
-            one_of(&UNITS, given(part).unwrap_or(usual)).map_err(|reason| wrong(part, reason))
-        };
-        let ttl = given("ttl").unwrap_or("-1").parse::<i64>();
-        let ttl = ttl.map_err(|_| wrong("ttl", "must be an integer".to_owned()))?;
-        let ttl_unit = unit("ttlTimeUnit", "SECONDS")?;
-        let consistency = one_of(&CONSISTENCY, given("consistencyLevel").unwrap_or("LOCAL_ONE"));
-        let mapping = mapping::read(given("mapping").unwrap_or_default());
-        let query = given("query").filter(|query| !query.is_empty()).map(str::to_owned);
-        Ok(Table {
-            topic: topic.to_owned(),
-            keyspace: unquoted(keyspace),
-            name: unquoted(name),
-            mapping: mapping.map_err(|reason| wrong("mapping", reason))?,
-            setting: full("mapping"),
-            consistency: consistency.map_err(|reason| wrong("consistencyLevel", reason))?,
-            ttl: (ttl >= 0).then(|| converted(ttl, ttl_unit, SECOND)),
-            ttl_unit,
-            timestamp_unit: unit("timestampTimeUnit", "MICROSECONDS")?,
-            null_is_unset: flag("nullToUnset")?,
-            deletes: flag("deletesEnabled")? && query.is_none(),
-            query,
-        })
-    }
-
-    /// The seconds of a value that is mapped to `__ttl`.
-    pub(crate) fn ttl_seconds(&self, value: i64) -> i64 {
-        converted(value, self.ttl_unit, SECOND)
-    }
-
-    /// The microseconds of a value that is mapped to `__timestamp`.
-    pub(crate) fn timestamp_micros(&self, value: i64) -> i64 {
-        converted(value, self.timestamp_unit, 1_000)
-    }
-}
-
-const SECOND: i128 = 1_000_000_000;
-
-fn converted(value: i64, from: i128, to: i128) -> i64 {
-    i64::try_from(i128::from(value) * from / to).unwrap_or(i64::MAX)
-}
-
-fn one_of<T: Copy>(known: &[(&str, T)], value: &str) -> Result<T, String> {
-    let found = known.iter().find(|(name, _)| name.eq_ignore_ascii_case(value));
-    found.map(|(_, value)| *value).ok_or_else(|| {
-        let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-        format!("is {value:?}, but must be one of {}", names.join(", "))
-    })
-}
-
-/// A name as it is in Cassandra; quotes are allowed, not needed.
-fn unquoted(name: &str) -> String {
-    let inner = name.strip_prefix('"').and_then(|name| name.strip_suffix('"'));
-    inner.map_or_else(|| name.to_owned(), |inner| inner.replace("\"\"", "\""))
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
+
+    use scylla::statement::Consistency;
 
     use super::*;
 
@@ -383,14 +257,11 @@ mod tests {
             (&*table.topic, &*table.keyspace, &*table.name),
             ("shop.public.orders", "ks", "Orders")
         );
-        assert_eq!((table.ttl, table.consistency), (Some(7_200), 4));
+        assert_eq!((table.ttl, table.consistency), (Some(7_200), Consistency::Quorum));
         assert_eq!(table.timestamp_micros(5), 5);
 
         let error = |more| read(&[("topics", "shop.public.orders"), mapping, more]).unwrap_err();
-        assert_eq!(
-            error(("ignoreErrors", "all")),
-            "ignoreErrors: is not supported; set errors.tolerance=all instead"
-        );
+        assert!(error(("topic.t.ks.t.ttl", "5")).contains("topic.t.ks.t.mapping is not set"));
         assert_eq!(
             error(("topic.t.codec.date", "yyyy")),
             "topic.t.codec.date: supports only the value ISO_LOCAL_DATE"

@@ -7,21 +7,21 @@ use async_trait::async_trait;
 use connector::{Error, Errors, Progress, Refused, SinkRecord, SinkTask, TopicPartition};
 use connector_io::Error as RemoteError;
 use env::Env;
+use futures_util::future::join_all;
 
 use crate::row::bind;
-use crate::session::{Session, Writer, server_error};
+use crate::session::{Connection, Writer};
 use crate::settings::Config;
 use crate::times::TimestampGenerator;
-use crate::wire::{Requests, Response};
 
-/// No more writes are sent together once they have so many bytes.
-const BYTES_MAX: usize = 4 << 20;
+/// The connection, and a writer for each table.
+type Session = (Connection, Vec<Writer>);
 
 pub(crate) struct Task {
     env: Env,
     config: Config,
     errors: Arc<dyn Errors>,
-    session: Option<(Session, Vec<Writer>)>,
+    session: Option<Arc<Session>>,
     progress: Progress,
     times: TimestampGenerator,
 }
@@ -32,77 +32,55 @@ impl Task {
         Task { env: env.clone(), config, errors, session: None, progress, times }
     }
 
-    /// Returns the connection, and a writer for each table.
-    async fn connect(&mut self) -> Result<(Session, Vec<Writer>), RemoteError> {
-        if let Some(session) = self.session.take() {
-            return Ok(session);
+    async fn connect(&mut self) -> Result<Arc<Session>, RemoteError> {
+        if let Some(session) = &self.session {
+            return Ok(Arc::clone(session));
         }
-        let mut session = Session::open(&self.env, &self.config.address).await?;
+        let connection = Connection::open(&self.env, &self.config.address).await?;
         let mut writers = Vec::with_capacity(self.config.tables.len());
         for table in &self.config.tables {
-            writers.push(session.writer(table).await?);
+            writers.push(connection.writer(table).await?);
         }
-        Ok((session, writers))
+        Ok(Arc::clone(self.session.insert(Arc::new((connection, writers)))))
     }
 
-    /// Adds the writes of a record, one for each table of its topic. Returns their number.
-    async fn add(
-        &mut self,
-        requests: &mut Requests,
-        writers: &[Writer],
-        record: &SinkRecord,
-    ) -> Result<usize, Error> {
-        let at = self.times.next(record, self.env.clock().wall_ms());
-        let topic = &*record.record.topic;
-        let tables =
-            self.config.tables.iter().zip(writers).filter(|(table, _)| table.topic == topic);
-        let mut count = 0;
-        let mut is_known = false;
-        for (table, writer) in tables {
-            is_known = true;
-            match bind(&self.env, table, writer, record, at) {
-                Ok((statement, values)) => {
-                    requests.execute(&statement.id, table.consistency, &values);
-                    count += 1;
-                }
-                Err(refused) => self.errors.report(record, refused).await?,
-            }
-        }
-        if !is_known {
-            let reason = format!(
-                "topic {topic} has no table mapping; set topic.{topic}.KEYSPACE.TABLE.mapping"
-            );
-            self.errors.report(record, Refused(reason)).await?;
-        }
-        Ok(count)
-    }
-
+    /// Writes each record to all tables of its topic, concurrently: timestamps keep the order.
     async fn write(
         &mut self,
-        (session, writers): &mut (Session, Vec<Writer>),
+        (connection, writers): &Session,
         records: &[SinkRecord],
     ) -> Result<(), Error> {
-        let mut next = self.progress.begin(records);
-        while next < records.len() {
-            let (mut requests, mut sent) = (Requests::default(), Vec::new());
-            while next < records.len()
-                && sent.len() < self.config.requests_max
-                && requests.len() < BYTES_MAX
-            {
-                let count = self.add(&mut requests, writers, &records[next]).await?;
-                sent.extend(std::iter::repeat_n(next, count));
-                next += 1;
+        let (mut requests, mut sent, mut refused) = (Vec::new(), Vec::new(), Vec::new());
+        for record in records {
+            let at = self.times.next(record, self.env.clock().wall_ms());
+            let topic = &*record.record.topic;
+            if !self.config.tables.iter().any(|table| table.topic == topic) {
+                return Err(Error::Failed(format!(
+                    "topic {topic} has no table mapping; set topic.{topic}.KEYSPACE.TABLE.mapping"
+                )));
             }
-            for (at, reply) in sent.into_iter().zip(session.write(&requests).await?) {
-                let Response::Error { code, text } = reply else { continue };
-                match server_error(code, &text) {
-                    RemoteError::Rejected(reason) => {
-                        self.errors.report(&records[at], Refused(reason)).await?;
+            for (table, writer) in self.config.tables.iter().zip(writers) {
+                if table.topic != topic {
+                    continue;
+                }
+                match bind(&self.env, table, writer, record, at) {
+                    Ok((statement, values)) => {
+                        requests.push(connection.execute(statement, values));
+                        sent.push(record);
                     }
-                    error => return Err(error.into()),
+                    Err(reason) => refused.push((record, reason)),
                 }
             }
-            self.progress.reached(next);
+        }
+        for (record, result) in sent.into_iter().zip(join_all(requests).await) {
+            match result {
+                Err(RemoteError::Rejected(reason)) => refused.push((record, Refused(reason))),
+                result => result?,
+            }
+        }
+        // Only now, so that a retry does not report a record twice.
+        for (record, reason) in refused {
+            self.errors.report(record, reason).await?;
         }
         Ok(())
     }
@@ -114,10 +92,14 @@ impl SinkTask for Task {
         if records.is_empty() {
             return Ok(());
         }
-        // A connection that was given up halfway has answers to what nobody asks any more.
-        let mut session = self.connect().await?;
-        self.write(&mut session, records).await?;
-        self.session = Some(session);
+        // The session outlives errors: it knows nodes that the contact points may not.
+        let session = self.connect().await?;
+        let mut done = self.progress.begin(records);
+        for chunk in records[done..].chunks(self.config.requests_max) {
+            self.write(&session, chunk).await?;
+            done += chunk.len();
+            self.progress.reached(done);
+        }
         self.progress.finish();
         Ok(())
     }

@@ -1,61 +1,73 @@
-//! The bytes of values for the types of columns.
+//! Converts the values of records to the types of columns.
 
-use std::net::IpAddr;
-use std::str::FromStr as _;
+use connector::{Decimal, Kind, Schema, Value, logical};
+use scylla::frame::response::result::{CollectionType, ColumnType, NativeType, UserDefinedType};
+use scylla::value::{Counter, CqlDecimal, CqlTimeuuid, CqlValue, CqlVarint};
 
-use bytes::BufMut;
-use connector::{Decimal, Schema, Value, logical};
-use jiff::civil;
+use crate::temporal;
 
-use crate::wire::{Kind, put_long};
+const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
 
-/// The day 1970-01-01 in the numbers of dates.
-const EPOCH: i64 = 1 << 31;
-
-/// Returns the bytes of a value; `None` if it is null. `Err` says why it does not fit.
-pub(crate) fn encode(
-    kind: &Kind,
+/// Returns `None` for null. `Err` says why the value does not fit.
+pub(crate) fn convert(
+    column: &ColumnType<'_>,
     value: &Value,
     schema: Option<&Schema>,
-) -> Result<Option<Vec<u8>>, String> {
-    let text = value.as_text();
-    let bytes = match (kind, value) {
-        (_, Value::Null) => return Ok(None),
-        (Kind::Text, _) => plain(value, schema)?.into_bytes(),
-        (Kind::Whole(size), _) => whole(*size, value, schema)?,
-        (Kind::Blob, Value::Bytes(bytes)) => bytes.to_vec(),
-        (Kind::Boolean, Value::Boolean(value)) => vec![u8::from(*value)],
-        (Kind::Boolean, _) => match text {
-            Some("true") => vec![1],
-            Some("false") => vec![0],
-            _ => return unfit("a boolean", value),
+) -> Result<Option<CqlValue>, String> {
+    match column {
+        _ if value.is_null() => Ok(None),
+        ColumnType::Native(native) => match scalar(native, value, schema) {
+            Some(converted) => Ok(Some(converted)),
+            None => unfit(&format!("a value of type {native:?}").to_lowercase(), value),
         },
-        (Kind::Decimal, _) => {
+        _ => compound(column, value, schema).map(Some),
+    }
+}
+
+fn scalar(column: &NativeType, value: &Value, schema: Option<&Schema>) -> Option<CqlValue> {
+    Some(match column {
+        NativeType::Text => CqlValue::Text(plain(value, schema)?),
+        NativeType::Ascii => CqlValue::Ascii(plain(value, schema).filter(|text| text.is_ascii())?),
+        NativeType::TinyInt => CqlValue::TinyInt(integer(value, schema)?.try_into().ok()?),
+        NativeType::SmallInt => CqlValue::SmallInt(integer(value, schema)?.try_into().ok()?),
+        NativeType::Int => CqlValue::Int(integer(value, schema)?.try_into().ok()?),
+        NativeType::BigInt => CqlValue::BigInt(integer(value, schema)?),
+        NativeType::Counter => CqlValue::Counter(Counter(integer(value, schema)?)),
+        NativeType::Varint => {
+            let digits = number(value, schema)?.with_scale(0)?.to_bytes();
+            CqlValue::Varint(CqlVarint::from_signed_bytes_be(digits))
+        }
+        NativeType::Decimal => {
             let number = number(value, schema)?;
-            let mut out = number.scale().to_be_bytes().to_vec();
-            out.extend(number.to_bytes());
-            out
+            let (digits, scale) = (number.to_bytes(), number.scale());
+            CqlValue::Decimal(CqlDecimal::from_signed_be_bytes_and_exponent(digits, scale))
         }
-        (Kind::Varint, _) => {
-            let number = number(value, schema)?.with_scale(0);
-            number.ok_or("the value has a fractional part")?.to_bytes()
+        NativeType::Double => CqlValue::Double(float(value, schema)?),
+        NativeType::Float => {
+            let wide = float(value, schema)?;
+            let nearest = wide as f32;
+            (nearest.is_finite() == wide.is_finite()).then_some(CqlValue::Float(nearest))?
         }
-        (Kind::Double, _) => float(value, schema)?.to_be_bytes().to_vec(),
-        // The nearest number is meant.
-        (Kind::Float, _) => (float(value, schema)? as f32).to_be_bytes().to_vec(),
-        (Kind::Uuid, Value::Bytes(bytes)) if bytes.len() == 16 => bytes.to_vec(),
-        (Kind::Uuid, _) => text.and_then(uuid).ok_or("the value is not a valid UUID")?,
-        (Kind::Address, _) => match text.and_then(|text| IpAddr::from_str(text).ok()) {
-            Some(IpAddr::V4(address)) => address.octets().to_vec(),
-            Some(IpAddr::V6(address)) => address.octets().to_vec(),
-            None => return unfit("an IP address", value),
+        NativeType::Boolean => CqlValue::Boolean(match value {
+            Value::Boolean(value) => *value,
+            _ => value.as_text()?.parse().ok()?,
+        }),
+        NativeType::Blob => match (value, part(value, schema, "wkb").0) {
+            // Debezium's geometries are structs around their well-known binary form.
+            (Value::Bytes(bytes), _) | (_, Value::Bytes(bytes)) => CqlValue::Blob(bytes.to_vec()),
+            _ => return None,
         },
-        (Kind::Timestamp, _) => timestamp(value)?.to_be_bytes().to_vec(),
-        (Kind::Date, _) => date(value)?.to_be_bytes().to_vec(),
-        (Kind::Time, _) => time(value, schema)?.to_be_bytes().to_vec(),
-        _ => return compound(kind, value, schema).map(Some),
-    };
-    Ok(Some(bytes))
+        NativeType::Uuid => CqlValue::Uuid(uuid(value)?.into()),
+        NativeType::Timeuuid => {
+            CqlValue::Timeuuid(uuid(value).filter(|uuid| uuid.as_bytes()[6] >> 4 == 1)?)
+        }
+        NativeType::Inet => CqlValue::Inet(value.as_text()?.parse().ok()?),
+        NativeType::Timestamp => CqlValue::Timestamp(temporal::timestamp(value, schema)?),
+        NativeType::Date => CqlValue::Date(temporal::date(value, schema)?),
+        NativeType::Time => CqlValue::Time(temporal::time(value, schema)?),
+        NativeType::Duration => CqlValue::Duration(temporal::duration(value, schema)?),
+        _ => return None,
+    })
 }
 
 fn unfit<T>(wanted: &str, value: &Value) -> Result<T, String> {
@@ -63,7 +75,7 @@ fn unfit<T>(wanted: &str, value: &Value) -> Result<T, String> {
         Value::String(text) => {
             format!("the string {:?}", text.chars().take(50).collect::<String>())
         }
-        Value::Array(_) => "a list".to_owned(),
+        Value::Array(values) => format!("a list of {} elements", values.len()),
         Value::Map(_) | Value::Struct(_) => "an object".to_owned(),
         Value::Bytes(_) => "bytes".to_owned(),
         other => format!("{other:?}"),
@@ -72,15 +84,13 @@ fn unfit<T>(wanted: &str, value: &Value) -> Result<T, String> {
 }
 
 /// The text of a single value.
-fn plain(value: &Value, schema: Option<&Schema>) -> Result<String, String> {
+fn plain(value: &Value, schema: Option<&Schema>) -> Option<String> {
     match value {
-        Value::String(text) => Ok(text.to_string()),
-        Value::Boolean(value) => Ok(value.to_string()),
+        Value::String(text) => Some(text.to_string()),
+        Value::Boolean(value) => Some(value.to_string()),
         Value::Bytes(bytes) if !is(schema, logical::DECIMAL) => {
-            let text = String::from_utf8(bytes.to_vec());
-            text.map_err(|_| "the bytes are not valid UTF-8".to_owned())
+            String::from_utf8(bytes.to_vec()).ok()
         }
-        Value::Array(_) | Value::Map(_) | Value::Struct(_) => unfit("a string", value),
         _ => number(value, schema).map(|number| number.plain()),
     }
 }
@@ -90,150 +100,126 @@ fn is(schema: Option<&Schema>, name: &str) -> bool {
 }
 
 /// Any number, exactly.
-fn number(value: &Value, schema: Option<&Schema>) -> Result<Decimal, String> {
-    let text = match value {
-        Value::String(text) => text.trim().to_owned(),
-        Value::Float32(number) => number.to_string(),
-        Value::Float64(number) => number.to_string(),
-        Value::Bytes(bytes) if is(schema, logical::DECIMAL) => {
-            let scale = schema.and_then(|schema| schema.parameters.get("scale")?.parse().ok());
-            let number = Decimal::from_bytes(bytes, scale.unwrap_or_default());
-            return number.ok_or_else(|| "the value has too many digits".to_owned());
-        }
-        _ => match value.as_integer() {
-            Some(number) => number.to_string(),
-            None => return unfit("a number", value),
-        },
-    };
-    text.parse().or_else(|_| unfit("a number", value))
-}
-
-fn whole(size: usize, value: &Value, schema: Option<&Schema>) -> Result<Vec<u8>, String> {
-    let found = match value.as_integer() {
-        Some(number) => Some(number),
-        None => number(value, schema)?.with_scale(0).and_then(|n| n.plain().parse().ok()),
-    };
-    let bits = 8 * size as u32;
-    let most = i64::MAX >> (64 - bits);
-    match found.filter(|number| (-most - 1..=most).contains(number)) {
-        Some(number) => Ok(number.to_be_bytes()[8 - size..].to_vec()),
-        None => Err(format!("the value is not a {bits}-bit integer")),
-    }
-}
-
-fn float(value: &Value, schema: Option<&Schema>) -> Result<f64, String> {
+fn number(value: &Value, schema: Option<&Schema>) -> Option<Decimal> {
     match value {
-        Value::Float32(number) => Ok((*number).into()),
-        Value::Float64(number) => Ok(*number),
-        _ => number(value, schema)?.to_string().parse().or_else(|_| unfit("a number", value)),
+        Value::String(text) => text.trim().parse().ok(),
+        Value::Float32(number) => number.to_string().parse().ok(),
+        Value::Float64(number) => number.to_string().parse().ok(),
+        Value::Bytes(bytes) if is(schema, logical::DECIMAL) => {
+            Decimal::from_bytes(bytes, schema?.parameters.get("scale")?.parse().ok()?)
+        }
+        Value::Struct(_) if is(schema, VARIABLE_DECIMAL) => {
+            let Value::Bytes(bytes) = part(value, schema, "value").0 else { return None };
+            Decimal::from_bytes(
+                bytes,
+                part(value, schema, "scale").0.as_integer()?.try_into().ok()?,
+            )
+        }
+        _ => value.as_integer()?.to_string().parse().ok(),
     }
 }
 
-/// Milliseconds since 1970. A text without a time zone is in UTC, as the connector for Java has it.
-fn timestamp(value: &Value) -> Result<i64, String> {
-    let Some(text) = value.as_text().map(str::trim) else {
-        return value.as_integer().map_or_else(|| unfit("a timestamp", value), Ok);
+fn integer(value: &Value, schema: Option<&Schema>) -> Option<i64> {
+    value.as_integer().or_else(|| number(value, schema)?.with_scale(0)?.plain().parse().ok())
+}
+
+fn float(value: &Value, schema: Option<&Schema>) -> Option<f64> {
+    match value {
+        Value::Float32(number) => Some((*number).into()),
+        Value::Float64(number) => Some(*number),
+        _ => number(value, schema)?.to_string().parse().ok().filter(|it: &f64| it.is_finite()),
+    }
+}
+
+fn uuid(value: &Value) -> Option<CqlTimeuuid> {
+    match value {
+        Value::Bytes(bytes) => CqlTimeuuid::from_slice(bytes).ok(),
+        _ => value.as_text()?.parse().ok(),
+    }
+}
+
+/// Collections, vectors, tuples and user-defined types.
+fn compound(
+    column: &ColumnType<'_>,
+    value: &Value,
+    schema: Option<&Schema>,
+) -> Result<CqlValue, String> {
+    let (key_schema, inner) = match schema.map(|schema| &schema.kind) {
+        Some(Kind::Array(inner)) => (None, Some(&**inner)),
+        Some(Kind::Map(key, inner)) => (Some(&**key), Some(&**inner)),
+        _ => (None, None),
     };
-    if let Ok(ms) = text.parse() {
-        return Ok(ms);
-    }
-    if let Ok(at) = text.parse::<jiff::Timestamp>() {
-        return Ok(at.as_millisecond());
-    }
-    let local = text.parse::<civil::DateTime>().ok();
-    let at = local.and_then(|at| at.to_zoned(jiff::tz::TimeZone::UTC).ok());
-    at.map_or_else(|| unfit("a timestamp", value), |at| Ok(at.timestamp().as_millisecond()))
-}
-
-fn date(value: &Value) -> Result<u32, String> {
-    let days = match value.as_text() {
-        Some(text) => {
-            let date = civil::Date::from_str(text.trim()).or_else(|_| unfit("a date", value))?;
-            i64::from((date - civil::date(1970, 1, 1)).get_days())
-        }
-        None => value.as_integer().map_or_else(|| unfit("a date", value), Ok)?,
+    let elements = |column: &ColumnType<'_>| match value {
+        Value::Array(values) => values.iter().map(|value| element(column, value, inner)).collect(),
+        _ => unfit::<Vec<CqlValue>>("a list", value),
     };
-    u32::try_from(days.saturating_add(EPOCH)).or_else(|_| unfit("a date", value))
-}
-
-/// Nanoseconds since midnight.
-fn time(value: &Value, schema: Option<&Schema>) -> Result<i64, String> {
-    match (value.as_text(), value.as_integer()) {
-        (Some(text), _) => {
-            let time =
-                civil::Time::from_str(text.trim()).or_else(|_| unfit("a time of day", value))?;
-            let seconds = i64::from(time.hour()) * 3_600 + i64::from(time.minute()) * 60;
-            let seconds = seconds + i64::from(time.second());
-            Ok(seconds * 1_000_000_000 + i64::from(time.subsec_nanosecond()))
+    match (column, value) {
+        (ColumnType::Collection { typ: CollectionType::List(column), .. }, _) => {
+            elements(column).map(CqlValue::List)
         }
-        (None, Some(ms)) if is(schema, logical::TIME) => Ok(ms.saturating_mul(1_000_000)),
-        (None, Some(ns)) => Ok(ns),
-        _ => unfit("a time of day", value),
+        (ColumnType::Collection { typ: CollectionType::Set(column), .. }, _) => {
+            elements(column).map(CqlValue::Set)
+        }
+        (ColumnType::Collection { typ: CollectionType::Map(keys, column), .. }, _) => {
+            let mut pairs = Vec::new();
+            match value {
+                Value::Map(given) => {
+                    for (key, value) in given {
+                        pairs.push((
+                            element(keys, key, key_schema)?,
+                            element(column, value, inner)?,
+                        ));
+                    }
+                }
+                Value::Struct(values) => {
+                    for (field, value) in schema.map_or(&[][..], Schema::fields).iter().zip(values)
+                    {
+                        let key = element(keys, &Value::String(field.name.clone()), None)?;
+                        pairs.push((key, element(column, value, Some(&field.schema))?));
+                    }
+                }
+                _ => return unfit("an object", value),
+            }
+            Ok(CqlValue::Map(pairs))
+        }
+        (ColumnType::Vector { typ, dimensions }, Value::Array(values))
+            if values.len() == usize::from(*dimensions) =>
+        {
+            elements(typ).map(CqlValue::Vector)
+        }
+        (ColumnType::Tuple(columns), Value::Array(values)) if columns.len() == values.len() => {
+            let parts = columns.iter().zip(values).map(|(of, value)| convert(of, value, inner));
+            parts.collect::<Result<_, _>>().map(CqlValue::Tuple)
+        }
+        (ColumnType::UserDefinedType { definition, .. }, Value::Map(_) | Value::Struct(_)) => {
+            user_defined(definition, value, schema)
+        }
+        (ColumnType::UserDefinedType { .. }, _) => unfit("an object", value),
+        _ => unfit("a list of the column's length", value),
     }
 }
 
-fn uuid(text: &str) -> Option<Vec<u8>> {
-    let parts: Vec<&str> = text.split('-').collect();
-    let lengths = parts.iter().map(|part| part.len());
-    if !lengths.eq([8, 4, 4, 4, 12]) || !text.is_ascii() {
-        return None;
-    }
-    let digits = parts.concat();
-    let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).ok();
-    (0..32).step_by(2).map(byte).collect()
+fn element(
+    column: &ColumnType<'_>,
+    value: &Value,
+    schema: Option<&Schema>,
+) -> Result<CqlValue, String> {
+    convert(column, value, schema)?.ok_or_else(|| "a collection cannot contain null".to_owned())
 }
 
-/// Lists, maps, tuples, and types with fields.
-fn compound(kind: &Kind, value: &Value, schema: Option<&Schema>) -> Result<Vec<u8>, String> {
-    let inner = match schema.map(|schema| &schema.kind) {
-        Some(connector::Kind::Array(inner) | connector::Kind::Map(_, inner)) => Some(&**inner),
-        _ => None,
-    };
-    let mut out = Vec::new();
-    match (kind, value) {
-        (Kind::List(kind), Value::Array(values)) => {
-            out.put_u32(count(values.len())?);
-            for value in values {
-                put(&mut out, encode(kind, value, inner)?.ok_or("a list cannot contain null")?);
-            }
-        }
-        (Kind::Map(keys, kind), Value::Map(pairs)) => {
-            out.put_u32(count(pairs.len())?);
-            for (key, value) in pairs {
-                put(&mut out, encode(keys, key, None)?.ok_or("a map cannot contain null")?);
-                put(&mut out, encode(kind, value, inner)?.ok_or("a map cannot contain null")?);
-            }
-        }
-        (Kind::Map(keys, kind), Value::Struct(values)) => {
-            let fields = schema.map_or(&[][..], Schema::fields);
-            out.put_u32(count(values.len())?);
-            for (field, value) in fields.iter().zip(values) {
-                let key = encode(keys, &Value::String(field.name.clone()), None)?;
-                put(&mut out, key.ok_or("a map cannot contain null")?);
-                let value = encode(kind, value, Some(&field.schema))?;
-                put(&mut out, value.ok_or("a map cannot contain null")?);
-            }
-        }
-        (Kind::Tuple(kinds), Value::Array(values)) if kinds.len() == values.len() => {
-            for (kind, value) in kinds.iter().zip(values) {
-                put_optional(&mut out, encode(kind, value, inner)?);
-            }
-        }
-        (Kind::Fields(fields), Value::Map(_) | Value::Struct(_)) => {
-            for field in fields {
-                let (value, schema) = part(value, schema, &field.name);
-                let encoded = encode(&field.kind, value, schema);
-                put_optional(&mut out, encoded.map_err(|why| format!("{}: {why}", field.name))?);
-            }
-        }
-        (Kind::Other(name), _) => return Err(format!("columns of type {name} are not supported")),
-        (Kind::List(_) | Kind::Tuple(_), _) => {
-            return unfit("a list of the column's length", value);
-        }
-        (Kind::Blob, _) => return unfit("bytes", value),
-        _ => return unfit("an object", value),
+fn user_defined(
+    definition: &UserDefinedType<'_>,
+    value: &Value,
+    schema: Option<&Schema>,
+) -> Result<CqlValue, String> {
+    let mut fields = Vec::new();
+    for (name, column) in &definition.field_types {
+        let (value, schema) = part(value, schema, name);
+        let converted = convert(column, value, schema).map_err(|why| format!("{name}: {why}"))?;
+        fields.push((name.to_string(), converted));
     }
-    Ok(out)
+    let (keyspace, name) = (definition.keyspace.to_string(), definition.name.to_string());
+    Ok(CqlValue::UserDefinedType { keyspace, name, fields })
 }
 
 /// Finds a field of an object; null if there is none.
@@ -255,76 +241,101 @@ fn part<'a>(
     found.unwrap_or((&Value::Null, None))
 }
 
-fn count(count: usize) -> Result<u32, String> {
-    u32::try_from(count).map_err(|_| "the value has too many elements".to_owned())
-}
-
-fn put(out: &mut Vec<u8>, bytes: Vec<u8>) {
-    put_long(out, &bytes);
-}
-
-fn put_optional(out: &mut Vec<u8>, bytes: Option<Vec<u8>>) {
-    match bytes {
-        Some(bytes) => put_long(out, &bytes),
-        None => out.put_i32(-1),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use scylla::value::{CqlDate, CqlDuration, CqlTime, CqlTimestamp};
+
     use super::*;
 
-    fn encoded(kind: &Kind, value: Value) -> Result<Vec<u8>, String> {
-        encode(kind, &value, None).map(Option::unwrap_or_default)
+    fn converted(column: NativeType, value: &Value, name: &str) -> Result<CqlValue, String> {
+        let schema = Schema::new(Kind::Int64).named(format!("io.debezium.time.{name}"));
+        element(&ColumnType::Native(column), value, Some(&schema))
+    }
+
+    fn decimal(digits: u8, scale: i32) -> CqlValue {
+        CqlValue::Decimal(CqlDecimal::from_signed_be_bytes_and_exponent(vec![digits], scale))
     }
 
     #[test]
-    fn values_get_the_form_of_their_column() {
+    fn values_get_the_type_of_their_column() {
+        let second = || CqlValue::Timestamp(CqlTimestamp(1_000));
         let cases = [
-            (Kind::Whole(4), Value::Int64(-2), vec![0xff, 0xff, 0xff, 0xfe]),
-            (Kind::Whole(2), Value::text("300"), vec![1, 44]),
-            (Kind::Whole(1), Value::Float64(5.0), vec![5]),
-            (Kind::Text, Value::Float64(1.5), b"1.5".to_vec()),
-            (Kind::Decimal, Value::text("-1.28"), vec![0, 0, 0, 2, 0x80]),
-            (Kind::Varint, Value::Int32(128), vec![0, 128]),
-            (Kind::Date, Value::text("1970-01-02"), vec![0x80, 0, 0, 1]),
-            (Kind::Date, Value::Int32(-1), vec![0x7f, 0xff, 0xff, 0xff]),
-            (Kind::Time, Value::text("00:00:01"), 1_000_000_000_i64.to_be_bytes().to_vec()),
-            (
-                Kind::Timestamp,
-                Value::text("1970-01-01T00:00:01Z"),
-                1_000_i64.to_be_bytes().to_vec(),
-            ),
-            (Kind::Timestamp, Value::text("1970-01-01 00:00:01"), 1_000_i64.to_be_bytes().to_vec()),
-            (Kind::Address, Value::text("10.0.0.1"), vec![10, 0, 0, 1]),
+            (NativeType::Int, Value::Int64(-2), CqlValue::Int(-2)),
+            (NativeType::SmallInt, Value::text("300"), CqlValue::SmallInt(300)),
+            (NativeType::TinyInt, Value::Float64(5.0), CqlValue::TinyInt(5)),
+            (NativeType::Text, Value::Float64(1.5), CqlValue::Text("1.5".to_owned())),
+            (NativeType::Decimal, Value::text("-1.28"), decimal(0x80, 2)),
+            (NativeType::Date, Value::text("1970-01-02"), CqlValue::Date(CqlDate(0x8000_0001))),
+            (NativeType::Date, Value::Int32(-1), CqlValue::Date(CqlDate(0x7fff_ffff))),
+            (NativeType::Time, Value::text("00:00:01"), CqlValue::Time(CqlTime(1_000_000_000))),
+            (NativeType::Timestamp, Value::text("1970-01-01T00:00:01Z"), second()),
+            (NativeType::Timestamp, Value::text("1970-01-01 00:00:01"), second()),
+            (NativeType::Timestamp, Value::Int64(1_000), second()),
+            (NativeType::Inet, Value::text("10.0.0.1"), CqlValue::Inet([10, 0, 0, 1].into())),
         ];
-        for (kind, value, wanted) in cases {
-            assert_eq!(encoded(&kind, value.clone()), Ok(wanted), "{kind:?} {value:?}");
+        for (column, value, wanted) in cases {
+            assert_eq!(converted(column, &value, ""), Ok(wanted), "{value:?}");
         }
-        let id = encoded(&Kind::Uuid, Value::text("00112233-4455-6677-8899-aabbccddeeff"));
-        assert_eq!(id.map(|id| id[15]), Ok(0xff));
     }
 
     #[test]
-    fn what_does_not_fit_says_why() {
+    fn logical_types_keep_their_unit() {
+        let at = |ms| CqlValue::Timestamp(CqlTimestamp(ms));
+        let day = |days: u32| CqlValue::Date(CqlDate((1 << 31) + days));
+        let time = |nanos| CqlValue::Time(CqlTime(nanos));
+        let span = |months, days, nanoseconds| {
+            CqlValue::Duration(CqlDuration { months, days, nanoseconds })
+        };
         let cases = [
-            (Kind::Whole(4), Value::Int64(1 << 40), "the value is not a 32-bit integer"),
-            (Kind::Whole(8), Value::text("seven"), "expected a number, found the string \"seven\""),
-            (Kind::Boolean, Value::Int8(1), "expected a boolean, found Int8(1)"),
+            (NativeType::Timestamp, "MicroTimestamp", Value::Int64(-1), at(-1)),
+            (NativeType::Timestamp, "NanoTimestamp", Value::Int64(2_000_000), at(2)),
+            (NativeType::Timestamp, "Date", Value::Int32(1), at(86_400_000)),
+            (NativeType::Date, "Timestamp", Value::Int64(86_400_001), day(1)),
+            (NativeType::Date, "IsoDate", Value::text("1970-01-03Z"), day(2)),
+            (NativeType::Time, "Time", Value::Int32(1), time(1_000_000)),
+            (NativeType::Time, "MicroTime", Value::Int64(1), time(1_000)),
+            (NativeType::Time, "ZonedTime", Value::text("00:00:00.5Z"), time(500_000_000)),
+            (NativeType::Duration, "MicroDuration", Value::Int64(3), span(0, 0, 3_000)),
             (
-                Kind::Uuid,
-                Value::text("ä0112233-4455-6677-8899-aabbccddee"),
-                "the value is not a valid UUID",
+                NativeType::Duration,
+                "Interval",
+                Value::text("P1Y2M3DT0H0M0.5S"),
+                span(14, 3, 500_000_000),
             ),
-            (Kind::Blob, Value::text("x"), "expected bytes, found the string \"x\""),
             (
-                Kind::Other("duration".to_owned()),
-                Value::Int8(1),
-                "columns of type duration are not supported",
+                NativeType::Duration,
+                "Interval",
+                Value::text("P0Y-2M0DT0H0M-1S"),
+                span(-2, 0, -1_000_000_000),
             ),
         ];
-        for (kind, value, why) in cases {
-            assert_eq!(encoded(&kind, value), Err(why.to_owned()));
+        for (column, name, value, wanted) in cases {
+            assert_eq!(converted(column, &value, name), Ok(wanted), "{name}");
+        }
+        let fields = [("scale", Schema::new(Kind::Int32)), ("value", Schema::new(Kind::Bytes))];
+        let schema = Schema::of_fields(fields).named(VARIABLE_DECIMAL);
+        let value = Value::Struct(vec![Value::Int32(2), Value::Bytes(vec![125].into())]);
+        assert_eq!(scalar(&NativeType::Decimal, &value, Some(&schema)), Some(decimal(125, 2)));
+    }
+
+    #[test]
+    fn values_that_do_not_fit_are_rejected() {
+        let error = converted(NativeType::BigInt, &Value::text("seven"), "").unwrap_err();
+        assert_eq!(error, "expected a value of type bigint, found the string \"seven\"");
+        let cases = [
+            (NativeType::Int, "", Value::Int64(1 << 40)),
+            (NativeType::Float, "", Value::Float64(1e300)),
+            (NativeType::Boolean, "", Value::Int8(1)),
+            (NativeType::Ascii, "", Value::text("ä")),
+            (NativeType::Uuid, "", Value::text("ä0112233-4455-6677-8899-aabbccddee")),
+            (NativeType::Timeuuid, "", Value::text("00112233-4455-6677-8899-aabbccddeeff")),
+            (NativeType::Blob, "", Value::text("x")),
+            (NativeType::Time, "MicroTime", Value::Int64(86_400_000_000)),
+            (NativeType::Timestamp, "MicroTime", Value::Int64(1)),
+            (NativeType::Duration, "Interval", Value::text("P0Y1M-2DT0H0M0S")),
+        ];
+        for (column, name, value) in cases {
+            assert!(converted(column, &value, name).is_err(), "{value:?}");
         }
     }
 }
