@@ -1,104 +1,68 @@
-//! Writes records as objects into S3 and whatever speaks its protocol.
+//! Writes records as objects to Amazon S3 and compatible stores, Google Cloud Storage and Azure
+//! Blob Storage.
 //!
-//! It has the class names and settings of Confluent's and Aiven's S3 sinks.
+//! It has the class names and settings of Confluent's and Aiven's sinks.
 
-mod aiven;
+mod catalog;
 mod check;
-mod credentials;
+mod evolution;
 mod format;
 mod names;
 mod object;
+mod partition;
 mod settings;
-mod sign;
 mod store;
 mod task;
-#[cfg(test)]
-mod tests;
 mod time;
+mod view;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
+    Sink, SinkTask,
 };
 use env::Env;
 
-use crate::aiven::AIVEN;
-use crate::settings::{CONFLUENT, Config, Flavor};
+use crate::catalog::{CLASSES, Class};
+use crate::settings::Config;
+use crate::store::Host;
 use crate::task::Task;
 
-const TESTED_WITH: &str = "MinIO 2024-12";
-
-const OF_CONFLUENT: Description = Description {
-    class: "io.confluent.connect.s3.S3SinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
-    title: "S3 (Confluent settings)",
-    summary: "Writes records to S3 objects as JSON, Avro, Parquet or raw bytes, each record \
-              exactly once.",
-    example: &[
-        ("topics", "orders"),
-        ("s3.bucket.name", "lake"),
-        ("s3.region", "eu-central-1"),
-        ("format.class", "io.confluent.connect.s3.format.json.JsonFormat"),
-        ("s3.compression.type", "gzip"),
-        ("flush.size", "10000"),
-    ],
-    tested_with: TESTED_WITH,
-};
-
-const OF_AIVEN: Description = Description {
-    class: "io.aiven.kafka.connect.s3.AivenKafkaConnectS3SinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
-    title: "S3 (Aiven settings)",
-    summary: "Writes records to S3 objects at each offset commit.",
-    example: &[
-        ("topics", "orders"),
-        ("aws.s3.bucket.name", "lake"),
-        ("aws.s3.region", "eu-central-1"),
-        ("format.output.type", "jsonl"),
-        ("file.compression.type", "zstd"),
-    ],
-    tested_with: TESTED_WITH,
-};
-
-/// The sink under one family of names.
-#[derive(Debug)]
-struct S3 {
+struct ObjectSink {
     env: Env,
-    flavor: Flavor,
+    class: &'static Class,
 }
 
 /// Returns the connectors of this crate.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
-    let sink = |flavor| Plugin::Sink(Box::new(S3 { env: env.clone(), flavor }));
-    vec![sink(Flavor::Confluent), sink(Flavor::Aiven)]
+    let sink = |class| Plugin::Sink(Box::new(ObjectSink { env: env.clone(), class }));
+    CLASSES.iter().map(sink).collect()
 }
 
-impl S3 {
+impl ObjectSink {
     fn config(&self, settings: &Settings) -> Result<Config, SettingError> {
-        let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-        Config::read(self.flavor, settings, self.env.files(), &variable)
+        // A simulation must not depend on the process that runs it.
+        let variable = |name: &str| {
+            std::env::var(name).ok().filter(|value| !value.is_empty() && !self.env.is_sim())
+        };
+        (self.class.read)(settings, Host { files: self.env.files(), variable: &variable })
     }
 }
 
 #[async_trait]
-impl Connector for S3 {
+impl Connector for ObjectSink {
     fn description(&self) -> &Description {
-        match self.flavor {
-            Flavor::Confluent => &OF_CONFLUENT,
-            Flavor::Aiven => &OF_AIVEN,
-        }
+        &self.class.description
     }
 
     fn settings(&self) -> &'static [Setting] {
-        match self.flavor {
-            Flavor::Confluent => CONFLUENT,
-            Flavor::Aiven => AIVEN,
-        }
+        &self.class.settings
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        &self.class.compat
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
@@ -118,7 +82,7 @@ impl Connector for S3 {
 }
 
 #[async_trait]
-impl Sink for S3 {
+impl Sink for ObjectSink {
     async fn start(
         &self,
         settings: Settings,

@@ -32,11 +32,15 @@ pub(crate) enum Clock {
 }
 
 /// A name with places to fill in.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Template(pub(crate) Vec<Segment>);
+#[derive(Clone, Debug)]
+pub(crate) struct Template {
+    segments: Vec<Segment>,
+    zone: Zone,
+    clock: Clock,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Segment {
+enum Segment {
     Text(String),
     Topic,
     Partition {
@@ -52,7 +56,11 @@ pub(crate) enum Segment {
 
 /// What tells the files that are open at the same time apart. Only the offset is still missing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) struct Group(String);
+pub(crate) struct Group {
+    name: String,
+    /// Whether its objects hold only the keys and headers of tombstones.
+    pub(crate) has_tombstones: bool,
+}
 
 /// Stands where the offset comes; names cannot contain it.
 const OFFSET: char = '\0';
@@ -68,17 +76,25 @@ impl Clock {
             }
             Clock::Field(name) => {
                 let (value, schema) = field(record, name)?;
-                let days = schema.is_some_and(|is| is == logical::DATE);
-                let time = match value {
-                    Value::String(text) => {
+                let time = match (&value, schema.as_deref().unwrap_or_default()) {
+                    (Value::String(text), _) => {
                         text.parse::<jiff::Timestamp>().ok().map(jiff::Timestamp::as_millisecond)
                     }
-                    value if days => value.as_integer().map(|days| days.saturating_mul(86_400_000)),
-                    value => value.as_integer(),
+                    (_, logical_type) => value.as_integer().map(|it| millis(it, logical_type)),
                 };
                 time.ok_or_else(|| Refused(format!("field {name} is not a timestamp")))
             }
         }
+    }
+}
+
+/// Converts a point in time from the unit of its logical type.
+fn millis(number: i64, logical_type: &str) -> i64 {
+    match logical_type {
+        logical::DATE | "io.debezium.time.Date" => number.saturating_mul(86_400_000),
+        "io.debezium.time.MicroTimestamp" => number.div_euclid(1_000),
+        "io.debezium.time.NanoTimestamp" => number.div_euclid(1_000_000),
+        _ => number,
     }
 }
 
@@ -105,13 +121,21 @@ fn written(value: &Value) -> Option<String> {
 }
 
 impl Naming {
-    /// Finds the group of a record.
-    pub(crate) fn group(&self, record: &SinkRecord, now: i64) -> Result<Group, Refused> {
+    /// Finds the group of a record. A directory for tombstones replaces the partitioner's.
+    pub(crate) fn group(
+        &self,
+        record: &SinkRecord,
+        now: i64,
+        tombstones: Option<&str>,
+    ) -> Result<Group, Refused> {
         let topic = &*record.record.topic;
         let name = match self {
-            Naming::Folders { top, delimiter, between, by, .. } => {
-                let folder = by.folder(record, now, delimiter)?;
-                let top = if top.is_empty() { String::new() } else { format!("{top}{delimiter}") };
+            Naming::Folders { delimiter, between, by, .. } => {
+                let folder = match tombstones {
+                    Some(directory) => directory.to_owned(),
+                    None => by.folder(record, now, delimiter)?,
+                };
+                let top = self.prefix();
                 let partition = record.origin.partition;
                 format!(
                     "{top}{topic}{delimiter}{folder}{delimiter}{topic}{between}{partition}{between}\
@@ -120,13 +144,55 @@ impl Naming {
             }
             Naming::Template(template) => template.fill(record, now)?,
         };
-        Ok(Group(name))
+        Ok(Group { name, has_tombstones: tombstones.is_some() })
+    }
+
+    /// What all names begin with.
+    pub(crate) fn prefix(&self) -> String {
+        match self {
+            Naming::Folders { top, .. } if top.is_empty() => String::new(),
+            Naming::Folders { top, delimiter, .. } => format!("{top}{delimiter}"),
+            Naming::Template(template) => match template.segments.first() {
+                Some(Segment::Text(text)) => text.clone(),
+                _ => String::new(),
+            },
+        }
+    }
+
+    /// A name with `x` for whatever comes from a record.
+    pub(crate) fn sample(&self) -> String {
+        match self {
+            Naming::Folders { delimiter, by: Partitioner::Time { format, .. }, .. } => {
+                format!("{}x{delimiter}{}{delimiter}x", self.prefix(), format.show(0))
+            }
+            Naming::Folders { delimiter, .. } => format!("{}x{delimiter}x", self.prefix()),
+            Naming::Template(template) => {
+                let parts = template.segments.iter().map(|segment| match segment {
+                    Segment::Text(text) => text.as_str(),
+                    _ => "x",
+                });
+                parts.collect()
+            }
+        }
+    }
+
+    /// The time by which objects rotate: the one in their names, or else the record's.
+    pub(crate) fn time(&self, record: &SinkRecord, now: i64) -> i64 {
+        let by_name = match self {
+            Naming::Folders { by: Partitioner::Time { clock, .. }, .. }
+                if *clock != Clock::Wall =>
+            {
+                clock.of(record, now).ok()
+            }
+            _ => None,
+        };
+        by_name.or(record.record.timestamp).unwrap_or(now)
     }
 
     /// Returns whether names of different records are the same on purpose, so that the last counts.
     pub(crate) fn keeps_last(&self) -> bool {
         let offsets = |piece: &Segment| matches!(piece, Segment::StartOffset { .. });
-        matches!(self, Naming::Template(template) if !template.0.iter().any(offsets))
+        matches!(self, Naming::Template(template) if !template.segments.iter().any(offsets))
     }
 
     /// Completes a name.
@@ -134,11 +200,11 @@ impl Naming {
         let offset = match self {
             Naming::Folders { width, .. } => format!("{start:0width$}"),
             Naming::Template(template) => {
-                let padded = template.0.contains(&Segment::StartOffset { padded: true });
+                let padded = template.segments.contains(&Segment::StartOffset { padded: true });
                 if padded { format!("{start:020}") } else { start.to_string() }
             }
         };
-        format!("{}{extension}", group.0.replace(OFFSET, &offset))
+        format!("{}{extension}", group.name.replace(OFFSET, &offset))
     }
 }
 
@@ -169,7 +235,7 @@ impl Partitioner {
 
 impl Template {
     /// Reads a template. `Err` says what is wrong.
-    pub(crate) fn read(text: &str) -> Result<Self, String> {
+    pub(crate) fn read(text: &str, zone: Zone, clock: Clock) -> Result<Self, String> {
         let mut pieces = Vec::new();
         let mut rest = text;
         while let Some((before, after)) = rest.split_once("{{") {
@@ -194,12 +260,12 @@ impl Template {
                     .to_owned(),
             );
         }
-        Ok(Template(pieces))
+        Ok(Template { segments: pieces, zone, clock })
     }
 
     fn fill(&self, record: &SinkRecord, now: i64) -> Result<String, Refused> {
         let mut name = String::new();
-        for piece in &self.0 {
+        for piece in &self.segments {
             match piece {
                 Segment::Text(text) => name.push_str(text),
                 Segment::Topic => name.push_str(&record.record.topic),
@@ -224,7 +290,7 @@ impl Template {
                 Segment::Timestamp(letters) => {
                     let format = DateFormat::new(letters);
                     let format = format.map_err(|error| Refused(error.to_string()))?;
-                    name.push_str(&format.show(now));
+                    name.push_str(&format.show(self.zone.local(self.clock.of(record, now)?)));
                 }
             }
         }
@@ -260,11 +326,16 @@ mod tests {
     use connector::Setting;
 
     use super::*;
-    use crate::tests::record;
+
+    fn utc() -> Zone {
+        let setting = Setting::string("timezone", "").default("UTC");
+        Zone::read(&connector::Settings::default(), &setting).expect("UTC")
+    }
 
     fn name(naming: &Naming, extension: &str) -> String {
-        let record = record("orders", 3, 42, 1_577_840_400_000, "{\"city\":\"Köln\"}");
-        let group = naming.group(&record, 0).expect("a group");
+        let mut record = connector_testkit::record("orders", 42, "{\"city\":\"Köln\"}");
+        (record.origin.partition, record.record.timestamp) = (3, Some(1_577_840_400_000));
+        let group = naming.group(&record, 0, None).expect("a group");
         naming.name(&group, 42, extension)
     }
 
@@ -282,11 +353,10 @@ mod tests {
         let expected = "topics/orders/city=Köln/orders+3+0000000042.bin";
         let fields = Partitioner::Fields(vec!["city".to_owned()]);
         assert_eq!(name(&folders(fields), ".bin"), expected);
-        let zone = Setting::string("timezone", "").default("UTC");
         let hourly = Partitioner::Time {
             format: DateFormat::new("'year'=yyyy/'month'=MM/'day'=dd/'hour'=HH").expect("a format"),
             duration_ms: 3_600_000,
-            zone: Zone::read(&connector::Settings::default(), &zone).expect("UTC"),
+            zone: utc(),
             clock: Clock::Record,
         };
         let expected = "topics/orders/year=2020/month=01/day=01/hour=01/orders+3+0000000042.json";
@@ -295,7 +365,8 @@ mod tests {
 
     #[test]
     fn templates_are_filled_or_refused() {
-        let template = |text: &str| Template::read(text).map(Naming::Template);
+        let template =
+            |text: &str| Template::read(text, utc(), Clock::Record).map(Naming::Template);
         let naming = template("a/{{topic}}/{{ partition:padding=true }}-{{start_offset}}.gz");
         let expected = "a/orders/0000000003-42.gz";
         assert_eq!(name(&naming.expect("a template"), ""), expected);
@@ -303,6 +374,8 @@ mod tests {
         {
             assert!(template(wrong).is_err(), "{wrong}");
         }
+        let naming = template("{{timestamp:unit=yyyy}}/{{key}}").expect("a template");
+        assert_eq!(name(&naming, ""), "2020/k");
         assert!(template("{{key}}").expect("a template").keeps_last());
     }
 }

@@ -3,181 +3,179 @@
 use bytes::Bytes;
 use connector::Error;
 use md5::{Digest, Md5};
+use object_store::{Attribute, Attributes, PutMode, UpdateVersion};
 
 use crate::format::Writer;
-use crate::settings::Config;
-use crate::store::{Condition, Store, Written};
+use crate::settings::{Config, Output};
+use crate::store::{Failure, Head, PartId, Store};
 
 /// An object that is being made. Whatever fails can be tried again: bytes are kept until the
 /// server has them.
 pub(crate) struct Object {
     name: String,
-    writer: Box<dyn Writer>,
+    attributes: Attributes,
+    pub(crate) writer: Box<dyn Writer>,
     ended: bool,
     /// Bytes that were taken from the writer, and that the server does not have yet.
-    sending: Option<Bytes>,
+    unsent: Bytes,
     upload: Option<Upload>,
 }
 
-/// An object that is sent in parts.
+/// A multipart upload.
 struct Upload {
     id: String,
-    tags: Vec<String>,
-    condition: Condition,
+    parts: Vec<PartId>,
+    bytes: u64,
+    /// Whether the key is known to have been free when the upload began.
+    was_free: bool,
 }
 
 impl Object {
-    pub(crate) fn new(name: String, writer: Box<dyn Writer>) -> Self {
-        Object { name, writer, ended: false, sending: None, upload: None }
-    }
-
-    pub(crate) fn writer(&mut self) -> &mut dyn Writer {
-        self.writer.as_mut()
-    }
-
-    /// Sends a part if there is enough for one.
-    pub(crate) async fn advance(
-        &mut self,
-        store: &mut Store,
+    pub(crate) fn new(
+        name: String,
+        writer: Box<dyn Writer>,
+        output: &Output,
         config: &Config,
-    ) -> Result<(), Error> {
-        while self.sending.is_some() || self.writer.ready() >= config.part_bytes {
-            self.send_part(store, config).await?;
+    ) -> Self {
+        let mut attributes = Attributes::new();
+        attributes.insert(Attribute::ContentType, output.format.content_type().into());
+        if let Some(encoding) = &config.content_encoding {
+            attributes.insert(Attribute::ContentEncoding, encoding.clone().into());
+        }
+        Object { name, attributes, writer, ended: false, unsent: Bytes::new(), upload: None }
+    }
+
+    /// The bytes that are ready and not yet sent.
+    pub(crate) fn buffered(&mut self) -> usize {
+        self.unsent.len() + self.writer.ready()
+    }
+
+    fn take_from_writer(&mut self) {
+        match self.writer.take() {
+            taken if taken.is_empty() => {}
+            taken if self.unsent.is_empty() => self.unsent = taken.into(),
+            taken => self.unsent = [&self.unsent[..], &taken].concat().into(),
+        }
+    }
+
+    /// Sends all complete parts. Some stores require that all but the last have the same size.
+    pub(crate) async fn advance(&mut self, store: &Store, config: &Config) -> Result<(), Error> {
+        while self.buffered() >= config.part_bytes {
+            self.take_from_writer();
+            let sent = self.send_part(store, config, config.part_bytes).await;
+            sent.map_err(|failure| store.explain(&self.name, &failure))?;
         }
         Ok(())
     }
 
-    async fn send_part(&mut self, store: &mut Store, config: &Config) -> Result<(), Error> {
-        let body = match &self.sending {
-            Some(body) => body.clone(),
-            None => Bytes::from(self.writer.take()),
-        };
-        self.sending = Some(body.clone());
-        let mut upload = match self.upload.take() {
+    async fn send_part(
+        &mut self,
+        store: &Store,
+        config: &Config,
+        length: usize,
+    ) -> Result<(), Failure> {
+        let upload = match &mut self.upload {
             Some(upload) => upload,
-            None => {
-                // Parts cannot be compared with what is there, so this is found out first.
-                let exists = config.conditional && store.head(&self.name).await?.is_some();
-                let condition = match config.conditional && !exists {
-                    true => Condition::IfNew,
-                    false => Condition::Always,
-                };
-                let id = store.begin(&self.name, &headers(config)).await?;
-                Upload { id, tags: Vec::new(), condition }
+            none => {
+                // Parts cannot be compared with an existing object, so that one is overwritten.
+                let was_free = config.conditional && store.head(&self.name).await? == Head::Missing;
+                let id = store.begin(&self.name, &self.attributes).await?;
+                none.insert(Upload { id, parts: Vec::new(), bytes: 0, was_free })
             }
         };
-        let number = upload.tags.len() + 1;
-        let sent = store.part(&self.name, &upload.id, number, body).await;
-        let tag = match sent {
-            Ok(tag) => tag,
-            Err(error) => {
-                self.upload = Some(upload);
-                return Err(error);
-            }
-        };
-        upload.tags.push(tag);
-        self.upload = Some(upload);
-        self.sending = None;
+        let body = self.unsent.slice(..length);
+        upload.parts.push(store.part(&self.name, &upload.id, upload.parts.len(), body).await?);
+        upload.bytes += length as u64;
+        // A copy, so that the rest does not keep the whole part in memory.
+        self.unsent = Bytes::copy_from_slice(&self.unsent[length..]);
         Ok(())
     }
 
     /// Ends the object and makes it visible.
-    pub(crate) async fn finish(&mut self, store: &mut Store, config: &Config) -> Result<(), Error> {
+    pub(crate) async fn finish(&mut self, store: &Store, config: &Config) -> Result<(), Error> {
         if !self.ended {
             self.writer.end().map_err(Error::Failed)?;
             self.ended = true;
         }
-        if self.upload.is_none()
-            && self.sending.is_none()
-            && self.writer.ready() < config.part_bytes
-        {
-            self.sending = Some(Bytes::from(self.writer.take()));
+        self.advance(store, config).await?;
+        self.take_from_writer();
+        if self.upload.is_some() && !self.unsent.is_empty() {
+            let sent = self.send_part(store, config, self.unsent.len()).await;
+            sent.map_err(|failure| store.explain(&self.name, &failure))?;
         }
-        match (&self.upload, &self.sending) {
-            (None, Some(body)) if body.len() < config.part_bytes => {
-                let body = body.clone();
-                self.put_whole(store, config, body).await
-            }
-            _ => {
-                while self.sending.is_some() || self.writer.ready() > 0 {
-                    self.send_part(store, config).await?;
-                }
-                self.complete(store).await
-            }
-        }
-    }
-
-    async fn put_whole(
-        &mut self,
-        store: &mut Store,
-        config: &Config,
-        body: Bytes,
-    ) -> Result<(), Error> {
-        let headers = headers(config);
-        let condition = if config.conditional { Condition::IfNew } else { Condition::Always };
-        let written = match store.put(&self.name, &headers, body.clone(), &condition).await {
-            // Some servers refuse before they have read everything, and close the connection: then
-            // the answer is lost.
-            Err(error @ Error::Retry(_)) if config.conditional => {
-                match store.head(&self.name).await? {
-                    Some(_) => Written::Exists,
-                    None => return Err(error),
-                }
-            }
-            written => written?,
+        let result = match &self.upload {
+            Some(upload) => complete(store, &self.name, upload).await,
+            None => put(store, &self.name, &self.attributes, &self.unsent, config).await,
         };
-        if written == Written::Yes {
-            return Ok(());
-        }
-        // Names follow from offsets, so this is what a task wrote before it could commit them.
-        let Some(there) = store.head(&self.name).await? else {
-            return Err(Error::Retry(format!("{} was deleted concurrently", self.name)));
-        };
-        if there.trim_matches('"') == hex(&Md5::digest(&body)) {
-            return Ok(());
-        }
-        // It ended elsewhere, since the settings were others. The offsets of its records are not
-        // committed, so they are in this object or in a later one.
-        tracing::warn!(object = self.name, "overwriting an object that has different records");
-        match store.put(&self.name, &headers, body, &Condition::IfVersion(there)).await? {
-            Written::Yes => Ok(()),
-            Written::Exists => Err(self.disputed()),
-        }
+        result.map_err(|failure| match &self.name {
+            name if failure.is_precondition() => Error::Failed(format!(
+                "another writer is also writing {name}; check whether a second connector uses \
+                 the same bucket and prefix"
+            )),
+            name if failure.code == "NoSuchUpload" => Error::Failed(format!(
+                "the store has dropped the upload of {name}; restart the task to write its \
+                 records again"
+            )),
+            name => store.explain(name, &failure),
+        })
     }
 
-    async fn complete(&mut self, store: &mut Store) -> Result<(), Error> {
-        let Some(upload) = &self.upload else { return Ok(()) };
-        let done = store.complete(&self.name, &upload.id, &upload.tags, &upload.condition).await?;
-        if done == Written::Yes {
-            return Ok(());
-        }
-        let there = store.head(&self.name).await?;
-        match there.is_some_and(|tag| tag.trim_matches('"') == tag_of_parts(&upload.tags)) {
-            true => Ok(()),
-            false => Err(self.disputed()),
-        }
-    }
-
-    fn disputed(&self) -> Error {
-        let name = &self.name;
-        Error::Failed(format!(
-            "another writer is also writing {name}; check whether a second connector uses the \
-             same bucket and prefix"
-        ))
-    }
-
-    /// Forgets the object. Returns whether the server has heard it, if it had to.
-    pub(crate) async fn abandon(&mut self, store: &mut Store) -> bool {
-        match self.upload.take() {
-            Some(upload) => store.abort(&self.name, &upload.id).await,
-            None => true,
-        }
+    /// Aborts the upload, if there is one. Returns `false` if the store is unavailable.
+    pub(crate) async fn abandon(&mut self, store: &Store) -> bool {
+        let Some(upload) = self.upload.take() else { return true };
+        let Err(failure) = store.abort(&self.name, &upload.id).await else { return true };
+        let (object, error) = (&self.name, &failure.message);
+        tracing::warn!(object, error, "cannot abort an upload; its parts remain in the bucket");
+        !failure.is_transient()
     }
 }
 
-fn headers(config: &Config) -> Vec<(String, String)> {
-    let content = ("content-type".to_owned(), config.format.content_type().to_owned());
-    config.headers.iter().cloned().chain([content]).collect()
+async fn put(
+    store: &Store,
+    name: &str,
+    attributes: &Attributes,
+    body: &Bytes,
+    config: &Config,
+) -> Result<(), Failure> {
+    let put = |mode| store.put(name, attributes, body.clone(), mode);
+    if !config.conditional {
+        return put(PutMode::Overwrite).await;
+    }
+    let failure = match put(PutMode::Create).await {
+        // Some servers refuse before they have read the body, and then the response is lost.
+        Err(failure) if failure.is_precondition() || failure.is_transient() => failure,
+        result => return result,
+    };
+    // Names follow from offsets, so an existing object is what a task wrote before it could commit
+    // them. If its records differ, they are in this object or in a later one.
+    match store.head(name).await? {
+        Head::Found { e_tag: Some(tag), .. }
+            if tag.trim_matches('"') == hex(&Md5::digest(body)) =>
+        {
+            Ok(())
+        }
+        Head::Found { e_tag: e_tag @ Some(_), .. } => {
+            tracing::info!(object = name, "overwriting an object of uncommitted records");
+            put(PutMode::Update(UpdateVersion { e_tag, version: None })).await
+        }
+        Head::Missing if failure.is_precondition() => put(PutMode::Create).await,
+        _ if failure.is_precondition() => put(PutMode::Overwrite).await,
+        Head::Unknown if failure.status == 0 => put(PutMode::Overwrite).await,
+        _ => Err(failure),
+    }
+}
+
+async fn complete(store: &Store, name: &str, upload: &Upload) -> Result<(), Failure> {
+    let failure = match store.complete(name, &upload.id, &upload.parts, upload.was_free).await {
+        Err(failure) if failure.is_precondition() || failure.code == "NoSuchUpload" => failure,
+        result => return result,
+    };
+    // An earlier attempt may have succeeded without a response.
+    let Head::Found { e_tag, size } = store.head(name).await? else { return Err(failure) };
+    let is_ours = e_tag.is_some_and(|tag| tag.trim_matches('"') == tag_of_parts(&upload.parts))
+        // The tag of an encrypted object cannot be predicted.
+        || upload.was_free && size == upload.bytes && !failure.is_precondition();
+    if is_ours { Ok(()) } else { Err(failure) }
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -185,13 +183,13 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// The tag that S3 gives to an object of parts.
-fn tag_of_parts(tags: &[String]) -> String {
+fn tag_of_parts(parts: &[PartId]) -> String {
     let mut hash = Md5::new();
-    for tag in tags {
-        let digits = tag.trim_matches('"').as_bytes();
+    for part in parts {
+        let digits = part.content_id.trim_matches('"').as_bytes();
         let digit = |digit: u8| char::from(digit).to_digit(16).unwrap_or(0) as u8;
         let bytes = digits.chunks_exact(2).map(|pair| digit(pair[0]) << 4 | digit(pair[1]));
         hash.update(bytes.collect::<Vec<u8>>());
     }
-    format!("{}-{}", hex(&hash.finalize()), tags.len())
+    format!("{}-{}", hex(&hash.finalize()), parts.len())
 }

@@ -1,24 +1,8 @@
-//! Times in names and signatures.
+//! The time zone of object names.
 
 use connector::{Setting, SettingError, Settings};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-
-/// A time in milliseconds since 1970.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct EpochMillis(i64);
-
-impl EpochMillis {
-    pub(crate) fn of_ms(ms: i64) -> Self {
-        EpochMillis(ms)
-    }
-
-    /// As signatures have it: `20130524T000000Z`.
-    pub(crate) fn compact(self) -> String {
-        let at = Timestamp::from_millisecond(self.0).unwrap_or_default();
-        at.strftime("%Y%m%dT%H%M%SZ").to_string()
-    }
-}
 
 /// The zone whose clock gives names their hours and days.
 #[derive(Clone, Debug)]
@@ -28,7 +12,7 @@ impl Zone {
     pub(crate) fn read(settings: &Settings, setting: &Setting) -> Result<Self, SettingError> {
         let name = settings.required(setting)?.trim();
         match name {
-            "UTC" | "Z" | "GMT" => Ok(Zone(TimeZone::UTC)),
+            "" | "UTC" | "Z" | "GMT" => Ok(Zone(TimeZone::UTC)),
             name => TimeZone::get(name).map(Zone).map_err(|_| {
                 let reason = format!("is {name:?}, which is not in this host's time zone database");
                 SettingError::new(setting.name, reason)

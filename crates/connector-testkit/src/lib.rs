@@ -88,7 +88,9 @@ async fn serve(
         // The body of a redirection is where to.
         let place = if status == 307 { format!("location: {body}\r\n") } else { String::new() };
         let length = body.len();
-        let head = format!("HTTP/1.1 {status} X\r\n{place}content-length: {length}\r\n\r\n");
+        let head = format!(
+            "HTTP/1.1 {status} X\r\n{place}etag: \"1\"\r\ncontent-length: {length}\r\n\r\n"
+        );
         if writer.write_all(format!("{head}{body}").as_bytes()).await.is_err() {
             return;
         }

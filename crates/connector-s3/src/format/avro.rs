@@ -3,10 +3,20 @@
 use std::io::Write as _;
 
 use aws_lc_rs::digest;
-use connector::{Refused, Schema, Settings, SinkRecord};
-use convert::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
+use connector::{Data, Refused, SinkRecord};
+use convert::{Converter, Error, SchemaRequest, SchemaResponse, SchemaType};
 
-use super::Writer;
+use super::compress::{Compression, Compressor};
+use super::{Writer, converter};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Options {
+    pub(crate) codec: Codec,
+    /// Whether the Avro schema has the name, version and parameters of the Connect schema.
+    pub(crate) meta_data: bool,
+    /// Compression of the whole file.
+    pub(crate) compression: Compression,
+}
 
 /// Compression within blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,34 +77,36 @@ pub(super) struct File {
     schema: String,
     block: Vec<u8>,
     records: i64,
-    output: Vec<u8>,
+    staged: Vec<u8>,
+    output: Compressor,
 }
 
 impl File {
-    pub(super) fn begin(_: &Schema, codec: Codec) -> Result<Self, Refused> {
-        let plugin = ConverterPlugin::find("io.confluent.connect.avro.AvroConverter")
-            .ok_or_else(|| Refused("AvroConverter is not available".to_owned()))?;
-        let settings = [("schema.registry.url", "http://localhost")];
-        let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let settings = Settings::from(std::collections::BTreeMap::from(settings));
-        let converter = (plugin.make)(&settings, Side::Value);
+    pub(super) fn begin(options: Options) -> Result<Self, String> {
+        let settings = [
+            ("schema.registry.url", "http://localhost"),
+            ("connect.meta.data", if options.meta_data { "true" } else { "false" }),
+            // The connector's own converter has replaced nulls already, if that was wanted.
+            ("ignore.default.for.nullables", "true"),
+        ];
         Ok(File {
-            converter: converter.map_err(|error| Refused(error.to_string()))?,
-            codec,
+            converter: converter("io.confluent.connect.avro.AvroConverter", &settings)?,
+            codec: options.codec,
             marker: [0; 16],
             has_header: false,
             schema: String::new(),
             block: Vec::new(),
             records: 0,
-            output: Vec::new(),
+            staged: Vec::new(),
+            output: Compressor::new(options.compression).map_err(|error| error.to_string())?,
         })
     }
 
     /// The converter asks for the id of the schema that it has made. No registry is needed: the
     /// schema stands in the file.
-    fn record(&mut self, record: &SinkRecord) -> Result<Vec<u8>, Refused> {
+    fn record(&mut self, record: &SinkRecord, data: &Data) -> Result<Vec<u8>, Refused> {
         for _ in 0..2 {
-            match self.converter.write(&record.record.topic, &record.record.value) {
+            match self.converter.write(&record.record.topic, data) {
                 Ok(written) => {
                     let bytes =
                         written.ok_or_else(|| Refused("the record value is null".to_owned()))?;
@@ -118,22 +130,24 @@ impl File {
         Err(Refused("the record value has no Avro schema".to_owned()))
     }
 
-    fn header(&mut self) {
+    fn header(&mut self) -> std::io::Result<()> {
+        let mut output = Vec::new();
         let hash = digest::digest(&digest::SHA256, self.schema.as_bytes());
         self.marker.copy_from_slice(&hash.as_ref()[..16]);
-        self.output.extend_from_slice(b"Obj\x01");
-        number(&mut self.output, 2);
+        output.extend_from_slice(b"Obj\x01");
+        number(&mut output, 2);
         for (name, value) in
             [("avro.schema", self.schema.as_str()), ("avro.codec", self.codec.name())]
         {
             for text in [name, value] {
-                number(&mut self.output, text.len() as i64);
-                self.output.extend_from_slice(text.as_bytes());
+                number(&mut output, text.len() as i64);
+                output.extend_from_slice(text.as_bytes());
             }
         }
-        number(&mut self.output, 0);
-        self.output.extend_from_slice(&self.marker);
+        number(&mut output, 0);
+        output.extend_from_slice(&self.marker);
         self.has_header = true;
+        self.output.write(&output)
     }
 
     fn end_block(&mut self) -> std::io::Result<()> {
@@ -141,12 +155,13 @@ impl File {
             return Ok(());
         }
         let block = self.codec.compress(std::mem::take(&mut self.block))?;
-        number(&mut self.output, self.records);
-        number(&mut self.output, block.len() as i64);
-        self.output.extend_from_slice(&block);
-        self.output.extend_from_slice(&self.marker);
+        let mut output = Vec::new();
+        number(&mut output, self.records);
+        number(&mut output, block.len() as i64);
+        output.extend_from_slice(&block);
+        output.extend_from_slice(&self.marker);
         self.records = 0;
-        Ok(())
+        self.output.write(&output)
     }
 }
 
@@ -161,28 +176,32 @@ fn number(output: &mut Vec<u8>, number: i64) {
 }
 
 impl Writer for File {
-    fn add(&mut self, record: &SinkRecord) -> Result<(), Refused> {
-        let bytes = self.record(record)?;
+    fn stage(&mut self, record: &SinkRecord, data: &Data) -> Result<(), Refused> {
+        self.staged = self.record(record, data)?;
+        Ok(())
+    }
+
+    fn commit(&mut self) -> Result<(), String> {
         if !self.has_header {
-            self.header();
+            self.header().map_err(|error| error.to_string())?;
         }
-        self.block.extend_from_slice(&bytes);
+        self.block.append(&mut self.staged);
         self.records += 1;
         if self.block.len() >= BLOCK_BYTES {
-            self.end_block().map_err(|error| Refused(error.to_string()))?;
+            self.end_block().map_err(|error| error.to_string())?;
         }
         Ok(())
     }
 
     fn ready(&mut self) -> usize {
-        self.output.len()
+        self.output.output().len()
     }
 
     fn take(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.output)
+        std::mem::take(self.output.output())
     }
 
     fn end(&mut self) -> Result<(), String> {
-        self.end_block().map_err(|error| error.to_string())
+        self.end_block().and_then(|()| self.output.end()).map_err(|error| error.to_string())
     }
 }

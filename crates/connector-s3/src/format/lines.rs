@@ -5,16 +5,16 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use connector::{Data, Refused, SinkRecord, Value};
-use convert::JsonCodec;
+use convert::Converter;
 
-use super::Writer;
 use super::compress::{Compression, Compressor};
+use super::{Writer, converter};
 
 /// What a record looks like in an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Layout {
     /// The value alone as JSON, or an object with some parts of the record.
-    Json { parts: Option<Vec<Field>>, is_array: bool, extension: &'static str },
+    Json { parts: Option<Vec<Field>>, is_array: bool, base64_decimals: bool },
     /// The bytes of the value, with something after each.
     Bytes { separator: String, extension: String },
     /// Parts of the record between commas.
@@ -57,7 +57,7 @@ impl Field {
 impl Layout {
     pub(super) fn extension(&self) -> &str {
         match self {
-            Layout::Json { extension, .. } => extension,
+            Layout::Json { .. } => ".json",
             Layout::Bytes { extension, .. } => extension,
             Layout::Csv { .. } => "",
         }
@@ -67,23 +67,33 @@ impl Layout {
 /// An object of lines.
 pub(super) struct Lines {
     layout: Arc<Layout>,
-    json: JsonCodec,
+    json: Box<dyn Converter>,
+    staged: Vec<u8>,
     output: Compressor,
     records: u64,
 }
 
 impl Lines {
     pub(super) fn begin(layout: &Layout, compression: Compression) -> Result<Self, String> {
+        let is_base64 = matches!(layout, Layout::Json { base64_decimals: true, .. });
+        let settings = [
+            ("schemas.enable", "false"),
+            ("decimal.format", if is_base64 { "BASE64" } else { "NUMERIC" }),
+            // The connector's own converter has replaced nulls already, if that was wanted.
+            ("replace.null.with.default", "false"),
+        ];
         Ok(Lines {
             layout: Arc::new(layout.clone()),
-            json: JsonCodec::new(false),
+            json: converter("org.apache.kafka.connect.json.JsonConverter", &settings)?,
+            staged: Vec::new(),
             output: Compressor::new(compression).map_err(|error| error.to_string())?,
             records: 0,
         })
     }
 
     fn json(&mut self, data: &Data) -> Result<String, Refused> {
-        let json = self.json.write(data).map_err(Refused)?;
+        let json = self.json.write("", data).map_err(|error| Refused(error.to_string()))?;
+        let Some(json) = json else { return Ok("null".to_owned()) };
         String::from_utf8(json.to_vec()).map_err(|error| Refused(error.to_string()))
     }
 
@@ -107,10 +117,10 @@ impl Lines {
         })
     }
 
-    fn line(&mut self, record: &SinkRecord) -> Result<Vec<u8>, Refused> {
+    fn line(&mut self, record: &SinkRecord, data: &Data) -> Result<Vec<u8>, Refused> {
         let layout = Arc::clone(&self.layout);
         match &*layout {
-            Layout::Json { parts: None, .. } => self.json(&record.record.value).map(Into::into),
+            Layout::Json { parts: None, .. } => self.json(data).map(Into::into),
             Layout::Json { parts: Some(parts), .. } => {
                 let mut written = Vec::new();
                 for field in parts {
@@ -119,7 +129,7 @@ impl Lines {
                 Ok(format!("{{{}}}", written.join(",")).into_bytes())
             }
             Layout::Bytes { separator, .. } => {
-                let mut line = bytes(&record.record.value.value)?;
+                let mut line = bytes(&data.value)?;
                 line.extend_from_slice(separator.as_bytes());
                 Ok(line)
             }
@@ -178,8 +188,13 @@ fn bytes(value: &Value) -> Result<Vec<u8>, Refused> {
 }
 
 impl Writer for Lines {
-    fn add(&mut self, record: &SinkRecord) -> Result<(), Refused> {
-        let mut line = self.line(record)?;
+    fn stage(&mut self, record: &SinkRecord, data: &Data) -> Result<(), Refused> {
+        self.staged = self.line(record, data)?;
+        Ok(())
+    }
+
+    fn commit(&mut self) -> Result<(), String> {
+        let mut line = std::mem::take(&mut self.staged);
         let before: &[u8] = match (&*self.layout, self.records) {
             (Layout::Json { is_array: true, .. }, 0) => b"[\n",
             (Layout::Json { is_array: true, .. }, _) => b",\n",
@@ -190,7 +205,7 @@ impl Writer for Lines {
             line.push(b'\n');
         }
         let written = self.output.write(before).and_then(|()| self.output.write(&line));
-        written.map_err(|error| Refused(error.to_string()))?;
+        written.map_err(|error| error.to_string())?;
         self.records += 1;
         Ok(())
     }

@@ -5,7 +5,10 @@ mod compress;
 mod lines;
 mod parquet;
 
-use connector::{Refused, Schema, SinkRecord};
+use std::collections::BTreeMap;
+
+use connector::{Data, Refused, Schema, Settings, SinkRecord};
+use convert::{Converter, ConverterPlugin, Side};
 
 pub(crate) use self::compress::Compression;
 use self::lines::Lines;
@@ -16,17 +19,20 @@ pub(crate) use self::lines::{Field, Layout};
 pub(crate) enum Format {
     /// A line, or a piece of an array, for each record.
     Lines(Layout, Compression),
-    Avro(avro::Codec),
+    Avro(avro::Options),
     Parquet(parquet::Codec),
 }
 
-pub(crate) use self::avro::Codec as AvroCodec;
+pub(crate) use self::avro::{Codec as AvroCodec, Options as AvroOptions};
 pub(crate) use self::parquet::Codec as ParquetCodec;
 
 /// An object that is being made.
 pub(crate) trait Writer: Send {
-    /// Adds a record. One that is refused leaves no trace.
-    fn add(&mut self, record: &SinkRecord) -> Result<(), Refused>;
+    /// Serializes `data`, which is a part of `record`. Without a commit it leaves no trace.
+    fn stage(&mut self, record: &SinkRecord, data: &Data) -> Result<(), Refused>;
+
+    /// Adds what was staged last.
+    fn commit(&mut self) -> Result<(), String>;
 
     /// How many bytes could be taken now.
     fn ready(&mut self) -> usize;
@@ -64,10 +70,10 @@ impl Format {
     }
 
     /// Begins an object for records like this one.
-    pub(crate) fn begin(&self, first: &SinkRecord) -> Result<Box<dyn Writer>, Refused> {
+    pub(crate) fn begin(&self, first: &Data) -> Result<Box<dyn Writer>, Refused> {
         let schema = || -> Result<&std::sync::Arc<Schema>, Refused> {
-            first.record.value.schema.as_ref().ok_or_else(|| {
-                let reason = "this format requires a schema, but the record value has none; use a \
+            first.schema.as_ref().ok_or_else(|| {
+                let reason = "this format requires a schema, but the record has none; use a \
                               converter with schemas";
                 Refused(reason.to_owned())
             })
@@ -76,8 +82,22 @@ impl Format {
             Format::Lines(layout, compression) => {
                 Box::new(Lines::begin(layout, *compression).map_err(Refused)?)
             }
-            Format::Avro(codec) => Box::new(avro::File::begin(schema()?, *codec)?),
+            Format::Avro(options) => {
+                schema()?;
+                Box::new(avro::File::begin(*options).map_err(Refused)?)
+            }
             Format::Parquet(codec) => Box::new(parquet::File::begin(schema()?, *codec)?),
         })
     }
+}
+
+/// Creates a built-in converter.
+pub(crate) fn converter(
+    class: &str,
+    settings: &[(&str, &str)],
+) -> Result<Box<dyn Converter>, String> {
+    let plugin = ConverterPlugin::find(class).ok_or_else(|| format!("{class} is not available"))?;
+    let settings = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let settings = Settings::from(settings.collect::<BTreeMap<_, _>>());
+    (plugin.make)(&settings, Side::Value).map_err(|error| error.to_string())
 }

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use connector::{Kind, Refused, Schema, SinkRecord, Value, logical};
-use parquet::basic::{Compression, ConvertedType, Repetition, Type as Physical, ZstdLevel};
+use connector::{Data, Kind, Refused, Schema, SinkRecord, Value, logical};
+use parquet::basic::{
+    Compression, ConvertedType, GzipLevel, Repetition, Type as Physical, ZstdLevel,
+};
 use parquet::column::writer::ColumnWriter;
 use parquet::data_type::ByteArray;
 use parquet::errors::ParquetError;
@@ -18,6 +20,8 @@ use super::Writer;
 pub(crate) enum Codec {
     None,
     Snappy,
+    Gzip,
+    Lz4,
     Zstd,
 }
 
@@ -26,6 +30,8 @@ impl Codec {
         match self {
             Codec::None => "",
             Codec::Snappy => ".snappy",
+            Codec::Gzip => ".gz",
+            Codec::Lz4 => ".lz4",
             Codec::Zstd => ".zstd",
         }
     }
@@ -57,6 +63,8 @@ struct Column {
     values: Values,
     definitions: Vec<i16>,
     repetitions: Vec<i16>,
+    /// How many values and levels belong to committed rows.
+    committed: (usize, usize),
 }
 
 enum Values {
@@ -81,6 +89,7 @@ pub(super) struct File {
     columns: Vec<Column>,
     rows: usize,
     bytes: usize,
+    staged_bytes: usize,
 }
 
 impl File {
@@ -91,6 +100,9 @@ impl File {
         let compression = match codec {
             Codec::None => Compression::UNCOMPRESSED,
             Codec::Snappy => Compression::SNAPPY,
+            Codec::Gzip => Compression::GZIP(GzipLevel::default()),
+            // With Hadoop's framing, which is what the Java connectors mean by lz4.
+            Codec::Lz4 => Compression::LZ4,
             Codec::Zstd => Compression::ZSTD(ZstdLevel::default()),
         };
         let mut columns = Vec::new();
@@ -107,7 +119,14 @@ impl File {
             .build();
         let message = Arc::new(message.map_err(refused)?);
         let writer = SerializedFileWriter::new(Vec::new(), message, Arc::new(properties));
-        Ok(File { writer: writer.map_err(refused)?, root, columns, rows: 0, bytes: 0 })
+        Ok(File {
+            writer: writer.map_err(refused)?,
+            root,
+            columns,
+            rows: 0,
+            bytes: 0,
+            staged_bytes: 0,
+        })
     }
 
     fn write_group(&mut self) -> Result<(), ParquetError> {
@@ -351,6 +370,13 @@ impl Values {
 }
 
 impl Column {
+    fn roll_back(&mut self) {
+        let (values, levels) = self.committed;
+        self.values.truncate(values);
+        self.definitions.truncate(levels);
+        self.repetitions.truncate(levels);
+    }
+
     fn write(&mut self, writer: &mut ColumnWriter<'_>) -> Result<(), ParquetError> {
         let levels = (Some(&self.definitions[..]), Some(&self.repetitions[..]));
         let (definitions, repetitions) = levels;
@@ -379,9 +405,8 @@ impl Column {
                 ));
             }
         };
-        self.values.truncate(0);
-        self.definitions.clear();
-        self.repetitions.clear();
+        self.committed = (0, 0);
+        self.roll_back();
         Ok(())
     }
 }
@@ -397,34 +422,30 @@ fn size(value: &Value) -> usize {
 }
 
 impl Writer for File {
-    fn add(&mut self, record: &SinkRecord) -> Result<(), Refused> {
-        let Value::Struct(values) = &record.record.value.value else {
+    fn stage(&mut self, _: &SinkRecord, data: &Data) -> Result<(), Refused> {
+        self.columns.iter_mut().for_each(Column::roll_back);
+        let Value::Struct(values) = &data.value else {
             return Err(Refused("the value is not a struct".to_owned()));
         };
-        let before: Vec<(usize, usize)> = self
-            .columns
-            .iter()
-            .map(|column| (column.values.len(), column.definitions.len()))
-            .collect();
         let at = Levels { definition: 0, repetition: 0, lists: 0 };
-        let wrong = self.root.len() != values.len()
-            || !self
-                .root
-                .iter()
-                .zip(values)
-                .all(|(node, value)| node.add(value, at, &mut self.columns));
-        if wrong {
-            for (column, (values, levels)) in self.columns.iter_mut().zip(before) {
-                column.values.truncate(values);
-                column.definitions.truncate(levels);
-                column.repetitions.truncate(levels);
-            }
+        let mut fields = self.root.iter().zip(values);
+        if self.root.len() != values.len()
+            || !fields.all(|(node, value)| node.add(value, at, &mut self.columns))
+        {
             return Err(Refused("the value does not match its schema".to_owned()));
         }
+        self.staged_bytes = size(&data.value);
+        Ok(())
+    }
+
+    fn commit(&mut self) -> Result<(), String> {
+        for column in &mut self.columns {
+            column.committed = (column.values.len(), column.definitions.len());
+        }
         self.rows += 1;
-        self.bytes += size(&record.record.value.value);
+        self.bytes += self.staged_bytes;
         if self.bytes >= GROUP_BYTES {
-            self.write_group().map_err(refused)?;
+            self.write_group().map_err(|error| error.to_string())?;
         }
         Ok(())
     }
@@ -438,6 +459,7 @@ impl Writer for File {
     }
 
     fn end(&mut self) -> Result<(), String> {
+        self.columns.iter_mut().for_each(Column::roll_back);
         let ended = self.write_group().and_then(|()| self.writer.finish().map(drop));
         ended.map_err(|error| error.to_string())
     }

@@ -1,0 +1,105 @@
+//! Reads the errors of `object_store`, and decides whether to retry. None is a record's fault.
+
+use std::error::Error as StdError;
+
+use web::client::Unreachable;
+
+use super::credentials::ProfileMissing;
+
+/// How `object_store` reports a response. Its error types with status and body are private.
+const RESPONSE: &str = "non-2xx status code: ";
+
+/// Error codes that come with a status of 400 or 403 although a retry can succeed.
+const TRANSIENT: &[&str] = &[
+    "BadDigest",
+    "ExpiredToken",
+    "ExpiredTokenException",
+    "IDPCommunicationError",
+    "IncompleteBody",
+    "InternalError",
+    "KMS.ThrottlingException",
+    "RequestTimeout",
+    "ServiceUnavailable",
+    "SlowDown",
+    "Throttling",
+    "ThrottlingException",
+    "TokenRefreshRequired",
+];
+
+/// A request was not sent, because its credentials could not be had.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct NoCredentials(#[source] pub(super) object_store::Error);
+
+/// Why a request failed.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Failure {
+    /// 0 if there was no response.
+    pub(crate) status: u16,
+    /// The `Code` of the response, such as `NoSuchBucket`.
+    pub(crate) code: String,
+    pub(crate) message: String,
+    is_unavailable: bool,
+    /// Whether it was the request for credentials that failed.
+    pub(super) of_credentials: bool,
+}
+
+impl Failure {
+    pub(super) fn local(message: String) -> Self {
+        Failure { message, ..Failure::default() }
+    }
+
+    pub(super) fn of(error: &(dyn StdError + 'static)) -> Self {
+        let causes = || std::iter::successors(Some(error), |error| (*error).source());
+        let unavailable = causes().find(|it| it.is::<Unreachable>() || it.is::<ProfileMissing>());
+        let failure = match unavailable {
+            Some(cause) => Failure { is_unavailable: true, ..Failure::local(cause.to_string()) },
+            None => Failure::parse(error.to_string()),
+        };
+        Failure { of_credentials: causes().any(|it| it.is::<NoCredentials>()), ..failure }
+    }
+
+    fn parse(text: String) -> Self {
+        let Some((_, response)) = text.split_once(RESPONSE) else { return Failure::local(text) };
+        let message = element(response, "Message").unwrap_or_else(|| response.to_owned());
+        Failure {
+            status: response.get(..3).and_then(|status| status.parse().ok()).unwrap_or_default(),
+            code: element(response, "Code").unwrap_or_default(),
+            message: message.lines().next().unwrap_or_default().chars().take(500).collect(),
+            ..Failure::default()
+        }
+    }
+
+    /// An error that [`Failure::of`] reads as this response.
+    pub(super) fn response(status: u16, body: &str) -> String {
+        format!("{RESPONSE}{status}: {body}")
+    }
+
+    pub(crate) fn is_transient(&self) -> bool {
+        self.is_unavailable
+            || matches!(self.status, 408 | 429 | 500 | 502..)
+            || TRANSIENT.contains(&self.code.as_str())
+            || matches!(self.code.as_str(), "ConditionalRequestConflict" | "OperationAborted")
+    }
+
+    pub(crate) fn is_precondition(&self) -> bool {
+        self.status == 412 || self.code == "PreconditionFailed"
+    }
+
+    pub(crate) fn is_missing_bucket(&self) -> bool {
+        matches!(self.code.as_str(), "NoSuchBucket" | "ContainerNotFound")
+    }
+
+    pub(crate) fn is_wrong_credentials(&self) -> bool {
+        let codes = ["SignatureDoesNotMatch", "InvalidAccessKeyId", "AuthenticationFailed"];
+        self.of_credentials || self.status == 401 || codes.contains(&self.code.as_str())
+    }
+}
+
+/// Finds the text of the first XML element with this name, which must have no attributes.
+pub(super) fn element(xml: &str, name: &str) -> Option<String> {
+    let (_, rest) = xml.split_once(&format!("<{name}>"))?;
+    let (value, _) = rest.split_once(&format!("</{name}>"))?;
+    let plain = value.replace("&quot;", "\"").replace("&lt;", "<").replace("&gt;", ">");
+    Some(plain.replace("&amp;", "&"))
+}

@@ -1,0 +1,118 @@
+//! Adds to S3 requests what `object_store` has no option for, and then signs them: canned ACLs,
+//! `Content-MD5`, conditional completion of uploads, and keys that its `Path` cannot hold.
+
+use std::fmt::Write as _;
+
+use async_trait::async_trait;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use hyper::{Method, StatusCode};
+use md5::{Digest as _, Md5};
+use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService,
+};
+use object_store::{ClientOptions, HeaderValue};
+
+use super::failure::NoCredentials;
+use super::transport::{Transport, collect, failed};
+
+/// A private-use character. In a `Path` it stands for `%`, or with `--` for an empty segment.
+const ESCAPE: char = '\u{E000}';
+const ESCAPE_IN_URL: &str = "%EE%80%80";
+
+/// Escapes the empty segments and control characters of a key. [`Signer`] restores them.
+pub(super) fn escape(key: &str) -> String {
+    let segment = |segment: &str| {
+        let mut escaped = if segment.is_empty() { format!("{ESCAPE}--") } else { String::new() };
+        for character in segment.chars() {
+            if character.is_ascii_control() || character == ESCAPE {
+                for byte in character.to_string().bytes() {
+                    _ = write!(escaped, "{ESCAPE}{byte:02X}");
+                }
+            } else {
+                escaped.push(character);
+            }
+        }
+        escaped
+    };
+    key.split('/').map(segment).collect::<Vec<_>>().join("/")
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Signer {
+    pub(super) transport: Transport,
+    /// Without any, requests are not signed.
+    pub(super) credentials: Option<AwsCredentialProvider>,
+    pub(super) region: String,
+    pub(super) acl: Option<&'static str>,
+    /// Whether an upload completes only if no object has its key.
+    pub(super) completes_if_new: bool,
+}
+
+#[async_trait]
+impl HttpService for Signer {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let (mut head, body) = request.into_parts();
+        let body = collect(body).await?;
+        let url = head.uri.to_string().replace(&format!("{ESCAPE_IN_URL}--"), "");
+        head.uri = url.replace(ESCAPE_IN_URL, "%").parse().map_err(failed)?;
+        let has_upload = head.uri.query().is_some_and(|query| query.contains("uploadId="));
+        let creates = !has_upload && matches!(head.method, Method::PUT | Method::POST);
+        let completes = has_upload && head.method == Method::POST;
+        if let Some(acl) = self.acl.filter(|_| creates) {
+            head.headers.insert("x-amz-acl", HeaderValue::from_static(acl));
+        }
+        if completes && self.completes_if_new {
+            head.headers.insert("if-none-match", HeaderValue::from_static("*"));
+        }
+        if head.method == Method::PUT {
+            // Object Lock requires a checksum, and this is the one that all servers know.
+            let digest = BASE64_STANDARD.encode(Md5::digest(&body));
+            head.headers.insert("content-md5", digest.try_into().map_err(failed)?);
+        }
+        let mut request = HttpRequest::from_parts(head, body.into());
+        if let Some(provider) = &self.credentials {
+            sign(&mut request, provider, "s3", &self.region).await?;
+        }
+        let response = self.transport.call(request).await?;
+        match completes && response.status().is_success() {
+            true => completion(response).await,
+            false => Ok(response),
+        }
+    }
+}
+
+pub(super) async fn sign(
+    request: &mut HttpRequest,
+    provider: &AwsCredentialProvider,
+    service: &str,
+    region: &str,
+) -> Result<(), HttpError> {
+    let credential = provider.get_credential().await.map_err(|it| failed(NoCredentials(it)))?;
+    // The authorizer would panic.
+    let sent = [Some(&credential.key_id), credential.token.as_ref()];
+    if sent.into_iter().flatten().any(|text| !text.bytes().all(|byte| byte.is_ascii_graphic())) {
+        return Err(failed("the access key ID or session token contains invalid characters"));
+    }
+    AwsAuthorizer::new(&credential, service, region).try_authorize(request, None).map_err(failed)
+}
+
+/// S3 sends the status of a completion before it knows the result.
+async fn completion(response: HttpResponse) -> Result<HttpResponse, HttpError> {
+    let (mut head, body) = response.into_parts();
+    let mut text = String::from_utf8_lossy(&body.bytes().await?).into_owned();
+    if text.contains("<Error>") {
+        head.status = StatusCode::BAD_REQUEST;
+    } else {
+        // `object_store` takes these words for an error, even in the key.
+        text = text.replace("InternalError", "_").replace("SlowDown", "_");
+    }
+    Ok(HttpResponse::from_parts(head, text.into()))
+}
+
+impl HttpConnector for Signer {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}

@@ -1,0 +1,316 @@
+//! The requests that the sinks send to a mock store, and what they make of its errors.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use connector::{
+    Data, Error, Header, Kind, Outcome, Review, Schema, Settings, Sink, SinkRecord, SinkTask, Value,
+};
+use connector_testkit::{Reported, Seen, Server, record, settings};
+use env::Env;
+
+const S3: usize = 0;
+const AIVEN_GCS: usize = 3;
+const BYTES: (&str, &str) = ("format.class", "ByteArrayFormat");
+const PART: usize = 5 << 20;
+
+fn sink(env: &Env, class: usize) -> Box<dyn Sink> {
+    connector_s3::plugins(env).remove(class).into_sink().expect("a sink")
+}
+
+fn config(more: &[(&str, &str)]) -> Settings {
+    let usual = [
+        ("store.url", "http://server"),
+        ("s3.bucket.name", "lake"),
+        ("s3.part.size", "5242880"),
+        ("aws.access.key.id", "ID"),
+        ("aws.secret.access.key", "secret"),
+        ("flush.size", "1"),
+    ];
+    settings(&[&usual, more].concat())
+}
+
+async fn start(env: &Env, more: &[(&str, &str)]) -> (Box<dyn SinkTask>, Arc<Reported>) {
+    let errors = Arc::<Reported>::default();
+    (sink(env, S3).start(config(more), errors.clone()).await.expect("valid settings"), errors)
+}
+
+fn text(offset: i64, value: &str) -> SinkRecord {
+    let mut record = record("t", offset, "{}");
+    record.record.value = Data::plain(Value::text(value));
+    record
+}
+
+fn error(status: u16, code: &str) -> (u16, String) {
+    (status, format!("<Error><Code>{code}</Code><Message>because</Message></Error>"))
+}
+
+/// An empty bucket.
+fn accept(request: &Seen) -> (u16, String) {
+    match &request.line {
+        line if line.starts_with("HEAD") => (404, String::new()),
+        line if line.ends_with("?uploads=") => (200, "<R><UploadId>u</UploadId></R>".to_owned()),
+        line if line.starts_with("POST") => {
+            (200, "<R><Key>SlowDown</Key><ETag>2</ETag></R>".into())
+        }
+        _ => (200, String::new()),
+    }
+}
+
+/// The bodies of the requests, by the file names in their paths.
+fn objects(server: &Server) -> Vec<(String, String)> {
+    let name =
+        |line: &str| line.replace("PUT /lake/topics/t/", "").replace("t%2B0%2B000000000", "");
+    server.seen().into_iter().map(|seen| (name(&seen.line), seen.body)).collect()
+}
+
+fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
+    pairs.iter().map(|(name, body)| ((*name).to_owned(), (*body).to_owned())).collect()
+}
+
+#[test]
+fn an_object_has_its_exact_name_a_checksum_and_the_separator() {
+    let server = Server::new(accept);
+    server.run(async |env| {
+        let more =
+            [BYTES, ("topics.dir", "/a\t\u{E000}/"), ("format.bytearray.separator", r"\u007c\n\x")];
+        start(&env, &more).await.0.put(&[text(0, "v")]).await.unwrap();
+    });
+    let [seen] = &*server.seen() else { panic!("one request") };
+    assert_eq!(seen.line, "PUT /lake//a%09%EE%80%80//t/partition%3D0/t%2B0%2B0000000000.bin");
+    assert_eq!(seen.body, "v|\n\\x");
+    assert_eq!(seen.headers["content-md5"].len(), 24);
+    assert_eq!(seen.headers["if-none-match"], "*");
+    assert!(seen.headers["authorization"].starts_with("AWS4-HMAC-SHA256 Credential=ID/"));
+}
+
+#[test]
+fn parts_have_equal_sizes_and_each_request_its_own_headers() {
+    let server = Server::new(accept);
+    let key = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
+    server.run(async |env| {
+        let encryption = [("s3.ssea.name", "AES256"), ("s3.sse.customer.key", key)];
+        let more = [BYTES, ("flush.size", "3"), ("s3.acl.canned", "private")];
+        let records = [0, 1, 2].map(|offset| text(offset, &"x".repeat(4_000_000)));
+        start(&env, &[&more[..], &encryption].concat()).await.0.put(&records).await.unwrap();
+    });
+    let seen = server.seen();
+    let [_, begin, parts @ .., complete] = &*seen else { panic!("a multipart upload") };
+    let sizes: Vec<_> = parts.iter().map(|part| part.body.len()).collect();
+    assert_eq!(sizes, [PART, PART, 12_000_003 - 2 * PART]);
+    for request in parts.iter().chain([begin]) {
+        assert_eq!(request.headers["x-amz-server-side-encryption-customer-key"], key);
+        assert_eq!(request.headers.contains_key("x-amz-acl"), request.line == begin.line);
+    }
+    assert_eq!(begin.headers["content-length"], "0");
+    assert_eq!(complete.headers["if-none-match"], "*");
+}
+
+#[test]
+fn errors_are_judged_by_their_code_and_blame_no_record() {
+    for (fails, status, code, retries) in [
+        ("PUT", 400, "RequestTimeout", true),
+        ("PUT", 400, "ExpiredToken", true),
+        ("PUT", 503, "SlowDown", true),
+        ("PUT", 403, "AccessDenied", false),
+        ("PUT", 501, "NotImplemented", false),
+        ("POST", 200, "InternalError", true),
+        ("POST", 200, "InvalidPart", false),
+        ("POST", 409, "ConditionalRequestConflict", true),
+        ("POST", 404, "NoSuchUpload", false),
+    ] {
+        let mut failure = Some(error(status, code));
+        let server = Server::new(move |request| {
+            let is_hit = request.line.starts_with(fails) && request.line.contains("uploadId");
+            failure.take_if(|_| is_hit).unwrap_or_else(|| accept(request))
+        });
+        server.run(async |env| {
+            let (mut task, errors) = start(&env, &[BYTES]).await;
+            let records = [text(0, &"x".repeat(PART))];
+            let error = task.put(&records).await.unwrap_err();
+            assert_eq!(matches!(error, Error::Retry(_)), retries, "{code}: {error}");
+            if retries {
+                task.put(&records).await.unwrap();
+            }
+            assert_eq!(errors.take(), []);
+        });
+    }
+}
+
+#[test]
+fn a_writer_that_may_not_read_writes_and_is_warned() {
+    let server = Server::new(|request| match request.headers.contains_key("if-none-match") {
+        _ if request.line.starts_with("HEAD") => (403, String::new()),
+        true => error(412, "PreconditionFailed"),
+        false => accept(request),
+    });
+    server.run(async |env| {
+        let records = [text(0, "small"), text(1, &"x".repeat(PART))];
+        start(&env, &[BYTES]).await.0.put(&records).await.unwrap();
+        let report = sink(&env, S3).test(&config(&[])).await;
+        let last = report.steps.last().unwrap();
+        assert!(report.passed() && last.outcome == Outcome::Warning, "{report:?}");
+        assert!(last.detail.contains("s3:ListBucket"));
+    });
+}
+
+#[test]
+fn keys_and_headers_stay_aligned_with_their_values() {
+    let server = Server::new(accept);
+    server.run(async |env| {
+        let more = [
+            ("flush.size", "2"),
+            ("store.kafka.keys", "true"),
+            ("keys.format.class", "JsonFormat"),
+            ("store.kafka.headers", "true"),
+            ("headers.format.class", "JsonFormat"),
+            ("behavior.on.null.values", "write"),
+        ];
+        let (mut task, errors) = start(&env, &more).await;
+        let mut records = [text(0, "a"), text(1, "no headers"), text(2, "")];
+        records[2].record.value = Data::NULL;
+        for at in [0, 2] {
+            let data = Data::plain(Value::Int8(7));
+            records[at].record.headers.push(Header { name: "h".into(), data });
+        }
+        task.put(&records).await.unwrap();
+        assert_eq!(errors.take().iter().map(|(offset, _)| *offset).collect::<Vec<_>>(), [1]);
+    });
+    let headers = "{\"headers\":[{\"key\":\"h\",\"value\":\"7\"}]}\n";
+    let wanted = [
+        ("partition%3D0/0.json", "\"a\"\n"),
+        ("partition%3D0/0.keys.json", "\"k\"\n"),
+        ("partition%3D0/0.headers.json", headers),
+        ("tombstone/2.keys.json", "\"k\"\n"),
+        ("tombstone/2.headers.json", headers),
+    ];
+    assert_eq!(objects(&server), pairs(&wanted));
+}
+
+#[test]
+fn a_newer_schema_starts_an_object_and_an_older_one_is_projected() {
+    let server = Server::new(accept);
+    let id = || ("id", Schema::new(Kind::Int64));
+    let city = Schema::new(Kind::String).optional().default_value(Value::text("?"));
+    let old = Data::new(
+        Schema::of_fields([id()]).version(1).into(),
+        Value::Struct(vec![Value::Int64(1)]),
+    );
+    let new = Schema::of_fields([id(), ("city", city)]).version(2);
+    let new = Data::new(new.into(), Value::Struct(vec![Value::Int64(2), Value::Null]));
+    server.run(async |env| {
+        let mut records = [0, 1, 2].map(|offset| text(offset, ""));
+        for (record, value) in records.iter_mut().zip([&old, &new, &old]) {
+            record.record.value = value.clone();
+        }
+        let more = [("flush.size", "2"), ("schema.compatibility", "BACKWARD")];
+        start(&env, &more).await.0.put(&records).await.unwrap();
+    });
+    let second = "{\"id\":2,\"city\":null}\n{\"id\":1,\"city\":\"?\"}\n";
+    let wanted = [("partition%3D0/0.json", "{\"id\":1}\n"), ("partition%3D0/1.json", second)];
+    assert_eq!(objects(&server), pairs(&wanted));
+}
+
+#[test]
+fn a_time_field_has_the_unit_of_its_logical_type() {
+    let server = Server::new(accept);
+    server.run(async |env| {
+        let micros = Schema::new(Kind::Int64).named("io.debezium.time.MicroTimestamp");
+        let value = Value::Struct(vec![Value::Int64(1_577_836_800_000_000)]);
+        let mut record = text(0, "");
+        record.record.value = Data::new(Schema::of_fields([("timestamp", micros)]).into(), value);
+        let more =
+            [("partitioner.class", "DailyPartitioner"), ("timestamp.extractor", "RecordField")];
+        start(&env, &more).await.0.put(&[record]).await.unwrap();
+    });
+    assert_eq!(objects(&server)[0].0, "year%3D2020/month%3D01/day%3D01/0.json");
+}
+
+#[test]
+fn a_role_is_assumed_again_before_it_expires() {
+    let server = Server::new(|request| match request.body.contains("Action=AssumeRole") {
+        true => (
+            200,
+            "<AccessKeyId>TEMP</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t\
+             </SessionToken><Expiration>2100-01-01T00:00:00Z</Expiration>"
+                .to_owned(),
+        ),
+        false => accept(request),
+    });
+    server.run(async |env| {
+        let given = settings(&[
+            ("aws.s3.endpoint", "http://server"),
+            ("aws.sts.config.endpoint", "http://server"),
+            ("aws.s3.bucket.name", "lake"),
+            ("aws.access.key.id", "ID"),
+            ("aws.secret.access.key", "secret"),
+            ("aws.sts.role.arn", "arn:role"),
+            ("aws.sts.role.external.id", "a&b"),
+            ("file.max.records", "1"),
+        ]);
+        let mut task = sink(&env, 1).start(given, Arc::<Reported>::default()).await.unwrap();
+        task.put(&[text(0, "a"), text(1, "b")]).await.unwrap();
+        let until_2100 = 4_102_444_800_000 - env.clock().wall_ms().unsigned_abs();
+        for _ in 0..100 {
+            env.sleep(std::time::Duration::from_millis((until_2100 - 60_000) / 100)).await;
+        }
+        task.put(&[text(2, "c")]).await.unwrap();
+    });
+    let seen = server.seen();
+    let signer =
+        |seen: &Seen| seen.headers["authorization"].split(['=', '/']).nth(1).unwrap().to_owned();
+    assert_eq!(seen.iter().map(signer).collect::<Vec<_>>(), ["ID", "TEMP", "TEMP", "ID", "TEMP"]);
+    assert!(seen[0].body.ends_with("&ExternalId=a%26b"), "{}", seen[0].body);
+}
+
+#[test]
+fn gcs_gets_an_object_at_each_commit() {
+    let server = Server::new(accept);
+    server.run(async |env| {
+        let given = settings(&[
+            ("gcs.endpoint", "http://server"),
+            ("gcs.bucket.name", "lake"),
+            ("gcs.object.content.encoding", "identity"),
+            ("format.output.type", "jsonl"),
+        ]);
+        let mut task =
+            sink(&env, AIVEN_GCS).start(given, Arc::<Reported>::default()).await.unwrap();
+        let record = text(0, "a");
+        let read = BTreeMap::from([(record.origin.clone(), 1)]);
+        task.put(&[record]).await.unwrap();
+        assert_eq!(task.flush(&read).await.unwrap(), read);
+    });
+    let [seen] = &*server.seen() else { panic!("one request") };
+    assert_eq!((&*seen.line, &*seen.body), ("PUT /lake/t%2D0%2D0", "{\"value\":\"a\"}\n"));
+    assert_eq!(seen.headers["content-encoding"], "identity");
+}
+
+#[test]
+fn settings_that_would_have_no_effect_are_rejected() {
+    let sink = sink(&Env::sim(1), S3);
+    let months = [
+        ("locale", "de-DE"),
+        ("partitioner.class", "TimeBasedPartitioner"),
+        ("path.format", "MMM"),
+        ("partition.duration.ms", "1"),
+    ];
+    for given in [
+        &[("s3.sse.customer.key", "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=")][..],
+        &[("s3.sse.customer.key", "short"), ("s3.ssea.name", "AES256")],
+        &[("s3.sse.kms.key.id", "key")],
+        &[("s3.ssea.name", "ROT13")],
+        &[("s3.acl.canned", "secret")],
+        &[("s3.credentials.provider.sts.role.arn", "arn")],
+        &[("s3.object.tagging", "true")],
+        &[("parquet.codec", "brotli"), ("format.class", "ParquetFormat")],
+        &[("topics.dir", "a/../b")],
+        &[("store.url", "http://300.1.1.1")],
+        &[("store.url", "http://a b")],
+        &months,
+    ] {
+        let settings = config(given);
+        let mut errors = Review::of(&settings, sink.settings(), sink.compat()).rejected;
+        errors.extend(sink.validate(&settings));
+        assert_eq!(errors.iter().map(|error| &*error.name).collect::<Vec<_>>(), [given[0].0]);
+    }
+}
