@@ -73,9 +73,11 @@ def expect(what: str, read: Callable[[], object], expected: object) -> None:
 class ConnectNode:
     """A node with its built-in Kafka Connect worker."""
 
-    def __init__(self, directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    def __init__(
+        self, directory: pathlib.Path, stack: contextlib.ExitStack, settings: dict[str, str] | None = None
+    ) -> None:
         self.url = f"http://127.0.0.1:{nodes.free_port()}"
-        node = nodes.Ottla(directory / "node", {**NO_HTTP, "connect.listeners": self.url})
+        node = nodes.Ottla(directory / "node", {**NO_HTTP, "connect.listeners": self.url, **(settings or {})})
         stack.callback(node.stop, kill=True)
         self.bootstrap = node.start().wait_ready(TIMEOUT_SECONDS).bootstrap
         expect("Kafka Connect is ready", lambda: self.request("GET", "/connectors"), [])

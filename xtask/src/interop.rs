@@ -26,6 +26,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--schemas", "interop/schemas.py"),
     ("--secure-running", "interop/secure_running.py"),
     ("--sinks", "interop/sinks.py"),
+    ("--stores", "interop/stores.py"),
     ("--syslog", "interop/syslog.py"),
     ("--tools", "interop/tools.py"),
 ];

@@ -140,6 +140,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("differential", "interop --differential", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
     suite("samples", "interop --samples", &[PYTHON, Postgres, MARIADB, CONDA, Root]),
     suite("sinks", "interop --sinks", SINKS),
+    suite("stores", "interop --stores", &[KAFKA, NODE, CONDA, OPENSSL]),
     suite("pipeline", "interop --pipeline", &[KAFKA, Postgres, CONDA, ZOOKEEPER]),
     suite("syslog", "interop --syslog", &[PYTHON, Commands("logger"), OPENSSL, Root]),
     suite("prometheus", "interop --prometheus", &[PYTHON, Commands("prometheus")]),
