@@ -1,5 +1,6 @@
 //! Looks step by step whether a connector could work.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use connector::{Error, Record, Report, Settings};
@@ -9,9 +10,9 @@ use mysql_async::{Conn, Row};
 
 use super::config::Config;
 use super::connection::{Address, MySqlError, expect_one_statement, one, text};
-use super::ddl::{Schemas, TableId};
+use super::ddl::TableId;
 use super::position::BinlogPosition;
-use super::snapshot::table_ddl;
+use super::server::{self, Current};
 use super::{Flavor, rows, settings as s};
 use crate::check;
 use crate::records::Recorder;
@@ -19,9 +20,6 @@ use crate::settings as common;
 
 const STEPS: [&str; 8] =
     ["settings", "address", "login", "binary log", "rights", "server id", "tables", "samples"];
-const TABLES: &str = "SELECT table_schema, table_name FROM information_schema.tables \
-    WHERE table_type = 'BASE TABLE' AND table_schema NOT IN \
-    ('mysql', 'information_schema', 'performance_schema', 'sys') ORDER BY 1, 2";
 
 /// Tests a connector's settings. It changes nothing in the database.
 pub(super) async fn check(env: &Env, settings: &Settings, flavor: Flavor) -> Report {
@@ -50,7 +48,7 @@ async fn steps(
         return Err(format!("the server is {version}; use the connector class for that database"));
     }
     report.good("login", format!("connected to {version}"));
-    super::reader::check_log(&mut connection).await.map_err(plain)?;
+    server::check_log(&mut connection).await.map_err(plain)?;
     report.good("binary log", "the binlog has full row images");
     rights(&mut connection, report).await.map_err(plain)?;
     let own = one(&mut connection, "SELECT @@server_id").await.map_err(plain)?;
@@ -61,15 +59,36 @@ async fn steps(
         ));
     }
     report.good("server id", format!("{} differs from the server's own ID", config.server_id));
-    let rows: Vec<Row> = connection.query(TABLES).await.map_err(|error| error.to_string())?;
-    let names = rows.iter().filter_map(|row| Some((text(row, 0)?, text(row, 1)?)));
-    let wanted = config.captured(&names.collect::<Vec<_>>()).map_err(|error| error.to_string())?;
+    let mut wanted = Vec::new();
+    for id in server::tables(&mut connection).await.map_err(plain)? {
+        wanted.extend(config.takes(&id.0, &id.1).map_err(|error| error.to_string())?.then_some(id));
+    }
     let names: Vec<String> =
         wanted.iter().map(|(database, table)| format!("{database}.{table}")).collect();
     check::tables(&names, "database.table", report)?;
+    check::warn(report, warnings(&mut connection, &config, &names).await.map_err(plain)?);
     let records = samples(env, &mut connection, &config, &wanted).await.map_err(plain)?;
     check::samples(records, report);
     Ok(())
+}
+
+/// Finds patterns that match nothing: a misspelled mask or exclusion publishes the column.
+async fn warnings(
+    connection: &mut Conn,
+    config: &Config,
+    tables: &[String],
+) -> Result<Vec<String>, MySqlError> {
+    let query = "SELECT CONCAT(table_schema, '.', table_name), column_name \
+        FROM information_schema.columns";
+    let (rows, captured): (Vec<Row>, BTreeSet<&String>) =
+        (connection.query(query).await?, tables.iter().collect());
+    let columns = rows.iter().filter_map(|row| text(row, 0).zip(text(row, 1)));
+    let columns = columns.filter(|(table, _)| captured.contains(table));
+    let columns: Vec<String> = columns.map(|(table, column)| format!("{table}.{column}")).collect();
+    let options = &config.options;
+    let lists = options.tables.include.iter().chain(&options.snapshot_tables);
+    let unused = lists.flat_map(|list| list.unused(tables, "captured table"));
+    Ok(unused.chain(options.columns.unused(&columns)).collect())
 }
 
 /// Reads a few rows as the connector would write them.
@@ -85,11 +104,10 @@ async fn samples(
     // The user's own statements may call functions that write.
     connection.query_drop("START TRANSACTION READ ONLY").await?;
     for id in tables.iter().take(check::SAMPLE_TABLES) {
-        let Some(ddl) = table_ddl(connection, &id.0, &id.1).await? else { continue };
-        let mut schemas = Schemas::default();
-        schemas.apply(&ddl, &id.0).map_err(|error| MySqlError::Wrong(error.to_string()))?;
-        let Some(definition) = schemas.0.get(id) else { continue };
-        let mapped = config.mapped(id, definition)?;
+        let Current::Table(_, table) = server::current(connection, id, config.flavor).await? else {
+            continue;
+        };
+        let mapped = config.mapped(id, &table)?;
         let query = rows::query(&config.options.statements, &mapped);
         if !config.options.statements.is_empty() {
             expect_one_statement(connection, &query).await?;
@@ -136,14 +154,10 @@ pub(super) async fn recommend(setting: &str, settings: &Settings) -> Result<Vec<
         return Ok(Vec::new());
     }
     let mut connection = Address::read(settings)?.connect().await?;
-    let rows: Vec<Row> = connection.query(TABLES).await.map_err(MySqlError::from)?;
-    let mut names: Vec<String> = rows
-        .iter()
-        .filter_map(|row| {
-            let database = text(row, 0)?;
-            Some(if of_databases { database } else { format!("{database}.{}", text(row, 1)?) })
-        })
-        .collect();
+    let tables = server::tables(&mut connection).await?.into_iter();
+    let name =
+        |(database, table)| if of_databases { database } else { format!("{database}.{table}") };
+    let mut names: Vec<String> = tables.map(name).collect();
     names.dedup();
     Ok(names)
 }

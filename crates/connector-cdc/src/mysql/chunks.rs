@@ -8,6 +8,7 @@ use super::config::Config;
 use super::connection::{MySqlError, expect_one_statement, name, text};
 use super::definition::{Column, Definition};
 use super::mapped::Mapped;
+use super::types::Type;
 use crate::incremental::{COLUMNS, Incremental, Outcome, PendingTable, Window};
 use crate::modes::hex;
 
@@ -87,19 +88,17 @@ async fn rows(
 /// A column of a key: its text, and how that text is compared with it.
 fn comparable(column: &Column) -> (String, &'static str, &'static str) {
     let quoted = name(&column.name);
-    let kind = column.type_name.split(' ').next().unwrap_or_default();
-    let is_unsigned = column.type_name.contains("UNSIGNED");
-    match kind {
-        "BINARY" | "VARBINARY" | "TINYBLOB" | "BLOB" | "MEDIUMBLOB" | "LONGBLOB" => {
+    match column.kind() {
+        Some(Type::Binary | Type::VarBinary | Type::Blob) => {
             (format!("HEX({quoted})"), "UNHEX(", ")")
         }
         // They are ordered by their numbers.
-        "ENUM" | "SET" | "BIT" => (format!("CAST({quoted} + 0 AS CHAR)"), "CAST(", " AS UNSIGNED)"),
-        "DECIMAL" | "DEC" | "NUMERIC" | "FIXED" => {
-            (format!("CAST({quoted} AS CHAR)"), "CAST(", " AS DECIMAL(65, 30))")
+        Some(Type::Enum | Type::Set | Type::Bit) => {
+            (format!("CAST({quoted} + 0 AS CHAR)"), "CAST(", " AS UNSIGNED)")
         }
-        _ if kind.contains("INT") || kind == "SERIAL" => {
-            let end = if is_unsigned { " AS UNSIGNED)" } else { " AS SIGNED)" };
+        Some(Type::Decimal) => (format!("CAST({quoted} AS CHAR)"), "CAST(", " AS DECIMAL(65, 30))"),
+        Some(Type::Integer(_)) => {
+            let end = if column.is_unsigned() { " AS UNSIGNED)" } else { " AS SIGNED)" };
             (format!("CAST({quoted} AS CHAR)"), "CAST(", end)
         }
         _ => (format!("CAST({quoted} AS CHAR)"), "", ""),

@@ -6,11 +6,12 @@ use connector::{SettingError, Settings};
 use env::Env;
 
 use super::Flavor;
-use super::connection::Address;
+use super::connection::{Address, MySqlError};
 use super::ddl::TableId;
 use super::definition::Definition;
 use super::form::ColumnFormats;
 use super::mapped::Mapped;
+use super::schema_change::ChangeSchemas;
 use super::settings as s;
 use super::source::Source;
 use crate::filter::IncludeExclude;
@@ -19,6 +20,14 @@ use crate::settings as common;
 
 /// Databases that belong to the server.
 const SYSTEM: [&str; 4] = ["mysql", "information_schema", "performance_schema", "sys"];
+
+/// `snapshot.locking.mode`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Locking {
+    None,
+    Minimal,
+    Extended,
+}
 
 #[derive(Debug)]
 pub(crate) struct Config {
@@ -29,7 +38,15 @@ pub(crate) struct Config {
     pub(crate) source: Source,
     pub(crate) databases: IncludeExclude,
     pub(crate) server_id: u32,
-    pub(crate) locks: bool,
+    pub(crate) changes: ChangeSchemas,
+    pub(crate) locking: Locking,
+    pub(crate) lock_timeout_ms: u64,
+    pub(crate) uses_gtids: bool,
+    pub(crate) includes_query: bool,
+    pub(crate) skips_inconsistent: bool,
+    pub(crate) skips_unreadable: bool,
+    only_captured_tables: bool,
+    only_captured_databases: bool,
     pub(crate) skip_ddl: bool,
     pub(crate) schema_changes: bool,
 }
@@ -49,39 +66,63 @@ impl Config {
         settings.required(&s::HISTORY_TOPIC)?;
         settings.required(&s::HISTORY_SERVERS)?;
         let server_id = u32::try_from(settings.integer(&s::SERVER_ID)?);
+        let includes_query = settings.boolean(&s::INCLUDE_QUERY)?;
+        if includes_query && flavor == Flavor::MariaDb {
+            return Err(SettingError::new(s::INCLUDE_QUERY.name, "is not supported for MariaDB"));
+        }
+        let source = Source::new(&options.prefix, flavor);
         Ok(Config {
             flavor,
             address: Address::read(settings)?,
-            source: Source::new(&options.prefix, flavor),
+            changes: ChangeSchemas::new(&options.prefix, &source.schema, flavor),
+            source,
             options: Arc::new(options),
             forms: ColumnFormats::read(settings, flavor == Flavor::MariaDb)?,
             databases: IncludeExclude::read(settings, &s::DATABASE_INCLUDE, &s::DATABASE_EXCLUDE)?,
             server_id: server_id
                 .map_err(|_| SettingError::new(s::SERVER_ID.name, "is too large"))?,
-            locks: word(&s::LOCKING)? != "none",
+            locking: match word(&s::LOCKING)?.as_str() {
+                "none" => Locking::None,
+                "extended" => Locking::Extended,
+                _ => Locking::Minimal,
+            },
+            lock_timeout_ms: settings.integer(&s::LOCK_TIMEOUT)?.unsigned_abs(),
+            uses_gtids: !settings.boolean(&s::IGNORE_GTIDS)?,
+            includes_query,
+            skips_inconsistent: word(&s::INCONSISTENT_SCHEMA)? != "fail",
+            skips_unreadable: word(&s::UNREADABLE_EVENTS)? != "fail",
+            only_captured_tables: settings.boolean(&s::ONLY_CAPTURED_TABLES)?,
+            only_captured_databases: settings.boolean(&s::ONLY_CAPTURED_DATABASES)?,
             skip_ddl: settings.boolean(&s::SKIP_DDL)?,
             schema_changes: settings.boolean(&s::SCHEMA_CHANGES)?,
         })
     }
 
-    /// Whether the changes of a table are wanted.
+    /// Returns whether a table is captured.
     pub(crate) fn takes(&self, database: &str, table: &str) -> Result<bool, SettingError> {
         Ok(self.takes_database(database)?
             && self.options.tables.takes(&format!("{database}.{table}"))?)
     }
 
-    /// Keeps the tables that are captured.
-    pub(crate) fn captured<'a>(
-        &self,
-        tables: impl IntoIterator<Item = &'a TableId>,
-    ) -> Result<Vec<TableId>, SettingError> {
-        let mut captured = Vec::new();
-        for id in tables {
-            if self.takes(&id.0, &id.1)? {
-                captured.push(id.clone());
-            }
-        }
-        Ok(captured)
+    pub(crate) fn takes_database(&self, database: &str) -> Result<bool, SettingError> {
+        Ok(!SYSTEM.contains(&database) && self.databases.takes(database)?)
+    }
+
+    pub(crate) fn is_signal_table(&self, (database, table): &TableId) -> bool {
+        self.options.signals.as_ref().is_some_and(|name| *name == format!("{database}.{table}"))
+    }
+
+    /// Returns whether the schema history keeps a table's definition.
+    pub(crate) fn remembers(&self, id: &TableId) -> Result<bool, SettingError> {
+        Ok(match self.only_captured_tables {
+            _ if self.is_signal_table(id) => true,
+            true => self.takes(&id.0, &id.1)?,
+            false => self.remembers_database(&id.0)?,
+        })
+    }
+
+    pub(crate) fn remembers_database(&self, database: &str) -> Result<bool, SettingError> {
+        Ok(!self.only_captured_databases || self.takes_database(database)?)
     }
 
     /// Describes a table as its records have it.
@@ -89,12 +130,8 @@ impl Config {
         &self,
         (database, table): &TableId,
         definition: &Definition,
-    ) -> Result<Mapped, SettingError> {
+    ) -> Result<Mapped, MySqlError> {
         let path = [database.as_str(), table.as_str()];
         Mapped::new(&self.options, &self.forms, &self.source.schema, path, definition)
-    }
-
-    pub(crate) fn takes_database(&self, database: &str) -> Result<bool, SettingError> {
-        Ok(!SYSTEM.contains(&database) && self.databases.takes(database)?)
     }
 }

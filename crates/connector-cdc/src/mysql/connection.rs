@@ -13,9 +13,8 @@ use crate::settings as common;
 const SESSION: [&str; 3] =
     ["SET NAMES utf8mb4", "SET SESSION time_zone = '+00:00'", "SET SESSION sql_mode = ''"];
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// What the server refuses only for now: too many connections, shutting down, killed, lock not had
-/// in time, deadlock.
-const TRANSIENT_CODES: [u16; 6] = [1040, 1053, 1077, 1205, 1213, 1927];
+/// Too many connections, shutting down, lock wait timeout, deadlock, killed, idle for too long.
+const TRANSIENT_CODES: [u16; 7] = [1040, 1053, 1077, 1205, 1213, 1927, 4031];
 
 /// Texts are for people; they contain no password.
 #[derive(Debug, thiserror::Error)]
@@ -108,6 +107,7 @@ impl Address {
                     .with_danger_skip_domain_validation(true),
             ),
         };
+        let initial = statements(settings.text(&s::INITIAL_STATEMENTS)?.unwrap_or_default());
         let options = OptsBuilder::default()
             .ip_or_hostname(host.clone())
             .tcp_port(port)
@@ -115,7 +115,7 @@ impl Address {
             .pass(settings.text(&common::PASSWORD)?)
             .prefer_socket(false)
             .tcp_keepalive(Some(Duration::from_secs(60)))
-            .setup(SESSION.map(str::to_owned).to_vec())
+            .setup(initial.into_iter().chain(SESSION.map(str::to_owned)).collect())
             .ssl_opts(encryption);
         Ok(Address { options, host, port, plain_will_do: mode == "preferred" })
     }
@@ -133,6 +133,13 @@ impl Address {
         let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
         Ok(connected.map_err(|_| MySqlError::Silent(format!("{self:?}")))??)
     }
+}
+
+/// Splits a list at semicolons; two stand for one inside a statement.
+fn statements(list: &str) -> Vec<String> {
+    let list = list.replace(";;", "\0");
+    let statements = list.split(';').map(|statement| statement.trim().replace('\0', ";"));
+    statements.filter(|statement| !statement.is_empty()).collect()
 }
 
 fn lacks_tls(error: &mysql_async::Error) -> bool {

@@ -1,22 +1,23 @@
 //! Types of columns: the schema of each, and how its values are read.
 
+use std::net::{Ipv4Addr, Ipv6Addr};
+
 use bytes::Bytes;
 use connector::{Kind, Schema, SettingError, Settings, Value};
 use mysql_async::Value as Raw;
 
-use super::charset;
 use super::definition::Column;
 use super::settings as s;
+use super::types::Type;
 use crate::decimal;
-use crate::modes::{Decimals, Modes, iso_timestamp};
+use crate::modes::{Decimals, Modes, hex, iso_timestamp};
 
 /// How a value becomes one of a record.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ColumnFormat {
     Int16,
     Int32,
-    /// Of 24 bits. `mysql_common` reads the smallest one as a positive number.
-    Int24,
+    Boolean,
     Int64,
     /// A number without a sign of so many bits. Not every server marks those in its log.
     Unsigned(u32),
@@ -30,8 +31,10 @@ pub(crate) enum ColumnFormat {
     Bit,
     /// So many bytes.
     Bits(usize),
-    /// In this character set.
-    Text(Option<String>),
+    Text,
+    Uuid,
+    Inet4,
+    Inet6,
     Json,
     Binary,
     /// Zeros at the end, which the log leaves out, up to this length.
@@ -73,90 +76,60 @@ impl ColumnFormats {
         })
     }
 
-    /// Finds the form of a column; `None` leaves the column out.
+    /// Finds the format and schema of a column; `None` if its type is not supported.
     pub(crate) fn of(&self, column: &Column) -> Option<(ColumnFormat, Schema)> {
-        let mut words = column.type_name.split(' ');
-        let name = words.next().unwrap_or_default();
-        let unsigned = words.any(|word| word == "UNSIGNED") || name == "SERIAL";
-        let digits = column.length.unwrap_or(0).min(6);
-        let plain = |form, kind| Some((form, Schema::new(kind)));
-        let times = self.modes.times;
-        match name {
-            "TINYINT" | "INT1" if unsigned => plain(ColumnFormat::Unsigned(8), Kind::Int16),
-            "TINYINT" | "INT1" | "BOOL" | "BOOLEAN" => plain(ColumnFormat::Int16, Kind::Int16),
-            "SMALLINT" | "INT2" if unsigned => plain(ColumnFormat::Unsigned(16), Kind::Int32),
-            "SMALLINT" | "INT2" => plain(ColumnFormat::Int16, Kind::Int16),
-            "MEDIUMINT" | "INT3" | "MIDDLEINT" if unsigned => {
-                plain(ColumnFormat::Unsigned(24), Kind::Int32)
+        use ColumnFormat as F;
+        let (unsigned, digits) = (column.is_unsigned(), column.length.unwrap_or(0).min(6));
+        let plain = |form, kind| (form, Schema::new(kind));
+        let (times, binary) = (self.modes.times, self.modes.binary);
+        Some(match column.kind()? {
+            Type::Boolean => plain(F::Boolean, Kind::Boolean),
+            Type::Integer(1) if unsigned => plain(F::Unsigned(8), Kind::Int16),
+            Type::Integer(2) if unsigned => plain(F::Unsigned(16), Kind::Int32),
+            Type::Integer(3) if unsigned => plain(F::Unsigned(24), Kind::Int32),
+            Type::Integer(4) if unsigned => plain(F::Unsigned(32), Kind::Int64),
+            Type::Integer(1 | 2) => plain(F::Int16, Kind::Int16),
+            Type::Integer(3 | 4) => plain(F::Int32, Kind::Int32),
+            Type::Integer(_) if unsigned && self.unsigned_precise => {
+                (F::Unsigned64, decimal::schema(Decimals::Precise, Some(20), 0))
             }
-            "MEDIUMINT" | "INT3" | "MIDDLEINT" => plain(ColumnFormat::Int24, Kind::Int32),
-            "INT" | "INTEGER" | "INT4" if unsigned => {
-                plain(ColumnFormat::Unsigned(32), Kind::Int64)
-            }
-            "INT" | "INTEGER" | "INT4" => plain(ColumnFormat::Int32, Kind::Int32),
-            "BIGINT" | "INT8" | "SERIAL" if unsigned && self.unsigned_precise => {
-                let schema = decimal::schema(Decimals::Precise, Some(20), 0);
-                Some((ColumnFormat::Unsigned64, schema))
-            }
-            "BIGINT" | "INT8" | "SERIAL" => plain(ColumnFormat::Int64, Kind::Int64),
-            "FLOAT" if column.scale.is_none() && column.length.unwrap_or(0) <= 24 => {
-                plain(ColumnFormat::Float32, Kind::Float32)
-            }
-            "FLOAT" => plain(ColumnFormat::Float32As64, Kind::Float64),
-            "DOUBLE" | "REAL" => plain(ColumnFormat::Float64, Kind::Float64),
-            "DECIMAL" | "DEC" | "NUMERIC" | "FIXED" => {
-                let (precision, scale) = (column.length.unwrap_or(10), column.scale.unwrap_or(0));
+            Type::Integer(_) => plain(F::Int64, Kind::Int64),
+            Type::Float if column.scale.is_none() => plain(F::Float32, Kind::Float32),
+            Type::Float => plain(F::Float32As64, Kind::Float64),
+            Type::Double => plain(F::Float64, Kind::Float64),
+            Type::Decimal => {
+                let (precision, scale) = column.decimal();
                 let schema = decimal::schema(self.modes.decimals, Some(precision), scale as i32);
-                Some((ColumnFormat::Decimal(scale as i32), schema))
+                (F::Decimal(scale as i32), schema)
             }
-            "BIT" => Some(bits(column.length.unwrap_or(1))),
-            "DATE" => Some((ColumnFormat::Date, times.date_schema())),
-            "TIME" => Some((ColumnFormat::Time(digits), times.time_schema(digits))),
-            "DATETIME" => Some((ColumnFormat::DateTime(digits), times.timestamp_schema(digits))),
-            "TIMESTAMP" => {
-                let schema = logical(Kind::String, "io.debezium.time.ZonedTimestamp");
-                Some((ColumnFormat::Timestamp(digits), schema))
+            Type::Bit => bits(column.length.unwrap_or(1).max(1)),
+            Type::Date => (F::Date, times.date_schema()),
+            Type::Time => (F::Time(digits), times.time_schema(digits)),
+            Type::DateTime => (F::DateTime(digits), times.timestamp_schema(digits)),
+            Type::Timestamp => {
+                (F::Timestamp(digits), logical(Kind::String, "io.debezium.time.ZonedTimestamp"))
             }
-            "YEAR" => Some((ColumnFormat::Year, logical(Kind::Int32, "io.debezium.time.Year"))),
-            _ => self.of_text(name, column),
-        }
-    }
-
-    fn of_text(&self, name: &str, column: &Column) -> Option<(ColumnFormat, Schema)> {
-        let charset = || column.charset.clone();
-        Some(match name {
-            "CHAR" | "VARCHAR" | "TINYTEXT" | "TEXT" | "MEDIUMTEXT" | "LONGTEXT" => {
-                match column.charset.as_deref() {
-                    Some("binary") => (ColumnFormat::Binary, self.modes.binary.schema()),
-                    _ => (ColumnFormat::Text(charset()), Schema::new(Kind::String)),
-                }
+            Type::Year => (F::Year, logical(Kind::Int32, "io.debezium.time.Year")),
+            Type::Char | Type::VarChar | Type::Text => plain(F::Text, Kind::String),
+            Type::Json if self.json_is_text => {
+                (F::Text, logical(Kind::String, "io.debezium.data.Json"))
             }
-            "JSON" if self.json_is_text => (ColumnFormat::Text(None), Schema::new(Kind::String)),
-            "JSON" => (ColumnFormat::Json, logical(Kind::String, "io.debezium.data.Json")),
-            // MariaDB's own; they are short texts.
-            "UUID" | "INET4" | "INET6" => (ColumnFormat::Text(None), Schema::new(Kind::String)),
-            "BINARY" => {
-                let length = column.length.unwrap_or(1) as usize;
-                (ColumnFormat::PaddedBinary(length), self.modes.binary.schema())
+            Type::Json => (F::Json, logical(Kind::String, "io.debezium.data.Json")),
+            Type::Uuid => plain(F::Uuid, Kind::String),
+            Type::Inet4 => plain(F::Inet4, Kind::String),
+            Type::Inet6 => plain(F::Inet6, Kind::String),
+            Type::Binary => (F::PaddedBinary(column.length.unwrap_or(1) as usize), binary.schema()),
+            Type::VarBinary | Type::Blob => (F::Binary, binary.schema()),
+            Type::Enum => (F::Enum(column.words.clone()), labeled(column, "io.debezium.data.Enum")),
+            Type::Set => {
+                (F::Set(column.words.clone()), labeled(column, "io.debezium.data.EnumSet"))
             }
-            "VARBINARY" | "TINYBLOB" | "BLOB" | "MEDIUMBLOB" | "LONGBLOB" => {
-                (ColumnFormat::Binary, self.modes.binary.schema())
-            }
-            "ENUM" | "SET" => {
-                let words = column.words.clone();
-                let allowed = words.iter().map(|word| word.replace(',', "\\,"));
-                let allowed = allowed.collect::<Vec<_>>().join(",");
-                let (form, name) = match name {
-                    "ENUM" => (ColumnFormat::Enum(words), "io.debezium.data.Enum"),
-                    _ => (ColumnFormat::Set(words), "io.debezium.data.EnumSet"),
-                };
-                (form, logical(Kind::String, name).parameter("allowed", allowed))
-            }
-            "VECTOR" => {
+            Type::Vector => {
                 let items = Kind::Array(Schema::new(Kind::Float32).into());
-                (ColumnFormat::Vector, logical(items, "io.debezium.data.FloatVector"))
+                (F::Vector, logical(items, "io.debezium.data.FloatVector"))
             }
-            _ => return geometry(name),
+            Type::Point => geometry(F::Point),
+            Type::Geometry => geometry(F::Geometry),
         })
     }
 
@@ -171,10 +144,7 @@ impl ColumnFormats {
         let read = match form {
             ColumnFormat::Int16 => integer(raw).and_then(|n| n.try_into().ok()).map(Value::Int16),
             ColumnFormat::Int32 => integer(raw).and_then(|n| n.try_into().ok()).map(Value::Int32),
-            ColumnFormat::Int24 => integer(raw).map(|number| {
-                let number = if number > 0x7f_ffff { number - (1 << 24) } else { number };
-                Value::Int32(number as i32)
-            }),
+            ColumnFormat::Boolean => integer(raw).map(|number| Value::Boolean(number != 0)),
             // Large unsigned numbers wrap, as the setting `long` says.
             ColumnFormat::Int64 => integer(raw).map(|number| Value::Int64(number as i64)),
             ColumnFormat::Unsigned(bits) => integer(raw).map(|number| unsigned(number, *bits)),
@@ -187,9 +157,8 @@ impl ColumnFormats {
             ColumnFormat::Float32As64 => {
                 double(raw).map(|number| Value::Float64(f64::from(number as f32)))
             }
-            ColumnFormat::Decimal(scale) => {
-                text(raw).and_then(|text| decimal::value(modes.decimals, &text, *scale))
-            }
+            ColumnFormat::Decimal(scale) => text(raw)
+                .and_then(|text| decimal::value(modes.decimals, without_zerofill(&text), *scale)),
             ColumnFormat::Bit => {
                 bytes(raw).map(|bits| Value::Boolean(bits.iter().any(|byte| *byte != 0)))
             }
@@ -198,10 +167,12 @@ impl ColumnFormats {
                 bits.resize(*length, 0);
                 Value::Bytes(bits.into())
             }),
-            ColumnFormat::Text(charset) => bytes(raw).and_then(|bytes| match from {
-                From::Query => Some(Value::text(std::str::from_utf8(bytes).ok()?)),
-                From::Log => charset::decode(charset.as_deref(), bytes).map(Value::text),
-            }),
+            ColumnFormat::Uuid | ColumnFormat::Inet4 | ColumnFormat::Inet6 if from == From::Log => {
+                bytes(raw).and_then(|bytes| fixed_binary(form, bytes)).map(Value::text)
+            }
+            ColumnFormat::Text | ColumnFormat::Uuid | ColumnFormat::Inet4 | ColumnFormat::Inet6 => {
+                bytes(raw).and_then(|bytes| std::str::from_utf8(bytes).ok()).map(Value::text)
+            }
             ColumnFormat::Json => text(raw).map(|text| Value::text(compact(&text))),
             ColumnFormat::Binary => {
                 bytes(raw).map(|b| modes.binary.value(Bytes::copy_from_slice(b)))
@@ -212,15 +183,12 @@ impl ColumnFormats {
                 modes.binary.value(bytes.into())
             }),
             ColumnFormat::Enum(words) => chosen(words, raw).map(Value::text),
-            ColumnFormat::Set(words) => set(words, raw, from).map(Value::text),
+            ColumnFormat::Set(words) => set(words, raw).map(Value::text),
             ColumnFormat::Date | ColumnFormat::DateTime(_) | ColumnFormat::Timestamp(_) => {
                 return self.moment(form, raw);
             }
             ColumnFormat::Time(digits) => time(raw).map(|micros| modes.times.time(*digits, micros)),
-            ColumnFormat::Year => integer(raw).and_then(|year| year.try_into().ok()).map(|year| {
-                // The log counts from 1900, where the year 0000 lies.
-                Value::Int32(if year == 1900 { 0 } else { year })
-            }),
+            ColumnFormat::Year => integer(raw).and_then(|n| n.try_into().ok()).map(Value::Int32),
             ColumnFormat::Point | ColumnFormat::Geometry => {
                 bytes(raw).and_then(|bytes| shape(form, bytes))
             }
@@ -258,24 +226,58 @@ fn bits(length: u32) -> (ColumnFormat, Schema) {
     (form, schema.parameter("length", length.to_string()))
 }
 
-fn geometry(name: &str) -> Option<(ColumnFormat, Schema)> {
-    let system = || Schema::new(Kind::Int32).optional();
-    let (form, mut schema, name, doc) = match name {
-        "POINT" => {
-            let number = || Schema::new(Kind::Float64);
-            let wkb = Schema::new(Kind::Bytes).optional();
-            let fields = [("x", number()), ("y", number()), ("wkb", wkb), ("srid", system())];
-            (ColumnFormat::Point, Schema::of_fields(fields), "Point", "Geometry (POINT)")
-        }
-        "GEOMETRY" | "LINESTRING" | "POLYGON" | "MULTIPOINT" | "MULTILINESTRING"
-        | "MULTIPOLYGON" | "GEOMETRYCOLLECTION" | "GEOMCOLLECTION" => {
-            let fields = [("wkb", Schema::new(Kind::Bytes)), ("srid", system())];
-            (ColumnFormat::Geometry, Schema::of_fields(fields), "Geometry", "Geometry")
-        }
-        _ => return None,
+fn labeled(column: &Column, name: &str) -> Schema {
+    let allowed = column.words.iter().map(|word| word.replace(',', "\\,"));
+    logical(Kind::String, name).parameter("allowed", allowed.collect::<Vec<_>>().join(","))
+}
+
+fn geometry(form: ColumnFormat) -> (ColumnFormat, Schema) {
+    let system = ("srid", Schema::new(Kind::Int32).optional());
+    let (mut schema, name, doc) = if form == ColumnFormat::Point {
+        let (number, wkb) = (|| Schema::new(Kind::Float64), Schema::new(Kind::Bytes).optional());
+        let fields = [("x", number()), ("y", number()), ("wkb", wkb), system];
+        (Schema::of_fields(fields), "Point", "Geometry (POINT)")
+    } else {
+        (Schema::of_fields([("wkb", Schema::new(Kind::Bytes)), system]), "Geometry", "Geometry")
     };
     schema.doc = Some(doc.into());
-    Some((form, schema.named(format!("io.debezium.data.geometry.{name}")).version(1)))
+    (form, schema.named(format!("io.debezium.data.geometry.{name}")).version(1))
+}
+
+fn without_zerofill(number: &str) -> &str {
+    let zeros = number.as_bytes().windows(2).take_while(|pair| pair[0] == b'0' && pair[1] != b'.');
+    &number[zeros.count()..]
+}
+
+/// Prints a UUID or an IP address as MariaDB does. The binlog leaves trailing zero bytes out.
+fn fixed_binary(form: &ColumnFormat, stored: &[u8]) -> Option<String> {
+    let mut bytes = [0; 16];
+    bytes.get_mut(..stored.len())?.copy_from_slice(stored);
+    Some(match form {
+        ColumnFormat::Inet4 => Ipv4Addr::new(bytes[0], bytes[1], bytes[2], bytes[3]).to_string(),
+        ColumnFormat::Inet6 => inet6(Ipv6Addr::from(bytes)),
+        _ => {
+            let hex = hex(&bytes);
+            [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
+        }
+    })
+}
+
+/// Unlike RFC 5952, MariaDB also shortens a single zero group, and prints IPv4-compatible
+/// addresses with dots.
+fn inet6(address: Ipv6Addr) -> String {
+    let groups = address.segments();
+    let run = |start: usize| groups[start..].iter().take_while(|group| **group == 0).count();
+    let (length, start) =
+        (0..8).rev().map(|at| (run(at), at)).max_by_key(|run| run.0).unwrap_or_default();
+    let joined =
+        |groups: &[u16]| groups.iter().map(|it| format!("{it:x}")).collect::<Vec<_>>().join(":");
+    match (start, length, address.to_ipv4()) {
+        (_, 0, _) => joined(&groups),
+        (0, 6, Some(ipv4)) => format!("::{ipv4}"),
+        (0, 5, Some(ipv4)) => format!("::ffff:{ipv4}"),
+        _ => format!("{}::{}", joined(&groups[..start]), joined(&groups[start + length..])),
+    }
 }
 
 fn bytes(raw: &Raw) -> Option<&[u8]> {
@@ -325,19 +327,17 @@ fn double(raw: &Raw) -> Option<f64> {
 /// The word of an ENUM, which the log has as a number from 1 on; 0 is the empty one.
 fn chosen(words: &[String], raw: &Raw) -> Option<String> {
     match raw {
-        Raw::Int(0) => Some(String::new()),
-        Raw::Int(number) => words.get(usize::try_from(*number).ok()? - 1).cloned(),
+        Raw::UInt(0) => Some(String::new()),
+        Raw::UInt(number) => words.get(usize::try_from(*number).ok()? - 1).cloned(),
         other => text(other),
     }
 }
 
 /// The words of a SET, which the log has as bits.
-fn set(words: &[String], raw: &Raw, from: From) -> Option<String> {
-    if from == From::Query {
-        return text(raw);
-    }
-    let bits = bytes(raw)?;
-    let is_set = |at: usize| bits.get(at / 8).is_some_and(|byte| byte >> (at % 8) & 1 == 1);
+fn set(words: &[String], raw: &Raw) -> Option<String> {
+    let Raw::UInt(bits) = raw else { return text(raw) };
+    (64 - bits.leading_zeros() as usize <= words.len()).then_some(())?;
+    let is_set = |at: usize| at < 64 && bits >> at & 1 == 1;
     let chosen = words.iter().enumerate().filter(|(at, _)| is_set(*at));
     Some(chosen.map(|(_, word)| word.as_str()).collect::<Vec<_>>().join(","))
 }
@@ -351,21 +351,14 @@ fn date_time(raw: &Raw) -> Option<Option<(i64, i64)>> {
         }
         Raw::Bytes(bytes) => {
             let text = std::str::from_utf8(bytes).ok()?;
-            if !text.contains('-') {
-                // A timestamp of the log: seconds since 1970, 0 for none.
-                let (seconds, micros) = text.split_once('.').unwrap_or((text, "0"));
-                let seconds: i64 = seconds.parse().ok()?;
-                let moment = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400) * 1_000_000);
-                let moment = (moment.0, moment.1 + micros.parse::<i64>().ok()?);
-                return Some((moment != (0, 0)).then_some(moment));
-            }
             let (date, time) = text.split_once(' ').unwrap_or((text, "0:0:0"));
             let (time, fraction) = time.split_once('.').unwrap_or((time, ""));
             (numbers(date, '-')?, numbers(time, ':')?, fraction_micros(fraction)?)
         }
-        Raw::Int(seconds) => {
-            let moment = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400) * 1_000_000);
-            return Some((*seconds != 0).then_some(moment));
+        // A TIMESTAMP of the binlog.
+        Raw::Int(micros) => {
+            let moment = (micros.div_euclid(86_400_000_000), micros.rem_euclid(86_400_000_000));
+            return Some((*micros != 0).then_some(moment));
         }
         _ => return None,
     };
@@ -378,7 +371,7 @@ fn date_time(raw: &Raw) -> Option<Option<(i64, i64)>> {
 }
 
 fn numbers(text: &str, separator: char) -> Option<[i64; 3]> {
-    let numbers = text.split(separator).map(|part| part.parse().ok());
+    let numbers = text.split(separator).map(|part| part.parse::<u16>().ok().map(i64::from));
     numbers.collect::<Option<Vec<i64>>>()?.try_into().ok()
 }
 
@@ -392,22 +385,13 @@ fn fraction_micros(digits: &str) -> Option<i64> {
 
 /// Microseconds; more than a day and less than nothing are possible.
 fn time(raw: &Raw) -> Option<i64> {
-    let (negative, hours, minutes, seconds, micros) = match raw {
-        Raw::Time(negative, days, hours, minutes, seconds, micros) => (
-            *negative,
-            i64::from(*days) * 24 + i64::from(*hours),
-            i64::from(*minutes),
-            i64::from(*seconds),
-            i64::from(*micros),
-        ),
-        other => {
-            let text = text(other)?;
-            let (negative, rest) = text.strip_prefix('-').map_or((false, &*text), |t| (true, t));
-            let (time, fraction) = rest.split_once('.').unwrap_or((rest, ""));
-            let [hours, minutes, seconds] = numbers(time, ':')?;
-            (negative, hours, minutes, seconds, fraction_micros(fraction)?)
-        }
-    };
+    if let Raw::Int(micros) = raw {
+        return Some(*micros);
+    }
+    let text = text(raw)?;
+    let (negative, rest) = text.strip_prefix('-').map_or((false, &*text), |rest| (true, rest));
+    let (time, fraction) = rest.split_once('.').unwrap_or((rest, ""));
+    let ([hours, minutes, seconds], micros) = (numbers(time, ':')?, fraction_micros(fraction)?);
     let total = (hours * 3600 + minutes * 60 + seconds) * 1_000_000 + micros;
     Some(if negative { -total } else { total })
 }
@@ -460,17 +444,25 @@ mod tests {
         assert_eq!(date_time(&raw("2020-01-02 03:04:05.5")), Some(Some((18_263, 11_045_500_000))));
         assert_eq!(date_time(&raw("0000-00-00")), Some(None));
         assert_eq!(date_time(&Raw::Date(2020, 0, 15, 0, 0, 0, 0)), Some(None));
-        assert_eq!(date_time(&raw("86401.000005")), Some(Some((1, 1_000_005))));
+        assert_eq!(date_time(&Raw::Int(86_401_000_005)), Some(Some((1, 1_000_005))));
         assert_eq!(time(&raw("-838:59:59")), Some(-3_020_399_000_000));
-        assert_eq!(time(&Raw::Time(true, 34, 22, 59, 59, 0)), Some(-3_020_399_000_000));
+    }
+
+    #[test]
+    fn addresses_are_printed_as_mariadb_does() {
+        assert_eq!(fixed_binary(&ColumnFormat::Inet4, &[10, 1]).as_deref(), Some("10.1.0.0"));
+        for text in ["::", "::1", "::1.2.3.4", "::ffff:1.2.3.4", "1::3:4:5:6:7:8", "1::4:0:0:7:8"] {
+            assert_eq!(inet6(text.parse().expect("an address")), text);
+        }
     }
 
     #[test]
     fn words_come_from_numbers_and_bits() {
         let words = ["a", "b", "c"].map(str::to_owned);
-        assert_eq!(chosen(&words, &Raw::Int(2)).as_deref(), Some("b"));
-        assert_eq!(chosen(&words, &Raw::Int(4)), None);
-        assert_eq!(set(&words, &Raw::Bytes(vec![5]), From::Log).as_deref(), Some("a,c"));
+        assert_eq!(chosen(&words, &Raw::UInt(2)).as_deref(), Some("b"));
+        assert_eq!(chosen(&words, &Raw::UInt(4)), None);
+        assert_eq!(set(&words, &Raw::UInt(5)).as_deref(), Some("a,c"));
+        assert_eq!(set(&words, &Raw::UInt(8)), None);
         assert_eq!(compact(r#"{"a b": [1, "x \" y"]}"#), r#"{"a b":[1,"x \" y"]}"#);
     }
 }

@@ -1,164 +1,112 @@
-//! How tables looked at each place of the log, kept in a topic as Debezium does.
-
-use std::time::Duration;
+//! The schema history: table definitions by binlog position, in a topic with Debezium's format.
 
 use client::{
-    Admin, ClientConfig, Cluster, Consumer, ConsumerConfig, NewTopic, OffsetReset, Producer,
-    ProducerConfig, ProducerRecord, Security, TopicPartition,
+    ClientConfig, Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord, Security, StateTopic,
 };
-use connector::{Error, JsonObject, SettingError, Settings};
+use connector::{Error, SettingError, Settings};
 use env::Env;
 use serde_json::{Value as Json, json};
 
-use super::ddl::{Change, Schemas, TableId};
+use super::ddl::{Change, Schemas, Session, Statement, TableId};
 use super::definition::Definition;
 use super::position::BinlogPosition;
 use super::settings as s;
 use crate::feed::SourcePosition;
 
-/// Settings of the clients that read and write the topic begin so.
-const CONSUMER: &str = "schema.history.internal.consumer.";
-/// How long an answer may take.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The field of a record for what Debezium's format lacks. Debezium ignores it.
+const EXTENSION: &str = "ottla";
 
-/// The topic.
 pub(crate) struct History {
-    cluster: Cluster,
+    topic: StateTopic,
     producer: Producer,
-    topic: wire::Str,
     server: String,
 }
 
-/// What was found.
-pub(crate) struct Recovered {
-    pub(crate) schemas: Schemas,
-    /// How many records there were.
-    pub(crate) records: usize,
+/// A statement, and what it changed. The statement is empty if no single one did.
+#[derive(Clone, Copy)]
+pub(crate) struct Entry<'a> {
+    pub(crate) database: &'a str,
+    pub(crate) ddl: &'a str,
+    pub(crate) changes: &'a [Change],
 }
 
 impl History {
     pub(crate) fn open(env: &Env, settings: &Settings, server: &str) -> Result<Self, SettingError> {
-        let wrong = |reason: String| SettingError::new(s::HISTORY_SERVERS.name, reason);
-        let servers = settings.required(&s::HISTORY_SERVERS)?;
-        let mut config =
-            ClientConfig::new(servers, "ottla-cdc").map_err(|error| wrong(error.to_string()))?;
-        let own = |name: &str| settings.given(&format!("{CONSUMER}{name}"));
-        config.security = Security::of_client(own).map_err(|error| wrong(error.to_string()))?;
-        let cluster = Cluster::new(env, config);
-        let producer = Producer::new(&cluster, ProducerConfig::default());
-        let topic = wire::Str::copy_from(settings.required(&s::HISTORY_TOPIC)?.trim());
-        Ok(History { cluster, producer, topic, server: server.to_owned() })
+        let cluster = |own: &str, other: &str| {
+            let wrong = |reason: String| SettingError::new(s::HISTORY_SERVERS.name, reason);
+            let servers = settings.required(&s::HISTORY_SERVERS)?;
+            let mut config = ClientConfig::new(servers, "ottla-cdc")
+                .map_err(|error| wrong(error.to_string()))?;
+            let given = |role: &str, name: &str| {
+                settings.given(&format!("schema.history.internal.{role}.{name}"))
+            };
+            // A client without settings of its own uses the other's.
+            let role = if given(own, "security.protocol").is_some() { own } else { other };
+            let security = Security::of_client(|name: &str| given(role, name));
+            config.security = security.map_err(|error| wrong(error.to_string()))?;
+            Ok::<_, SettingError>(Cluster::new(env, config))
+        };
+        let name = wire::Str::copy_from(settings.required(&s::HISTORY_TOPIC)?.trim());
+        Ok(History {
+            topic: StateTopic::new(&cluster("consumer", "producer")?, name),
+            producer: Producer::new(&cluster("producer", "consumer")?, ProducerConfig::default()),
+            server: server.to_owned(),
+        })
     }
 
     fn failed(&self, error: &client::Error) -> Error {
-        Error::Retry(format!("schema history topic {}: {error}", self.topic))
+        Error::Retry(format!("schema history topic {}: {error}", self.topic.name()))
     }
 
-    /// Makes the topic if it is not there.
+    /// Creates the topic unless it exists.
     pub(crate) async fn create(&self) -> Result<(), Error> {
-        let text = |text: &'static str| wire::Str::from(text);
-        let topic = NewTopic {
-            name: self.topic.clone(),
-            partitions: Some(1),
-            configs: vec![
-                (text("cleanup.policy"), text("delete")),
-                (text("retention.ms"), text("-1")),
-                (text("retention.bytes"), text("-1")),
-            ],
-            ..NewTopic::default()
-        };
-        let made = Admin::new(&self.cluster).create_topics(vec![topic]).await;
-        for (_, result) in made.map_err(|error| self.failed(&error))? {
-            match result {
-                Err(error) if !error.to_string().contains("exists") => {
-                    return Err(self.failed(&error));
-                }
-                _ => {}
-            }
+        if self.topic.exists().await.map_err(|error| self.failed(&error))? {
+            return Ok(());
         }
-        Ok(())
+        let configs =
+            [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
+        let configs = configs.map(|(name, value)| (wire::Str::from(name), wire::Str::from(value)));
+        let spec = NewTopic { partitions: Some(1), configs: configs.into(), ..NewTopic::default() };
+        self.topic.create(spec).await.map(drop).map_err(|error| self.failed(&error))
     }
 
-    /// Reads the tables as they were at a place of the log.
-    pub(crate) async fn recover(&self, until: &BinlogPosition) -> Result<Recovered, Error> {
-        let mut recovered = Recovered { schemas: Schemas::default(), records: 0 };
-        let partition: TopicPartition = (self.topic.clone(), 0);
-        let asked = std::iter::once((partition.clone(), -1)).collect();
-        let ends = Admin::new(&self.cluster).list_offsets(asked, false).await;
-        let ends = ends.map_err(|error| self.failed(&error))?;
-        let end = match ends.into_values().next() {
-            Some(Ok(end)) => end.offset,
-            Some(Err(error)) => return Err(self.failed(&error)),
-            None => 0,
-        };
-        let config = ConsumerConfig { offset_reset: OffsetReset::Earliest, ..Default::default() };
-        let mut consumer = Consumer::new(&self.cluster, config);
-        consumer.assign(std::slice::from_ref(&partition));
-        while consumer.position(&partition).unwrap_or_default() < end {
-            let records =
-                consumer.poll(RESPONSE_TIMEOUT).await.map_err(|error| self.failed(&error))?;
+    /// Reads the tables as they were at a position; `None` if the topic is empty.
+    pub(crate) async fn recover(
+        &self,
+        until: &BinlogPosition,
+        session: Session<'_>,
+    ) -> Result<Option<Schemas>, Error> {
+        let ends =
+            self.topic.end_offsets(vec![0], false).await.map_err(|error| self.failed(&error))?;
+        let end = ends.get(&0).copied().unwrap_or_default();
+        let (mut replay, mut schemas) = (self.topic.replay(), None);
+        while let Some(records) = replay.next(end).await.map_err(|error| self.failed(&error))? {
             for record in records {
-                recovered.records += 1;
-                let json = record.value.and_then(|value| serde_json::from_slice(&value).ok());
-                if let Some(json) = json {
-                    self.apply(&json, until, &mut recovered.schemas);
+                let Some(value) = record.value else { continue };
+                let json: Json = serde_json::from_slice(&value).map_err(|error| {
+                    let (topic, offset) = (self.topic.name(), record.offset);
+                    Error::Failed(format!("schema history topic {topic}, offset {offset}: {error}"))
+                })?;
+                let schemas = schemas.get_or_insert_default();
+                if json["source"]["server"] == self.server.as_str() && !is_after(&json, until) {
+                    apply(&json, session, schemas);
                 }
             }
         }
-        Ok(recovered)
+        Ok(schemas)
     }
 
-    fn apply(&self, record: &Json, until: &BinlogPosition, schemas: &mut Schemas) {
-        if record["source"]["server"].as_str() != Some(&self.server) {
-            return;
-        }
-        let place = record["position"].as_object().and_then(BinlogPosition::read);
-        if place.is_some_and(|place| is_after(&place, until)) {
-            return;
-        }
-        let changes = record["tableChanges"].as_array().map(Vec::as_slice).unwrap_or_default();
-        for change in changes {
-            let Some(id) = change["id"].as_str().and_then(read_id) else { continue };
-            match Definition::read(&change["table"]) {
-                Some(table) if change["type"] != "DROP" => {
-                    // A renamed table is not there under its old name any more.
-                    if let Some(old) = change["previousId"].as_str().and_then(read_id) {
-                        schemas.0.remove(&old);
-                    }
-                    schemas.0.insert(id, table);
-                }
-                _ => drop(schemas.0.remove(&id)),
-            }
-        }
-        let database = record["databaseName"].as_str().unwrap_or_default();
-        if let (true, Some(ddl)) = (changes.is_empty(), record["ddl"].as_str()) {
-            // What could not be understood then is not understood now.
-            let _ = schemas.apply(ddl, database);
-        }
-    }
-
-    /// Stores a statement, before rows that need it are handed over.
+    /// Stores an entry that holds from a position on, before any record that needs it is delivered.
     pub(crate) async fn store(
         &self,
-        place: &BinlogPosition,
+        from: &BinlogPosition,
         now_ms: i64,
-        database: &str,
-        ddl: &str,
-        changes: &Json,
+        entry: &Entry<'_>,
     ) -> Result<(), Error> {
-        let position: JsonObject = place.offset();
-        let record = json!({
-            "source": {"server": self.server},
-            "position": position,
-            "ts_ms": now_ms,
-            "databaseName": database,
-            "ddl": ddl,
-            "tableChanges": changes,
-        });
         let record = ProducerRecord {
-            topic: self.topic.clone(),
+            topic: self.topic.name().clone(),
             partition: Some(0),
-            value: Some(record.to_string().into()),
+            value: Some(entry.json(&self.server, from, now_ms).to_string().into()),
             ..ProducerRecord::default()
         };
         let sent = self.producer.send(record).await.map_err(|error| self.failed(&error))?;
@@ -166,35 +114,138 @@ impl History {
     }
 }
 
-/// Whether a place lies behind another in the log. Files are numbered.
-fn is_after(place: &BinlogPosition, other: &BinlogPosition) -> bool {
-    let number =
-        |file: &str| file.rsplit('.').next().and_then(|end| end.parse().ok()).unwrap_or(0u64);
-    let key = |place: &BinlogPosition| (number(&place.file), place.position, place.events);
-    key(place) > key(other)
-}
-
-/// Writes what a statement did, as both the history and the topic of schema changes have it.
-pub(crate) fn changes_json(changes: &[Change], schemas: &Schemas) -> Json {
-    let id = |(database, table): &TableId| format!("\"{database}\".\"{table}\"");
-    let table = |id: &TableId| schemas.0.get(id).map(Definition::json);
-    let changes = changes.iter().filter_map(|change| {
-        Some(match change {
-            Change::Created(of) => json!({"type": "CREATE", "id": id(of), "table": table(of)?}),
-            Change::Altered(of) => json!({"type": "ALTER", "id": id(of), "table": table(of)?}),
-            Change::Renamed(from, to) => {
-                json!({"type": "ALTER", "id": id(to), "previousId": id(from), "table": table(to)?})
-            }
-            Change::Dropped(of) => json!({"type": "DROP", "id": id(of)}),
-            Change::Truncated(_) | Change::Database(_) => return None,
+impl Entry<'_> {
+    fn json(&self, server: &str, from: &BinlogPosition, now_ms: i64) -> Json {
+        let others = self.changes.iter().filter_map(|change| match change {
+            Change::Unknown(id) => Some(json!({"unknownTable": write_id(id)})),
+            Change::Database(name, charset) => Some(json!({"database": name, "charset": charset})),
+            Change::DatabaseDropped(name) => Some(json!({"droppedDatabase": name})),
+            Change::Reset => Some(json!({"reset": true})),
+            _ => None,
+        });
+        json!({
+            "source": {"server": server},
+            "position": from.offset(),
+            "ts_ms": now_ms,
+            "databaseName": self.database,
+            "ddl": self.ddl,
+            "tableChanges": self.table_changes(),
+            EXTENSION: others.collect::<Vec<_>>(),
         })
-    });
-    changes.collect()
+    }
+
+    /// The changes as both the history and the schema change topic have them.
+    pub(crate) fn table_changes(&self) -> Json {
+        let changes = self.changes.iter().filter_map(|change| {
+            let id = write_id(change.table()?);
+            Some(match change {
+                Change::Created(_, table) => json!({"type": "CREATE", "id": id, "table": table.json()}),
+                Change::Altered(_, table) => json!({"type": "ALTER", "id": id, "table": table.json()}),
+                Change::Renamed(from, _, table) => {
+                    json!({"type": "ALTER", "id": id, "previousId": write_id(from), "table": table.json()})
+                }
+                Change::Dropped(_) => json!({"type": "DROP", "id": id}),
+                _ => return None,
+            })
+        });
+        changes.collect()
+    }
 }
 
-/// Reads `"database"."table"`.
+/// Returns whether a record lies after a position. GTIDs decide first, because file positions mean
+/// nothing after a failover.
+fn is_after(record: &Json, until: &BinlogPosition) -> bool {
+    let Some(from) = record["position"].as_object().and_then(BinlogPosition::read) else {
+        return false;
+    };
+    match from.compare_gtids(until) {
+        Some(std::cmp::Ordering::Less) => false,
+        Some(std::cmp::Ordering::Greater) => true,
+        // Other writers' records may leave their own transaction out of the set.
+        Some(_) if record[EXTENSION].is_array() => from.events > until.events,
+        _ => (from.coordinates(), from.events) > (until.coordinates(), until.events),
+    }
+}
+
+fn apply(record: &Json, session: Session<'_>, schemas: &mut Schemas) {
+    let id = |json: &Json| json.as_str().and_then(read_id).map(|id| session.fold_id(id));
+    let name = |json: &Json| json.as_str().map(str::to_owned);
+    let changes = record["tableChanges"].as_array().map(Vec::as_slice).unwrap_or_default();
+    for change in changes {
+        let Some(to) = id(&change["id"]) else { continue };
+        let table = Definition::read(&change["table"]).filter(|_| change["type"] != "DROP");
+        schemas.replay(&match (table, id(&change["previousId"])) {
+            (Some(table), Some(from)) => Change::Renamed(from, to, table),
+            (Some(table), None) => Change::Altered(to, table),
+            (None, _) => Change::Dropped(to),
+        });
+    }
+    if let Some(others) = record[EXTENSION].as_array() {
+        for other in others {
+            let change = (id(&other["unknownTable"]).map(Change::Unknown))
+                .or_else(|| (other["reset"] == true).then_some(Change::Reset))
+                .or_else(|| name(&other["droppedDatabase"]).map(Change::DatabaseDropped))
+                .or_else(|| {
+                    Some(Change::Database(name(&other["database"])?, name(&other["charset"])))
+                });
+            change.iter().for_each(|change| schemas.replay(change));
+        }
+    } else if let (true, Some(ddl)) = (changes.is_empty(), record["ddl"].as_str()) {
+        let database = record["databaseName"].as_str().unwrap_or_default();
+        if let Ok(statement) = Statement::parse(ddl, &Session { database, ..session }) {
+            schemas.apply(&statement);
+        }
+        // Such a history may lack ALTER DATABASE.
+        schemas.databases.clear();
+    }
+}
+
+fn write_id((database, table): &TableId) -> String {
+    format!("\"{database}\".\"{table}\"")
+}
+
 fn read_id(text: &str) -> Option<TableId> {
     let inner = text.strip_prefix('"')?.strip_suffix('"')?;
     let (database, table) = inner.split_once("\".\"")?;
     Some((database.to_owned(), table.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mysql::Flavor;
+
+    fn position(file: &str, position: u64, gtids: &str) -> BinlogPosition {
+        let gtids = Some(gtids.to_owned()).filter(|gtids| !gtids.is_empty());
+        BinlogPosition { file: file.to_owned(), position, gtids, ..BinlogPosition::default() }
+    }
+
+    #[test]
+    fn replaying_the_records_gives_the_same_tables() {
+        let session = Session::new(Flavor::MariaDb, "d");
+        let (mut live, mut replayed) = (Schemas::default(), Schemas::default());
+        for ddl in [
+            "CREATE DATABASE d CHARSET gbk",
+            "CREATE TABLE a (x int NOT NULL UNIQUE, t text, UNIQUE (t)) WITH SYSTEM VERSIONING",
+            "CREATE TABLE b (y int PRIMARY KEY, e timestamp(6) AS ROW END) WITH SYSTEM VERSIONING",
+            "RENAME TABLE a TO c, c TO e, b TO a",
+            "ALTER TABLE a DROP missing",
+            "DROP DATABASE d",
+        ] {
+            let changes = live.apply(&Statement::parse(ddl, &session).expect("parsed"));
+            let entry = Entry { database: "d", ddl, changes: &changes };
+            apply(&entry.json("s", &BinlogPosition::default(), 0), session, &mut replayed);
+            assert_eq!(replayed, live, "{ddl}");
+        }
+    }
+
+    #[test]
+    fn gtids_order_records_across_a_failover() {
+        let entry = Entry { database: "d", ddl: "", changes: &[] };
+        let record = entry.json("s", &position("old.000009", 500, "0-1-7"), 0);
+        assert!(!is_after(&record, &position("new.000001", 4, "0-1-7")));
+        assert!(!is_after(&record, &position("new.000001", 4, "0-2-8")));
+        assert!(is_after(&record, &position("new.000020", 4, "0-1-6")));
+        assert!(is_after(&record, &position("old.000009", 499, "")));
+    }
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use connector::{Schema, SettingError, Value};
+use connector::{Schema, Value};
 use mysql_async::Value as Raw;
 
 use super::connection::MySqlError;
-use super::definition::{Column as Defined, Definition};
+use super::definition::{Column as Defined, Definition, NOW};
 use super::form::{ColumnFormat, ColumnFormats, From};
 use crate::options::Options;
 use crate::records::RowValues;
@@ -34,20 +34,28 @@ impl Mapped {
         source: &Arc<Schema>,
         path: [&str; 2],
         definition: &Definition,
-    ) -> Result<Self, SettingError> {
+    ) -> Result<Self, MySqlError> {
         let (mut columns, mut described, mut names) = (Vec::new(), Vec::new(), Vec::new());
         for column in &definition.columns {
-            let is_read = options.columns.is_read(path, &column.name, definition.key())?;
-            let form = is_read.then(|| forms.of(column)).flatten();
-            let Some((form, mut schema)) = form else {
+            if !options.columns.is_read(path, &column.name, definition.key())? {
                 columns.push(None);
                 continue;
-            };
-            schema.optional = column.optional;
+            }
+            let (form, mut schema) = forms.of(column).ok_or_else(|| {
+                MySqlError::Wrong(format!(
+                    "{}: column {} has the unsupported type {}; exclude it with column.exclude.list",
+                    path.join("."),
+                    column.name,
+                    column.type_name
+                ))
+            })?;
+            // In Debezium, only points among the geometries can be required.
+            schema.optional = column.optional || form == ColumnFormat::Geometry;
             schema.default = default(forms, &form, column);
             columns.push(Some((described.len(), form)));
             names.push(column.name.clone());
-            let (length, scale) = (column.length.map(i64::from), column.scale.map(i64::from));
+            let (length, scale) = column.dimensions();
+            let (length, scale) = (length.map(i64::from), scale.map(i64::from));
             let source = SourceType { name: column.type_name.clone(), length, scale };
             described.push(Column { name: column.name.clone(), schema, source });
         }
@@ -68,30 +76,15 @@ impl Mapped {
             .collect()
     }
 
-    /// Reads a row of the log, which has all columns.
+    /// Reads a row of the binlog, which has a value for each column of the definition.
     pub(crate) fn logged(
         &self,
         forms: &ColumnFormats,
-        row: &[Option<Raw>],
+        row: &[Raw],
     ) -> Result<RowValues, MySqlError> {
-        if row.len() != self.columns.len() {
-            return Err(MySqlError::Wrong(format!(
-                "{} has {} columns in the binlog, but {} in the schema history. The table was \
-                 altered while the connector was stopped, or the history was lost. Restart the \
-                 connector once with snapshot.mode=recovery",
-                self.table.name(),
-                row.len(),
-                self.columns.len()
-            )));
-        }
         let columns = self.columns.iter().zip(row);
         let wanted = columns.filter_map(|(column, raw)| Some((column.as_ref()?, raw)));
-        let read = wanted.map(|((at, form), raw)| match raw {
-            Some(raw) => self.value(forms, *at, form, raw, From::Log),
-            // binlog_row_image is not FULL.
-            None => Ok(self.table.missing(*at)),
-        });
-        read.collect()
+        wanted.map(|((at, form), raw)| self.value(forms, *at, form, raw, From::Log)).collect()
     }
 
     fn value(
@@ -119,24 +112,31 @@ impl Mapped {
     }
 }
 
-/// Returns the default that a schema can have.
+/// Returns the default of a column's schema; `None` if it is no constant of that type.
 fn default(forms: &ColumnFormats, form: &ColumnFormat, column: &Defined) -> Option<Value> {
     let text = column.default.as_deref()?;
-    let raw = match (form, text) {
-        (ColumnFormat::Timestamp(digits), "now") => {
-            let zero = crate::modes::iso_timestamp(0, Some(*digits));
-            return (!column.optional).then(|| Value::text(zero));
+    let literal = |prefix: &str| text.strip_prefix(prefix)?.strip_suffix('\'');
+    let is_zero = text == "0" || text.starts_with("0000-00-00");
+    let raw = match form {
+        // Earlier versions stored "now". Debezium stands the epoch in for what is no date.
+        ColumnFormat::Timestamp(_) if text == "now" || text == NOW || is_zero => {
+            (!column.optional).then(|| NOW.into())?
         }
-        (_, "now") => return None,
-        (ColumnFormat::Bit | ColumnFormat::Bits(_), text) => {
-            let bits = text.strip_prefix("b'").and_then(|text| text.strip_suffix('\''));
-            let number = match bits {
-                Some(bits) => u64::from_str_radix(bits, 2).ok()?,
-                None => text.parse().ok()?,
-            };
-            Raw::Bytes(number.to_be_bytes().to_vec())
+        ColumnFormat::Date | ColumnFormat::DateTime(_) if is_zero => {
+            (!column.optional).then(|| NOW.into())?
         }
-        (_, text) => Raw::Bytes(text.as_bytes().to_vec()),
+        ColumnFormat::DateTime(_) if text == "now" => NOW.into(),
+        // Debezium stores the digits alone.
+        ColumnFormat::Bit | ColumnFormat::Bits(_) => {
+            u64::from_str_radix(literal("b'").unwrap_or(text), 2).ok()?.to_be_bytes().to_vec()
+        }
+        ColumnFormat::Binary | ColumnFormat::PaddedBinary(_) if literal("x'").is_some() => {
+            let pairs = literal("x'")?.as_bytes().chunks(2);
+            let bytes =
+                pairs.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok());
+            bytes.collect::<Option<_>>()?
+        }
+        _ => text.as_bytes().to_vec(),
     };
-    forms.value(form, &raw, From::Query).ok()?
+    forms.value(form, &Raw::Bytes(raw), From::Query).ok()?
 }

@@ -1,38 +1,49 @@
 //! MySQL and MariaDB: rows and changes, by the binary log.
 
+mod binlog;
+mod catalog;
 mod charset;
 mod check;
 mod chunks;
 mod config;
 mod connection;
 mod ddl;
+mod decoder;
 mod definition;
-mod event;
 mod form;
 mod history;
+mod lookahead;
 mod mapped;
+mod output;
 mod position;
 mod reader;
 mod rows;
 mod schema_change;
+mod server;
 mod settings;
 mod snapshot;
 mod source;
 mod stream;
+mod transaction;
+mod types;
+mod verify;
+mod xa;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, JsonObject, Report, Setting, SettingError, Settings,
+    Compat, Connector, Description, Error, JsonObject, Report, Setting, SettingError, Settings,
     SourceOffsets, SourceRecord, SourceTask,
 };
 use env::Env;
 
 use self::config::Config;
+use self::connection::{Address, MySqlError};
 use self::history::History;
 use self::position::BinlogPosition;
 use crate::feed::{Feed, Start};
+use crate::options::SnapshotMode;
 
 /// Which of the two it is. They differ in the names of transactions and in some types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,18 +78,18 @@ const MYSQL: Description = Description {
     class: "io.debezium.connector.mysql.MySqlConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "MySQL",
+    title: "MySQL CDC source (Debezium)",
     summary: "Change data capture (CDC) from MySQL: takes a snapshot of the tables, then streams \
               changes from the binlog.",
     example: EXAMPLE,
-    tested_with: "MySQL 9.7",
+    tested_with: "MySQL 9.6",
 };
 
 const MARIADB: Description = Description {
     class: "io.debezium.connector.mariadb.MariaDbConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "MariaDB",
+    title: "MariaDB CDC source (Debezium)",
     summary: "Change data capture (CDC) from MariaDB: takes a snapshot of the tables, then \
               streams changes from the binlog.",
     example: EXAMPLE,
@@ -109,6 +120,17 @@ impl Connector for MySqlSource {
 
     fn settings(&self) -> &'static [Setting] {
         settings::ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        settings::COMPAT
+    }
+
+    async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {
+        crate::check::validate_connection(async {
+            Ok::<_, MySqlError>(Address::read(settings)?.connect().await?.disconnect().await?)
+        })
+        .await
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
@@ -143,6 +165,7 @@ impl connector::Source for MySqlSource {
         let mut partition = JsonObject::new();
         partition.insert("server".to_owned(), (&**prefix).into());
         let position = offsets.get(&partition).and_then(BinlogPosition::read);
+        let position = position.filter(|_| config.options.snapshot != SnapshotMode::Always);
         let limits = config.options.limits;
         let env = self.env.clone();
         let start: Start<BinlogPosition> = Box::new(move |position, out| {

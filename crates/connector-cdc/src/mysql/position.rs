@@ -1,5 +1,6 @@
 //! Where a connector stands in MySQL's log, as Debezium stores it.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -30,7 +31,38 @@ pub(crate) struct BinlogPosition {
     pub(crate) incremental: Option<Arc<str>>,
 }
 
+/// The number of a binlog file and a position in it, which order the events of one server.
+pub(crate) type Coordinates = (u64, u64);
+
+pub(crate) fn coordinates(file: &str, position: u64) -> Coordinates {
+    (file.rsplit('.').next().and_then(|number| number.parse().ok()).unwrap_or(0), position)
+}
+
 impl BinlogPosition {
+    pub(crate) fn coordinates(&self) -> Coordinates {
+        coordinates(&self.file, self.position)
+    }
+
+    /// Returns whether the GTIDs name all earlier transactions. Those of a connector that began
+    /// at a file position lack the first ones, which the server would send again.
+    pub(crate) fn has_full_gtids(&self) -> bool {
+        self.gtids.as_deref().map(Gtids::read).is_some_and(|gtids| {
+            gtids.ranges.values().all(|ranges| ranges.first().is_some_and(|(first, _)| *first == 1))
+        })
+    }
+
+    /// Orders two positions by their GTIDs, if one set contains the other.
+    pub(crate) fn compare_gtids(&self, other: &Self) -> Option<Ordering> {
+        let (own, other) =
+            (Gtids::read(self.gtids.as_deref()?), Gtids::read(other.gtids.as_deref()?));
+        match (other.contains(&own), own.contains(&other)) {
+            (true, true) => Some(Ordering::Equal),
+            (true, false) => Some(Ordering::Less),
+            (false, true) => Some(Ordering::Greater),
+            (false, false) => None,
+        }
+    }
+
     /// Reads a stored offset; `None` if it has no place.
     pub(crate) fn read(offset: &JsonObject) -> Option<Self> {
         let number = |name: &str| offset.get(name).and_then(Json::as_i64).unwrap_or_default();
@@ -102,6 +134,22 @@ impl Gtids {
             gtids.add(part);
         }
         gtids
+    }
+
+    fn contains(&self, other: &Gtids) -> bool {
+        let number =
+            |gtid: &String| gtid.rsplit('-').next().and_then(|end| end.parse::<u64>().ok());
+        let has_range = |name: &String, (first, last): (u64, u64)| {
+            self.ranges.get(name).into_iter().flatten().any(|own| own.0 <= first && last <= own.1)
+        };
+        other
+            .domains
+            .iter()
+            .all(|(domain, last)| self.domains.get(domain).and_then(number) >= number(last))
+            && other
+                .ranges
+                .iter()
+                .all(|(name, ranges)| ranges.iter().all(|it| has_range(name, *it)))
     }
 
     /// Adds a transaction, or several of one server.

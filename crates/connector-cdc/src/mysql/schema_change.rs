@@ -6,6 +6,7 @@ use connector::{Data, Kind, Record, Schema, Value};
 use serde_json::Value as Json;
 
 use super::Flavor;
+use super::history::Entry;
 use crate::records::plain;
 
 #[derive(Debug)]
@@ -37,14 +38,8 @@ impl ChangeSchemas {
         }
     }
 
-    pub(crate) fn record(
-        &self,
-        source: Value,
-        now_ms: i64,
-        database: &str,
-        ddl: &str,
-        changes: &Json,
-    ) -> Record {
+    pub(crate) fn record(&self, source: Value, now_ms: i64, entry: &Entry<'_>) -> Record {
+        let Entry { database, ddl, .. } = *entry;
         let list = Schema::new(Kind::Array(change().into()));
         let value = Value::Struct(vec![
             source,
@@ -52,7 +47,7 @@ impl ChangeSchemas {
             Value::text(database),
             Value::Null,
             Value::text(ddl),
-            of_json(changes, &list),
+            of_json(&entry.table_changes(), &list),
         ]);
         let key = Value::Struct(vec![Value::text(database)]);
         let (key, value) =

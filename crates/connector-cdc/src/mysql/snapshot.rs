@@ -1,35 +1,32 @@
-//! Reads the tables before the log is followed: how they look, and their rows.
-
-use std::collections::BTreeSet;
+//! Takes the initial snapshot: the definitions of tables, and their rows.
 
 use env::Env;
+use mysql_async::Conn;
 use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, Row};
 
-use super::config::Config;
-use super::connection::{MySqlError, name, text};
-use super::ddl::{Schemas, TableId};
-use super::history::{History, changes_json};
+use super::config::{Config, Locking};
+use super::connection::MySqlError;
+use super::ddl::{Change, Schemas};
+use super::history::{Entry, History};
 use super::mapped::Mapped;
 use super::position::BinlogPosition;
-use super::reader::end_of_log;
 use super::rows::Rows;
-use super::schema_change::ChangeSchemas;
+use super::server::{self, Current, Server, end_of_log};
 use super::source::Origin;
 use crate::feed::Outbox;
 use crate::records::Recorder;
 
-const TABLES: &str = "SELECT table_schema, table_name FROM information_schema.tables \
-    WHERE table_type = 'BASE TABLE'";
+/// Lock wait timeout.
+const LOCK_TIMEOUT_CODE: u16 = 1205;
 
 pub(crate) struct Snapshot<'a> {
     pub(crate) env: &'a Env,
     pub(crate) config: &'a Config,
     pub(crate) history: &'a History,
+    pub(crate) server: &'a Server,
     pub(crate) connection: &'a mut Conn,
     pub(crate) recorder: &'a mut Recorder,
     pub(crate) out: &'a mut Outbox<BinlogPosition>,
-    pub(crate) changes: &'a ChangeSchemas,
 }
 
 impl Snapshot<'_> {
@@ -39,33 +36,36 @@ impl Snapshot<'_> {
         rows: bool,
     ) -> Result<(BinlogPosition, Schemas), MySqlError> {
         let now = self.env.clock().wall_ms() / 1000;
-        let flavor = self.config.flavor;
-        // Without a lock the place comes first: what changes in between is read twice.
+        let (flavor, locking) = (self.config.flavor, self.config.locking);
+        // Without a lock the position comes first: what changes in between is read twice.
         let before = end_of_log(self.connection, flavor, now).await?;
-        let locked = self.config.locks && self.lock().await?;
+        let locked = locking != Locking::None && self.lock().await?;
         self.connection.query_drop("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
         self.connection.query_drop("START TRANSACTION WITH CONSISTENT SNAPSHOT").await?;
-        let mut place = match locked {
-            true => end_of_log(self.connection, flavor, now).await?,
-            false => before,
-        };
+        let mut place =
+            if locked { end_of_log(self.connection, flavor, now).await? } else { before };
         place.snapshot = Some(false);
-        let schemas = self.definitions(&place).await;
-        if locked {
+        let definitions = self.definitions().await?;
+        if locked && locking == Locking::Minimal {
             self.connection.query_drop("UNLOCK TABLES").await?;
         }
-        let schemas = schemas?;
+        let schemas = self.store(definitions, &place).await?;
         self.rows(&schemas, &place, rows).await?;
         self.connection.query_drop("COMMIT").await?;
+        self.connection.query_drop("UNLOCK TABLES").await?;
+        // Without this offset a restart would take a new snapshot, and miss what happened since.
+        self.out.checkpoint(BinlogPosition { snapshot: Some(true), ..place.clone() }).await;
         place.snapshot = None;
         Ok((place, schemas))
     }
 
-    /// Stops all writing for a moment; returns whether the server allowed it.
+    /// Blocks all writes; returns whether the server allowed it.
     async fn lock(&mut self) -> Result<bool, MySqlError> {
+        let seconds = self.config.lock_timeout_ms.div_ceil(1000).max(1);
+        self.connection.query_drop(format!("SET SESSION lock_wait_timeout = {seconds}")).await?;
         match self.connection.query_drop("FLUSH TABLES WITH READ LOCK").await {
             Ok(()) => Ok(true),
-            Err(mysql_async::Error::Server(error)) => {
+            Err(mysql_async::Error::Server(error)) if error.code != LOCK_TIMEOUT_CODE => {
                 tracing::warn!("starting the snapshot without a lock: {error}");
                 Ok(false)
             }
@@ -73,43 +73,61 @@ impl Snapshot<'_> {
         }
     }
 
-    /// Reads how tables look now, and stores it as their history from a place on.
-    pub(crate) async fn definitions(
-        &mut self,
-        place: &BinlogPosition,
-    ) -> Result<Schemas, MySqlError> {
-        let rows: Vec<Row> = self.connection.query(TABLES).await?;
-        let names = rows.iter().filter_map(|row| Some((text(row, 0)?, text(row, 1)?)));
-        // By the bytes of the names, whatever order the server has.
-        let names: BTreeSet<TableId> = names.collect();
-        let mut schemas = Schemas::default();
-        for (database, table) in names {
-            if !self.config.takes_database(&database)? {
+    /// Reads the captured databases' character sets, and their tables with the statement of each.
+    async fn definitions(&mut self) -> Result<(Vec<Change>, Vec<(String, Change)>), MySqlError> {
+        let (mut databases, mut tables) = (Vec::new(), Vec::new());
+        for (name, charset) in server::databases(self.connection).await? {
+            if self.config.takes_database(&name)? {
+                databases.push(Change::Database(self.server.session("").fold(name), Some(charset)));
+            }
+        }
+        for id in server::tables(self.connection).await? {
+            if !self.config.takes_database(&id.0)? || !self.config.remembers(&id)? {
                 continue;
             }
-            let Some(ddl) = table_ddl(self.connection, &database, &table).await? else { continue };
-            let changes = schemas.apply(&ddl, &database);
-            let changes = match changes {
-                Ok(changes) => changes_json(&changes, &schemas),
-                Err(error) if self.config.skip_ddl || !self.config.takes(&database, &table)? => {
-                    tracing::warn!("{error}");
-                    continue;
+            match server::current(self.connection, &id, self.server.flavor).await {
+                Ok(Current::Table(ddl, table)) => {
+                    tables.push((ddl, Change::Created(self.server.fold(id), table)))
                 }
-                Err(error) => return Err(MySqlError::Wrong(error.to_string())),
-            };
-            let now = self.env.clock().wall_ms();
-            self.history.store(place, now, &database, &ddl, &changes).await?;
-            if self.config.schema_changes && self.config.takes(&database, &table)? {
+                Ok(_) => {}
+                Err(error)
+                    if (error.is_refusal() || matches!(error, MySqlError::Wrong(_)))
+                        && !self.config.takes(&id.0, &id.1)? =>
+                {
+                    tracing::warn!("skipping {}.{}, which is not captured: {error}", id.0, id.1);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok((databases, tables))
+    }
+
+    /// Stores definitions as the history from a position on.
+    async fn store(
+        &mut self,
+        (mut first, tables): (Vec<Change>, Vec<(String, Change)>),
+        place: &BinlogPosition,
+    ) -> Result<Schemas, MySqlError> {
+        let (mut schemas, now) = (Schemas::default(), self.env.clock().wall_ms());
+        first.iter().for_each(|change| schemas.replay(change));
+        first.insert(0, Change::Reset);
+        self.history.store(place, now, &Entry { database: "", ddl: "", changes: &first }).await?;
+        for (ddl, change) in &tables {
+            let Some((database, table)) = change.table() else { continue };
+            schemas.replay(change);
+            let entry = Entry { database, ddl, changes: std::slice::from_ref(change) };
+            self.history.store(place, now, &entry).await?;
+            if self.config.schema_changes && self.config.takes(database, table)? {
                 let source = self.config.source.value(&Origin {
                     at: now * 1000,
                     snapshot: "true",
-                    database: &database,
-                    table: Some(&table),
+                    database,
+                    table: Some(table),
                     file: &place.file,
                     position: place.position,
                     ..Origin::default()
                 });
-                let record = self.changes.record(source, now, &database, &ddl, &changes);
+                let record = self.config.changes.record(source, now, &entry);
                 self.out.push([record], place.clone(), now, ddl.len()).await;
             }
         }
@@ -122,13 +140,13 @@ impl Snapshot<'_> {
         place: &BinlogPosition,
         has_rows: bool,
     ) -> Result<(), MySqlError> {
-        let options = &self.config.options;
-        let mut tables: Vec<Mapped> = Vec::new();
-        for (id, definition) in schemas.0.iter().filter(|_| has_rows) {
-            let names = options.snapshot_tables.as_ref();
-            if self.config.takes(&id.0, &id.1)?
-                && names.map_or(Ok(true), |names| names.matches(&format!("{}.{}", id.0, id.1)))?
-            {
+        let (options, mut tables) = (&self.config.options, Vec::<Mapped>::new());
+        for (id, definition) in schemas.tables.iter().filter(|_| has_rows) {
+            let is_listed = match &options.snapshot_tables {
+                Some(names) => names.matches(&format!("{}.{}", id.0, id.1))?,
+                None => true,
+            };
+            if is_listed && self.config.takes(&id.0, &id.1)? {
                 tables.push(self.config.mapped(id, definition)?);
             }
         }
@@ -146,15 +164,4 @@ impl Snapshot<'_> {
         };
         rows.read(&tables).await
     }
-}
-
-/// Asks for the statement that would make a table as it is now.
-pub(crate) async fn table_ddl(
-    connection: &mut Conn,
-    database: &str,
-    table: &str,
-) -> Result<Option<String>, MySqlError> {
-    let query = format!("SHOW CREATE TABLE {}.{}", name(database), name(table));
-    let row: Option<Row> = connection.query_first(query).await?;
-    Ok(row.and_then(|row| text(&row, 1)))
 }

@@ -30,6 +30,7 @@ pub(crate) struct Origin<'a> {
     pub(crate) position: u64,
     pub(crate) row: usize,
     pub(crate) thread: Option<u32>,
+    pub(crate) query: Option<&'a str>,
 }
 
 impl Source {
@@ -76,7 +77,7 @@ impl Source {
             Value::Int64(origin.position.cast_signed()),
             Value::Int32(origin.row as i32),
             origin.thread.map_or(Value::Null, |thread| Value::Int64(thread.into())),
-            Value::Null,
+            text(origin.query),
         ])
     }
 }

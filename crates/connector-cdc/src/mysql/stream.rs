@@ -1,302 +1,319 @@
-//! Follows the binary log.
+//! Follows the binlog: groups events into transactions, and decides what each one means.
 
-use std::collections::HashMap;
-use std::sync::Arc;
+use std::time::Duration;
 
-use connector::{Error, Record};
-use env::Env;
-use mysql_async::binlog::events::{Event, EventData, QueryEvent, RowsEventData, TableMapEvent};
-use mysql_async::binlog::row::BinlogRow;
-use mysql_async::prelude::Queryable;
-use mysql_async::{BinlogStream, BinlogStreamRequest, Conn, Sid, Value as Raw};
+use connector::Error;
+use mysql_async::Conn;
+use mysql_async::binlog::events::Event;
 
 use super::Flavor;
-use super::chunks;
-use super::config::Config;
+use super::binlog::{Control, Dump, Logged, Query, RowsEvent, Span};
+use super::catalog::{At, Catalog};
 use super::connection::MySqlError;
-use super::ddl::{Change, Schemas, TableId};
-use super::event::{gtid_text, next, raw};
-use super::history::{History, changes_json};
-use super::mapped::Mapped;
-use super::position::{BinlogPosition, Gtids};
-use super::schema_change::ChangeSchemas;
-use super::source::Origin;
-use crate::feed::Outbox;
-use crate::incremental::{COLUMNS, Incremental, Outcome, Signal};
-use crate::records::{Operation, Recorder};
-
-/// The kinds of events that only MariaDB has.
-const MARIADB_GTID: u8 = 162;
-const MARIADB_COMPRESSED: std::ops::RangeInclusive<u8> = 165..=171;
+use super::ddl::{Body, Statement, TableId};
+use super::history::Entry;
+use super::output::Output;
+use super::position::Gtids;
+use super::server::{Parsed, has_gtids};
+use super::transaction::{HELD_BYTES_MAX, Held, Transaction};
+use super::xa::{Prepared, PreparedTransactions};
 
 pub(crate) struct Stream<'a> {
-    pub(crate) env: &'a Env,
-    pub(crate) config: &'a Config,
-    pub(crate) history: &'a History,
-    pub(crate) queries: &'a mut Conn,
-    pub(crate) recorder: &'a mut Recorder,
-    pub(crate) out: &'a mut Outbox<BinlogPosition>,
-    pub(crate) changes: &'a ChangeSchemas,
-    pub(crate) schemas: Schemas,
-    /// What is made of the schemas; `None` for tables that are not wanted.
-    pub(crate) tables: HashMap<TableId, Option<Arc<Mapped>>>,
-    /// What was handed over before; only its counts are used, and only for the first transaction.
-    pub(crate) skip: BinlogPosition,
-    pub(crate) position: BinlogPosition,
-    pub(crate) transaction: Option<OpenTransaction>,
-    pub(crate) incremental: Incremental<Mapped>,
-    /// The transaction that comes next, where that is said before it begins.
-    pub(crate) gtid: Option<String>,
-    /// When it was committed, in microseconds since 1970; 0 if the server tells only the second.
-    pub(crate) committed_at: i64,
-    /// Names of tables by the numbers of this part of the log.
-    pub(crate) numbers: HashMap<u64, TableId>,
-    /// The files of the log at the start.
-    pub(crate) files: Vec<String>,
+    pub(crate) catalog: Catalog<'a>,
+    pub(crate) output: Output<'a>,
+    transaction: Option<Transaction>,
+    prepared: PreparedTransactions,
+    /// MySQL's GTID event of the next transaction: the GTID, and where the event starts.
+    announced: Option<(Option<String>, u64)>,
+    /// Of the current event.
+    span: Span,
 }
 
-/// The transaction whose events come now.
-pub(crate) struct OpenTransaction {
-    id: String,
-    gtid: Option<String>,
-    thread: Option<u32>,
-    is_announced: bool,
-}
+impl<'a> Stream<'a> {
+    pub(crate) fn new(catalog: Catalog<'a>, output: Output<'a>) -> Self {
+        let (prepared, span) = (PreparedTransactions::default(), Span::default());
+        Stream { catalog, output, transaction: None, prepared, announced: None, span }
+    }
 
-impl Stream<'_> {
-    /// Follows the log until something fails, or a signal wants to have tables read first.
-    pub(crate) async fn follow(&mut self) -> Result<(), MySqlError> {
-        let mut log = self.start().await?;
-        let heartbeat = self.config.options.heartbeat.as_ref().map(|heartbeat| heartbeat.every_ms);
-        let every = std::time::Duration::from_millis(heartbeat.unwrap_or(86_400_000));
-        let mut beat = self.env.now() + every;
-        loop {
-            if self.transaction.is_none() && self.incremental.is_blocked() {
-                return Ok(());
-            }
-            self.read_chunk().await?;
-            let event = tokio::select! {
+    /// Follows the binlog until something fails, or a signal asks for a blocking snapshot.
+    pub(crate) async fn follow(&mut self, queries: &mut Conn) -> Result<(), MySqlError> {
+        let (env, config) = (self.output.env, self.output.config);
+        let position = &self.output.position;
+        let by_gtids = config.uses_gtids
+            && position.has_full_gtids()
+            && has_gtids(queries, config.flavor).await?;
+        tracing::info!("streaming the binlog from {}:{}", position.file, position.position);
+        let mut dump = Dump::follow(config, position, by_gtids).await?;
+        let every = config.options.heartbeat.as_ref().map(|heartbeat| heartbeat.every_ms);
+        let every = Duration::from_millis(every.unwrap_or(86_400_000));
+        let mut beat = env.now() + every;
+        self.announced = None;
+        while self.transaction.is_some() || !self.output.incremental.is_blocked() {
+            self.output.read_chunk(&self.catalog, queries).await?;
+            let ready = tokio::select! {
                 biased;
-                event = next(&mut log) => Some(event),
-                // Nothing has come yet: hand over what there is, then wait.
+                event = dump.next() => Some(event),
                 () = std::future::ready(()) => None,
             };
-            let event = match event {
+            let event = match ready {
                 Some(event) => event,
                 None => {
-                    self.out.flush().await;
+                    self.output.out.flush().await;
                     tokio::select! {
                         biased;
-                        event = next(&mut log) => event,
-                        () = self.env.sleep_until(beat) => {
-                            self.beat().await?;
-                            beat = self.env.now() + every;
+                        event = dump.next() => event,
+                        () = env.sleep_until(beat) => {
+                            self.output.heartbeat(queries).await?;
+                            beat = env.now() + every;
                             continue;
                         }
                     }
                 }
             };
-            match event {
-                Some(event) => self.event(&log, &event?).await?,
-                None => {
-                    return Err(
-                        Error::Retry("the server ended the binlog stream".to_owned()).into()
-                    );
-                }
-            }
+            let ended = || Error::Retry("the server ended the binlog stream".to_owned());
+            let event = event?.ok_or_else(ended)?;
+            self.span = dump.span;
+            self.event(&event, &dump.file).await?;
         }
+        Ok(())
     }
 
-    async fn start(&mut self) -> Result<BinlogStream, MySqlError> {
-        let mut connection = self.config.address.connect().await?;
-        // So the server says that it lives, and a broken connection is noticed.
-        connection.query_drop("SET @master_heartbeat_period = 10000000000").await?;
-        connection.query_drop("SET @source_heartbeat_period = 10000000000").await?;
-        let file = self.position.file.clone();
-        let request = BinlogStreamRequest::new(self.config.server_id);
-        let gtids = self.position.gtids.clone();
-        let request = match (self.config.flavor, &gtids) {
-            (Flavor::MariaDb, Some(gtids)) => {
-                connection.query_drop("SET @mariadb_slave_capability = 4").await?;
-                connection.exec_drop("SET @slave_connect_state = ?", (gtids,)).await?;
-                request
-            }
-            (Flavor::MySql, Some(gtids)) => {
-                let parts = gtids.split(',').map(|part| part.trim().parse::<Sid<'_>>());
-                let set = parts.collect::<Result<Vec<_>, _>>()?;
-                request.with_gtid().with_gtid_set(set)
-            }
-            (flavor, None) => {
-                if flavor == Flavor::MariaDb {
-                    connection.query_drop("SET @mariadb_slave_capability = 4").await?;
-                }
-                request.with_filename(file.as_bytes()).with_pos(self.position.position)
-            }
-        };
-        tracing::info!("streaming the binlog from {file}:{}", self.position.position);
-        let started = connection.get_binlog_stream(request).await;
-        started.map_err(MySqlError::from)
-    }
-
-    async fn event(&mut self, log: &BinlogStream, event: &Event) -> Result<(), MySqlError> {
-        let header = event.header();
-        let (kind, end, size) =
-            (header.event_type_raw(), u64::from(header.log_pos()), u64::from(header.event_size()));
-        let start = end.saturating_sub(size);
+    async fn event(&mut self, event: &Event, file: &str) -> Result<(), MySqlError> {
+        let (header, logged) = (event.header(), Logged::of(event)?);
+        let position = &mut self.output.position;
         if header.timestamp() != 0 {
-            self.position.at = header.timestamp().into();
+            position.at = header.timestamp().into();
         }
-        if kind == MARIADB_GTID {
-            self.position.server_id = header.server_id();
-            return self.mariadb_gtid(event, start);
+        if matches!(logged, Logged::MariaGtid { .. } | Logged::Query(_) | Logged::Control(_)) {
+            position.server_id = header.server_id();
         }
-        if MARIADB_COMPRESSED.contains(&kind) && self.config.flavor == Flavor::MariaDb {
-            let text = "binlog compression is not supported; set log_bin_compress = OFF";
-            return Err(MySqlError::Wrong(text.to_owned()));
-        }
-        match event.read_data()? {
-            Some(EventData::RotateEvent(rotate)) => {
-                if !rotate.is_fake() {
-                    self.finish();
+        match logged {
+            Logged::Heartbeat | Logged::Payload => return Ok(()),
+            Logged::Rotate if position.file != file => {
+                (position.file, position.position) = (file.to_owned(), self.span.start);
+                (position.events, position.rows) = (0, 0);
+            }
+            Logged::Gtid { id, committed_at } => {
+                self.expect_no_transaction()?;
+                // An anonymous transaction cannot be found by GTIDs.
+                if id.is_none() {
+                    self.output.position.gtids = None;
                 }
-                let name = self.known_file(&rotate.name());
-                if self.position.file != name {
-                    (self.position.file, self.position.position) = (name, rotate.position());
-                }
-                self.numbers.clear();
-                return Ok(());
+                (self.announced, self.output.committed_at) =
+                    (Some((id, self.span.start)), committed_at);
             }
-            Some(EventData::GtidEvent(gtid)) => {
-                // What came under the last name changed no table, such as GRANT, if it is still here.
-                let passed = self.gtid.replace(gtid_text(&gtid));
-                self.complete(passed);
-                self.committed_at = gtid.original_commit_timestamp().cast_signed();
-                return Ok(());
+            Logged::MariaGtid { id, is_standalone, is_void, is_xa } => {
+                self.expect_no_transaction()?;
+                self.announced = Some((Some(id), self.span.start));
+                self.begin(Transaction { is_standalone, is_void, is_xa, ..Transaction::default() });
             }
-            Some(EventData::QueryEvent(query)) => {
-                self.position.server_id = header.server_id();
-                self.query(&query, start, end).await?;
+            Logged::Control(control) => self.control(control).await?,
+            Logged::Query(query) => self.query(&query).await?,
+            Logged::Incident => {
+                self.unreadable("the server logged an incident, so changes are missing")?
             }
-            Some(EventData::TableMapEvent(map)) => self.table_map(&map),
-            Some(EventData::RowsEvent(rows)) => self.rows(log, &rows, start).await?,
-            Some(EventData::XidEvent(_)) => {
-                self.commit(end).await;
-                return Ok(());
-            }
-            _ => {}
+            other => self.collect(other).await?,
         }
-        if self.transaction.is_some() {
-            self.position.events += 1;
+        if let Some(transaction) = &mut self.transaction {
+            transaction.event += 1;
         }
         Ok(())
     }
 
-    /// The first event of a connection has its checksum at the end of the file's name, since
-    /// nothing before it says that there are checksums.
-    fn known_file(&self, name: &str) -> String {
-        let known = self.files.iter().find(|file| name.starts_with(file.as_str()));
-        known.cloned().unwrap_or_else(|| name.to_owned())
-    }
-
-    /// MariaDB begins each transaction with its name: number, domain, flags.
-    fn mariadb_gtid(&mut self, event: &Event, start: u64) -> Result<(), MySqlError> {
-        let data = event.data();
-        let (number, rest) = data.split_first_chunk::<8>().unwrap_or((&[0; 8], &[]));
-        let (domain, _) = rest.split_first_chunk::<4>().unwrap_or((&[0; 4], &[]));
-        let (number, domain) = (u64::from_le_bytes(*number), u32::from_le_bytes(*domain));
-        let gtid = format!("{domain}-{}-{number}", event.header().server_id());
-        self.finish();
-        self.begin(start, Some(gtid), None);
-        self.position.events = 1;
-        Ok(())
-    }
-
-    fn begin(&mut self, start: u64, gtid: Option<String>, thread: Option<u32>) {
-        (self.position.position, self.position.events, self.position.rows) = (start, 0, 0);
-        let id = gtid.clone();
-        let id = id.unwrap_or_else(|| format!("file={},pos={start}", self.position.file));
-        self.transaction = Some(OpenTransaction { id, gtid, thread, is_announced: false });
-    }
-
-    /// Adds the last transaction to those that are complete.
-    fn finish(&mut self) {
-        let Some(open) = self.transaction.take() else { return };
-        self.complete(open.gtid);
-        // Only the first transaction may have been handed over in part.
-        self.skip = BinlogPosition::default();
-        (self.position.events, self.position.rows) = (0, 0);
-    }
-
-    fn complete(&mut self, gtid: Option<String>) {
-        if let Some(gtid) = gtid {
-            let mut gtids = Gtids::read(self.position.gtids.as_deref().unwrap_or_default());
-            gtids.add(&gtid);
-            self.position.gtids = Some(gtids.to_string());
+    /// A transaction without an end is one whose events were lost, for example in decompression.
+    fn expect_no_transaction(&mut self) -> Result<(), MySqlError> {
+        match (self.transaction.take(), self.announced.take()) {
+            (None, None) => Ok(()),
+            _ => self.unreadable("the previous transaction is incomplete"),
         }
     }
 
-    async fn commit(&mut self, end: u64) {
-        let open = self.transaction.as_ref().filter(|open| open.is_announced);
-        let record = open.map(|open| open.id.clone());
-        let record = record.and_then(|id| self.recorder.end(&id, self.at() / 1000));
-        self.position.events += 1;
-        self.finish();
-        self.position.position = end;
-        if let Some(record) = record {
-            self.push(vec![record], 64).await;
+    fn begin(&mut self, mut transaction: Transaction) {
+        let (gtid, announced_at) = self.announced.take().unwrap_or((None, self.span.start));
+        let (position, start) = (&mut self.output.position, self.span.start);
+        // The counts of an offset hold only for the transaction that it names. Earlier versions
+        // stored position 0 inside compressed transactions.
+        if ![start, announced_at, 0].contains(&position.position) {
+            (position.events, position.rows) = (0, 0);
         }
+        position.position = start;
+        transaction.delivered = (position.events, position.rows);
+        transaction.id =
+            gtid.clone().unwrap_or_else(|| format!("file={},pos={start}", position.file));
+        self.transaction = Some(Transaction { gtid, ..transaction });
     }
 
-    async fn query(
-        &mut self,
-        query: &QueryEvent<'_>,
-        start: u64,
-        end: u64,
-    ) -> Result<(), MySqlError> {
-        let (sql, database) = (query.query(), query.schema());
-        let (sql, database) = (sql.trim(), database.as_ref());
-        let word = sql.split_whitespace().next().unwrap_or_default().to_ascii_uppercase();
-        match word.as_str() {
-            "BEGIN" if sql.len() == 5 => {
-                // MariaDB has begun it with its name already.
-                if self.config.flavor == Flavor::MySql {
-                    let gtid = self.gtid.take();
-                    self.begin(start, gtid, Some(query.thread_id()));
-                }
-                return Ok(());
-            }
-            "COMMIT" => {
-                self.commit(end).await;
-                return Ok(());
-            }
-            "SAVEPOINT" | "ROLLBACK" | "XA" | "GRANT" | "REVOKE" | "FLUSH" | "ANALYZE"
-            | "OPTIMIZE" | "INSERT" | "UPDATE" | "DELETE" | "REPLACE" => return Ok(()),
-            _ => {}
-        }
+    /// Takes the open transaction. In MySQL, a statement outside one is its own.
+    fn take_transaction(&mut self) -> Transaction {
         if self.transaction.is_none() {
-            let gtid = self.gtid.take();
-            self.begin(start, gtid, None);
-            // Debezium has the times of statements in milliseconds.
-            self.committed_at -= self.committed_at % 1000;
+            self.begin(Transaction { is_standalone: true, ..Transaction::default() });
         }
-        if self.position.events >= self.skip.events || self.skip.file.is_empty() {
-            self.statement(sql, database, start).await?;
+        self.transaction.take().unwrap_or_default()
+    }
+
+    /// Moves the position past a transaction, which ends with the current event.
+    fn pass(&mut self, transaction: &Transaction) {
+        let position = &mut self.output.position;
+        if let Some(gtid) = &transaction.gtid {
+            let mut gtids = Gtids::read(position.gtids.as_deref().unwrap_or_default());
+            gtids.add(gtid);
+            position.gtids = Some(gtids.to_string());
         }
-        if self.config.flavor == Flavor::MySql {
-            self.position.events += 1;
-            self.finish();
-            self.position.position = end;
+        (position.position, position.events, position.rows) = (self.span.end, 0, 0);
+    }
+
+    async fn control(&mut self, control: Control) -> Result<(), MySqlError> {
+        match control {
+            Control::Begin { thread, is_xa } if self.transaction.is_none() => {
+                self.begin(Transaction { thread: Some(thread), is_xa, ..Transaction::default() });
+                return Ok(());
+            }
+            Control::Begin { .. } | Control::Savepoint(_) | Control::RollbackTo(_) => {
+                return self.collect(Logged::Control(control)).await;
+            }
+            Control::XaCommit(ref xid) => self.commit_prepared(xid).await?,
+            _ => {}
+        }
+        let mut transaction = self.take_transaction();
+        match control {
+            Control::Rollback if !transaction.rows.roll_back(None) => {
+                self.rolled_back_too_late()?
+            }
+            Control::XaPrepare(xid) => {
+                let rows = std::mem::take(&mut transaction.rows);
+                self.prepared.insert(xid, rows, &self.output.position);
+            }
+            Control::XaRollback(xid) => drop(self.prepared.remove(&xid)),
+            // XA COMMIT … ONE PHASE, of more rows than were held.
+            Control::Commit if transaction.is_xa && !transaction.rows.is_whole() => {
+                let (file, start) =
+                    (self.output.position.file.clone(), self.output.position.position);
+                self.transaction = Some(transaction);
+                self.read_again(&file, start).await?;
+                transaction = self.take_transaction();
+            }
+            _ => {}
+        }
+        self.write_held(&mut transaction).await?;
+        self.pass(&transaction);
+        self.output.end(&transaction).await;
+        Ok(())
+    }
+
+    /// Puts the rows of a prepared transaction into the one that commits it.
+    async fn commit_prepared(&mut self, xid: &str) -> Result<(), MySqlError> {
+        let transaction = Transaction { xa_rows: Some(0), ..self.take_transaction() };
+        let transaction = self.transaction.insert(transaction);
+        match self.prepared.commit(self.output.config, xid, &self.output.position).await? {
+            Some(Prepared::Held(events)) => {
+                events.into_iter().for_each(|event| transaction.rows.push(event, 0));
+                Ok(())
+            }
+            Some(Prepared::Logged(file, start)) => self.read_again(&file, start).await,
+            None => self.unreadable(&format!(
+                "XA transaction {xid} is committed, but the binlog with its rows was purged"
+            )),
+        }
+    }
+
+    /// Reads the rows of an XA transaction that is now committed from the binlog.
+    async fn read_again(&mut self, file: &str, start: u64) -> Result<(), MySqlError> {
+        let (transaction, rows) = (self.take_transaction(), Default::default());
+        self.transaction =
+            Some(Transaction { xa_rows: Some(0), is_xa: false, rows, ..transaction });
+        let mut dump = Dump::scan(self.output.config, file, start).await?;
+        while let Some(event) = dump.next().await? {
+            match Logged::of(&event)? {
+                Logged::Control(Control::XaPrepare(_) | Control::Commit) => return Ok(()),
+                Logged::Query(query) => drop(self.parse(&query).await?),
+                other => self.collect(other).await?,
+            }
+        }
+        Err(Error::Retry(format!("the server ended the binlog within {file}:{start}")).into())
+    }
+
+    /// Handles the events inside a transaction that are no statements.
+    async fn collect(&mut self, logged: Logged<'_>) -> Result<(), MySqlError> {
+        let Some(transaction) = &mut self.transaction else {
+            return match logged {
+                Logged::Rows(_) => self.unreadable("the offset is inside a transaction"),
+                _ => Ok(()),
+            };
+        };
+        match logged {
+            Logged::TableMap(number, event) => {
+                drop(transaction.maps.insert(number, event.to_vec()))
+            }
+            Logged::RowsQuery(sql) if self.output.config.includes_query => {
+                transaction.query = Some(String::from_utf8_lossy(sql).into());
+            }
+            Logged::Control(Control::Savepoint(name)) => transaction.rows.savepoint(name),
+            Logged::Control(Control::RollbackTo(name)) => {
+                let is_undone = transaction.rows.roll_back(Some(&name));
+                if !is_undone && !transaction.is_xa {
+                    self.rolled_back_too_late()?;
+                }
+            }
+            Logged::Rows(event) => {
+                let mut transaction = self.take_transaction();
+                self.hold(&mut transaction, event).await?;
+                self.transaction = Some(transaction);
+            }
+            _ => {}
         }
         Ok(())
     }
 
-    /// Follows a statement that changes tables: first in the history, then in a record.
-    async fn statement(&mut self, sql: &str, database: &str, start: u64) -> Result<(), MySqlError> {
-        let changes = match self.schemas.apply(sql, database) {
-            Ok(changes) => changes,
-            Err(error) if self.config.skip_ddl => {
+    async fn hold(
+        &mut self,
+        transaction: &mut Transaction,
+        event: RowsEvent,
+    ) -> Result<(), MySqlError> {
+        let Some(map) = transaction.maps.get(&event.table) else {
+            return self.unreadable("a row event has no table map event");
+        };
+        let at = At { position: &self.output.position, end: self.span.end };
+        let Some(decoder) = self.catalog.decoder(map, at).await? else { return Ok(()) };
+        if let Some(setting) = event.partial {
+            let (database, table) = &decoder.id;
+            return self.unreadable(&format!(
+                "a session changed {setting}, so rows of {database}.{table} are incomplete"
+            ));
+        }
+        let bytes = event.images.len() + size_of::<Held>();
+        let bytes = bytes + transaction.query.as_ref().map_or(0, |query| query.len());
+        let (index, query) = (transaction.event, transaction.query.clone());
+        let (start, at) = (self.span.start, self.output.position.at);
+        transaction.rows.push(Held { decoder, event, index, start, at, query }, bytes);
+        match transaction.rows.bytes() > HELD_BYTES_MAX {
+            true if transaction.is_xa => drop(transaction.rows.take()),
+            true => self.write_held(transaction).await?,
+            false => {}
+        }
+        Ok(())
+    }
+
+    async fn write_held(&mut self, transaction: &mut Transaction) -> Result<(), MySqlError> {
+        for held in transaction.rows.take() {
+            self.output.rows(transaction, &held, &mut self.catalog, self.span).await?;
+        }
+        Ok(())
+    }
+
+    /// Parses a statement, and stops if it writes a captured table without row events.
+    async fn parse(&mut self, query: &Query) -> Result<Parsed, MySqlError> {
+        let (parsed, config) = (self.catalog.server.parse(query).await?, self.output.config);
+        let written: &[TableId] = match &parsed.statement {
+            Ok(Statement::Write(tables)) => tables,
+            Ok(Statement::CreateTable { id, body: Body::Select, .. }) => std::slice::from_ref(id),
+            Ok(Statement::Call(database)) if config.takes_database(database)? => {
+                self.logged_as_statement(&format!("a stored function of {database}"))?;
+                &[]
+            }
+            Ok(_) => &[],
+            Err(error) if config.skip_ddl => {
                 tracing::warn!("{error}");
-                return Ok(());
+                &[]
             }
             Err(error) => {
                 return Err(MySqlError::Wrong(format!(
@@ -305,283 +322,100 @@ impl Stream<'_> {
                 )));
             }
         };
-        if changes.is_empty() {
-            return Ok(());
-        }
-        self.tables.clear();
-        if let [Change::Truncated(id)] = changes.as_slice() {
-            return self.truncated(id.clone(), start).await;
-        }
-        let now = self.env.clock().wall_ms();
-        let json = changes_json(&changes, &self.schemas);
-        let mut position = self.position.clone();
-        position.events = position.events.max(1);
-        self.history.store(&position, now, database, sql, &json).await?;
-        let table = changes.iter().find_map(|change| match change {
-            Change::Created(id)
-            | Change::Altered(id)
-            | Change::Renamed(_, id)
-            | Change::Dropped(id) => Some(id),
-            Change::Truncated(_) | Change::Database(_) => None,
-        });
-        let wanted = match table {
-            Some((database, table)) => self.config.takes(database, table)?,
-            None => self.config.takes_database(database)?,
-        };
-        if self.config.schema_changes && wanted {
-            let of = table.map(|(_, table)| table.clone());
-            let source = self.source([database, of.as_deref().unwrap_or_default()], start, 0);
-            let record = self.changes.record(source, now, database, sql, &json);
-            self.position.events += 1;
-            self.push(vec![record], sql.len()).await;
-            self.position.events -= 1;
-        }
-        Ok(())
-    }
-
-    async fn truncated(&mut self, id: TableId, start: u64) -> Result<(), MySqlError> {
-        if let Some(mapped) = self.mapped(&id)? {
-            let source = self.source([&id.0, &id.1], start, 0);
-            // MySQL has no transaction around a statement.
-            let (transaction, mut records) = match self.config.flavor {
-                Flavor::MySql => (String::new(), Vec::new()),
-                Flavor::MariaDb => self.announced(),
-            };
-            let (operation, rows) = (Operation::Truncate, (None, None));
-            self.recorder.change(
-                &mapped.table,
-                operation,
-                rows,
-                source,
-                &transaction,
-                &mut records,
-            );
-            self.position.events += 1;
-            self.push(records, 64).await;
-            self.position.events -= 1;
-        }
-        Ok(())
-    }
-
-    fn table_map(&mut self, map: &TableMapEvent<'_>) {
-        let id = (map.database_name().into_owned(), map.table_name().into_owned());
-        self.numbers.insert(map.table_id(), id);
-    }
-
-    fn mapped(&mut self, id: &TableId) -> Result<Option<Arc<Mapped>>, MySqlError> {
-        if let Some(known) = self.tables.get(id) {
-            return Ok(known.clone());
-        }
-        let definition = self.schemas.0.get(id);
-        let mapped = match definition {
-            Some(definition) if self.config.takes(&id.0, &id.1)? => {
-                Some(Arc::new(self.config.mapped(id, definition)?))
+        for id in written {
+            let is_temporary =
+                query.uses_temporary_table && !self.catalog.schemas.tables.contains_key(id);
+            if !is_temporary && config.takes(&id.0, &id.1)? {
+                self.logged_as_statement(&format!("{}.{}", id.0, id.1))?;
             }
-            _ => None,
-        };
-        self.tables.insert(id.clone(), mapped.clone());
-        Ok(mapped)
+        }
+        Ok(parsed)
     }
 
-    async fn rows(
+    async fn query(&mut self, query: &Query) -> Result<(), MySqlError> {
+        let mut transaction = self.take_transaction();
+        let is_new = transaction.event >= transaction.delivered.0 && !transaction.is_void;
+        match self.parse(query).await? {
+            Parsed {
+                statement: Ok(Statement::Other | Statement::Write(_) | Statement::Call(_)),
+                ..
+            } => {}
+            Parsed { statement: Ok(statement), sql } if is_new => {
+                self.ddl(&mut transaction, &statement, (&query.database, &sql)).await?;
+            }
+            _ => {}
+        }
+        match transaction.is_standalone {
+            true => self.pass(&transaction),
+            false => self.transaction = Some(transaction),
+        }
+        Ok(())
+    }
+
+    /// Applies a DDL statement: first to the history, then in a record.
+    async fn ddl(
         &mut self,
-        log: &BinlogStream,
-        rows: &RowsEventData<'_>,
-        start: u64,
+        transaction: &mut Transaction,
+        statement: &Statement,
+        (database, ddl): (&str, &str),
     ) -> Result<(), MySqlError> {
-        let is_skipped = !self.skip.file.is_empty() && self.position.events < self.skip.events;
-        let Some(id) = self.numbers.get(&rows.table_id()).cloned() else { return Ok(()) };
-        if is_skipped {
-            return Ok(());
+        let config = self.output.config;
+        let at = At { position: &self.output.position, end: self.span.end };
+        let changes = self.catalog.apply(statement, at).await?;
+        if transaction.is_standalone {
+            self.pass(transaction);
+        } else if !changes.is_empty() {
+            // CREATE TABLE … SELECT, whose rows follow.
+            self.write_held(transaction).await?;
+            (self.output.position.events, self.output.position.rows) = (transaction.event + 1, 0);
         }
-        let seen = if self.skip.file.is_empty() { 0 } else { self.skip.rows as usize };
-        self.skip = BinlogPosition::default();
-        if self.config.options.signals.as_ref() == Some(&format!("{}.{}", id.0, id.1)) {
-            self.signals(log, rows, start).await?;
-        }
-        let Some(mapped) = self.mapped(&id)? else {
-            return match self.config.takes(&id.0, &id.1)? {
-                true => Err(MySqlError::Wrong(format!(
-                    "the binlog has rows of {}.{}, which is not in the schema history; restart \
-                     the connector once with snapshot.mode=recovery",
-                    id.0, id.1
-                ))),
-                false => Ok(()),
-            };
-        };
-        let Some(map) = log.get_tme(rows.table_id()) else { return Ok(()) };
-        for (at, row) in rows.rows(map).enumerate() {
-            let (before, after) = row?;
-            if at < seen {
-                continue;
+        match statement {
+            Statement::Truncate(id) => {
+                if let Some(mapped) = self.catalog.truncated(id).await? {
+                    // Debezium has the times of statements in milliseconds.
+                    self.output.committed_at -= self.output.committed_at % 1000;
+                    let is_transaction = config.flavor == Flavor::MariaDb;
+                    self.output.truncate(transaction, &mapped, self.span, is_transaction).await;
+                }
             }
-            let forms = &self.config.forms;
-            let read = |row: Option<BinlogRow>| {
-                row.map(|row| mapped.logged(forms, &raw(row)?)).transpose()
-            };
-            let (before, after) = (read(before)?, read(after)?);
-            let operation = match (&before, &after) {
-                (None, _) => Operation::Create,
-                (Some(_), Some(_)) => Operation::Update,
-                (Some(_), None) => Operation::Delete,
-            };
-            self.incremental.changed(&mapped.table, &before);
-            self.incremental.changed(&mapped.table, &after);
-            let source = self.source([&id.0, &id.1], start, at);
-            let (transaction, mut records) = self.announced();
-            let both = (before, after);
-            self.recorder.change(
-                &mapped.table,
-                operation,
-                both,
-                source,
-                &transaction,
-                &mut records,
-            );
-            self.position.rows = at as u64 + 1;
-            self.push(records, 256).await;
-        }
-        self.position.rows = 0;
-        Ok(())
-    }
-
-    /// Looks what new rows of the signal table ask for.
-    async fn signals(
-        &mut self,
-        log: &BinlogStream,
-        rows: &RowsEventData<'_>,
-        start: u64,
-    ) -> Result<(), MySqlError> {
-        let id = self.numbers.get(&rows.table_id());
-        let definition = id.and_then(|id| self.schemas.0.get(id));
-        let names: Vec<String> = match definition {
-            Some(table) => table.columns.iter().map(|column| column.name.clone()).collect(),
-            None => COLUMNS.map(str::to_owned).into(),
-        };
-        let Some(map) = log.get_tme(rows.table_id()) else { return Ok(()) };
-        for row in rows.rows(map) {
-            let (None, Some(new)) = row? else { continue };
-            let texts = raw(new)?.into_iter().map(|value| match value {
-                Some(Raw::Bytes(bytes)) => Some(String::from_utf8_lossy(&bytes).into_owned()),
-                _ => None,
-            });
-            let signal = Signal::read(names.iter().map(String::as_str).zip(texts));
-            self.signal(&signal, start).await?;
-        }
-        Ok(())
-    }
-
-    /// Follows a signal, and writes the chunk that it completes.
-    async fn signal(&mut self, signal: &Signal, start: u64) -> Result<(), MySqlError> {
-        let captured = self.config.captured(self.schemas.0.keys())?;
-        let captured: Vec<[String; 2]> = captured.into_iter().map(Into::into).collect();
-        let chunk = self.incremental.signal(signal, &captured);
-        let state = self.incremental.state();
-        let rows = chunk.as_ref().map_or(0, |chunk| chunk.rows.len());
-        let Some(chunk) = chunk.filter(|_| rows > 0) else {
-            self.position.incremental = state;
-            self.tell().await;
-            return Ok(());
-        };
-        let table = &chunk.mapped.table;
-        for (at, row) in chunk.rows.into_iter().enumerate() {
-            if at + 1 == rows {
-                // Only now the whole chunk is handed over.
-                self.position.incremental.clone_from(&state);
+            Statement::AlterTable(id, edit)
+                if edit.removes_rows && config.takes(&id.0, &id.1)? =>
+            {
+                tracing::warn!("rows of {}.{} changed without row events: {ddl}", id.0, id.1);
             }
-            let path = [&*table.path[0], &*table.path[1]];
-            let origin = Origin { snapshot: "incremental", ..self.origin(path, start, 0) };
-            let source = self.config.source.value(&origin);
-            let mut records = Vec::with_capacity(1);
-            let rows = (None, Some(row));
-            self.recorder.change(table, Operation::Read, rows, source, "", &mut records);
-            self.push(records, 256).await;
+            _ => {}
         }
-        self.tell().await;
+        if !changes.is_empty() {
+            let entry = Entry { database, ddl, changes: &changes };
+            self.catalog.store(&entry, &self.output.position).await?;
+            self.output.schema_change(transaction, &entry, self.span).await?;
+        }
         Ok(())
     }
 
-    /// Reads a chunk if a signal asked for it and none is on its way.
-    async fn read_chunk(&mut self) -> Result<(), MySqlError> {
-        let Some(job) = self.incremental.due() else { return Ok(()) };
-        let id = (job.path[0].clone(), job.path[1].clone());
-        let is_captured = self.config.takes(&id.0, &id.1)?;
-        let definition = self.schemas.0.get(&id).filter(|_| is_captured);
-        let Some(definition) = definition.filter(|_| self.config.options.signals.is_some()) else {
-            let reason = "the table is not captured, or signaling is disabled";
-            self.incremental.give_up(Outcome::UnknownSchema, reason);
-            self.position.incremental = self.incremental.state();
-            self.tell().await;
+    fn logged_as_statement(&self, what: &str) -> Result<(), MySqlError> {
+        self.unreadable(&format!(
+            "a write to {what} was logged as a statement, without its rows; every session needs \
+             binlog_format=ROW"
+        ))
+    }
+
+    fn rolled_back_too_late(&self) -> Result<(), MySqlError> {
+        self.unreadable(
+            "a transaction of more than 32 MiB rolled back rows that were already written",
+        )
+    }
+
+    /// Stops at changes that cannot be delivered, unless the user chose to lose them.
+    fn unreadable(&self, reason: &str) -> Result<(), MySqlError> {
+        let text = format!("{}:{}: {reason}", self.output.position.file, self.span.start);
+        if self.output.config.skips_unreadable {
+            tracing::warn!("skipping {text}");
             return Ok(());
-        };
-        let mapped = self.config.mapped(&id, definition)?;
-        let from = (self.env, self.config);
-        chunks::read(&mut self.incremental, from, self.queries, (mapped, definition)).await?;
-        // The table may have been given up.
-        self.position.incremental = self.incremental.state();
-        self.tell().await;
-        Ok(())
-    }
-
-    /// Says what has become of snapshots.
-    async fn tell(&mut self) {
-        for notice in self.incremental.take_notices() {
-            let record = self.recorder.notice(notice);
-            self.push(record.into_iter().collect(), 256).await;
         }
-    }
-
-    /// When the change was committed, in microseconds since 1970.
-    fn at(&self) -> i64 {
-        if self.committed_at == 0 { self.position.at * 1_000_000 } else { self.committed_at }
-    }
-
-    /// Returns the name of the transaction, and the record of its begin if that is due.
-    fn announced(&mut self) -> (String, Vec<Record>) {
-        let at = self.at();
-        let Some(open) = &mut self.transaction else { return (String::new(), Vec::new()) };
-        if self.config.options.transactions.is_none() {
-            return (String::new(), Vec::new());
-        }
-        let is_due = !std::mem::replace(&mut open.is_announced, true);
-        let id = open.id.clone();
-        let begin = is_due.then(|| self.recorder.begin(&id, at / 1000)).flatten();
-        (id, begin.into_iter().collect())
-    }
-
-    fn source(&self, path: [&str; 2], start: u64, row: usize) -> connector::Value {
-        self.config.source.value(&self.origin(path, start, row))
-    }
-
-    fn origin<'a>(&'a self, [database, table]: [&'a str; 2], start: u64, row: usize) -> Origin<'a> {
-        let open = self.transaction.as_ref();
-        Origin {
-            at: self.at(),
-            snapshot: "false",
-            database,
-            table: Some(table).filter(|table| !table.is_empty()),
-            server_id: self.position.server_id,
-            gtid: open.and_then(|open| open.gtid.as_deref()),
-            file: &self.position.file,
-            position: start,
-            row,
-            thread: open.and_then(|open| open.thread),
-        }
-    }
-
-    async fn push(&mut self, records: Vec<Record>, size: usize) {
-        self.out.push(records, self.position.clone(), self.position.at * 1000, size).await;
-    }
-
-    async fn beat(&mut self) -> Result<(), MySqlError> {
-        let query = self.config.options.heartbeat.as_ref().and_then(|beat| beat.query.clone());
-        if let Some(query) = query {
-            self.queries.query_drop(query).await?;
-        }
-        if let Some(record) = self.recorder.heartbeat() {
-            self.push(vec![record], 64).await;
-            self.out.flush().await;
-        }
-        Ok(())
+        Err(MySqlError::Wrong(format!(
+            "{text}. To take a new snapshot, delete the connector's offsets; to continue without \
+             these changes, set event.deserialization.failure.handling.mode=warn"
+        )))
     }
 }

@@ -22,8 +22,34 @@ impl Cursor {
         token
     }
 
-    pub(super) fn back(&mut self) {
-        self.at -= 1;
+    /// Returns whether the token `ahead` places after the next one is one of these words.
+    pub(super) fn has(&self, ahead: usize, words: &[&str]) -> bool {
+        let token = self.tokens.get(self.at + ahead);
+        token.is_some_and(|token| words.iter().any(|word| token.is(word)))
+    }
+
+    pub(super) fn is_at(&self, sign: char) -> bool {
+        self.peek() == Some(&Token::Sign(sign))
+    }
+
+    /// Returns whether an item of a list ends here.
+    pub(super) fn is_item_end(&self) -> bool {
+        matches!(self.peek(), None | Some(Token::Sign(',' | ')' | ';')))
+    }
+
+    /// Returns whether a keyword is among the remaining tokens.
+    pub(super) fn has_later(&self, word: &str) -> bool {
+        self.tokens.iter().skip(self.at).any(|token| token.is(word))
+    }
+
+    /// Takes one of these words if it is the next.
+    pub(super) fn take_any(&mut self, words: &[&str]) -> bool {
+        words.iter().any(|word| self.take(word))
+    }
+
+    /// Skips a token, or brackets with their contents.
+    pub(super) fn skip(&mut self) {
+        if self.is_at('(') { self.skip_brackets() } else { self.at += 1 }
     }
 
     /// Takes a word if it is the next.
@@ -59,9 +85,7 @@ impl Cursor {
     pub(super) fn name(&mut self) -> Option<String> {
         match self.next()? {
             Token::Word(name) | Token::Name(name) | Token::Text(name) => Some(name),
-            // A name may begin with a digit.
-            Token::Number(name) => Some(name),
-            Token::Sign(_) => None,
+            Token::Number(_) | Token::Sign(_) => None,
         }
     }
 
@@ -74,16 +98,20 @@ impl Cursor {
         }
     }
 
+    /// Takes a string literal if it is the next. Adjacent literals are one.
     pub(super) fn text(&mut self) -> Option<String> {
-        match self.next()? {
-            Token::Text(text) => Some(text),
-            _ => None,
+        let mut joined: Option<String> = None;
+        while let Some(Token::Text(text)) = self.tokens.get(self.at) {
+            joined.get_or_insert_default().push_str(text);
+            self.at += 1;
         }
+        joined
     }
 
-    pub(super) fn any_text(&mut self) -> Option<String> {
+    /// Takes the value of an option, in lower case.
+    pub(super) fn option_value(&mut self) -> Option<String> {
         self.sign('=');
-        self.name()
+        self.name().map(|value| value.to_lowercase())
     }
 
     pub(super) fn number(&mut self) -> Option<String> {
@@ -118,18 +146,5 @@ impl Cursor {
                 _ => self.at += 1,
             }
         }
-    }
-
-    /// Takes names in brackets, such as the columns of an index.
-    pub(super) fn names(&mut self) -> Option<Vec<String>> {
-        self.sign('(').then_some(())?;
-        let mut names = Vec::new();
-        while !self.sign(')') {
-            names.push(self.name()?);
-            // A length, or ASC and DESC.
-            self.skip_item();
-            self.sign(',');
-        }
-        Some(names)
     }
 }
