@@ -6,6 +6,7 @@ from case import NAMESPACE, Step, tagged
 from generator import Column, Generator, Table, Type, quoted
 
 LOWER_CASE = "--lower-case-table-names=1"
+IGNORES_COLLATE = "Debezium keeps the old character set when an ALTER names only a collation"
 ASCII = ["", "plain", "it's", 'a "b" c', " padded ", "line\nbreak"]
 #: Texts that each character set can hold.
 CHARSETS = {
@@ -205,11 +206,14 @@ class MySqlGenerator(Generator):
         """Changes what later columns or tables inherit."""
         if self.chance(0.5):
             table.charset = self.choose_charset()
-            self.ddl(table, f"{self.alter(table)} DEFAULT{self.charset_clause(table.charset)}")
+            sql = f"{self.alter(table)} DEFAULT{self.charset_clause(table.charset)}"
+            self.ddl(table, sql, unsupported=IGNORES_COLLATE if "DEFAULT COLLATE" in sql else "")
             self.add_column(table)
         else:
             self.charset = self.choose_charset()
-            self.ddl(table, f"ALTER DATABASE {NAMESPACE}{self.charset_clause(self.charset)}")
+            clause = self.charset_clause(self.charset)
+            self.ddl(table, f"ALTER DATABASE {NAMESPACE}{clause}",
+                     unsupported=IGNORES_COLLATE if clause.startswith(" COLLATE") else "")
             self.add_table()
 
     def rename_table(self, table: Table) -> None:

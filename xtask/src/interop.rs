@@ -15,6 +15,7 @@ use crate::{Outcome, workspace};
 pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--answers", "interop/answers.py"),
     ("--cdc", "interop/cdc.py"),
+    ("--binlog", "interop/cdc/binlog.py"),
     ("--connect", "interop/connect.py"),
     ("--console", "interop/console.py"),
     ("--differential", "interop/differential.py"),

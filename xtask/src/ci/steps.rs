@@ -137,6 +137,8 @@ pub(super) const STEPS: &[Step] = &[
     suite("connect", "interop --connect", &[KAFKA, Postgres, Root]),
     suite("cdc", "interop --cdc", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
     suite("cdc-signals", "interop --cdc --signals", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
+    suite("binlog-mariadb", "interop --binlog mariadb", &[PYTHON, MARIADB, Commands("kcat"), Root]),
+    suite("binlog-mysql", "interop --binlog mysql", &[PYTHON, CONDA, Commands("kcat"), Root]),
     suite("differential", "interop --differential", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
     suite("samples", "interop --samples", &[PYTHON, Postgres, MARIADB, CONDA, Root]),
     suite("sinks", "interop --sinks", SINKS),
