@@ -111,6 +111,22 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
     }
 }
 
+/// The media type of a response: of those that `Accept` names, the one with the highest quality.
+pub(crate) fn negotiate(accept: &str) -> &'static str {
+    let quality = |wanted: &str| {
+        let mut ranges = accept.split(',').map(|range| range.split(';').map(str::trim));
+        ranges.find_map(|mut range| {
+            range.next().filter(|name| name.eq_ignore_ascii_case(wanted))?;
+            Some(range.find_map(|it| it.strip_prefix("q=")?.parse().ok()).unwrap_or(1.0_f32))
+        })
+    };
+    // Of equal ones the last is chosen.
+    let offered = ["application/json", "application/vnd.schemaregistry+json", MEDIA_TYPE];
+    let named = offered.into_iter().filter_map(|name| Some((name, quality(name)?)));
+    let best = named.filter(|(_, quality)| *quality > 0.0).max_by(|a, b| a.1.total_cmp(&b.1));
+    best.map_or(MEDIA_TYPE, |(name, _)| name)
+}
+
 fn unknown(path: &[String]) -> Error {
     match path.first() {
         Some(first) if NOT_BUILT.contains(&first.as_str()) => Error::NotBuilt(first.clone()),
@@ -139,4 +155,24 @@ fn wrong_method(methods: &[&str]) -> Response {
 /// An answer as JSON.
 pub(crate) fn json(value: &impl serde::Serialize) -> Response {
     Response::new(200, MEDIA_TYPE, to_string(value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{MEDIA_TYPE, negotiate};
+
+    #[test]
+    fn a_response_has_the_media_type_that_is_accepted() {
+        let json = "application/json";
+        for (accept, expected) in [
+            ("", MEDIA_TYPE),
+            ("*/*", MEDIA_TYPE),
+            (json, json),
+            ("application/json, text/plain, */*", json),
+            ("application/json, application/vnd.schemaregistry.v1+json", MEDIA_TYPE),
+            ("application/vnd.schemaregistry.v1+json; q=0.5, application/json", json),
+        ] {
+            assert_eq!(negotiate(accept), expected, "{accept}");
+        }
+    }
 }

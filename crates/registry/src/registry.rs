@@ -259,8 +259,13 @@ impl Handler for Registry {
     fn answer(&self, request: Request) -> Answering {
         let registry = self.clone();
         Box::pin(async move {
+            let media_type = api::negotiate(request.header("accept").unwrap_or_default());
             let answered = api::answer(&registry, request).await;
-            answered.unwrap_or_else(|error| api::error_response(&error))
+            let mut response = answered.unwrap_or_else(|error| api::error_response(&error));
+            if response.content_type == api::MEDIA_TYPE {
+                response.content_type = media_type;
+            }
+            response
         })
     }
 }
