@@ -298,7 +298,7 @@ impl Consumer {
                 .filter_map(|(at, state)| state.position.map(|position| (at.clone(), position)));
             let offsets: BTreeMap<TopicPartition, i64> = positions.collect();
             let member = self.group_state.membership();
-            offsets::commit(&self.cluster, &group_id, member, &offsets).await
+            offsets::commit(&self.cluster, &group_id, member, &offsets, &BTreeMap::new()).await
         })
     }
 
@@ -310,10 +310,22 @@ impl Consumer {
         &'a mut self,
         offsets: &'a BTreeMap<TopicPartition, i64>,
     ) -> CallFuture<'a, ()> {
+        self.commit_with_metadata(offsets, BTreeMap::new())
+    }
+
+    /// Commits these offsets, and with some of them a text.
+    ///
+    /// # Errors
+    /// The same as [`commit`](Self::commit).
+    pub fn commit_with_metadata<'a>(
+        &'a mut self,
+        offsets: &'a BTreeMap<TopicPartition, i64>,
+        metadata: BTreeMap<TopicPartition, Str>,
+    ) -> CallFuture<'a, ()> {
         Box::pin(async move {
             let Some(group_id) = self.config.group_id.clone() else { return Err(Error::NoGroup) };
             let member = self.group_state.membership();
-            offsets::commit(&self.cluster, &group_id, member, offsets).await
+            offsets::commit(&self.cluster, &group_id, member, offsets, &metadata).await
         })
     }
 

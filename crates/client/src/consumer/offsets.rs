@@ -145,6 +145,7 @@ pub(crate) async fn commit(
     group_id: &Str,
     member: Option<&Membership>,
     offsets: &BTreeMap<TopicPartition, i64>,
+    metadata: &BTreeMap<TopicPartition, Str>,
 ) -> Result<(), Error> {
     if offsets.is_empty() {
         return Ok(());
@@ -152,7 +153,7 @@ pub(crate) async fn commit(
     let partition = |name: &Str, index: i32| OffsetCommitRequestPartition {
         partition_index: index,
         committed_offset: offsets.get(&(name.clone(), index)).copied().unwrap_or(-1),
-        committed_metadata: Some(Str::new()),
+        committed_metadata: Some(metadata.get(&(name.clone(), index)).cloned().unwrap_or_default()),
         ..OffsetCommitRequestPartition::default()
     };
     let topics = by_topic(offsets.keys()).into_iter().map(|(name, indexes)| {
