@@ -4,7 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use schema::avro::Schema;
-use schema::{Checks, ReferencedSchema};
+use schema::{Checks, ReferencedSchema, Style};
 
 // A schema, one it refers to, one to compare with, and a record, each ended by a zero byte.
 fuzz_target!(|data: &[u8]| {
@@ -28,14 +28,16 @@ fuzz_target!(|data: &[u8]| {
     let other = other.and_then(|other| Schema::parse(other, &[], Checks::Stored).ok());
     let other = other.unwrap_or_else(|| schema.clone());
     let reads = other.cannot_read(&schema).is_ok_and(|reasons| reasons.is_empty());
-    if let Ok(json) = schema.record_to_json(record) {
-        let bytes = schema.record_from_json(&json).expect("a record we wrote");
-        assert_eq!(schema.record_to_json(&bytes).expect("a record we wrote"), json);
+    let _ = schema.record_to_json(record, Style::Readable);
+    if let Ok(json) = schema.record_to_json(record, Style::Standard) {
+        let bytes = schema.record_from_json(&json, Style::Standard).expect("a record we wrote");
+        assert_eq!(schema.record_to_json(&bytes, Style::Standard).expect("a record we wrote"), json);
         if reads {
             let _ = schema.record_to_json_of(&other, record);
         }
     }
     if let Ok(json) = std::str::from_utf8(record) {
-        let _ = schema.record_from_json(json);
+        let _ = schema.record_from_json(json, Style::Standard);
+        let _ = schema.record_from_json(json, Style::Readable);
     }
 });

@@ -3,8 +3,8 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use schema::Checks;
 use schema::protobuf::Schema;
+use schema::{Checks, Style};
 
 // Two schemas and a message of the first one, a zero byte after each schema.
 fuzz_target!(|data: &[u8]| {
@@ -27,14 +27,16 @@ fuzz_target!(|data: &[u8]| {
     else {
         return;
     };
-    if let Ok(json) = schema.record_to_json(&name, record) {
+    let _ = schema.record_to_json(&name, record, Style::Readable);
+    if let Ok(json) = schema.record_to_json(&name, record, Style::Standard) {
         // Reading adds defaults, which may be more than a second message can hold.
-        if let Ok(bytes) = schema.record_from_json(&name, &json) {
-            let again = schema.record_to_json(&name, &bytes).expect("a message we wrote");
+        if let Ok(bytes) = schema.record_from_json(&name, &json, Style::Standard) {
+            let again = schema.record_to_json(&name, &bytes, Style::Standard).expect("a message we wrote");
             assert_eq!(again, json);
         }
     }
     if let Ok(json) = std::str::from_utf8(record) {
-        let _ = schema.record_from_json(&name, json);
+        let _ = schema.record_from_json(&name, json, Style::Standard);
+        let _ = schema.record_from_json(&name, json, Style::Readable);
     }
 });

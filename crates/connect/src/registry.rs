@@ -1,13 +1,9 @@
 //! Fetches from Schema Registry what a converter needs.
 
-use std::sync::Arc;
-
 use connector::Settings;
 use convert::{SchemaRequest, SchemaResponse, SchemaType};
 use env::Env;
-use schema_client::{Client, NewSchema, RequestError, SchemaRegistry};
-use web::Credentials;
-use web::client::Target;
+use schema_client::{Client, NewSchema, RequestError};
 
 use crate::settings::{SCHEMA_REGISTRY, WorkerSettings};
 
@@ -34,35 +30,9 @@ impl Registry {
         let url = match (get(SCHEMA_REGISTRY.name), &worker.schema_registry) {
             (None, Some(at)) => return Ok(Registry(Client::new(env, at.clone()))),
             (None, None) => "http://localhost:8081",
-            (Some(url), _) => url.split(',').next().unwrap_or_default().trim(),
+            (Some(urls), _) => urls,
         };
-        // The address may contain a password.
-        let wrong = || {
-            "schema.registry.url is not a valid URL; expected http://host:port or \
-                 https://host:port"
-                .to_owned()
-        };
-        // A name and a password may stand before the host.
-        let (scheme, rest) = url.split_once("://").ok_or_else(wrong)?;
-        let (in_url, rest) = match rest.rsplit_once('@') {
-            Some((login, rest)) => (Some(login), rest),
-            None => (None, rest),
-        };
-        let target = Target::parse(&format!("{scheme}://{rest}")).ok_or_else(wrong)?;
-        let login = ["basic.auth.user.info", "schema.registry.basic.auth.user.info"];
-        let login = in_url.or_else(|| login.into_iter().find_map(get));
-        let credentials = match login {
-            Some(login) => Some(Credentials::parse(login).ok_or_else(|| {
-                "basic.auth.user.info must have the form user:password".to_owned()
-            })?),
-            None => None,
-        };
-        let tls = target.is_tls.then(|| {
-            let get = |name: &str| get(&format!("schema.registry.{name}")).map(str::to_owned);
-            Arc::new(tls::Connector::new(tls::Settings::new(get)))
-        });
-        let at = SchemaRegistry { host: target.host, port: target.port, tls, credentials };
-        Ok(Registry(Client::new(env, at).with_base_path(&target.path)))
+        Client::from_settings(env, url, get).map(Registry)
     }
 
     /// Serves a request of a converter.
@@ -70,12 +40,9 @@ impl Registry {
         &self,
         request: SchemaRequest,
     ) -> Result<SchemaResponse, RequestError> {
-        let (id, found) = match &request {
-            SchemaRequest::Schema { id } => (*id, self.0.schema(*id).await?),
-            SchemaRequest::Latest { subject } => {
-                let found = self.0.version(subject, "latest").await?;
-                (found.id, found)
-            }
+        let found = match &request {
+            SchemaRequest::Schema { id, subject } => self.0.schema(*id, subject.as_deref()).await?,
+            SchemaRequest::Latest { subject } => self.0.version(subject, "latest").await?,
             SchemaRequest::Id { subject, schema_type, schema, register, normalize } => {
                 let normalize = Some(*normalize);
                 let new = NewSchema { subject, schema_type: schema_type.name(), schema, normalize };
@@ -100,6 +67,6 @@ impl Registry {
             _ => SchemaType::Avro,
         };
         let references = self.0.references(&found).await?;
-        Ok(SchemaResponse { request, id, schema_type, schema: found.schema, references })
+        Ok(SchemaResponse { request, id: found.id, schema_type, schema: found.schema, references })
     }
 }

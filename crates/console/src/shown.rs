@@ -1,9 +1,10 @@
 //! Turns the bytes of keys, values and headers into text for people.
 
-use std::collections::HashSet;
 use std::fmt::Write;
 
 use bytes::Bytes;
+use client::ConsumedRecord;
+use schema_client::{Decoded, Part, Style};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
@@ -17,6 +18,11 @@ pub(crate) struct Shown {
     pub(crate) size: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) schema_id: Option<i32>,
+    /// A subject that has the schema, with its context, and the version there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) subject: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) version: Option<i32>,
     /// Whether the text is only the beginning.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut: bool,
@@ -29,52 +35,63 @@ pub(crate) struct Shown {
 const DECODED_BYTES_MAX: usize = 8 << 20;
 /// Bytes that a dump of binary data shows.
 const DUMP_BYTES_MAX: usize = 512;
-/// The byte before the id of a schema.
-const SCHEMA_MAGIC: u8 = 0;
 
-/// Shows bytes, and remembers which schemas do not exist.
-pub(crate) struct Decoder<'a> {
-    registry: &'a schema_client::Registry,
-    unknown: HashSet<i32>,
-}
+/// Shows keys and values by their schemas, or else by their look.
+pub(crate) struct Decoder<'a>(schema_client::Decoder<'a>);
 
 impl<'a> Decoder<'a> {
     pub(crate) fn new(registry: &'a schema_client::Registry) -> Self {
-        Self { registry, unknown: HashSet::new() }
+        Self(schema_client::Decoder::new(registry, Style::Readable))
     }
 
-    /// Shows at most `bytes_max` of the text.
-    pub(crate) async fn show(&mut self, bytes: Option<&Bytes>, bytes_max: usize) -> Shown {
-        let Some(bytes) = bytes else { return Shown { kind: "null", ..Shown::default() } };
-        let mut shown = match self.by_schema(bytes).await {
-            Some(Ok(shown)) => shown,
-            Some(Err(problem)) => Shown { problem: Some(problem), ..by_look(bytes, bytes_max) },
-            None => by_look(bytes, bytes_max),
-        };
-        if shown.text.len() > bytes_max {
-            shown.text.truncate(shown.text.floor_char_boundary(bytes_max));
-            shown.is_cut = true;
-        }
-        shown.size = bytes.len();
-        shown
-    }
-
-    async fn by_schema(&mut self, bytes: &Bytes) -> Option<Result<Shown, String>> {
-        let [SCHEMA_MAGIC, a, b, c, d, payload @ ..] = &bytes[..] else { return None };
-        let id = i32::from_be_bytes([*a, *b, *c, *d]);
-        if id <= 0 || bytes.len() > DECODED_BYTES_MAX || self.unknown.contains(&id) {
-            return None;
-        }
-        let known = match self.registry.by_id(id).await {
-            Ok(known) => known,
-            Err(error) => {
-                self.unknown.insert(id);
-                return Some(Err(format!("schema {id}: {error}")));
+    /// Shows at most `bytes_max` of the text of a record's key or value.
+    pub(crate) async fn show(
+        &mut self,
+        record: &ConsumedRecord,
+        part: Part,
+        bytes_max: usize,
+    ) -> Shown {
+        let bytes = if part == Part::Key { &record.key } else { &record.value };
+        let decoded = match bytes {
+            Some(bytes) if bytes.len() <= DECODED_BYTES_MAX => {
+                self.0.decode(&record.topic, part, bytes, &record.headers).await
             }
+            _ => Ok(None),
         };
-        let text = known.show(payload).map_err(|error| error.to_string());
-        let kind = known.language();
-        Some(text.map(|text| Shown { kind, text, schema_id: Some(id), ..Shown::default() }))
+        match decoded {
+            Ok(Some(Decoded { json, schema, .. })) => {
+                let (subject, version) = schema.subject.clone().unzip();
+                let (kind, schema_id) = (schema.language(), Some(schema.id));
+                let shown =
+                    Shown { kind, text: json, schema_id, subject, version, ..Shown::default() };
+                shown.cut(bytes.as_ref(), bytes_max)
+            }
+            Ok(None) => without_schema(bytes.as_ref(), bytes_max),
+            Err(error) => {
+                let shown = without_schema(bytes.as_ref(), bytes_max);
+                // A large 64-bit number looks like the ID of a schema that does not exist.
+                let is_number = shown.kind == "number" && error.code == 42207;
+                Shown { problem: (!is_number).then_some(error.message), ..shown }
+            }
+        }
+    }
+}
+
+impl Shown {
+    fn cut(mut self, bytes: Option<&Bytes>, bytes_max: usize) -> Self {
+        if self.text.len() > bytes_max {
+            self.text.truncate(self.text.floor_char_boundary(bytes_max));
+            self.is_cut = true;
+        }
+        Self { size: bytes.map_or(0, Bytes::len), ..self }
+    }
+}
+
+/// Shows bytes by their look, such as the value of a header.
+pub(crate) fn without_schema(bytes: Option<&Bytes>, bytes_max: usize) -> Shown {
+    match bytes {
+        Some(some) => by_look(some, bytes_max).cut(bytes, bytes_max),
+        None => Shown { kind: "null", ..Shown::default() },
     }
 }
 

@@ -8,15 +8,14 @@ mod write_schema;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use ::schema::framing::with_avro_length;
 use bytes::Bytes;
-use connector::{Data, Setting, SettingError, Settings};
+use connector::{Data, Kind, Setting, SettingError, Settings, Value};
 
-use crate::registered::{
-    Compiled, HEAD_BYTES, NORMALIZE, REGISTER, Registered, URL, head, known, remember,
-};
+use crate::registered::{Compiled, NORMALIZE, REGISTER, Registered, URL, head, remember};
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
 use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
-use read_schema::Node;
+use read_schema::{Form, Node};
 
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     class: "io.confluent.connect.avro.AvroConverter",
@@ -36,7 +35,7 @@ struct AvroConverter {
     meta_data: bool,
     texts: Compiled<Arc<str>>,
     /// Schemas of the registry by their ids.
-    known: HashMap<i32, Arc<Node>>,
+    known: HashMap<SchemaRequest, Arc<Node>>,
 }
 
 fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
@@ -63,14 +62,31 @@ impl Converter for AvroConverter {
         let text = self.texts.get(schema, || Ok(write_schema::write(schema, meta_data)?.into()))?;
         let id = self.registered.id(topic, schema.name.as_deref(), &text)?;
         let mut out = head(id);
-        binary::write(&mut out, schema, &data.value)?;
+        let value = schema.default.as_ref().filter(|_| data.value.is_null());
+        match (&schema.kind, value.unwrap_or(&data.value)) {
+            // Confluent's serializer writes no length if the whole value is bytes.
+            (Kind::Bytes, Value::Bytes(bytes)) if !schema.optional => out.extend_from_slice(bytes),
+            _ => binary::write(&mut out, schema, &data.value)?,
+        }
         Ok(Some(out.freeze()))
     }
 
-    fn read(&mut self, _: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
+    fn read(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
+        self.read_with_header(topic, bytes, None)
+    }
+
+    fn read_with_header(
+        &mut self,
+        topic: &str,
+        bytes: Option<&Bytes>,
+        header: Option<&[u8]>,
+    ) -> Result<Data, Error> {
         let Some(bytes) = bytes else { return Ok(Data::NULL) };
-        let node = known(&self.known, bytes)?;
-        let mut rest = bytes.slice(HEAD_BYTES..);
+        let (node, frame) = self.registered.known(&self.known, topic, (bytes, header))?;
+        let mut rest = match node.form {
+            Form::Bytes => with_avro_length(frame.payload()).into(),
+            _ => bytes.slice_ref(frame.payload()),
+        };
         let value = binary::read(&mut rest, &node)?;
         if !rest.is_empty() {
             return Err(Error::data("there are trailing bytes after the Avro value"));
@@ -85,7 +101,7 @@ impl Converter for AvroConverter {
         }
         self.registered.check(&response)?;
         let node = read_schema::read(&response.schema, &response.references)?;
-        remember(&mut self.known, response.id, Arc::new(node));
+        remember(&mut self.known, response.request, Arc::new(node));
         Ok(())
     }
 }

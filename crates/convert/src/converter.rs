@@ -1,5 +1,6 @@
 //! Converters between data and the bytes of records.
 
+use ::schema::framing::SchemaId;
 use bytes::Bytes;
 use connector::{Compat, Data, Review, Setting, SettingError, Settings};
 
@@ -21,6 +22,20 @@ pub trait Converter: Send {
     /// # Errors
     /// The bytes do not have the format; [`Error::Missing`] as in [`Converter::write`].
     fn read(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data, Error>;
+
+    /// As [`Converter::read`], for a record with the header that names the schema of this part.
+    ///
+    /// # Errors
+    /// As [`Converter::read`].
+    fn read_with_header(
+        &mut self,
+        topic: &str,
+        bytes: Option<&Bytes>,
+        schema_header: Option<&[u8]>,
+    ) -> Result<Data, Error> {
+        let _ = schema_header;
+        self.read(topic, bytes)
+    }
 
     /// Takes the registry's response to a request of this converter.
     ///
@@ -65,8 +80,8 @@ impl Error {
 /// A lookup or registration that a converter needs from Schema Registry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SchemaRequest {
-    /// The schema with this id.
-    Schema { id: i32 },
+    /// The schema with this ID or GUID. The subject tells in which context to look.
+    Schema { id: SchemaId, subject: Option<String> },
     /// The id of this schema in a subject.
     Id { subject: String, schema_type: SchemaType, schema: String, register: bool, normalize: bool },
     /// The latest schema of a subject.

@@ -19,8 +19,7 @@ use connector::{Data, Schema, Setting, SettingError, Settings};
 
 use crate::json::DECIMALS;
 use crate::registered::{
-    Compiled, GENERALIZED, HEAD_BYTES, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head,
-    known, remember,
+    Compiled, GENERALIZED, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
 use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
@@ -91,7 +90,7 @@ struct JsonSchemaConverter {
     options: Options,
     texts: Compiled<Arc<str>>,
     /// Schemas of the registry by their ids.
-    known: HashMap<i32, Arc<Schema>>,
+    known: HashMap<SchemaRequest, Arc<Schema>>,
     /// The schema for which the latest of its subject was asked.
     asked: Option<Arc<str>>,
 }
@@ -136,10 +135,19 @@ impl Converter for JsonSchemaConverter {
         Ok(Some(out.freeze()))
     }
 
-    fn read(&mut self, _: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
+    fn read(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
+        self.read_with_header(topic, bytes, None)
+    }
+
+    fn read_with_header(
+        &mut self,
+        topic: &str,
+        bytes: Option<&Bytes>,
+        header: Option<&[u8]>,
+    ) -> Result<Data, Error> {
         let Some(bytes) = bytes else { return Ok(Data::NULL) };
-        let schema = known(&self.known, bytes)?;
-        let text = std::str::from_utf8(&bytes[HEAD_BYTES..])
+        let (schema, frame) = self.registered.known(&self.known, topic, (bytes, header))?;
+        let text = std::str::from_utf8(frame.payload())
             .map_err(|_| Error::data("invalid JSON: the bytes are not valid UTF-8"))?;
         let json = read_at_most(text, Dialect::Plain, MAX_RECORD_BYTES, "bytes of a record")
             .map_err(|error| Error::data(error.to_string()))?;
@@ -168,7 +176,7 @@ impl Converter for JsonSchemaConverter {
                 self.registered.check(&response)?;
                 let schema = parse(&response.schema, &response.references)?;
                 let schema = read_schema::read(&schema, self.options)?;
-                remember(&mut self.known, response.id, Arc::new(schema));
+                remember(&mut self.known, response.request.clone(), Arc::new(schema));
             }
         }
         Ok(())

@@ -12,14 +12,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use ::schema::protobuf::Schema as ProtobufSchema;
-use ::schema::protobuf::binary::message_path;
 use ::schema::{Checks, ReferencedSchema};
 use bytes::{BufMut, Bytes};
 use connector::{Data, Setting, SettingError, Settings};
 
 use crate::registered::{
-    Compiled, GENERALIZED, HEAD_BYTES, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head,
-    known, remember,
+    Compiled, GENERALIZED, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
 use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
@@ -122,9 +120,9 @@ struct ProtobufConverter {
     options: Options,
     written: Compiled<Arc<Written>>,
     /// Schemas of the registry by their ids.
-    known: HashMap<i32, Arc<ProtobufSchema>>,
-    /// Messages by the id of their schema and their place in it.
-    records: HashMap<(i32, Vec<usize>), Arc<Record>>,
+    known: HashMap<SchemaRequest, Arc<ProtobufSchema>>,
+    /// Messages by the address of their schema in `known`, and their place in it.
+    records: HashMap<(usize, Vec<usize>), Arc<Record>>,
 }
 
 fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
@@ -169,13 +167,22 @@ impl Converter for ProtobufConverter {
         Ok(Some(out.freeze()))
     }
 
-    fn read(&mut self, _: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
+    fn read(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
+        self.read_with_header(topic, bytes, None)
+    }
+
+    fn read_with_header(
+        &mut self,
+        topic: &str,
+        bytes: Option<&Bytes>,
+        header: Option<&[u8]>,
+    ) -> Result<Data, Error> {
         let Some(bytes) = bytes else { return Ok(Data::NULL) };
-        let schema = known(&self.known, bytes)?;
-        let mut rest = &bytes[HEAD_BYTES..];
-        let place = message_path(&mut rest)
+        let (schema, frame) = self.registered.known(&self.known, topic, (bytes, header))?;
+        let (place, rest) = frame
+            .protobuf_payload()
             .ok_or_else(|| Error::data("the record has no valid Protobuf message indexes"))?;
-        let key = (crate::registered::id_of(bytes)?, place);
+        let key = (Arc::as_ptr(&schema).addr(), place);
         let record = match self.records.get(&key) {
             Some(record) => Arc::clone(record),
             None => {
@@ -199,7 +206,9 @@ impl Converter for ProtobufConverter {
         let references: Vec<_> = references.collect();
         let schema = ProtobufSchema::parse(&response.schema, &references, Checks::Stored)
             .map_err(|error| Error::Data(format!("invalid schema: {error}")))?;
-        remember(&mut self.known, response.id, Arc::new(schema));
+        // This may drop schemas, whose addresses can then be used again.
+        self.records.clear();
+        remember(&mut self.known, response.request, Arc::new(schema));
         Ok(())
     }
 }

@@ -4,7 +4,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use ::schema::framing::{self, Frame};
+use bytes::{BufMut, BytesMut};
 use connector::{Importance, Schema, Setting, SettingError, Settings};
 
 use crate::subject::Subjects;
@@ -41,8 +42,6 @@ pub(crate) const ENUM: &str = "org.apache.kafka.connect.data.Enum";
 
 /// Schemas that are kept; beyond that, all are forgotten.
 const KEPT_MAX: usize = 1_000;
-/// The zero and the id before the data.
-pub(crate) const HEAD_BYTES: usize = 5;
 
 /// The ids of schemas that were asked for.
 pub(crate) struct Registered {
@@ -107,6 +106,30 @@ impl Registered {
         remember(&mut self.ids, (subject, text.into()), id);
     }
 
+    /// Reads which schema a record names, and takes what is `known` of it.
+    ///
+    /// # Errors
+    /// It names none; [`Error::Missing`] if the registry has to be asked.
+    pub(crate) fn known<'a, T: Clone>(
+        &self,
+        known: &HashMap<SchemaRequest, T>,
+        topic: &str,
+        (bytes, header): (&'a [u8], Option<&'a [u8]>),
+    ) -> Result<(T, Frame<'a>), Error> {
+        let frame = Frame::read(bytes, header).ok_or_else(|| {
+            Error::data(
+                "the bytes do not start with the magic byte and a schema ID; check that they were \
+                 written by a Schema Registry serializer",
+            )
+        })?;
+        let request =
+            SchemaRequest::Schema { id: frame.id, subject: self.subjects.of_topic(topic) };
+        match known.get(&request) {
+            Some(known) => Ok((known.clone(), frame)),
+            None => Err(Error::Missing(Box::new(request))),
+        }
+    }
+
     /// Refuses a schema in another language.
     pub(crate) fn check(&self, response: &SchemaResponse) -> Result<(), Error> {
         let (found, wanted) = (response.schema_type, self.schema_type);
@@ -149,27 +172,8 @@ impl<T: Clone> Compiled<T> {
 /// Begins a record whose schema has this id.
 pub(crate) fn head(id: i32) -> BytesMut {
     let mut out = BytesMut::with_capacity(64);
-    out.put_u8(0);
-    out.put_i32(id);
+    out.put_slice(&framing::prefix(id));
     out
-}
-
-/// The id in the head of a record.
-pub(crate) fn id_of(bytes: &Bytes) -> Result<i32, Error> {
-    match bytes.get(..HEAD_BYTES) {
-        Some([0, id @ ..]) => Ok(id.iter().fold(0, |id, byte| id << 8 | i32::from(*byte))),
-        _ => Err(Error::data(
-            "the bytes do not start with the magic byte and a schema ID; check that they were \
-             written by a Schema Registry serializer",
-        )),
-    }
-}
-
-/// Takes the schema of a record, by its id, out of those that are known.
-pub(crate) fn known<T: Clone>(known: &HashMap<i32, T>, bytes: &Bytes) -> Result<T, Error> {
-    let id = id_of(bytes)?;
-    let missing = || Error::Missing(Box::new(SchemaRequest::Schema { id }));
-    known.get(&id).cloned().ok_or_else(missing)
 }
 
 pub(crate) fn remember<K: Eq + std::hash::Hash, V>(kept: &mut HashMap<K, V>, key: K, value: V) {

@@ -49,6 +49,11 @@ impl Subjects {
         Ok(Subjects { side, strategy })
     }
 
+    /// The subject of a topic's records, if it does not depend on their name.
+    pub(crate) fn of_topic(&self, topic: &str) -> Option<String> {
+        self.of(topic, None).ok()
+    }
+
     /// The subject of records with this name in a topic.
     pub(crate) fn of(&self, topic: &str, record: Option<&str>) -> Result<String, Error> {
         let record = || {

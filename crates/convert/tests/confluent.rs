@@ -98,7 +98,7 @@ impl Case {
     fn read(&self, converter: &mut dyn Converter, bytes: &Bytes) {
         let asked = converter.read("t", Some(bytes)).expect_err("the schema is not known");
         let Error::Missing(request) = asked else { panic!("{asked}") };
-        assert_eq!(*request, SchemaRequest::Schema { id: 7 });
+        assert_eq!(*request, by_id());
         let schema = text(&self.row["schema"]);
         converter.learn(response(*request, self.schema_type, &schema)).expect("it helps");
         let data = converter.read("t", Some(bytes)).expect("it can be read");
@@ -187,7 +187,7 @@ fn schemas_without_an_end_or_a_type_are_refused() {
     let read = |class: &str, schema_type, schema: &str, rest: &[u8]| {
         let mut converter = converter(class, None);
         let bytes = Bytes::from([&ID[..], rest].concat());
-        let request = SchemaRequest::Schema { id: 7 };
+        let request = by_id();
         converter
             .learn(response(request, schema_type, schema))
             .and_then(|()| converter.read("t", Some(&bytes)))
@@ -212,11 +212,7 @@ fn a_message_may_come_in_any_number_of_parts() {
         message B { repeated int32 n = 1; int32 m = 2; }";
     let read = |fields: &[u8]| {
         let mut converter = converter("ProtobufConverter", None);
-        let learned = converter.learn(response(
-            SchemaRequest::Schema { id: 7 },
-            SchemaType::Protobuf,
-            schema,
-        ));
+        let learned = converter.learn(response(by_id(), SchemaType::Protobuf, schema));
         learned.expect("it is a schema");
         let bytes = Bytes::from([&ID[..], &[0], fields].concat());
         format!("{:?}", converter.read("t", Some(&bytes)).expect("it is a record").value)
@@ -248,4 +244,36 @@ fn the_latest_schema_counts_if_it_reads_the_records() {
     let error = write(r#"{"type": "object", "properties": {"a": {"type": "integer"}}}"#);
     let text = error.expect_err("it cannot read a text").to_string();
     assert!(text.contains("is not compatible with these records: TYPE_CHANGED at"), "{text}");
+}
+
+fn by_id() -> SchemaRequest {
+    SchemaRequest::Schema {
+        id: schema::framing::SchemaId::Id(7),
+        subject: Some("t-value".to_owned()),
+    }
+}
+
+#[test]
+fn the_schema_id_may_be_in_a_header() {
+    let mut converter = converter("ProtobufConverter", None);
+    let schema = "syntax = \"proto3\"; message A {} message B { int32 n = 1; }";
+    converter.learn(response(by_id(), SchemaType::Protobuf, schema)).expect("it is a schema");
+    let (header, payload) = ([&ID[..], &[2, 2]].concat(), Bytes::from_static(&[8, 3]));
+    let data = converter.read_with_header("t", Some(&payload), Some(&header)).expect("a message");
+    assert_eq!(data.value, connector::Value::Struct(vec![connector::Value::Int32(3)]));
+    // In another topic the same ID may be that of another context.
+    let asked = converter.read_with_header("u", Some(&payload), Some(&header));
+    assert!(matches!(asked, Err(Error::Missing(_))), "{asked:?}");
+}
+
+#[test]
+fn avro_bytes_at_the_top_have_no_length() {
+    let mut converter = converter("AvroConverter", None);
+    converter.learn(response(by_id(), SchemaType::Avro, r#""bytes""#)).expect("it is a schema");
+    let bytes = Bytes::from([&ID[..], b"hello"].concat());
+    let data = converter.read("t", Some(&bytes)).expect("it is bytes");
+    assert_eq!(data.value, connector::Value::Bytes(Bytes::from_static(b"hello")));
+    let Err(Error::Missing(request)) = converter.write("t", &data) else { panic!("no request") };
+    converter.learn(response(*request, SchemaType::Avro, r#""bytes""#)).expect("it is an ID");
+    assert_eq!(converter.write("t", &data), Ok(Some(bytes)));
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use config::ServerConfig;
 use config::endpoint::HostPort;
 use env::Env;
-use schema_client::{Expected, RecordChecks, SchemaRegistry, SubjectNames};
+use schema_client::{Expected, Part, RecordChecks, SchemaRegistry, SubjectNames};
 use security::LoginModule;
 use web::Credentials;
 
@@ -73,26 +73,24 @@ fn names(strategy: &str) -> SubjectNames {
 }
 
 async fn faults(checks: &RecordChecks, rules: &SchemaRules, batch: &Bytes) -> SchemaVerdict {
-    let expected = |part: &'static str, strategy: &str| Expected {
+    let expected = |part: Part, strategy: &str| Expected {
         topic: &rules.topic,
         part,
         names: names(strategy),
         is_strict: rules.is_strict,
     };
-    let key = rules.key.as_ref().map(|strategy| expected("key", strategy));
-    let value = rules.value.as_ref().map(|strategy| expected("value", strategy));
+    let key = rules.key.as_ref().map(|strategy| expected(Part::Key, strategy));
+    let value = rules.value.as_ref().map(|strategy| expected(Part::Value, strategy));
     let mut faults = Vec::new();
     // A damaged batch is refused where it is validated.
     for batch in records::batches(batch).map_while(Result::ok) {
         let Ok(records) = batch.records(BATCH_BYTES_MAX) else { break };
         for (index, record) in (0..).zip(&records) {
             let Ok(record) = record else { break };
-            let parts =
-                [(key, record.key, "__key_schema_id"), (value, record.value, "__value_schema_id")];
-            for (expected, bytes, header) in parts {
+            for (expected, bytes) in [(key, record.key), (value, record.value)] {
                 let Some(expected) = expected else { continue };
-                let mut headers = record.headers();
-                let header = headers.find(|(name, _)| *name == header.as_bytes());
+                let wanted = expected.part.header().as_bytes();
+                let header = record.headers().filter(|(name, _)| *name == wanted).last();
                 let header = header.and_then(|(_, value)| value);
                 let fault = checks.fault(expected, bytes, header).await;
                 if let Some(what) = fault.map_err(|error| error.to_string())? {

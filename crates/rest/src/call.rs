@@ -29,7 +29,7 @@ impl From<CallError> for Error {
         match error {
             CallError::Argument(_) => Self::no_path(),
             CallError::NoBody => Self::no_body(),
-            CallError::Json(error) => Self::bad_request(error.to_string()),
+            CallError::Json(error) => Self::invalid_json(400, &error),
             error => Self::new(error.status().into(), error.to_string()),
         }
     }

@@ -5,7 +5,8 @@ mod text;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use schema_client::{Format, Registry, compact};
+use client::ConsumedRecord;
+use schema_client::{Decoder, Format, Part, compact};
 use serde_json::value::RawValue;
 
 use crate::error::Error;
@@ -31,41 +32,34 @@ pub(crate) fn plain(format: Format, data: &RawValue) -> Result<Option<Bytes>, Er
     }))
 }
 
-/// Text for bytes.
-pub(crate) fn base64(bytes: &[u8]) -> String {
-    STANDARD.encode(bytes)
-}
-
 /// Bytes of text, as headers have them.
 pub(crate) fn from_base64(text: &str) -> Result<Bytes, Error> {
     let decoded = STANDARD.decode(text);
     decoded.map(Bytes::from).map_err(|error| Error::payload(format!("invalid header: {error}")))
 }
 
-/// Turns what a record holds into JSON.
-pub(crate) async fn shown(
-    registry: &Registry,
+/// The key or the value of a record as JSON.
+pub(crate) async fn to_json(
+    decoder: &mut Decoder<'_>,
     format: Format,
-    bytes: Option<&Bytes>,
-) -> Result<Box<RawValue>, Error> {
-    let text = match bytes {
-        None => "null".to_owned(),
-        Some(bytes) => match format {
-            Format::Binary => serde_json::Value::from(base64(bytes)).to_string(),
-            Format::Text => {
-                serde_json::Value::from(String::from_utf8_lossy(bytes).as_ref()).to_string()
-            }
-            Format::Json => String::from_utf8_lossy(bytes).into_owned(),
-            _ => {
-                let [0, a, b, c, d, payload @ ..] = &bytes[..] else {
-                    let what = "a record does not start with a schema ID";
-                    return Err(Error::new(42203, what));
-                };
-                let known = registry.by_id(i32::from_be_bytes([*a, *b, *c, *d])).await?;
-                known.show(payload)?
-            }
+    record: &ConsumedRecord,
+    part: Part,
+) -> Result<String, Error> {
+    let bytes = if part == Part::Key { &record.key } else { &record.value };
+    let Some(bytes) = bytes else { return Ok("null".to_owned()) };
+    let invalid = |what: String| Error::new(42203, format!("the {} {what}", part.name()));
+    match format {
+        Format::Binary => Ok(format!("\"{}\"", STANDARD.encode(bytes))),
+        // Kafka's JSON deserializer reads no bytes as null.
+        Format::Json if bytes.is_empty() => Ok("null".to_owned()),
+        Format::Json | Format::Text => match serde_json::from_slice::<&RawValue>(bytes) {
+            Ok(json) => Ok(json.get().to_owned()),
+            Err(error) => Err(invalid(format!("is not valid JSON: {error}"))),
         },
-    };
-    RawValue::from_string(text)
-        .map_err(|error| Error::new(42203, format!("a record is not valid JSON: {error}")))
+        Format::Avro | Format::JsonSchema | Format::Protobuf => {
+            let decoded = decoder.decode(&record.topic, part, bytes, &record.headers).await?;
+            let decoded = decoded.ok_or_else(|| invalid("does not start with a schema ID".into()));
+            Ok(decoded?.json.trim_ascii().to_owned())
+        }
+    }
 }

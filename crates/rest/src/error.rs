@@ -29,6 +29,15 @@ impl Error {
         Self::payload("Payload error. Request body is empty. Data is required.")
     }
 
+    /// A body that cannot be parsed. An unknown field has a response of its own.
+    pub(crate) fn invalid_json(code: u32, error: &serde_json::Error) -> Self {
+        let message = error.to_string();
+        match message.strip_prefix("unknown field `").and_then(|rest| rest.split_once('`')) {
+            Some((field, rest)) => Self::payload(format!("Unrecognized field: {field}{rest}")),
+            None => Self::new(code, message),
+        }
+    }
+
     /// A record that cannot be made of what came.
     pub(crate) fn payload(message: impl Into<String>) -> Self {
         Self::new(422, message)

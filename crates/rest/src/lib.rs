@@ -9,6 +9,7 @@ mod call;
 mod data;
 mod error;
 mod proxy;
+mod time;
 mod v2;
 mod v3;
 

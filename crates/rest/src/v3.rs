@@ -9,7 +9,6 @@ mod records;
 mod resource;
 mod routes;
 mod stream;
-mod time;
 mod topics;
 
 pub(crate) use routes::{ROUTES, schemas};

@@ -1,21 +1,26 @@
 //! The HTTP client of Schema Registry's REST API.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
+use schema::framing::SchemaId;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use web::client::{ClientRequest, ask_over};
+use web::client::{ClientRequest, Target, ask_over};
 use web::header::{HeaderName, HeaderValue};
 use web::url::encode;
-use web::{HeaderMap, Method, header};
+use web::{Credentials, HeaderMap, Method, header};
 
 use crate::server::SchemaRegistry;
+use crate::subject;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const MEDIA_TYPE: HeaderValue = HeaderValue::from_static("application/vnd.schemaregistry.v1+json");
+/// Makes the registry include the subject and the version in its response for an ID.
+const ALL_PROPERTIES: HeaderName = HeaderName::from_static("confluent-accept-unknown-properties");
 
 /// Sends requests to one Schema Registry. It caches nothing; [`Registry`](crate::Registry) does.
 pub struct Client {
@@ -52,12 +57,15 @@ impl RequestError {
     }
 }
 
-/// A registered schema. A response for a schema ID has neither `id` nor `version`; they are 0 then.
-#[derive(Debug, Deserialize)]
+/// A registered schema.
+#[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Schema {
     #[serde(default)]
     pub id: i32,
+    /// With its context. If it is `None` or only a context, `version` is 0.
+    #[serde(default)]
+    pub subject: Option<String>,
     #[serde(default)]
     pub version: i32,
     pub schema: String,
@@ -65,11 +73,18 @@ pub struct Schema {
     #[serde(default)]
     pub schema_type: Option<String>,
     #[serde(default)]
-    references: Vec<Reference>,
+    pub(crate) references: Vec<Reference>,
+}
+
+impl Schema {
+    pub(crate) fn unregistered(schema_type: &str, text: &str) -> Self {
+        let (schema_type, schema) = (Some(schema_type.to_owned()), text.to_owned());
+        Self { schema_type, schema, ..Self::default() }
+    }
 }
 
 #[derive(Clone, Debug, Deserialize)]
-struct Reference {
+pub(crate) struct Reference {
     name: String,
     subject: String,
     version: i32,
@@ -86,8 +101,20 @@ pub struct NewSchema<'a> {
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Id {
-    pub(crate) id: i32,
+struct Id {
+    id: i32,
+}
+
+#[derive(Deserialize)]
+struct ContextId {
+    context: String,
+    id: i32,
+}
+
+#[derive(Deserialize)]
+struct Version {
+    subject: String,
+    version: i32,
 }
 
 #[derive(Deserialize)]
@@ -100,8 +127,48 @@ impl Client {
     pub fn new(env: &Env, server: SchemaRegistry) -> Self {
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
+        headers.insert(ALL_PROPERTIES, HeaderValue::from_static("true"));
         headers.extend(server.credentials.iter().map(|it| (header::AUTHORIZATION, it.header())));
         Self { env: env.clone(), server, base_path: String::new(), headers }
+    }
+
+    /// Creates a client for the first URL of `schema.registry.url`. `setting` gives the other
+    /// settings of Confluent's clients: `basic.auth.user.info` and `schema.registry.ssl.*`.
+    ///
+    /// # Errors
+    /// The URL or the credentials are invalid. The message contains neither.
+    pub fn from_settings<'a>(
+        env: &Env,
+        urls: &str,
+        setting: impl Fn(&str) -> Option<&'a str>,
+    ) -> Result<Self, String> {
+        let invalid = || {
+            "schema.registry.url is not a valid URL; expected http://host:port or https://host:port"
+                .to_owned()
+        };
+        let url = urls.split(',').next().unwrap_or_default().trim();
+        let (scheme, rest) = url.split_once("://").ok_or_else(invalid)?;
+        let (in_url, rest) =
+            rest.rsplit_once('@').map_or((None, rest), |(user, rest)| (Some(user), rest));
+        let target = Target::parse(&format!("{scheme}://{rest}")).ok_or_else(invalid)?;
+        let names = ["basic.auth.user.info", "schema.registry.basic.auth.user.info"];
+        let user = match in_url {
+            Some(user) => Some(user),
+            None => names.into_iter().find_map(&setting),
+        };
+        let malformed = || "basic.auth.user.info must have the form user:password".to_owned();
+        let credentials =
+            user.map(|user| Credentials::parse(user).ok_or_else(malformed)).transpose()?;
+        let tls = target.is_tls.then(|| {
+            let get = |name: &str| setting(&format!("schema.registry.{name}")).map(str::to_owned);
+            Arc::new(tls::Connector::new(tls::Settings::new(get)))
+        });
+        let server = SchemaRegistry { host: target.host, port: target.port, tls, credentials };
+        Ok(Self::new(env, server).with_base_path(&target.path))
+    }
+
+    pub(crate) fn env(&self) -> &Env {
+        &self.env
     }
 
     /// Sets the path of the registry's URL, which precedes the path of every request.
@@ -117,12 +184,68 @@ impl Client {
         self
     }
 
-    /// Returns the schema with an ID.
+    /// Returns the schema with an ID or a GUID. An ID is looked for in the context of `subject`; if
+    /// that names none, in a context where a subject of that name has the ID, and last in the default
+    /// context. Confluent's deserializers do the same.
     ///
     /// # Errors
     /// The request failed; status 404 if there is no such schema.
-    pub async fn schema(&self, id: i32) -> Result<Schema, RequestError> {
-        self.get(&format!("/schemas/ids/{id}")).await
+    pub async fn schema(
+        &self,
+        id: SchemaId,
+        subject: Option<&str>,
+    ) -> Result<Schema, RequestError> {
+        let message = || format!("Schema {id} not found");
+        let first = self.ids(id, subject).await?.into_iter().next();
+        let (id, subject) =
+            first.ok_or_else(|| RequestError::Status { status: 404, message: message() })?;
+        let found: Schema = self.get(&by_id(id, "", subject.as_deref())).await?;
+        Ok(Schema { id, subject: found.subject.or(subject), ..found })
+    }
+
+    /// Returns the subjects that have a schema; none if there is no such schema.
+    pub(crate) async fn subjects_of(
+        &self,
+        id: SchemaId,
+        subject: Option<&str>,
+    ) -> Result<Vec<String>, RequestError> {
+        let mut subjects = Vec::new();
+        for (id, subject) in self.ids(id, subject).await? {
+            subjects
+                .extend(self.list::<String>(&by_id(id, "/subjects", subject.as_deref())).await?);
+        }
+        Ok(subjects)
+    }
+
+    /// Returns the subjects and versions that have the schema with an ID.
+    pub(crate) async fn versions_of(
+        &self,
+        id: i32,
+        subject: Option<&str>,
+    ) -> Result<Vec<(String, i32)>, RequestError> {
+        let versions = self.list::<Version>(&by_id(id, "/versions", subject)).await?;
+        Ok(versions.into_iter().map(|it| (it.subject, it.version)).collect())
+    }
+
+    /// The IDs of a schema, each with the subject or context in which to look for it.
+    async fn ids(
+        &self,
+        id: SchemaId,
+        subject: Option<&str>,
+    ) -> Result<Vec<(i32, Option<String>)>, RequestError> {
+        if let SchemaId::Id(id) = id {
+            return Ok(vec![(id, subject.map(str::to_owned))]);
+        }
+        let ids = self.list::<ContextId>(&format!("/schemas/guids/{id}/ids")).await?;
+        Ok(ids.into_iter().map(|it| (it.id, Some(format!(":{}:", it.context)))).collect())
+    }
+
+    /// Gets a list, which is empty if its resource does not exist.
+    async fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, RequestError> {
+        match self.get(path).await {
+            Err(error) if error.status() == Some(404) => Ok(Vec::new()),
+            other => other,
+        }
     }
 
     /// Returns a version of a subject: a number, or `latest`.
@@ -158,8 +281,8 @@ impl Client {
         let mut found = Vec::new();
         let mut seen = HashSet::new();
         // References to fetch, and fetched texts that wait for their own references.
-        let mut stack: Vec<(Reference, Option<String>)> =
-            schema.references.iter().rev().map(|reference| (reference.clone(), None)).collect();
+        let mut stack =
+            unfetched(&schema.references, schema.subject.as_deref().unwrap_or_default());
         while let Some((reference, text)) = stack.pop() {
             if let Some(text) = text {
                 found.push((reference.name, text));
@@ -174,8 +297,9 @@ impl Client {
             let (subject, version) = (encode(&reference.subject), reference.version);
             let path = format!("/subjects/{subject}/versions/{version}?deleted=true");
             let fetched: Schema = self.get(&path).await?;
+            let further = unfetched(&fetched.references, &reference.subject);
             stack.push((reference, Some(fetched.schema)));
-            stack.extend(fetched.references.into_iter().rev().map(|reference| (reference, None)));
+            stack.extend(further);
         }
         Ok(found)
     }
@@ -205,7 +329,7 @@ impl Client {
         Err(RequestError::Status { status, message })
     }
 
-    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, RequestError> {
+    async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, RequestError> {
         parse(&self.send(Method::GET, path, String::new()).await?)
     }
 
@@ -219,6 +343,20 @@ impl Client {
         let body = json!({"schema": new.schema, "schemaType": new.schema_type}).to_string();
         parse(&self.send(Method::POST, &path, body).await?)
     }
+}
+
+fn by_id(id: i32, suffix: &str, subject: Option<&str>) -> String {
+    let query = subject.map(|subject| format!("?subject={}", encode(subject)));
+    format!("/schemas/ids/{id}{suffix}{}", query.unwrap_or_default())
+}
+
+/// The references of a schema under the subject `referrer`, the first one last.
+fn unfetched(references: &[Reference], referrer: &str) -> Vec<(Reference, Option<String>)> {
+    let qualified = |reference: &Reference| {
+        let subject = subject::within(&reference.subject, referrer);
+        (Reference { subject, ..reference.clone() }, None)
+    };
+    references.iter().rev().map(qualified).collect()
 }
 
 fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, RequestError> {

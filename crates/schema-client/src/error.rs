@@ -11,6 +11,11 @@ pub struct Error {
 }
 
 impl Error {
+    /// Whether the registry is unavailable, so that the same call may succeed later.
+    pub fn is_retriable(&self) -> bool {
+        self.code >= 50000
+    }
+
     pub(crate) fn new(code: u32, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
@@ -30,7 +35,8 @@ impl From<RequestError> for Error {
         let code = match error {
             RequestError::Status { status: 401, .. } => 40101,
             RequestError::Status { status: 403, .. } => 40301,
-            RequestError::Status { status: ..500, .. } | RequestError::TooManyReferences => 42205,
+            RequestError::Status { status: 422, .. } | RequestError::TooManyReferences => 42205,
+            RequestError::Status { status: ..500, .. } => 42207,
             _ => 50002,
         };
         Self::new(code, format!("Schema Registry: {error}"))

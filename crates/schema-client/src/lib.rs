@@ -1,21 +1,30 @@
 //! A Schema Registry client with a cache, and the serialization of records by their schemas.
 //!
-//! [`Client`] speaks the REST API, [`Registry`] finds and caches schemas,
-//! [`ParsedSchema`] converts between JSON and the bytes of a record, and
-//! [`RecordChecks`] is the broker's schema validation.
+//! [`Client`] speaks the REST API, [`Registry`] finds and caches schemas, [`Decoder`] turns keys and
+//! values into JSON, [`ParsedSchema`] does the reverse, and [`RecordChecks`] is the broker's schema
+//! validation.
 
+mod cache;
 mod checks;
 mod client;
+mod decoder;
 mod error;
 mod format;
-mod known;
+mod parsed;
 mod registry;
+mod select;
 mod server;
+mod subject;
 
-pub use checks::{Expected, RecordChecks, RegistryUnavailable, SubjectNames};
+pub use checks::{Expected, RecordChecks, RegistryUnavailable};
 pub use client::{Client, NewSchema, RequestError, Schema};
+pub use decoder::{Decoded, Decoder, frame};
 pub use error::Error;
 pub use format::{Format, compact};
-pub use known::{ParsedSchema, SchemaSelector};
-pub use registry::{Registry, SubjectVersion};
+pub use parsed::ParsedSchema;
+pub use registry::Registry;
+pub use schema::Style;
+pub use schema::framing::{Part, SchemaId};
+pub use select::{SchemaSelector, SubjectVersion};
 pub use server::SchemaRegistry;
+pub use subject::SubjectNames;

@@ -5,10 +5,12 @@ mod canonical;
 mod compatibility;
 mod defaults;
 mod equality;
+mod example;
 mod logical;
 mod names;
 mod normalize;
 mod parse;
+mod readable;
 mod record_from_json;
 mod record_to_json;
 mod resolve;
@@ -65,6 +67,11 @@ impl Schema {
             Kind::Record(record) => Some(record.name.full()),
             _ => None,
         }
+    }
+
+    /// Whether the whole value is `bytes`, which Confluent's serializers write without a length.
+    pub fn is_bytes(&self) -> bool {
+        matches!(self.types[self.top].kind, Kind::Bytes)
     }
 
     /// Whether both describe the same data in the same words, references written out.

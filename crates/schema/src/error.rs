@@ -8,6 +8,10 @@ pub enum Error {
     /// The text or the bytes break a rule of their format.
     #[error("{0}")]
     Invalid(Box<Problem>),
+    /// A record can be neither accepted nor rejected, such as by a stored schema with an invalid
+    /// pattern.
+    #[error("{0}")]
+    Undecidable(String),
     /// A bound of [`crate::limits`] is exceeded.
     #[error("too large: {what}, at most {limit}")]
     TooLarge {
@@ -109,6 +113,11 @@ impl Path {
 
     pub(crate) fn leave(&mut self) {
         self.steps.pop();
+    }
+
+    /// Returns to an earlier depth after a step failed.
+    pub(crate) fn truncate(&mut self, depth: usize) {
+        self.steps.truncate(depth);
     }
 
     pub(crate) fn depth(&self) -> usize {

@@ -3,6 +3,7 @@
 //! The registry stores schemas as Java's Jackson prints them, so numbers and strings are written
 //! exactly as it does.
 
+mod exact;
 mod number;
 mod read;
 mod write;

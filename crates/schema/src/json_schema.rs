@@ -4,7 +4,9 @@
 mod compatibility;
 mod documents;
 mod draft;
+mod example;
 mod load;
+mod meta;
 mod part;
 mod pattern;
 mod shape;
@@ -36,7 +38,7 @@ impl Schema {
     pub fn parse(
         text: &str,
         references: &[ReferencedSchema<'_>],
-        _checks: Checks,
+        checks: Checks,
     ) -> Result<Self, Error> {
         let json = json::read(text, Dialect::Plain)?;
         if json.as_object().is_none() && json.as_bool().is_none() {
@@ -45,7 +47,7 @@ impl Schema {
         }
         let canonical = json.to_string();
         let documents = Documents::new(json, references)?;
-        let (shapes, top) = load::load(text, &documents)?;
+        let (shapes, top) = load::load(text, &documents, checks)?;
         Ok(Schema { documents: Arc::new(documents), shapes, top, canonical })
     }
 

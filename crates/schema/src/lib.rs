@@ -6,20 +6,27 @@
 //! within the bounds of [`limits`].
 
 pub mod avro;
+mod base64;
 mod checks;
+mod decimal;
 mod error;
+pub mod framing;
 mod identity;
 mod incompatibility;
 pub mod json;
 pub mod json_schema;
 pub mod limits;
 pub mod protobuf;
+mod style;
 pub mod tags;
+mod time;
+mod uuid;
 
 pub use checks::Checks;
 pub use error::{Error, Problem};
 pub use identity::{Identity, Metadata, Reference, Rule, RuleSet};
 pub use incompatibility::{Incompatibility, NewSchema};
+pub use style::Style;
 
 /// The text of a schema that another one refers to.
 #[derive(Clone, Copy, Debug)]

@@ -32,3 +32,6 @@ pub const MAX_REASONS: usize = 1_000;
 
 /// Steps of one comparison or check whose cost grows faster than the schema: some 100 ms.
 pub const MAX_STEPS: usize = 1_000_000;
+
+/// Bytes of a generated example after which optional values are left out.
+pub const EXAMPLE_BYTES: usize = 16 << 10;

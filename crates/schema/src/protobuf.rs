@@ -3,7 +3,6 @@
 //! A schema comes as the text of a `.proto` file, or as its descriptor in Base64, which is what
 //! some clients send.
 
-mod base64;
 pub mod binary;
 mod compatibility;
 mod descriptor;
@@ -18,7 +17,7 @@ mod types;
 mod well_known;
 
 use crate::limits::{MAX_REFERENCE_BYTES, MAX_REFERENCES, MAX_SCHEMA_BYTES};
-use crate::{Checks, Error, ReferencedSchema};
+use crate::{Checks, Error, ReferencedSchema, base64};
 
 use elements::{Definition, File};
 use names::Names;
@@ -94,6 +93,13 @@ impl Schema {
         if path.is_empty() { None } else { name }
     }
 
+    /// The full name and the indexes of every message that a record can be, in the file's order.
+    pub fn messages(&self) -> Vec<(String, Vec<usize>)> {
+        let mut all = Vec::new();
+        collect_messages(&self.file.types, self.file.package.as_deref(), &[], &mut all);
+        all
+    }
+
     /// The full name of the first message, which stands for the schema.
     pub fn record_name(&self) -> Option<String> {
         self.message_name(&[0])
@@ -102,6 +108,20 @@ impl Schema {
     /// Whether both are the same when printed.
     pub fn equivalent(&self, other: &Schema) -> bool {
         self.canonical == other.canonical
+    }
+}
+
+fn collect_messages(
+    types: &[Definition],
+    scope: Option<&str>,
+    outer: &[usize],
+    all: &mut Vec<(String, Vec<usize>)>,
+) {
+    let messages = types.iter().filter_map(Definition::message).enumerate();
+    for (at, message) in messages.filter(|(_, message)| !message.is_map_entry()) {
+        let (name, indexes) = (names::join(scope, &message.name), [outer, &[at]].concat());
+        all.push((name.clone(), indexes.clone()));
+        collect_messages(&message.types, Some(&name), &indexes, all);
     }
 }
 

@@ -5,7 +5,7 @@ mod generate;
 mod random;
 
 use schema::avro::Schema;
-use schema::{Checks, Error, Identity, NewSchema, Reference, ReferencedSchema};
+use schema::{Checks, Error, Identity, NewSchema, Reference, ReferencedSchema, Style};
 
 fn parse(text: &str) -> Result<Schema, Error> {
     Schema::parse(text, &[], Checks::New)
@@ -92,7 +92,7 @@ fn records_are_written_and_read_as_java_does() {
         }
         let (Some(writer), Some(reader), "json") = (&writer, &reader, word) else { continue };
         let mut found = Vec::new();
-        match writer.record_from_json(text) {
+        match writer.record_from_json(text, Style::Standard) {
             Err(_) => found.push("refused".to_owned()),
             Ok(bytes) => {
                 found.push(bytes.iter().map(|byte| format!("{byte:02x}")).collect());
@@ -125,15 +125,23 @@ fn a_schema_that_is_compatible_reads_every_record() {
         let reasons = read_with.cannot_read(&written).expect("within bounds");
         for _ in 0..4 {
             let record = generate::record(&mut random, &writer).to_string();
-            let bytes = written.record_from_json(&record).expect(&record);
-            let same = written.record_to_json(&bytes).expect(&record);
-            assert_eq!(written.record_from_json(&same).expect(&same), bytes, "{record}");
+            let bytes = written.record_from_json(&record, Style::Standard).expect(&record);
+            let same = written.record_to_json(&bytes, Style::Standard).expect(&record);
+            let readable = written.record_to_json(&bytes, Style::Readable).expect(&record);
+            for json in [readable, written.example().expect("an example")] {
+                written.record_from_json(&json, Style::Readable).expect(&json);
+            }
+            assert_eq!(
+                written.record_from_json(&same, Style::Standard).expect(&same),
+                bytes,
+                "{record}"
+            );
             if reasons.is_empty() {
                 let found = written.record_to_json_of(&read_with, &bytes);
                 let found = found.unwrap_or_else(|error| {
                     panic!("seed {seed}: {error}\nwriter {writer}\nreader {reader}\n{record}")
                 });
-                read_with.record_from_json(&found).expect(&found);
+                read_with.record_from_json(&found, Style::Standard).expect(&found);
                 read += 1;
             }
         }
@@ -200,12 +208,12 @@ fn errors_name_the_place() {
     let schema = schema.expect("a schema");
     let record = r#"{"a":[{},{"k":7}]}"#;
     assert_eq!(
-        schema.record_from_json(record).expect_err(record).to_string(),
+        schema.record_from_json(record, Style::Standard).expect_err(record).to_string(),
         "at a[1].k: a union value must be null or an object keyed by its type name, such as \
          {\"int\": …}; found a number"
     );
     assert_eq!(
-        schema.record_to_json(&[2, 2, 2, b'k', 4]).expect_err("cut").to_string(),
+        schema.record_to_json(&[2, 2, 2, b'k', 4], Style::Standard).expect_err("cut").to_string(),
         "at a[0].k: index 2 is out of range for 2 union branches"
     );
 }
@@ -215,7 +223,8 @@ fn a_key_that_comes_twice_in_a_map_has_its_last_value() {
     let schema = parse(r#"{"type":"array","items":{"type":"map","values":"int"}}"#);
     // The first map has two blocks: a=1, b=2 and a=3. The second one has a=4.
     let record = [4, 4, 2, b'a', 2, 2, b'b', 4, 2, 2, b'a', 6, 0, 2, 2, b'a', 8, 0, 0];
-    let json = schema.expect("a schema").record_to_json(&record).expect("a record");
+    let json =
+        schema.expect("a schema").record_to_json(&record, Style::Standard).expect("a record");
     assert_eq!(json, r#"[{"a":3,"b":2},{"a":4}]"#);
 }
 

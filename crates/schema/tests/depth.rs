@@ -2,7 +2,7 @@
 //! server's threads.
 
 use schema::json_schema::Policy;
-use schema::{Checks, Error, avro, json_schema, protobuf};
+use schema::{Checks, Error, Style, avro, json_schema, protobuf};
 
 /// The greatest size up to 300 that is accepted, and the result for it.
 fn deepest<T>(parse: impl Fn(usize) -> Result<T, Error>) -> (usize, T) {
@@ -41,12 +41,12 @@ fn avro_records_in_each_other() {
     let list = avro::Schema::parse(list, &[], Checks::New).expect(list);
     let (_, record) = deepest(|depth| {
         let record = repeated(r#"{"n":{"L":"#, r#"{"n":null}"#, "}}", depth);
-        let record = list.record_from_json(&record)?;
-        list.record_to_json(&record).map(|_| record)
+        let record = list.record_from_json(&record, Style::Standard)?;
+        list.record_to_json(&record, Style::Standard).map(|_| record)
     });
     assert!(record.len() > 50);
     let endless = [2; 1_000_000];
-    assert!(matches!(list.record_to_json(&endless), Err(Error::TooLarge { .. })));
+    assert!(matches!(list.record_to_json(&endless, Style::Standard), Err(Error::TooLarge { .. })));
 }
 
 #[test]
@@ -89,8 +89,9 @@ fn protobuf_messages_in_each_other() {
     let tree = "syntax = \"proto3\"; message M { M m = 1; }";
     let tree = protobuf::Schema::parse(tree, &[], Checks::New).expect(tree);
     let (depth, _) = deepest(|depth| {
-        let record = tree.record_from_json("M", &repeated(r#"{"m":"#, "{}", "}", depth))?;
-        tree.record_to_json("M", &record)
+        let record =
+            tree.record_from_json("M", &repeated(r#"{"m":"#, "{}", "}", depth), Style::Standard)?;
+        tree.record_to_json("M", &record, Style::Standard)
     });
     assert_eq!(depth, 100);
 }

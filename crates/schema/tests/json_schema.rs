@@ -168,3 +168,115 @@ fn loops_and_depth_end() {
         "line 1, column 1: a schema must be an object or a boolean, not an array"
     );
 }
+
+/// The verdicts of everit 1.14.6, and of json-sKema for the draft 2020-12.
+#[test]
+fn formats_are_checked_as_confluents_validators_do() {
+    for (format, valid, invalid) in [
+        (
+            "email",
+            &["a@b.co", "\"a b\"@c.de", "a@[1.2.3.4]", "ü@ü.de"][..],
+            &["nobody", "a@b", "a..b@c.de", "a@b.de."][..],
+        ),
+        ("hostname", &["a", "a.com."], &["a_b", "-a.com", "1.2.3.4", "a.", ""]),
+        (
+            "date",
+            &["2024-02-29", "+12026-01-01"],
+            &["2026-02-29", "2026-1-01", "2026-01-02T00:00:00Z", "äää-01"],
+        ),
+        (
+            "date-time",
+            &["2026-01-02T00:00:00.5+01:00", "2026-02-30T24:00:00Z"],
+            &["2026-01-02", "2026-01-02T00:00:00", "1998-12-31T23:59:60Z"],
+        ),
+        ("time", &["12:00:00Z"], &["12:00:00", "12:00:00+24:00"]),
+        ("ipv4", &["1.2.3.4"], &["01.2.3.4", "1.2.3"]),
+        ("ipv6", &["::1", "fe80::a%eth1"], &["1.2.3.4", "::1/129"]),
+        ("uri", &["http://[::1]:80/ü?[x]", "urn:a"], &["/a", "//a", "http://", "a:b c", "a:%zz"]),
+        ("uri-reference", &["", "/a:b"], &[":a", "a b", "\\"]),
+        ("uri-template", &["/{a,b:3}{?c*}"], &["/{a"]),
+        ("json-pointer", &["", "/a~0"], &["a", "/~"]),
+        ("relative-json-pointer", &["0#", "12/a"], &["/a", "01"]),
+        ("regex", &["(?<=a)b"], &["^[a-z"]),
+        ("uuid", &["anything"], &[]),
+    ] {
+        let schema = parse(&json!({"format": format}).to_string()).expect(format);
+        let modern = json!({"$schema": DRAFT_2020, "format": format});
+        let modern = parse(&modern.to_string()).expect(format);
+        for text in valid.iter().chain(invalid) {
+            let record = json!(text).to_string();
+            assert_eq!(
+                schema.check_record(&record).is_ok(),
+                valid.contains(text),
+                "{format} {text}"
+            );
+            assert_eq!(modern.check_record(&record), Ok(()));
+            // No part of a string causes a panic.
+            for (at, _) in text.char_indices() {
+                let _ = schema.check_record(&json!(text[..at]).to_string());
+                let _ = schema.check_record(&json!(text[at..]).to_string());
+            }
+        }
+    }
+}
+
+const DRAFT_2020: &str = "https://json-schema.org/draft/2020-12/schema";
+
+#[test]
+fn patterns_numbers_and_references_are_exact() {
+    let dynamic = json!({"$schema": DRAFT_2020, "$id": "urn:a", "$ref": "urn:list", "$defs": {
+        "item": {"$dynamicAnchor": "item", "type": "string"},
+        "list": {"$id": "urn:list", "items": {"$dynamicRef": "#item"},
+                 "$defs": {"item": {"$dynamicAnchor": "item"}}}}});
+    let recursive = json!({"$schema": "https://json-schema.org/draft/2019-09/schema",
+        "$id": "urn:a", "$recursiveAnchor": true, "$ref": "urn:tree", "maxItems": 1, "$defs": {
+        "tree": {"$id": "urn:tree", "$recursiveAnchor": true, "items": {"$recursiveRef": "#"}}}});
+    let meta = json!({"$schema": DRAFT_2020, "$ref": DRAFT_2020});
+    for (schema, valid, invalid) in [
+        (r#"{"oneOf":[{"format":"date"},{"format":"date-time"}]}"#, r#""2026-01-02""#, r#""x""#),
+        (r#"{"pattern":"^(?!admin)"}"#, r#""ann""#, r#""admin""#),
+        (
+            r#"{"patternProperties":{"^(?!x-)":{}},"additionalProperties":false}"#,
+            r#"{"a":1}"#,
+            r#"{"x-a":1}"#,
+        ),
+        (
+            r#"{"exclusiveMinimum":1700000000000000000}"#,
+            "1700000000000000001",
+            "1700000000000000000",
+        ),
+        (
+            r#"{"maximum":99999999999999999999.99}"#,
+            "99999999999999999999.99",
+            "100000000000000000000",
+        ),
+        (r#"{"const":0.1}"#, "0.10", "0.10000000000000000001"),
+        (r#"{"uniqueItems":true}"#, "[[1],[true]]", r#"[{"a":1},{"a":1.0}]"#),
+        (
+            r#"{"$ref":"http://json-schema.org/draft-07/schema#"}"#,
+            r#"{"minLength":1}"#,
+            r#"{"minLength":-1}"#,
+        ),
+        (&meta.to_string(), r#"{"items":{"type":"null"}}"#, r#"{"items":{"type":1}}"#),
+        (&dynamic.to_string(), r#"["a"]"#, "[1]"),
+        (&recursive.to_string(), "[[1]]", "[[1,2]]"),
+    ] {
+        let parsed = parse(schema).expect(schema);
+        assert_eq!(parsed.check_record(valid), Ok(()), "{schema}");
+        assert!(matches!(parsed.check_record(invalid), Err(Error::Invalid(_))), "{schema}");
+    }
+}
+
+#[test]
+fn a_broken_pattern_is_not_registered_but_still_loads() {
+    for (text, record) in [
+        (r#"{"not":{"pattern":"^[a-z"}}"#, r#""a""#),
+        (r#"{"patternProperties":{"(":{}}}"#, r#"{"a":1}"#),
+    ] {
+        let error = parse(text).expect_err(text).to_string();
+        assert!(error.contains("not a valid regular expression"), "{error}");
+        let stored = Schema::parse(text, &[], Checks::Stored).expect(text);
+        assert_eq!(stored.check_record("1").is_ok(), text.contains("Properties"));
+        assert!(matches!(stored.check_record(record), Err(Error::Undecidable(_))));
+    }
+}

@@ -4,7 +4,7 @@ mod random;
 
 use random::Random;
 use schema::protobuf::Schema;
-use schema::{Checks, Error, ReferencedSchema};
+use schema::{Checks, Error, ReferencedSchema, Style};
 
 fn parse(text: &str) -> Result<Schema, Error> {
     Schema::parse(text, &[], Checks::New)
@@ -138,12 +138,14 @@ fn records_are_written_and_read_as_googles_library_does() {
         if line.starts_with('{') {
             assert!(found.is_empty(), "{record} has fewer answers");
             record = line;
-            match schema.record_from_json("r.Record", line) {
+            match schema.record_from_json("r.Record", line, Style::Standard) {
                 Err(error) => found.push(format!("refused: {error}")),
                 Ok(bytes) => {
                     let hexadecimal: String = bytes.iter().map(|b| format!("{b:02x}")).collect();
                     found.push(if bytes.is_empty() { "empty".to_owned() } else { hexadecimal });
-                    found.push(schema.record_to_json("r.Record", &bytes).expect(line));
+                    found.push(
+                        schema.record_to_json("r.Record", &bytes, Style::Standard).expect(line),
+                    );
                 }
             }
         }
@@ -165,13 +167,16 @@ fn records_are_written_and_read_as_googles_library_does() {
 #[test]
 fn records_that_are_wrong_name_the_field() {
     let schema = parse(include_str!("protobuf/record.proto")).expect("a schema");
-    let from_json = |text| schema.record_from_json("r.Record", text).expect_err(text).to_string();
+    let from_json = |text| {
+        schema.record_from_json("r.Record", text, Style::Standard).expect_err(text).to_string()
+    };
     assert_eq!(
         from_json(r#"{"byName":{"k":{"deeper":[{"i32":"x"}]}}}"#),
         "at by_name.k.deeper[0].i32: expected a value of type int32, found \"x\""
     );
-    let to_json =
-        |bytes: &[u8]| schema.record_to_json("r.Record", bytes).map_err(|e| e.to_string());
+    let to_json = |bytes: &[u8]| {
+        schema.record_to_json("r.Record", bytes, Style::Standard).map_err(|e| e.to_string())
+    };
     assert_eq!(
         to_json(&[0x62, 5, b'a']),
         Err("the bytes are not a valid Protobuf message".to_owned())
@@ -240,8 +245,8 @@ fn what_is_compatible_reads_in_practice() {
             }
         });
         let record = format!("{{{}}}", values.collect::<Vec<_>>().join(","));
-        let bytes = old.record_from_json("M", &record).expect(&record);
-        match new.record_to_json("M", &bytes) {
+        let bytes = old.record_from_json("M", &record, Style::Standard).expect(&record);
+        match new.record_to_json("M", &bytes, Style::Standard) {
             Ok(_) => read += usize::from(!old_fields.is_empty()),
             Err(error) => panic!("seed {seed}: {error}\n{}\n{}", old.canonical(), new.canonical()),
         }
@@ -253,11 +258,47 @@ fn what_is_compatible_reads_in_practice() {
 fn names_in_json_belong_to_one_field() {
     let twice = "message M { int32 a = 1 [json_name = \"x\"]; int32 b = 2 [json_name = \"x\"]; }";
     let schema = parse(&format!("syntax = \"proto3\"; {twice}")).expect("a schema");
-    let refused = schema.record_to_json("M", b"").expect_err("ambiguous").to_string();
+    let refused =
+        schema.record_to_json("M", b"", Style::Standard).expect_err("ambiguous").to_string();
     assert!(refused.contains("the same JSON name"), "{refused}");
     let swapped = "message M { optional int32 a = 1 [json_name = \"b\"]; optional int32 b = 2 \
                    [json_name = \"c\"]; }";
     let schema = parse(&format!("syntax = \"proto3\"; {swapped}")).expect("a schema");
-    let bytes = schema.record_from_json("M", r#"{"b":7}"#).expect("a record");
-    assert_eq!(schema.record_to_json("M", &bytes).as_deref(), Ok(r#"{"b":7}"#));
+    let bytes = schema.record_from_json("M", r#"{"b":7}"#, Style::Standard).expect("a record");
+    assert_eq!(schema.record_to_json("M", &bytes, Style::Standard).as_deref(), Ok(r#"{"b":7}"#));
+}
+
+#[test]
+fn descriptor_proto_is_built_in() {
+    let text = r#"syntax = "proto2"; import "google/protobuf/descriptor.proto";
+        message M { optional google.protobuf.FieldDescriptorProto.Type type = 1; }"#;
+    let json = parse(text).expect(text).record_to_json("M", &[8, 9], Style::Standard);
+    assert_eq!(json.as_deref(), Ok(r#"{"type":"TYPE_STRING"}"#));
+}
+
+#[test]
+fn groups_stand_wherever_protoc_takes_them() {
+    let text = r#"syntax = "proto2";
+        message M { repeated group Outer = 1 { optional group Inner = 2 { required int32 n = 3; } }
+          extensions 100 to 200; }
+        extend M { optional group More = 100 [deprecated = true] { optional int32 m = 1; } }"#;
+    let schema = parse(text).expect(text);
+    for again in [schema.canonical(), schema.normalized().expect(text).canonical()] {
+        assert_eq!(parse(again).expect(again).canonical(), again);
+        assert_eq!(again.matches("group").count(), 3);
+    }
+    parse(&schema.serialized()).expect("a descriptor");
+    let (json, bytes) = (r#"{"outer":[{"inner":{"n":1}}]}"#, [0x0B, 0x13, 0x18, 1, 0x14, 0x0C]);
+    assert_eq!(schema.record_from_json("M", json, Style::Standard), Ok(bytes.to_vec()));
+    assert_eq!(schema.record_to_json("M", &bytes, Style::Standard).as_deref(), Ok(json));
+    assert!(schema.check_record("M", &bytes[..5]).is_err());
+    let missing = schema.check_record("M", &[0x0B, 0x13, 0x14, 0x0C]).expect_err("no n");
+    assert_eq!(missing.to_string(), "at outer[0].inner: required field 'n' is missing");
+}
+
+#[test]
+fn editions_are_named_in_a_descriptor_too() {
+    // A descriptor with only `syntax: "editions"`.
+    let error = parse("YghlZGl0aW9ucw==").expect_err("an edition").to_string();
+    assert!(error.starts_with("editions are not supported"), "{error}");
 }

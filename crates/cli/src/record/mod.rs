@@ -2,6 +2,7 @@
 
 mod begin;
 mod read;
+mod schemas;
 mod write;
 
 use clap::Subcommand;

@@ -1,14 +1,16 @@
 //! `ottla record read`.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use client::{ConsumedRecord, Consumer, ConsumerConfig, Isolation, Partitions, check};
+use client::{Cluster, ConsumedRecord, Consumer, ConsumerConfig, Isolation, Partitions, check};
 use convert::DateFormat;
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 
 use super::begin::Begin;
+use super::schemas::{Decoding, RegistryOption};
 use crate::show::{Cell, Table, Tint, is_coloured, object};
 use crate::topic::{BEGINNING, END, no_such_topic, offsets};
 use crate::{Context, Format};
@@ -25,7 +27,7 @@ pub struct ReadArguments {
     /// Reads only this partition.
     #[arg(long)]
     partition: Option<i32>,
-    /// Prints only records with this key.
+    /// Prints only records with this key, as it is printed.
     #[arg(long)]
     key: Option<String>,
     /// Stops after this many records.
@@ -34,6 +36,12 @@ pub struct ReadArguments {
     /// Waits for new records until Ctrl-C.
     #[arg(long, short)]
     follow: bool,
+    /// Prints keys and values as they are stored. By default, those that were serialized with a
+    /// schema (Avro, JSON Schema, Protobuf) are printed as JSON.
+    #[arg(long)]
+    raw: bool,
+    #[command(flatten)]
+    registry: RegistryOption,
 }
 
 /// The columns of the table and the fields of the JSON objects. Here, JSON output also has one
@@ -58,23 +66,8 @@ pub(super) async fn run(arguments: ReadArguments, context: &mut Context<'_>) -> 
 }
 
 async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<(), Error> {
-    let topic = Str::copy_from(&arguments.topic);
     let cluster = context.admin.cluster().clone();
-    let answer = cluster.metadata(Some(std::slice::from_ref(&topic))).await?;
-    let found = answer.topics.into_iter().next().ok_or_else(|| no_such_topic(&topic))?;
-    if found.error_code == ErrorCode::UnknownTopicOrPartition.code() {
-        return Err(no_such_topic(&topic));
-    }
-    check(found.error_code, None)?;
-    let known = found.partitions.into_iter().map(|partition| partition.partition_index);
-    let wanted = known.filter(|index| arguments.partition.is_none_or(|only| only == *index));
-    let wanted: Vec<(Str, i32)> = wanted.map(|index| (topic.clone(), index)).collect();
-    if let (Some(partition), true) = (arguments.partition, wanted.is_empty()) {
-        return Err(Error::Refused(format!(
-            "topic {topic} has no partition {partition}; list its partitions with `ottla topic \
-             show`"
-        )));
-    }
+    let wanted = partitions(arguments, &cluster).await?;
     let ends = offsets(&context.admin, wanted.iter().cloned(), END).await?;
     let begins = begins(arguments.from, context, &wanted, &ends).await?;
     let config =
@@ -93,16 +86,23 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
             position.is_none_or(|position| position >= *end)
         })
     };
+    let registry = OnceLock::new();
+    let mut decoding = (!arguments.raw).then(|| Decoding::new(&arguments.registry, &registry));
     while left > 0 && (arguments.follow || !is_there(&consumer)) {
         let timeout = if arguments.follow { TIMEOUT } else { PAUSE };
         let mut records = consumer.poll(timeout).await?;
         let end = |record: &ConsumedRecord| ends.get(&(record.topic.clone(), record.partition));
         records.retain(|record| {
-            let is_wanted = arguments.key.as_ref().is_none_or(|key| {
-                record.key.as_deref().is_some_and(|found| found == key.as_bytes())
-            });
-            is_wanted && (arguments.follow || end(record).is_none_or(|end| record.offset < *end))
+            arguments.follow || end(record).is_none_or(|end| record.offset < *end)
         });
+        if let Some(decoding) = &mut decoding {
+            for record in &mut records {
+                decoding.apply(record, context).await;
+            }
+        }
+        if let Some(key) = &arguments.key {
+            records.retain(|record| record.key.as_deref() == Some(key.as_bytes()));
+        }
         records.truncate(left);
         left -= records.len();
         show(context, &mut table, &records)?;
@@ -111,6 +111,30 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
         context.terminal.complain("no records");
     }
     Ok(consumer.close().await?)
+}
+
+/// Returns the partitions to read.
+async fn partitions(
+    arguments: &ReadArguments,
+    cluster: &Cluster,
+) -> Result<Vec<(Str, i32)>, Error> {
+    let topic = Str::copy_from(&arguments.topic);
+    let answer = cluster.metadata(Some(std::slice::from_ref(&topic))).await?;
+    let found = answer.topics.into_iter().next().ok_or_else(|| no_such_topic(&topic))?;
+    if found.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+        return Err(no_such_topic(&topic));
+    }
+    check(found.error_code, None)?;
+    let known = found.partitions.into_iter().map(|partition| partition.partition_index);
+    let wanted = known.filter(|index| arguments.partition.is_none_or(|only| only == *index));
+    let wanted: Vec<(Str, i32)> = wanted.map(|index| (topic.clone(), index)).collect();
+    if let (Some(partition), true) = (arguments.partition, wanted.is_empty()) {
+        return Err(Error::Refused(format!(
+            "topic {topic} has no partition {partition}; list its partitions with `ottla topic \
+             show`"
+        )));
+    }
+    Ok(wanted)
 }
 
 /// Returns the start offsets.

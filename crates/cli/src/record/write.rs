@@ -1,14 +1,17 @@
 //! `ottla record write`.
 
 use std::io::IsTerminal;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use client::{Delivery, Producer, ProducerConfig, ProducerRecord};
 use kafka_tools::error::Error;
 use kafka_tools::input::Input;
 use records::Header;
+use schema_client::{ParsedSchema, Part};
 use wire::Str;
 
+use super::schemas::{RegistryOption, encode};
 use crate::show::counted;
 use crate::{Context, Format};
 
@@ -34,6 +37,14 @@ pub struct WriteArguments {
     /// Writes a tombstone (a null value), which deletes the key from a compacted topic.
     #[arg(long, requires = "key", conflicts_with = "values")]
     tombstone: bool,
+    /// Takes values as JSON and serializes them with the latest schema of the subject TOPIC-value.
+    #[arg(long)]
+    value_schema: bool,
+    /// Takes keys as JSON and serializes them with the latest schema of the subject TOPIC-key.
+    #[arg(long)]
+    key_schema: bool,
+    #[command(flatten)]
+    registry: RegistryOption,
 }
 
 /// The maximum number of records that wait for their delivery.
@@ -51,8 +62,16 @@ pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
             arguments.topic
         )));
     }
+    let mut schemas = Vec::new();
+    for (part, is_on) in [(Part::Key, arguments.key_schema), (Part::Value, arguments.value_schema)]
+    {
+        if is_on {
+            let latest = arguments.registry.latest(context, (&arguments.topic, part));
+            schemas.push((part, Box::pin(latest).await?));
+        }
+    }
     let producer = Producer::new(&cluster, ProducerConfig::default());
-    let mut writing = Writing { producer, waiting: Vec::new(), written: 0 };
+    let mut writing = Writing { producer, schemas, waiting: Vec::new(), written: 0 };
     if arguments.tombstone {
         writing.send(template, context).await?;
     } else if arguments.values.is_empty() {
@@ -147,6 +166,8 @@ async fn lines(
 /// The records that wait for their delivery.
 struct Writing {
     producer: Producer,
+    /// The schemas with which keys or values are serialized.
+    schemas: Vec<(Part, Arc<ParsedSchema>)>,
     waiting: Vec<Delivery>,
     written: u64,
 }
@@ -154,13 +175,28 @@ struct Writing {
 impl Writing {
     async fn send(
         &mut self,
-        record: ProducerRecord,
+        mut record: ProducerRecord,
         context: &mut Context<'_>,
     ) -> Result<(), Error> {
+        if let Err(error) = self.serialize(&mut record) {
+            // The records before the invalid one are written.
+            self.settle(context).await?;
+            return Err(Error::Refused(format!("record {}: {error}", self.written + 1)));
+        }
         if self.waiting.len() >= WAITING_MAX {
             self.settle(context).await?;
         }
         self.waiting.push(Box::pin(self.producer.send(record)).await?);
+        Ok(())
+    }
+
+    fn serialize(&self, record: &mut ProducerRecord) -> Result<(), Error> {
+        for (part, schema) in &self.schemas {
+            let bytes = if *part == Part::Key { &mut record.key } else { &mut record.value };
+            if let Some(json) = bytes {
+                *bytes = encode(schema, *part, json)?;
+            }
+        }
         Ok(())
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use connector::{Data, Header, Original, Record, SettingError, Settings};
 use convert::{Converter, Error as ConvertError, Part, Predicate, Side, Transform};
+use schema_client::Part as SchemaPart;
 
 use super::errors::{Failure, Stage};
 use crate::catalogue::Catalogue;
@@ -178,14 +179,20 @@ impl Pipeline {
     ) -> Result<Record, Failure> {
         let mut headers = Vec::with_capacity(original.headers.len());
         for (name, value) in &original.headers {
-            let data = self.header.read(topic, value.as_ref()).await?;
+            let data = self.header.read(topic, value.as_ref(), None).await?;
             headers.push(Header { name: Arc::clone(name), data });
         }
+        let schema_id = |part: SchemaPart| {
+            original.headers.iter().rfind(|(name, _)| &**name == part.header())?.1.as_deref()
+        };
         Ok(Record {
             topic: Arc::clone(topic),
             partition: Some(partition),
-            key: self.key.read(topic, original.key.as_ref()).await?,
-            value: self.value.read(topic, original.value.as_ref()).await?,
+            key: self.key.read(topic, original.key.as_ref(), schema_id(SchemaPart::Key)).await?,
+            value: self
+                .value
+                .read(topic, original.value.as_ref(), schema_id(SchemaPart::Value))
+                .await?,
             headers,
             timestamp: Some(timestamp).filter(|timestamp| *timestamp >= 0),
         })
@@ -272,9 +279,14 @@ impl Conversion {
         ))
     }
 
-    async fn read(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data, Failure> {
+    async fn read(
+        &mut self,
+        topic: &str,
+        bytes: Option<&Bytes>,
+        schema_id: Option<&[u8]>,
+    ) -> Result<Data, Failure> {
         for _ in 0..REGISTRY_REQUESTS_MAX {
-            match self.converter.read(topic, bytes) {
+            match self.converter.read_with_header(topic, bytes, schema_id) {
                 Err(ConvertError::Missing(request)) => self.ask(*request).await?,
                 other => return other.map_err(|error| self.failure(error.to_string())),
             }

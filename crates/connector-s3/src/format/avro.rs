@@ -110,7 +110,15 @@ impl File {
                 Ok(written) => {
                     let bytes =
                         written.ok_or_else(|| Refused("the record value is null".to_owned()))?;
-                    return Ok(bytes.get(PREFIX..).unwrap_or_default().to_vec());
+                    let (payload, mut datum) =
+                        (bytes.get(PREFIX..).unwrap_or_default(), Vec::new());
+                    // The converter writes no length if the whole value is bytes; a file needs it.
+                    let schema = record.record.value.schema.as_deref();
+                    if schema.is_some_and(|it| it.kind == connector::Kind::Bytes && !it.optional) {
+                        number(&mut datum, payload.len() as i64);
+                    }
+                    datum.extend_from_slice(payload);
+                    return Ok(datum);
                 }
                 Err(Error::Missing(request)) => {
                     let SchemaRequest::Id { schema, .. } = &*request else { break };

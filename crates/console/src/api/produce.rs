@@ -5,9 +5,9 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use client::ProducerRecord;
 use records::Header;
+use schema_client::{Part, SchemaId, Style};
 use serde::Deserialize;
 use serde_json::json;
-use serde_json::value::RawValue;
 use web::Response;
 use wire::Str;
 
@@ -37,10 +37,36 @@ struct NewRecord {
 enum Data {
     Text(String),
     Base64(String),
-    Schema { id: i32, json: String },
+    /// In the JSON of the REST Proxy. The ID is looked for in the context of the topic's subject.
+    Schema {
+        id: i32,
+        json: String,
+    },
+    /// In the JSON that the console shows.
+    Subject {
+        /// By default `<topic>-key` or `<topic>-value`.
+        #[serde(default)]
+        subject: Option<String>,
+        /// By default the latest.
+        #[serde(default)]
+        version: Option<i32>,
+        /// The full name of a Protobuf message; by default the first.
+        #[serde(default)]
+        message: Option<String>,
+        json: String,
+    },
 }
 
-async fn bytes(console: &Console, data: Option<Data>) -> Result<Option<Bytes>, Error> {
+async fn bytes(
+    console: &Console,
+    (topic, part): (&str, Part),
+    data: Option<Data>,
+) -> Result<Option<Bytes>, Error> {
+    let (registry, of_topic) = (console.registry(), part.subject(topic));
+    let refused = |error: schema_client::Error| {
+        let status = if error.is_retriable() { 502 } else { 400 };
+        Error::new(status, format!("{}: {error}", part.name()))
+    };
     Ok(match data {
         None => None,
         Some(Data::Text(text)) => Some(text.into()),
@@ -49,11 +75,16 @@ async fn bytes(console: &Console, data: Option<Data>) -> Result<Option<Bytes>, E
             Some(decoded.map_err(|error| Error::bad_request(format!("base64: {error}")))?.into())
         }
         Some(Data::Schema { id, json }) => {
-            let refused = |error: schema_client::Error| Error::bad_request(error.to_string());
-            let known = console.registry().by_id(id).await.map_err(refused)?;
-            let json = RawValue::from_string(json);
-            let json = json.map_err(|error| Error::bad_request(format!("no JSON: {error}")))?;
-            known.write(&json).map_err(refused)?
+            let schema = registry.by_id(SchemaId::Id(id), Some(&of_topic)).await;
+            schema.and_then(|it| it.encode(&json, Style::Standard, None)).map_err(refused)?
+        }
+        Some(Data::Subject { subject, version, message, json }) => {
+            let subject = subject.unwrap_or(of_topic);
+            let schema = registry.by_subject(&subject, version).await.map_err(refused)?;
+            let schema = schema.ok_or_else(|| {
+                Error::bad_request(format!("subject '{subject}' or its version does not exist"))
+            })?;
+            schema.encode(&json, Style::Readable, message.as_deref()).map_err(refused)?
         }
     })
 }
@@ -66,8 +97,8 @@ pub(crate) async fn send(mut call: Call) -> Result<Response, Error> {
         topic: Str::copy_from(call.argument(0)),
         partition: new.partition,
         timestamp: new.time_ms,
-        key: bytes(&call.console, new.key).await?,
-        value: bytes(&call.console, new.value).await?,
+        key: bytes(&call.console, (call.argument(0), Part::Key), new.key).await?,
+        value: bytes(&call.console, (call.argument(0), Part::Value), new.value).await?,
         headers: new.headers.into_iter().map(header).collect(),
     };
     let delivered = call.console.producer().send(record).await?.settled().await?;

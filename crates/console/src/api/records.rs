@@ -7,9 +7,10 @@ mod scan;
 
 use bytes::Bytes;
 use client::ConsumedRecord;
+use schema_client::Part;
 use serde::Serialize;
 
-use crate::shown::{Decoder, Shown};
+use crate::shown::{Decoder, Shown, without_schema};
 
 pub(super) use one::read;
 pub(crate) use one::{copy, download, show};
@@ -36,14 +37,14 @@ async fn line(record: &ConsumedRecord, decoder: &mut Decoder<'_>, bytes_max: usi
     let mut headers = Vec::new();
     for header in record.headers.iter().take(HEADERS_MAX) {
         let name = String::from_utf8_lossy(&header.key).into_owned();
-        headers.push((name, decoder.show(header.value.as_ref(), HEADER_BYTES_MAX).await));
+        headers.push((name, without_schema(header.value.as_ref(), HEADER_BYTES_MAX)));
     }
     Line {
         partition: record.partition,
         offset: record.offset,
         time_ms: record.timestamp,
-        key: decoder.show(record.key.as_ref(), bytes_max).await,
-        value: decoder.show(record.value.as_ref(), bytes_max).await,
+        key: decoder.show(record, Part::Key, bytes_max).await,
+        value: decoder.show(record, Part::Value, bytes_max).await,
         headers,
     }
 }

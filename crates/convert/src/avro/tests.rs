@@ -67,7 +67,13 @@ fn data_comes_back_once_the_registry_has_answered() {
     assert_eq!(bytes[..6], [0, 0, 0, 0, 7, 5]);
     let asked = converter.read("orders", Some(&bytes)).expect_err("the schema is not known");
     let Error::Missing(request) = asked else { panic!("{asked}") };
-    assert_eq!(*request, SchemaRequest::Schema { id: 7 });
+    assert_eq!(
+        *request,
+        SchemaRequest::Schema {
+            id: ::schema::framing::SchemaId::Id(7),
+            subject: Some("orders-value".to_owned())
+        }
+    );
     converter.learn(response(*request)).expect("it helps");
     assert_eq!(converter.read("orders", Some(&bytes)), Ok(order()));
     for end in 0..bytes.len() {

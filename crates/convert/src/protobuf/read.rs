@@ -42,6 +42,9 @@ fn message(message: &Message, source: &Bytes) -> Result<Vec<Value>, Error> {
     let mut parts: Vec<(&Field, Cow<'_, [u8]>)> = Vec::new();
     for field in Fields::new(source) {
         let (number, raw) = field.ok_or_else(no_message)?;
+        if matches!(raw, Raw::Group(_)) {
+            return Err(Error::data("Protobuf groups are not supported"));
+        }
         let Ok(at) = message.fields.binary_search_by_key(&number, |field| field.number) else {
             continue;
         };

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex as StdMutex, PoisonError};
 use std::time::Duration;
 
-use client::TopicPartition;
+use client::{ConsumedRecord, TopicPartition};
 use env::Instant;
+use schema_client::{Decoder, Format, Part, Style};
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use web::Response;
@@ -17,9 +17,9 @@ use wire::{Str, Uuid};
 use super::instance::{Instance, NewInstance, Topics};
 use super::{json as answer, media};
 use crate::call::Call;
-use crate::data;
 use crate::error::Error;
 use crate::proxy::Proxy;
+use crate::{data, time};
 
 /// `consumer.instance.timeout.ms`
 const IDLE_MAX: Duration = Duration::from_mins(5);
@@ -28,6 +28,9 @@ const IDLE_CHECK: Duration = Duration::from_secs(5);
 const CONSUMERS_MAX: usize = 1_000;
 /// Bytes of records in one answer (`consumer.request.max.bytes`).
 const ANSWER_BYTES_MAX: usize = 64 << 20;
+/// The timestamps that stand for the ends of a partition in ListOffsets.
+const BEGINNING: i64 = -2;
+const END: i64 = -1;
 
 /// A consumer, and when it was used last.
 struct Entry {
@@ -119,7 +122,7 @@ pub(super) async fn create(mut call: Call) -> Result<Response, Error> {
     let body = call.bytes().await?;
     let new: NewInstance = match body.is_empty() {
         true => NewInstance::default(),
-        false => serde_json::from_slice(&body).map_err(|e| Error::new(42204, e.to_string()))?,
+        false => serde_json::from_slice(&body).map_err(|e| Error::invalid_json(42204, &e))?,
     };
     let (proxy, group) = (&call.proxy, call.argument(0));
     let name = new.name.clone().unwrap_or_else(|| {
@@ -150,6 +153,7 @@ macro_rules! with {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Subscription {
     #[serde(default)]
     topics: Option<Vec<String>>,
@@ -189,11 +193,13 @@ pub(super) async fn unsubscribe(call: Call) -> Result<Response, Error> {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Partitions {
     partitions: Vec<PartitionId>,
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct PartitionId {
     topic: String,
     partition: i32,
@@ -222,15 +228,41 @@ pub(super) async fn assignment(call: Call) -> Result<Response, Error> {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Offsets {
     offsets: Vec<Offset>,
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Offset {
     topic: String,
     partition: i32,
     offset: i64,
+    /// Stored with a commit.
+    #[serde(default)]
+    metadata: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Positions {
+    #[serde(default)]
+    offsets: Vec<Offset>,
+    #[serde(default)]
+    timestamps: Vec<Timestamp>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Timestamp {
+    topic: String,
+    partition: i32,
+    /// In ISO 8601.
+    timestamp: String,
+    /// Confluent's proxy accepts it, and nothing stores it.
+    #[serde(default, rename = "metadata")]
+    _metadata: Option<String>,
 }
 
 impl Offset {
@@ -240,20 +272,36 @@ impl Offset {
 }
 
 pub(super) async fn seek(mut call: Call) -> Result<Response, Error> {
-    let wanted: Offsets = call.json().await?;
+    let wanted: Positions = call.json().await?;
+    let mut offsets: Vec<_> = wanted.offsets.iter().map(|at| (at.key(), at.offset)).collect();
+    for Timestamp { topic, partition, timestamp, .. } in wanted.timestamps {
+        let at = (Str::from(topic), partition);
+        let offset = match offset_at(&call.proxy, &at, time::read(&timestamp)?.max(0)).await? {
+            // No record is that new.
+            ..0 => offset_at(&call.proxy, &at, END).await?,
+            offset => offset,
+        };
+        offsets.push((at, offset));
+    }
     with!(call, instance);
-    for place in &wanted.offsets {
-        instance.seek(&place.key(), place.offset)?;
+    for (at, offset) in offsets {
+        instance.seek(&at, offset)?;
     }
     Ok(Response::empty())
 }
 
+async fn offset_at(proxy: &Proxy, at: &TopicPartition, timestamp: i64) -> Result<i64, Error> {
+    let found = proxy.admin().list_offsets([(at.clone(), timestamp)].into(), false).await?;
+    let found = found.into_iter().next().map(|(_, found)| found).transpose()?;
+    Ok(found.map_or(-1, |found| found.offset))
+}
+
 pub(super) async fn seek_to_beginning(call: Call) -> Result<Response, Error> {
-    seek_to(call, -2).await
+    seek_to(call, BEGINNING).await
 }
 
 pub(super) async fn seek_to_end(call: Call) -> Result<Response, Error> {
-    seek_to(call, -1).await
+    seek_to(call, END).await
 }
 
 async fn seek_to(mut call: Call, timestamp: i64) -> Result<Response, Error> {
@@ -287,33 +335,56 @@ pub(super) async fn records(call: Call) -> Result<Response, Error> {
         return Err(Error::new(40601, what));
     }
     let now = call.proxy.cluster().env().now();
-    let records = instance.poll(now, patience, bytes_max).await?;
-    let mut text = "[".to_owned();
-    for record in records {
-        let key = data::shown(call.proxy.registry(), format, record.key.as_ref()).await?;
-        let value = data::shown(call.proxy.registry(), format, record.value.as_ref()).await?;
-        if text.len() > 1 {
-            text.push(',');
+    let mut decoder = Decoder::new(call.proxy.registry(), Style::Standard);
+    let (mut shown, mut bytes) = (Vec::new(), 0);
+    for record in instance.poll(now, patience).await? {
+        let size = |part: &Option<bytes::Bytes>| part.as_ref().map_or(0, bytes::Bytes::len);
+        bytes += size(&record.key) + size(&record.value);
+        if bytes > bytes_max && !shown.is_empty() {
+            break;
         }
-        let (key, value): (&RawValue, &RawValue) = (&key, &value);
-        text += &format!(
-            "{{\"topic\":{},\"key\":{key},\"value\":{value},\"partition\":{},\"offset\":{}}}",
-            Value::from(&*record.topic),
-            record.partition,
-            record.offset
-        );
+        match to_json(&mut decoder, format, record).await {
+            Ok(json) => shown.push(json),
+            // The records before it are delivered; the next request gets the error.
+            Err(_) if !shown.is_empty() => break,
+            Err(error) => return Err(undecodable(record, &error)),
+        }
     }
-    text.push(']');
-    Ok(Response::new(200, media::media_type(format), text))
+    instance.delivered(shown.len());
+    Ok(Response::new(200, media::media_type(format), format!("[{}]", shown.join(","))))
+}
+
+async fn to_json(
+    decoder: &mut Decoder<'_>,
+    format: Format,
+    record: &ConsumedRecord,
+) -> Result<String, Error> {
+    let key = data::to_json(decoder, format, record, Part::Key).await?;
+    let value = data::to_json(decoder, format, record, Part::Value).await?;
+    let (topic, partition, offset) = (Value::from(&*record.topic), record.partition, record.offset);
+    Ok(format!(
+        r#"{{"topic":{topic},"key":{key},"value":{value},"partition":{partition},"offset":{offset}}}"#
+    ))
+}
+
+fn undecodable(record: &ConsumedRecord, error: &Error) -> Error {
+    let ConsumedRecord { topic, partition, offset, .. } = record;
+    let remedy = match error.code {
+        42200..42300 => format!("; seek to offset {} to skip it", offset + 1),
+        _ => String::new(),
+    };
+    let what = format!(
+        "cannot decode the record at topic {topic}, partition {partition}, offset {offset}: \
+         {error}{remedy}"
+    );
+    Error::new(error.code, what)
 }
 
 pub(super) async fn commit(mut call: Call) -> Result<Response, Error> {
     let body = call.bytes().await?;
     let wanted: Option<Offsets> = match body.is_empty() {
         true => None,
-        false => {
-            serde_json::from_slice(&body).map_err(|error| Error::bad_request(error.to_string()))?
-        }
+        false => serde_json::from_slice(&body).map_err(|error| Error::invalid_json(400, &error))?,
     };
     with!(call, instance);
     match wanted {
@@ -321,10 +392,13 @@ pub(super) async fn commit(mut call: Call) -> Result<Response, Error> {
         Some(wanted) => {
             // What is named was read: the group goes on after it.
             let offsets = wanted.offsets.iter().map(|at| (at.key(), at.offset.saturating_add(1)));
-            instance.commit_offsets(&offsets.collect::<BTreeMap<_, _>>()).await?;
+            let offsets: BTreeMap<_, _> = offsets.collect();
+            let metadata = wanted.offsets.iter();
+            let metadata = metadata.filter_map(|at| Some((at.key(), at.metadata.clone()?.into())));
+            instance.commit_offsets(&offsets, metadata.collect()).await?;
         }
     }
-    Ok(Response::new(200, "", bytes::Bytes::new()))
+    Ok(answer(&json!([])))
 }
 
 pub(super) async fn committed(mut call: Call) -> Result<Response, Error> {

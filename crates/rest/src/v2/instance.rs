@@ -17,6 +17,7 @@ use crate::proxy::Proxy;
 
 /// What a request asks of a new consumer. Numbers and flags may come as text.
 #[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(super) struct NewInstance {
     #[serde(default, alias = "id")]
     pub(super) name: Option<String>,
@@ -26,9 +27,9 @@ pub(super) struct NewInstance {
     offset_reset: Option<String>,
     #[serde(default, rename = "auto.commit.enable", alias = "enable.auto.commit")]
     auto_commit: Option<serde_json::Value>,
-    #[serde(default, rename = "fetch.min.bytes")]
+    #[serde(default, rename = "fetch.min.bytes", alias = "responseMinBytes")]
     fetch_min_bytes: Option<serde_json::Value>,
-    #[serde(default, rename = "consumer.request.timeout.ms")]
+    #[serde(default, rename = "consumer.request.timeout.ms", alias = "requestWaitMs")]
     request_timeout_ms: Option<serde_json::Value>,
 }
 
@@ -38,9 +39,9 @@ pub(super) struct Instance {
     /// How long a request waits for records.
     patience: Duration,
     pub(super) topics: Topics,
-    /// Records that did not fit into the last answer.
+    /// Records that were fetched and not yet delivered.
     rest: VecDeque<ConsumedRecord>,
-    /// The offsets after the records that were given out.
+    /// The offsets after the records that were delivered, and those that the client sought.
     given: BTreeMap<TopicPartition, i64>,
     /// When offsets are committed by themselves.
     commit_due: Option<Instant>,
@@ -95,7 +96,10 @@ impl Instance {
             fetch_bytes_min: min_bytes,
             ..ConsumerConfig::default()
         };
-        let commits = new.auto_commit.as_ref().is_none_or(|value| text(value) != "false");
+        let commits = new.auto_commit.as_ref().map_or(Ok(true), |value| {
+            let what = format!("auto.commit.enable must be true or false, not {value}");
+            text(value).to_ascii_lowercase().parse().map_err(|_| Error::new(42204, what))
+        })?;
         let now = proxy.cluster().env().now();
         // A fetch that waits holds up everything behind it on its connection.
         let own = Cluster::new(proxy.cluster().env(), proxy.cluster().config().clone());
@@ -170,37 +174,40 @@ impl Instance {
         self.consumer.assignment()
     }
 
-    /// The next records, of about `bytes_max` bytes at most, but at least one if there is one.
+    /// The records that are next. They stay so until [`Instance::delivered`] is called.
     pub(super) async fn poll(
         &mut self,
         now: Instant,
         patience: Option<Duration>,
-        bytes_max: usize,
-    ) -> Result<Vec<ConsumedRecord>, Error> {
+    ) -> Result<&VecDeque<ConsumedRecord>, Error> {
         if self.commit_due.is_some_and(|due| due <= now) {
             self.commit_due = Some(now + COMMIT_INTERVAL);
             if let Err(error) = self.commit().await {
                 tracing::warn!("offset commit failed: {}", error.message);
             }
         }
-        if self.rest.is_empty() {
-            self.rest = self.consumer.poll(patience.unwrap_or(self.patience)).await?.into();
-        }
-        // Partitions that went to another member are none of ours any more.
+        // With records left, the poll only keeps the consumer in its group.
+        let is_paused = !self.rest.is_empty();
+        self.consumer.set_paused(is_paused);
+        let timeout = if is_paused { Duration::ZERO } else { patience.unwrap_or(self.patience) };
+        let fetched = self.consumer.poll(timeout).await?;
+        // After a rebalance a partition is another member's, or is fetched again.
+        let consumer = &self.consumer;
+        self.rest.retain(|record| {
+            let position = consumer.position(&(record.topic.clone(), record.partition));
+            position.is_some_and(|position| position > record.offset)
+        });
+        self.rest.extend(fetched);
         let own = self.consumer.assignment();
         self.given.retain(|at, _| own.contains(at));
-        let (mut records, mut bytes) = (Vec::new(), 0);
-        while let Some(record) = self.rest.pop_front() {
-            let size = |part: &Option<bytes::Bytes>| part.as_ref().map_or(0, bytes::Bytes::len);
-            bytes += size(&record.key) + size(&record.value);
-            if bytes > bytes_max && !records.is_empty() {
-                self.rest.push_front(record);
-                break;
-            }
-            self.given.insert((record.topic.clone(), record.partition), record.offset + 1);
-            records.push(record);
+        Ok(&self.rest)
+    }
+
+    /// Moves past the first `count` records of the last poll.
+    pub(super) fn delivered(&mut self, count: usize) {
+        for record in self.rest.drain(..count.min(self.rest.len())) {
+            self.given.insert((record.topic, record.partition), record.offset + 1);
         }
-        Ok(records)
     }
 
     /// Commits everything that was given out.
@@ -209,14 +216,15 @@ impl Instance {
             return Ok(());
         }
         let given = self.given.clone();
-        self.commit_offsets(&given).await
+        self.commit_offsets(&given, BTreeMap::new()).await
     }
 
     pub(super) async fn commit_offsets(
         &mut self,
         offsets: &BTreeMap<TopicPartition, i64>,
+        metadata: BTreeMap<TopicPartition, Str>,
     ) -> Result<(), Error> {
-        Ok(self.consumer.commit_offsets(offsets).await?)
+        Ok(self.consumer.commit_with_metadata(offsets, metadata).await?)
     }
 
     pub(super) fn seek(&mut self, at: &TopicPartition, offset: i64) -> Result<(), Error> {
@@ -224,9 +232,12 @@ impl Instance {
             let what = format!("No current assignment for partition {}-{}", at.0, at.1);
             return Err(Error::new(40903, what));
         }
+        if offset < 0 {
+            return Err(Error::bad_request("an offset must not be negative"));
+        }
         self.consumer.seek(at, offset);
         self.rest.retain(|record| (&record.topic, record.partition) != (&at.0, at.1));
-        self.given.remove(at);
+        self.given.insert(at.clone(), offset);
         Ok(())
     }
 

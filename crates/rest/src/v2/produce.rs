@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use client::ProducerRecord;
-use schema_client::{Format, ParsedSchema, SchemaSelector};
+use schema_client::{Format, ParsedSchema, Part, SchemaSelector, Style};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -16,6 +16,7 @@ use crate::data;
 use crate::error::Error;
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct List {
     #[serde(default)]
     key_schema: Option<String>,
@@ -25,10 +26,12 @@ struct List {
     value_schema: Option<String>,
     #[serde(default)]
     value_schema_id: Option<i32>,
+    #[serde(default)]
     records: Vec<NewRecord>,
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct NewRecord {
     #[serde(default)]
     key: Option<Box<RawValue>>,
@@ -47,7 +50,7 @@ enum Side {
 impl Side {
     async fn of(
         call: &Call,
-        part: &str,
+        part: Part,
         format: Format,
         (schema, schema_id): (Option<String>, Option<i32>),
         is_there: bool,
@@ -57,13 +60,14 @@ impl Side {
         }
         if schema.is_none() && schema_id.is_none() {
             let (code, what) = match part {
-                "key" => (42201, "Request includes keys but does not include key schema"),
-                _ => (42202, "Request includes values but does not include value schema"),
+                Part::Key => (42201, "Request includes keys but does not include key schema"),
+                Part::Value => (42202, "Request includes values but does not include value schema"),
             };
             return Err(Error::new(code, what));
         }
-        let wanted = SchemaSelector { schema, schema_id, ..SchemaSelector::default() };
-        let meant = call.proxy.registry().find((call.argument(0), part), format, &wanted).await?;
+        let format = Some(format);
+        let wanted = SchemaSelector { format, schema, schema_id, ..SchemaSelector::default() };
+        let meant = call.proxy.registry().select((call.argument(0), part), &wanted).await?;
         Ok(Self::Schema(meant.0))
     }
 
@@ -71,7 +75,7 @@ impl Side {
         let Some(data) = data else { return Ok(None) };
         match self {
             Self::Plain(format) => data::plain(*format, data),
-            Self::Schema(known) => Ok(known.write(data)?),
+            Self::Schema(known) => Ok(known.encode(data.get(), Style::Standard, None)?),
         }
     }
 
@@ -93,19 +97,22 @@ pub(super) async fn to_partition(call: Call) -> Result<Response, Error> {
 }
 
 async fn produce(mut call: Call, partition: Option<i32>) -> Result<Response, Error> {
-    let format = media::named(&call.content_type).first().copied().unwrap_or(Format::Binary);
+    let format = media::of_request(&call.content_type)?;
     let list: List = call.json().await?;
+    if list.records.is_empty() {
+        return Err(Error::payload("records must not be empty"));
+    }
     let has_keys = list.records.iter().any(|record| record.key.is_some());
     let has_values = list.records.iter().any(|record| record.value.is_some());
     let keys = (list.key_schema, list.key_schema_id);
     let values = (list.value_schema, list.value_schema_id);
-    let keys = Side::of(&call, "key", format, keys, has_keys).await?;
-    let values = Side::of(&call, "value", format, values, has_values).await?;
+    let keys = Side::of(&call, Part::Key, format, keys, has_keys).await?;
+    let values = Side::of(&call, Part::Value, format, values, has_values).await?;
     // All records have to be good before the first one is sent.
     let records = list.records.into_iter().map(|record| {
         Ok(ProducerRecord {
             topic: Str::copy_from(call.argument(0)),
-            partition: partition.or(record.partition),
+            partition: record.partition.or(partition),
             key: keys.write(record.key.as_deref())?,
             value: values.write(record.value.as_deref())?,
             ..ProducerRecord::default()

@@ -114,6 +114,7 @@ pub(super) async fn list(call: Call) -> Result<Response, Error> {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct NewRule {
     resource_type: String,
     resource_name: String,
@@ -125,6 +126,7 @@ struct NewRule {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct NewRules {
     data: Vec<NewRule>,
 }

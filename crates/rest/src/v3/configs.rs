@@ -134,6 +134,7 @@ async fn get(call: Call, owner: Owner) -> Result<Response, Error> {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Change {
     name: String,
     #[serde(default)]
@@ -143,6 +144,7 @@ struct Change {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Changes {
     data: Vec<Change>,
     #[serde(default)]
@@ -150,6 +152,7 @@ struct Changes {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct NewValue {
     #[serde(default)]
     value: Option<String>,

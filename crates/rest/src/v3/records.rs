@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use client::{Delivered, Delivery, ProducerRecord};
 use records::Header;
-use schema_client::{Format, SchemaSelector, SubjectVersion};
+use schema_client::{Format, Part, SchemaSelector, Style, SubjectVersion};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use wire::{Bytes, Str};
 
-use super::time;
-use crate::data;
 use crate::error::Error;
 use crate::proxy::Proxy;
+use crate::{data, time};
 
 /// A record as a request has it.
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(super) struct NewRecord {
     #[serde(default)]
     pub(super) id: Option<String>,
@@ -33,6 +33,7 @@ pub(super) struct NewRecord {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct NewHeader {
     name: String,
     /// In Base64.
@@ -41,6 +42,7 @@ struct NewHeader {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct NewData {
     #[serde(default)]
     r#type: Option<String>,
@@ -123,7 +125,7 @@ impl Serialized {
 /// The bytes of a key or value, and what is told of them.
 async fn made(
     proxy: &Proxy,
-    (topic, part): (&str, &str),
+    (topic, part): (&str, Part),
     data: Option<NewData>,
 ) -> Result<(Option<Bytes>, Option<Serialized>), Error> {
     let Some(new) = data else { return Ok((None, None)) };
@@ -135,28 +137,36 @@ async fn made(
     };
     let named = |name: &String| Format::named(name).ok_or_else(|| unknown(name));
     let format = new.r#type.as_ref().map(named).transpose()?;
-    let names_schema = new.schema_id.is_some() || new.schema_version.is_some();
+    let names_schema = new.schema_id.is_some()
+        || new.schema_version.is_some()
+        || new.schema.is_some()
+        || new.subject.is_some();
     let (bytes, format, schema_id, place) = match format {
+        Some(format) if !format.has_schema() && names_schema => {
+            let what = format!("type {} cannot be used with a schema or a subject", format.name());
+            return Err(Error::bad_request(what));
+        }
         Some(format) if !format.has_schema() => {
             let bytes = new.data.as_deref().map(|data| data::plain(format, data)).transpose()?;
             (bytes.flatten(), format, None, None)
         }
-        None if !names_schema && new.schema.is_none() && new.subject.is_none() => {
+        None if !names_schema => {
             let what = "data requires a type, schema_id, schema_version or schema";
             return Err(Error::bad_request(what));
         }
         _ => {
             let wanted = SchemaSelector {
+                format,
                 subject: new.subject,
                 subject_name_strategy: new.subject_name_strategy,
                 schema_id: new.schema_id,
                 schema_version: new.schema_version,
                 schema: new.schema,
             };
-            let format = format.unwrap_or(Format::Avro);
-            let (known, place) = proxy.registry().find((topic, part), format, &wanted).await?;
-            let bytes = new.data.as_deref().map(|data| known.write(data)).transpose()?;
-            (bytes.flatten(), known.format(), Some(known.id), place)
+            let (schema, place) = proxy.registry().select((topic, part), &wanted).await?;
+            let json = new.data.as_deref().map_or("null", RawValue::get);
+            let bytes = schema.encode(json, Style::Standard, None)?;
+            (bytes, schema.format(), Some(schema.id), Some(place))
         }
     };
     let size = bytes.as_ref().map_or(0, Bytes::len);
@@ -165,18 +175,14 @@ async fn made(
 
 /// Sends a record; it keeps its place among those that are sent before and after.
 pub(super) async fn send(proxy: &Proxy, topic: &Str, new: NewRecord) -> Result<Sent, Error> {
-    let (key, made_key) = made(proxy, (topic, "key"), new.key).await?;
-    let (value, made_value) = made(proxy, (topic, "value"), new.value).await?;
+    let (key, made_key) = made(proxy, (topic, Part::Key), new.key).await?;
+    let (value, made_value) = made(proxy, (topic, Part::Value), new.value).await?;
     let headers = new.headers.into_iter().flatten().map(|header| {
         let value = header.value.map(|value| data::from_base64(&value)).transpose()?;
         Ok(Header { key: Bytes::from(header.name), value })
     });
     let timestamp = match &new.timestamp {
-        Some(text) => {
-            let invalid =
-                || Error::bad_request(format!("timestamp {text} is not a valid ISO 8601 time"));
-            time::read(text).ok_or_else(invalid)?
-        }
+        Some(text) => time::read(text)?,
         None => proxy.cluster().env().clock().wall_ms(),
     };
     let record = ProducerRecord {

@@ -164,6 +164,7 @@ async fn settled(sent: Sent, cluster_id: Arc<str>) -> String {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct List {
     entries: Vec<NewRecord>,
 }

@@ -63,6 +63,7 @@ pub(super) async fn get(call: Call) -> Result<Response, Error> {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct NewTopic {
     topic_name: String,
     #[serde(default)]
@@ -78,6 +79,7 @@ struct NewTopic {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct NewConfig {
     name: String,
     #[serde(default)]
@@ -133,6 +135,7 @@ pub(super) async fn delete(call: Call) -> Result<Response, Error> {
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Growth {
     partitions_count: i32,
 }

@@ -1,28 +1,52 @@
-//! Writes a record that comes in Avro's JSON encoding as Avro binary.
+//! Writes a record that comes as JSON as Avro binary.
+
+mod untagged;
 
 use super::{Enum, Kind, Record, Schema, TypeId, Types};
-use crate::Error;
 use crate::error::Path;
 use crate::json::{self, Dialect, Json, Number, Value};
-use crate::limits::MAX_RECORD_BYTES;
+use crate::limits::{MAX_NESTING, MAX_RECORD_BYTES, MAX_STEPS};
+use crate::{Error, Style, base64};
 
 impl Schema {
-    /// The binary form of a record in Avro's JSON encoding: a union's value is `null` or an object
-    /// with the branch's name, bytes are a string with a character for each. Fields that the schema
-    /// does not have are passed over.
-    pub fn record_from_json(&self, text: &str) -> Result<Vec<u8>, Error> {
+    /// The binary form of a record. A field that the schema does not have is an error.
+    ///
+    /// In Avro's JSON encoding a union's value is `null` or an object with the branch's name, and
+    /// bytes are a string with a character for each. In readable JSON, fields with a default may be
+    /// left out.
+    pub fn record_from_json(&self, text: &str, style: Style) -> Result<Vec<u8>, Error> {
         let what = "bytes of a record as JSON";
-        let json = json::read_at_most(text, Dialect::Floats, MAX_RECORD_BYTES, what)?;
-        let mut writer = Writer { types: &self.types, out: Vec::new(), path: Path::default() };
+        let json = json::read_at_most(text, Dialect::Verbatim, MAX_RECORD_BYTES, what)?;
+        let mut writer = Writer {
+            types: &self.types,
+            out: Vec::new(),
+            path: Path::default(),
+            form: if style == Style::Readable { Form::Readable } else { Form::Standard },
+            steps: 0,
+            steps_max: MAX_STEPS + 4 * text.len(),
+        };
         writer.value(self.top, &json)?;
         Ok(writer.out)
     }
+}
+
+/// The kind of JSON that is being read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Form {
+    Standard,
+    Readable,
+    /// A default in the schema: as the standard, but unions have no wrapper.
+    Default,
 }
 
 struct Writer<'a> {
     types: &'a Types,
     out: Vec<u8>,
     path: Path,
+    form: Form,
+    /// Values that were tried: nested unions and defaults multiply them.
+    steps: usize,
+    steps_max: usize,
 }
 
 impl Writer<'_> {
@@ -48,7 +72,41 @@ impl Writer<'_> {
         self.long(i64::try_from(length).unwrap_or(i64::MAX));
     }
 
+    /// Checks that so many more bytes may be written.
+    fn check_size(&self, more: usize) -> Result<(), Error> {
+        if self.out.len().saturating_add(more) > MAX_RECORD_BYTES {
+            return Err(Error::TooLarge { what: "bytes of a record", limit: MAX_RECORD_BYTES });
+        }
+        Ok(())
+    }
+
     fn value(&mut self, id: TypeId, json: &Json) -> Result<(), Error> {
+        self.steps += 1;
+        if self.steps > self.steps_max {
+            return Err(Error::TooLarge { what: "steps for one record", limit: self.steps_max });
+        }
+        if self.path.depth() > MAX_NESTING {
+            let what = "levels of nesting in a record";
+            return Err(Error::TooLarge { what, limit: MAX_NESTING });
+        }
+        self.check_size(0)?;
+        if self.form == Form::Readable && self.logical(id, json)? {
+            return Ok(());
+        }
+        match &self.types[id].kind {
+            Kind::Array(items) => {
+                let values = json.as_array().ok_or_else(|| self.mismatch("an array", json))?;
+                self.items(*items, values)
+            }
+            Kind::Map(values) => self.map(*values, json),
+            Kind::Union(branches) if self.form == Form::Standard => self.union(branches, json),
+            Kind::Union(branches) => self.untagged(branches, json),
+            Kind::Record(record) => self.record(record, json),
+            _ => self.primitive(id, json),
+        }
+    }
+
+    fn primitive(&mut self, id: TypeId, json: &Json) -> Result<(), Error> {
         match &self.types[id].kind {
             Kind::Null if json.value == Value::Null => {}
             Kind::Null => return Err(self.mismatch("null", json)),
@@ -71,6 +129,9 @@ impl Writer<'_> {
                 // A float of 32 bits is what the type holds.
                 #[allow(clippy::cast_possible_truncation)]
                 let value = self.float(json)? as f32;
+                if value.is_infinite() && json.as_number().is_some() {
+                    return Err(self.error(format!("{json} is out of range for a 32-bit float")));
+                }
                 self.out.extend(value.to_le_bytes());
             }
             Kind::Double => {
@@ -96,13 +157,7 @@ impl Writer<'_> {
                 self.out.extend(bytes);
             }
             Kind::Enum(of) => self.symbol(of, json)?,
-            Kind::Array(items) => {
-                let values = json.as_array().ok_or_else(|| self.mismatch("an array", json))?;
-                self.items(*items, values)?;
-            }
-            Kind::Map(values) => self.map(*values, json)?,
-            Kind::Union(branches) => self.union(branches, json)?,
-            Kind::Record(record) => self.record(record, json)?,
+            Kind::Array(_) | Kind::Map(_) | Kind::Union(_) | Kind::Record(_) => {}
         }
         Ok(())
     }
@@ -122,7 +177,8 @@ impl Writer<'_> {
 
     fn float(&self, json: &Json) -> Result<f64, Error> {
         match (&json.value, json.as_text()) {
-            (Value::Number(number), _) => Ok(number.as_f64()),
+            (Value::Number(number), _) if number.as_f64().is_finite() => Ok(number.as_f64()),
+            (Value::Number(_), _) => Err(self.error("the number is out of range for a double")),
             (_, Some("NaN")) => Ok(f64::NAN),
             (_, Some("Infinity")) => Ok(f64::INFINITY),
             (_, Some("-Infinity")) => Ok(f64::NEG_INFINITY),
@@ -132,6 +188,9 @@ impl Writer<'_> {
 
     fn bytes(&self, json: &Json) -> Result<Vec<u8>, Error> {
         let text = json.as_text().ok_or_else(|| self.mismatch("bytes as a string", json))?;
+        if self.form == Form::Readable {
+            return base64::decode(text).ok_or_else(|| self.error("expected bytes in Base64"));
+        }
         let byte = |c| {
             let what = format!(
                 "'{c}' is not a valid byte: characters must be in the range U+0000 to U+00FF"
@@ -214,13 +273,22 @@ impl Writer<'_> {
         let Some(object) = json.as_object() else {
             return Err(self.mismatch(&format!("an object for record '{name}'"), json));
         };
+        let unknown = object.keys().find(|field| !record.positions.contains_key(*field));
+        if let Some(unknown) = unknown.filter(|_| self.form != Form::Default) {
+            return Err(self.error(format!("record '{name}' has no field '{unknown}'")));
+        }
         for field in &record.fields {
-            let Some(value) = object.get(&field.name) else {
-                let what = format!("field '{}' of record '{name}' is missing", field.name);
-                return Err(self.error(what));
-            };
+            let default = field.default.as_ref().filter(|_| self.form != Form::Standard);
             self.path.enter(&field.name);
-            self.value(field.kind, value)?;
+            match (object.get(&field.name), default) {
+                (Some(value), _) => self.value(field.kind, value)?,
+                (None, Some(default)) => self.default(field.kind, default)?,
+                (None, None) => {
+                    self.path.leave();
+                    let what = format!("field '{}' of record '{name}' is missing", field.name);
+                    return Err(self.error(what));
+                }
+            }
             self.path.leave();
         }
         Ok(())

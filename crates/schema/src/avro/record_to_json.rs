@@ -9,24 +9,30 @@ use std::collections::HashMap;
 use indexmap::IndexMap;
 
 use super::compatibility::Comparison;
+use super::readable::Meaning;
 use super::{Enum, Field, Kind, Record, Schema, TypeId, Types};
-use crate::Error;
 use crate::error::Path;
 use crate::json::{write_f32, write_f64, write_text};
 use crate::limits::{MAX_RECORD_BYTES, MAX_RECORD_LEVELS};
+use crate::{Error, Style, base64};
 
 use bytes::Bytes;
 
 impl Schema {
-    /// A record that this schema wrote, in Avro's JSON encoding.
-    pub fn record_to_json(&self, record: &[u8]) -> Result<String, Error> {
-        self.record_to_json_of(self, record)
+    /// A record that this schema wrote, as JSON.
+    pub fn record_to_json(&self, record: &[u8], style: Style) -> Result<String, Error> {
+        self.translate(self, record, style)
     }
 
     /// A record that this schema wrote, as `reader` sees it: without fields it does not know, and
     /// with its defaults for those that the record lacks.
     pub fn record_to_json_of(&self, reader: &Schema, record: &[u8]) -> Result<String, Error> {
+        self.translate(reader, record, Style::Standard)
+    }
+
+    fn translate(&self, reader: &Schema, record: &[u8], style: Style) -> Result<String, Error> {
         let mut translation = Translation {
+            style,
             bytes: Bytes::new(record),
             writer: &self.types,
             reader: &reader.types,
@@ -47,6 +53,8 @@ impl Schema {
 }
 
 struct Translation<'a> {
+    /// If it is readable, the reader is the writer.
+    style: Style,
     bytes: Bytes<'a>,
     writer: &'a Types,
     reader: &'a Types,
@@ -86,7 +94,13 @@ impl<'a> Translation<'a> {
         match (written, read) {
             (Kind::Union(branches), _) => {
                 let index = self.take(|bytes| bytes.index(branches.len(), "union branches"))?;
+                let reader = if self.style == Style::Readable { branches[index] } else { reader };
                 self.value(branches[index], reader, out)
+            }
+            (Kind::Int | Kind::Long | Kind::Bytes | Kind::Fixed(_), _)
+                if self.style == Style::Readable =>
+            {
+                self.readable(writer, out)
             }
             (_, Kind::Union(branches)) => self.branch(writer, reader, branches, out),
             (Kind::Array(written), Kind::Array(read)) => self.array(*written, *read, out),
@@ -100,6 +114,30 @@ impl<'a> Translation<'a> {
             }
             _ => self.primitive(written, read, out),
         }
+    }
+
+    /// A number or bytes. If their logical type cannot be applied, they are shown as they are.
+    fn readable(&mut self, id: TypeId, out: &mut String) -> Result<(), Error> {
+        let of = &self.writer[id];
+        let meaning = Meaning::of(of);
+        let bytes = match &of.kind {
+            Kind::Bytes => self.take(Bytes::with_length)?,
+            Kind::Fixed(fixed) => self.take(|bytes| bytes.some(fixed.size))?,
+            kind => {
+                let value =
+                    self.take(if matches!(kind, Kind::Int) { Bytes::int } else { Bytes::long })?;
+                match meaning.and_then(|meaning| meaning.number_to_text(value)) {
+                    Some(text) => write_text(out, &text),
+                    None => out.push_str(&value.to_string()),
+                }
+                return Ok(());
+            }
+        };
+        match meaning.and_then(|meaning| meaning.bytes_to_json(bytes)) {
+            Some(json) => out.push_str(&json),
+            None => write_text(out, &base64::encode(bytes)),
+        }
+        Ok(())
     }
 
     fn primitive(&mut self, written: &Kind, read: &Kind, out: &mut String) -> Result<(), Error> {

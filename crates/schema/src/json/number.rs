@@ -14,7 +14,7 @@ pub enum Number {
     Big(Box<str>),
     /// A number that was written with a point or an exponent, rounded.
     Float(f64),
-    /// Such a number exactly, in the notation of Java's `BigDecimal`.
+    /// Such a number exactly: as it was written, or in the notation of Java's `BigDecimal`.
     Decimal(Box<str>),
 }
 
@@ -29,6 +29,7 @@ impl Number {
             Dialect::Avro | Dialect::Floats => {
                 Some(Number::Float(text.parse().unwrap_or(f64::NAN)))
             }
+            Dialect::Verbatim => Some(Number::Decimal(text.into())),
             Dialect::Plain => Some(Number::Decimal(Decimal::of(text)?.to_string().into())),
         }
     }
@@ -49,30 +50,6 @@ impl Number {
         if let Number::Int(value) = self { Some(*value) } else { None }
     }
 
-    /// Whether it has no fraction, however it was written.
-    pub fn is_whole(&self) -> bool {
-        match self {
-            Number::Int(_) | Number::Big(_) => true,
-            Number::Float(_) | Number::Decimal(_) => self.as_f64().fract() == 0.0,
-        }
-    }
-
-    /// Whether it is a whole number of times another one, reckoned with decimals where they fit into
-    /// 128 bits.
-    pub fn is_multiple_of(&self, other: &Number) -> bool {
-        let text = |number: &Number| {
-            let mut text = String::new();
-            number.write(&mut text);
-            text
-        };
-        let (one, other_text) = (text(self), text(other));
-        let decimals = Decimal::of(&one).zip(Decimal::of(&other_text));
-        match decimals.and_then(|(one, other)| one.remainder(&other)) {
-            Some(remainder) => remainder == 0,
-            None => (self.as_f64() / other.as_f64()).fract() == 0.0,
-        }
-    }
-
     pub(super) fn write(&self, out: &mut String) {
         match self {
             Number::Int(value) => {
@@ -82,6 +59,14 @@ impl Number {
             Number::Big(digits) | Number::Decimal(digits) => out.push_str(digits),
             Number::Float(value) => write_f64(out, *value),
         }
+    }
+}
+
+impl std::fmt::Display for Number {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut text = String::new();
+        self.write(&mut text);
+        f.write_str(&text)
     }
 }
 
@@ -109,16 +94,6 @@ impl<'a> Decimal<'a> {
         let all = format!("{}{}", self.digits.0, self.digits.1);
         let digits = all.trim_start_matches('0');
         if digits.is_empty() { "0".to_owned() } else { digits.to_owned() }
-    }
-
-    /// The remainder as a multiple of the smaller unit of both; none if they do not fit.
-    fn remainder(&self, other: &Decimal<'_>) -> Option<i128> {
-        let scale = self.scale.max(other.scale);
-        let at_scale = |decimal: &Decimal<'_>| {
-            let zeros = u32::try_from(scale - decimal.scale).ok()?;
-            decimal.unscaled().parse::<i128>().ok()?.checked_mul(10_i128.checked_pow(zeros)?)
-        };
-        at_scale(self)?.checked_rem(at_scale(other)?)
     }
 }
 
@@ -166,15 +141,5 @@ mod tests {
         for (text, expected) in cases {
             assert_eq!(Decimal::of(text).expect(text).to_string(), expected, "{text}");
         }
-    }
-
-    #[test]
-    fn multiples_are_exact() {
-        let number = |text| Number::of(text, Dialect::Plain).expect(text);
-        assert!(number("0.3").is_multiple_of(&number("0.1")));
-        assert!(number("1.15").is_multiple_of(&number("0.05")));
-        assert!(!number("1.16").is_multiple_of(&number("0.05")));
-        assert!(number("1e300").is_multiple_of(&number("1")));
-        assert!(!number("7").is_multiple_of(&number("2")));
     }
 }

@@ -11,6 +11,8 @@ pub enum Dialect {
     Avro,
     /// JSON with numbers as Avro's binary form has them: 64-bit floats, minus zero among them.
     Floats,
+    /// JSON whose numbers with a point or an exponent keep their text, minus zero among them.
+    Verbatim,
     /// JSON itself: decimals keep all their digits.
     Plain,
 }

@@ -120,8 +120,11 @@ impl Documents {
                 .or_insert_with(|| Location { document, steps: steps.clone() });
         }
         for (name, value) in object {
-            // These hold values, not schemas.
-            if !matches!(name.as_str(), "enum" | "const" | "default" | "examples") {
+            // These hold values, not schemas, unless they are the names of properties or definitions.
+            let maps = ["properties", "definitions", "$defs"];
+            let is_name =
+                steps.iter().rev().take_while(|it| maps.contains(&it.as_str())).count() % 2 == 1;
+            if is_name || !matches!(name.as_str(), "enum" | "const" | "default" | "examples") {
                 steps.push(name.clone());
                 self.find_addresses(value, draft, &base, document, steps);
                 steps.pop();

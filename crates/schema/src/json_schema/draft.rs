@@ -43,6 +43,15 @@ impl Draft {
         }
     }
 
+    /// The keywords that refer to another schema.
+    pub(super) fn reference_keywords(self) -> &'static [&'static str] {
+        match self {
+            Draft::Draft2019 => &["$ref", "$recursiveRef"],
+            Draft::Draft2020 => &["$ref", "$dynamicRef"],
+            _ => &["$ref"],
+        }
+    }
+
     /// Whether other keywords count beside `$ref`.
     pub(super) fn reads_beside_ref(self) -> bool {
         self >= Draft::Draft2019

@@ -7,18 +7,26 @@ use std::collections::{HashMap, HashSet};
 use super::documents::{Documents, Found};
 use super::draft::Draft;
 use super::shape::{Combined, Kind, Rule, Shape, ShapeId, Shapes};
-use super::uri;
-use crate::Error;
+use super::{meta, pattern, uri};
 use crate::json::{Json, Object, Value};
 use crate::limits::MAX_SCHEMA_LEVELS;
+use crate::{Checks, Error};
 
 /// Bytes of subschemas that are compared as texts to find repetitions.
 const MAX_COMPARED_BYTES: usize = 64 << 20;
+/// Different regular expressions in a new schema.
+const MAX_PATTERNS: usize = 2_000;
 
-pub(super) fn load(text: &str, documents: &Documents) -> Result<(Shapes, ShapeId), Error> {
+pub(super) fn load(
+    text: &str,
+    documents: &Documents,
+    checks: Checks,
+) -> Result<(Shapes, ShapeId), Error> {
     let mut loader = Loader {
         text,
         documents,
+        checks,
+        patterns: HashSet::new(),
         shapes: Shapes::default(),
         references: HashMap::new(),
         depth: 0,
@@ -32,6 +40,9 @@ pub(super) fn load(text: &str, documents: &Documents) -> Result<(Shapes, ShapeId
 struct Loader<'a> {
     text: &'a str,
     documents: &'a Documents,
+    checks: Checks,
+    /// Regular expressions that were found valid.
+    patterns: HashSet<&'a str>,
     shapes: Shapes,
     /// Shapes of addresses that were referred to.
     references: HashMap<String, ShapeId>,
@@ -51,6 +62,20 @@ impl<'a> Loader<'a> {
             }
             other => other,
         }
+    }
+
+    /// Rejects an invalid regular expression in a new schema. A stored one must still load.
+    fn check_pattern(&mut self, at: &Json, pattern: &'a str) -> Result<(), Error> {
+        if self.checks == Checks::Stored || !self.patterns.insert(pattern) {
+            return Ok(());
+        }
+        if self.patterns.len() > MAX_PATTERNS {
+            return Err(Error::TooLarge {
+                what: "regular expressions in a schema",
+                limit: MAX_PATTERNS,
+            });
+        }
+        pattern::compile(pattern).map(drop).map_err(|error| self.error(at, error.to_string()))
     }
 
     fn add(&mut self, kind: Kind) -> ShapeId {
@@ -186,7 +211,9 @@ impl<'a> Loader<'a> {
         let plain = || documents.find(text).filter(|_| !text.starts_with('#'));
         let target = documents.find(&address).or_else(plain);
         let Some(target) = target else {
-            if is_meta_schema(&address) {
+            // For comparisons a meta-schema lets everything through.
+            let was_accepted = self.checks == Checks::Stored && meta::is_on_host(&address);
+            if was_accepted || meta::find(&address).is_some() {
                 return Ok(id);
             }
             let what = format!("cannot resolve '{text}' in the schema or its references");
@@ -200,11 +227,4 @@ impl<'a> Loader<'a> {
         }
         Ok(id)
     }
-}
-
-/// Whether an address is that of JSON Schema's own schema, which counts as one that lets everything
-/// through.
-pub(super) fn is_meta_schema(address: &str) -> bool {
-    let path = address.strip_prefix("http://").or_else(|| address.strip_prefix("https://"));
-    path.is_some_and(|path| path.starts_with("json-schema.org/"))
 }

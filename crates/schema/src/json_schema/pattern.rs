@@ -1,115 +1,121 @@
-//! Regular expressions of schemas, which take time in proportion to the text they are tried on.
+//! Regular expressions of schemas.
+//!
+//! They mean what they mean in Java, as for Confluent's validators. The specification asks for
+//! JavaScript's syntax, so an expression that is invalid in Java is read as JavaScript's.
 
-use std::fmt;
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
-use regex_automata::nfa::thompson::pikevm::PikeVM;
-use regex_automata::nfa::thompson::{Config, NFA};
+use java_regex::Regex;
 
-/// Bytes that one compiled expression may take.
-const MAX_SIZE: usize = 1 << 20;
+use crate::Error;
 
-/// An expression. Some that JavaScript knows cannot be tried: those that look ahead or back, and
-/// classes of Unicode.
-#[derive(Clone)]
-pub(super) struct Pattern {
-    pub(super) text: String,
-    matcher: Option<Arc<PikeVM>>,
-}
+/// Compiled expressions of one schema that are kept; beyond that, all are forgotten.
+const COMPILED_MAX: usize = 1_000;
 
-impl Pattern {
-    pub(super) fn new(text: &str) -> Self {
-        let config = Config::new().nfa_size_limit(Some(MAX_SIZE));
-        let nfa = NFA::compiler().configure(config).build(&translated(text));
-        let matcher = nfa.ok().and_then(|nfa| PikeVM::new_from_nfa(nfa).ok()).map(Arc::new);
-        Pattern { text: text.to_owned(), matcher }
-    }
+/// The expressions of a schema, each compiled when it is first used.
+#[derive(Debug, Default)]
+pub(super) struct Patterns(Mutex<HashMap<String, Arc<Result<Regex, java_regex::Error>>>>);
 
-    /// The size of the expression once it is compiled.
-    pub(super) fn states(&self) -> usize {
-        self.matcher.as_ref().map_or(0, |matcher| matcher.get_nfa().states().len())
-    }
-
-    /// Whether some part of a text fits; none if the expression cannot be tried.
-    pub(super) fn finds(&self, text: &str) -> Option<bool> {
-        let matcher = self.matcher.as_ref()?;
-        Some(matcher.is_match(&mut matcher.create_cache(), text))
-    }
-}
-
-impl fmt::Debug for Pattern {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Pattern").field(&self.text).finish()
-    }
-}
-
-/// The expression in the syntax of our library, where it differs from that of JavaScript.
-fn translated(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    let (mut characters, mut in_class) = (text.chars().peekable(), false);
-    while let Some(c) = characters.next() {
-        match (c, in_class) {
-            ('\\', _) => match characters.next() {
-                // For JavaScript these are about ASCII.
-                Some('d') => out.push_str("[0-9]"),
-                Some('D') => out.push_str("[^0-9]"),
-                Some('w') => out.push_str("[0-9A-Za-z_]"),
-                Some('W') => out.push_str("[^0-9A-Za-z_]"),
-                Some('s') => out.push_str(SPACES),
-                Some('S') => {
-                    out.push_str("[^");
-                    out.push_str(&SPACES[1..]);
-                }
-                Some('b') if in_class => out.push_str("\\x08"),
-                Some(edge @ ('b' | 'B')) => {
-                    out.extend(["(?-u:\\", if edge == 'b' { "b)" } else { "B)" }]);
-                }
-                Some('/') => out.push('/'),
-                Some(other) => out.extend(['\\', other]),
-                None => out.push('\\'),
-            },
-            ('[', false) => {
-                in_class = true;
-                out.push('[');
-                if characters.next_if_eq(&'^').is_some() {
-                    out.push('^');
-                }
+impl Patterns {
+    /// Whether some part of a text matches.
+    ///
+    /// # Errors
+    /// The expression is invalid, or needs too much backtracking.
+    pub(super) fn finds(&self, pattern: &str, text: &str) -> Result<bool, Error> {
+        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = lock().get(pattern).cloned();
+        let compiled = known.unwrap_or_else(|| {
+            let compiled = Arc::new(compile(pattern));
+            let mut all = lock();
+            if all.len() >= COMPILED_MAX {
+                all.clear();
             }
-            (']', true) => {
-                in_class = false;
-                out.push(']');
-            }
-            // In a class these mean something to our library only.
-            ('[' | '&' | '~', true) => out.extend(['\\', c]),
-            _ => out.push(c),
-        }
+            all.insert(pattern.to_owned(), Arc::clone(&compiled));
+            compiled
+        });
+        let found = compiled.as_ref().as_ref().map_err(Clone::clone).and_then(|it| it.find(text));
+        found.map_err(|error| Error::Undecidable(error.to_string()))
+    }
+}
+
+pub(super) fn compile(pattern: &str) -> Result<Regex, java_regex::Error> {
+    Regex::new(pattern).or_else(|error| Regex::new(&from_javascript(pattern)).map_err(|_| error))
+}
+
+/// Java's spelling of what only JavaScript accepts.
+fn from_javascript(pattern: &str) -> String {
+    let mut out = String::with_capacity(pattern.len());
+    let (mut rest, mut in_class) = (pattern, false);
+    while let Some(letter) = rest.chars().next() {
+        let braced = |start: &str| Some(rest.strip_prefix(start)?.split_once('}')?.0);
+        let is_count = |it: &str| it.split(',').next().is_some_and(|it| it.parse::<u32>().is_ok());
+        let (length, java) = if let Some(name) = braced(r"\p{").or_else(|| braced(r"\P{")) {
+            (name.len() + 4, format!("{}{}}}", &rest[..3], property(name)))
+        } else if let Some(code) = braced(r"\u{") {
+            (code.len() + 4, format!(r"\x{{{code}}}"))
+        } else if letter == '\\' {
+            let length = rest.chars().take(2).map(char::len_utf8).sum();
+            (length, rest[..length].to_owned())
+        } else if in_class {
+            in_class = letter != ']';
+            let escape = if matches!(letter, '[' | '&') { "\\" } else { "" };
+            (letter.len_utf8(), format!("{escape}{letter}"))
+        } else if rest.starts_with("[^]") {
+            (3, r"[\s\S]".to_owned())
+        } else if letter == '{' && !braced("{").is_some_and(is_count) {
+            (1, r"\{".to_owned())
+        } else {
+            in_class = letter == '[';
+            (letter.len_utf8(), letter.to_string())
+        };
+        out.push_str(&java);
+        rest = &rest[length..];
     }
     out
 }
 
-const SPACES: &str = r"[\t-\r \u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000\ufeff]";
+fn property(name: &str) -> String {
+    let short = match name {
+        "Letter" => "L",
+        "Uppercase_Letter" => "Lu",
+        "Lowercase_Letter" => "Ll",
+        "Mark" => "M",
+        "Number" => "N",
+        "Decimal_Number" | "digit" => "Nd",
+        "Symbol" => "S",
+        "Separator" => "Z",
+        _ if name.len() <= 2 || name == "ASCII" => name,
+        _ => return format!("Is{}", name.strip_prefix("Script=").unwrap_or(name)),
+    };
+    short.to_owned()
+}
 
 #[cfg(test)]
 mod tests {
-    use super::Pattern;
+    use super::Patterns;
 
     #[test]
-    fn expressions_mean_what_they_mean_in_javascript() {
+    fn expressions_are_javas_or_else_javascripts() {
         let cases = [
             (r"^\d{4}-\d\d$", "2026-12", Some(true)),
             (r"^\d+$", "\u{663}", Some(false)),
             (r"^[\w.-]+@[\w.-]+$", "a.b@c.de", Some(true)),
             (r"^[^\s/]+\/x$", "a/x", Some(true)),
-            (r"^[[&&]+$", "[&", Some(true)),
             (r"\bend\b", "the end.", Some(true)),
-            (r"^\S+$", "a\u{a0}b", Some(false)),
             (r"^ä.$", "äö", Some(true)),
-            (r"^(?!x)", "a", None),
-            (r"(a{1000}){1000}", "a", None),
+            (r"^(?!admin)", "admin", Some(false)),
+            (r"(?<=a)b", "ab", Some(true)),
+            (r"^\p{Alpha}+$", "ab", Some(true)),
             (r"(a*)*b", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaac", Some(false)),
+            (r"^[[&&]+$", "[&", Some(true)),
+            (r"^\p{Letter}{2}$", "äß", Some(true)),
+            (r"^{\u{e4}}$", "{ä}", Some(true)),
+            (r"^[a-z", "a", None),
+            ("a\\", "a", None),
         ];
         for (pattern, text, expected) in cases {
-            assert_eq!(Pattern::new(pattern).finds(text), expected, "{pattern}");
+            assert_eq!(Patterns::default().finds(pattern, text).ok(), expected, "{pattern}");
         }
     }
 }

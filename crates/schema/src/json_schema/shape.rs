@@ -2,10 +2,11 @@
 //! beside `enum`, make a shape that combines others: so the registry compares them.
 
 use std::ops::Index;
+use std::sync::Arc;
 
 use indexmap::{IndexMap, IndexSet};
 
-use super::pattern::Pattern;
+use super::pattern::Patterns;
 use crate::json::{Json, Number};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -14,6 +15,7 @@ pub(super) struct ShapeId(pub(super) u32);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shapes {
     pub(super) all: Vec<Shape>,
+    pub(super) patterns: Arc<Patterns>,
 }
 
 impl Index<ShapeId> for Shapes {
@@ -97,7 +99,7 @@ pub(super) struct Array {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Object {
     pub(super) properties: IndexMap<String, ShapeId>,
-    pub(super) patterns: Vec<(Pattern, ShapeId)>,
+    pub(super) patterns: Vec<(String, ShapeId)>,
     pub(super) required: IndexSet<String>,
     pub(super) additional: Others,
     pub(super) unevaluated: Option<ShapeId>,

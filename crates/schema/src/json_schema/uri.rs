@@ -9,7 +9,11 @@ pub(super) fn join(base: &str, reference: &str) -> String {
     if has_scheme(reference) {
         return reference.to_owned();
     }
+    if let Some((scheme, _)) = base.split_once("//").filter(|_| reference.starts_with("//")) {
+        return format!("{scheme}{reference}");
+    }
     let (start, path) = split_path(base);
+    let path = if path.is_empty() && !start.is_empty() { "/" } else { path };
     let (reference, fragment) = match reference.split_once('#') {
         Some((path, fragment)) => (path, format!("#{fragment}")),
         None => (reference, String::new()),

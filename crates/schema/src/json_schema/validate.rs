@@ -1,15 +1,16 @@
 //! Checks a record, which is JSON, against a schema.
 
 mod containers;
+mod formats;
+mod references;
 mod values;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
+use super::Schema;
 use super::documents::{Documents, Found};
 use super::draft::Draft;
-use super::load::is_meta_schema;
-use super::pattern::Pattern;
-use super::{Schema, uri};
+use super::pattern::Patterns;
 use crate::Error;
 use crate::error::Path;
 use crate::json::{self, Dialect, Json, Object, Value};
@@ -24,8 +25,8 @@ impl Schema {
         let what = "bytes of a record as JSON";
         let json = json::read_at_most(text, Dialect::Plain, MAX_RECORD_BYTES, what)?;
         let documents = &self.documents;
-        let (path, patterns) = (Path::default(), HashMap::new());
-        let mut checker = Checker { documents, path, patterns, depth: 0, checks: 0 };
+        let (path, patterns, scope) = (Path::default(), &*self.shapes.patterns, Vec::new());
+        let mut checker = Checker { documents, path, patterns, scope, depth: 0, checks: 0 };
         checker.check(&documents.first(), &json).map(drop)
     }
 }
@@ -48,7 +49,9 @@ impl Seen {
 struct Checker<'a> {
     documents: &'a Documents,
     path: Path,
-    patterns: HashMap<String, Pattern>,
+    patterns: &'a Patterns,
+    /// The addresses of the schema resources that were entered, the outermost first.
+    scope: Vec<String>,
     depth: usize,
     checks: usize,
 }
@@ -68,9 +71,7 @@ impl<'a> Checker<'a> {
             Ok(seen) => Ok(Some(seen)),
             Err(Error::Invalid(_)) => {
                 // The check ended where it was.
-                while self.path.depth() > depth {
-                    self.path.leave();
-                }
+                self.path.truncate(depth);
                 Ok(None)
             }
             Err(other) => Err(other),
@@ -84,29 +85,29 @@ impl<'a> Checker<'a> {
             _ => return Ok(Seen::default()),
         };
         self.checks += 1;
-        if self.checks > MAX_CHECKS {
-            return Err(Error::TooLarge {
-                what: "validation steps for one record",
-                limit: MAX_CHECKS,
-            });
-        }
+        self.check_steps()?;
         if self.depth > MAX_SCHEMA_LEVELS {
             let what = "levels of nested schema references";
             return Err(Error::TooLarge { what, limit: MAX_SCHEMA_LEVELS });
         }
         self.depth += 1;
-        let seen = self.keywords(found, object, value);
+        let base = found.draft.base_inside(found.schema, &found.base);
+        let resources = self.scope.len();
+        if found.draft >= Draft::Draft2019 && self.scope.last() != Some(&base) {
+            self.scope.push(base.clone());
+        }
+        let seen =
+            self.keywords(Found { schema: found.schema, draft: found.draft, base }, object, value);
+        self.scope.truncate(resources);
         self.depth -= 1;
         seen
     }
 
-    fn keywords(&mut self, found: &Found<'a>, object: &'a Object, value: &Json) -> Verdict {
-        let base = found.draft.base_inside(found.schema, &found.base);
-        let found = Found { schema: found.schema, draft: found.draft, base };
+    fn keywords(&mut self, found: Found<'a>, object: &'a Object, value: &Json) -> Verdict {
         let mut seen = Seen::default();
-        for keyword in ["$ref", "$dynamicRef", "$recursiveRef"] {
-            if let Some(reference) = object.get(keyword).and_then(Json::as_text) {
-                seen.extend(self.reference(&found, reference, value)?);
+        for keyword in found.draft.reference_keywords() {
+            if let Some(reference) = object.get(*keyword).and_then(Json::as_text) {
+                seen.extend(self.reference(&found, (keyword, reference), value)?);
                 if !found.draft.reads_beside_ref() {
                     return Ok(seen);
                 }
@@ -121,19 +122,6 @@ impl<'a> Checker<'a> {
             _ => {}
         }
         Ok(seen)
-    }
-
-    fn reference(&mut self, found: &Found<'a>, reference: &str, value: &Json) -> Verdict {
-        let address = uri::join(&found.base, reference);
-        let documents = self.documents;
-        let plain = || documents.find(reference).filter(|_| !reference.starts_with('#'));
-        match documents.find(&address).or_else(plain) {
-            Some(target) => self.check(&target, value),
-            None if is_meta_schema(&address) => Ok(Seen::default()),
-            None => {
-                Err(self.error(format!("the schema refers to '{reference}', which is missing")))
-            }
-        }
     }
 
     /// A schema inside another one.
@@ -202,14 +190,20 @@ impl<'a> Checker<'a> {
         Ok(())
     }
 
-    /// Whether a text fits an expression; one that cannot be tried lets every text through.
-    fn finds(&mut self, pattern: &str, text: &str) -> Option<bool> {
-        if !self.patterns.contains_key(pattern) {
-            self.patterns.insert(pattern.to_owned(), Pattern::new(pattern));
+    fn finds(&mut self, pattern: &str, text: &str) -> Result<bool, Error> {
+        // In the worst case every part of the expression is tried at every character.
+        self.checks += 1 + pattern.len().saturating_mul(text.len()) / 64;
+        self.check_steps()?;
+        self.patterns.finds(pattern, text)
+    }
+
+    fn check_steps(&self) -> Result<(), Error> {
+        if self.checks > MAX_CHECKS {
+            return Err(Error::TooLarge {
+                what: "validation steps for one record",
+                limit: MAX_CHECKS,
+            });
         }
-        let pattern = self.patterns.get(pattern)?;
-        // In the worst case every state of the expression is tried at every character.
-        self.checks += pattern.states().saturating_mul(text.len()) / 16;
-        pattern.finds(text)
+        Ok(())
     }
 }

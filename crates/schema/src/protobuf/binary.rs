@@ -9,6 +9,8 @@ pub enum Raw<'a> {
     Fixed64([u8; 8]),
     Bytes(&'a [u8]),
     Fixed32([u8; 4]),
+    /// The fields between the start and the end of a proto2 group.
+    Group(&'a [u8]),
 }
 
 /// How a value is written: the lower bits of its field's key.
@@ -19,6 +21,10 @@ pub enum WireType {
     Bytes = 2,
     Fixed32 = 5,
 }
+
+/// The wire types around the fields of a group.
+const GROUP_START: u64 = 3;
+const GROUP_END: u64 = 4;
 
 /// Reads the fields of a message one after another.
 pub struct Fields<'a> {
@@ -40,7 +46,30 @@ impl<'a> Fields<'a> {
     fn field(&mut self) -> Option<(u32, Raw<'a>)> {
         let key = number(&mut self.rest)?;
         let field = u32::try_from(key >> 3).ok().filter(|&field| field > 0)?;
-        let value = match key & 7 {
+        let value = if key & 7 == GROUP_START { self.group(key)? } else { self.value(key)? };
+        Some((field, value))
+    }
+
+    /// Finds the end of a group. Groups inside it are checked when they are read.
+    fn group(&mut self, start: u64) -> Option<Raw<'a>> {
+        let (all, mut depth) = (self.rest, 1);
+        loop {
+            let length = all.len() - self.rest.len();
+            let key = number(&mut self.rest)?;
+            match key & 7 {
+                GROUP_START if depth == MAX_NESTING => return None,
+                GROUP_START => depth += 1,
+                GROUP_END if depth == 1 => {
+                    return (key >> 3 == start >> 3).then(|| Raw::Group(&all[..length]));
+                }
+                GROUP_END => depth -= 1,
+                _ => drop(self.value(key)?),
+            }
+        }
+    }
+
+    fn value(&mut self, key: u64) -> Option<Raw<'a>> {
+        Some(match key & 7 {
             0 => Raw::Number(number(&mut self.rest)?),
             1 => Raw::Fixed64(self.array()?),
             2 => {
@@ -51,8 +80,7 @@ impl<'a> Fields<'a> {
             }
             5 => Raw::Fixed32(self.array()?),
             _ => return None,
-        };
-        Some((field, value))
+        })
     }
 }
 
@@ -90,17 +118,6 @@ pub fn number(bytes: &mut &[u8]) -> Option<u64> {
     None
 }
 
-/// Takes the place of a message in its schema from the beginning of a record: positions after how
-/// many there are. A lone zero stands for the first message.
-pub fn message_path(bytes: &mut &[u8]) -> Option<Vec<usize>> {
-    let mut next = || usize::try_from(from_zigzag(number(bytes)?)).ok();
-    match next()? {
-        0 => Some(vec![0]),
-        count if count > MAX_NESTING => None,
-        count => (0..count).map(|_| next()).collect(),
-    }
-}
-
 /// Appends a number, seven bits in a byte.
 pub fn write_number(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
@@ -122,6 +139,13 @@ pub fn write_bytes(out: &mut Vec<u8>, field: u32, bytes: &[u8]) {
     out.extend(bytes);
 }
 
+/// Appends a field whose value is a group with these fields.
+pub fn write_group(out: &mut Vec<u8>, field: u32, fields: &[u8]) {
+    write_number(out, u64::from(field) << 3 | GROUP_START);
+    out.extend(fields);
+    write_number(out, u64::from(field) << 3 | GROUP_END);
+}
+
 /// Returns a signed number as `sint32` and `sint64` write it: small ones stay short.
 pub fn zigzag(number: i64) -> u64 {
     (number << 1 ^ number >> 63).cast_unsigned()
@@ -130,19 +154,4 @@ pub fn zigzag(number: i64) -> u64 {
 /// Returns the number that [`zigzag`] wrote.
 pub fn from_zigzag(number: u64) -> i64 {
     (number >> 1).cast_signed() ^ -(number & 1).cast_signed()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_record_says_which_message_it_is() {
-        let read = |mut bytes: &[u8]| message_path(&mut bytes).map(|path| (path, bytes.to_vec()));
-        assert_eq!(read(&[0, 9]), Some((vec![0], vec![9])));
-        assert_eq!(read(&[4, 2, 0, 9]), Some((vec![1, 0], vec![9])));
-        for broken in [&[][..], &[4, 2], &[1], &[0xFE, 0xFF, 0xFF, 0xFF, 0x0F]] {
-            assert_eq!(read(broken), None, "{broken:?}");
-        }
-    }
 }

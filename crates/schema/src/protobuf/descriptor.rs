@@ -6,14 +6,14 @@ mod write;
 
 use std::sync::Arc;
 
-use super::base64;
 use super::elements::{
     Call, Constant, Definition, Enum, Extend, Extensions, Field, File, Kind, Label, Message, Oneof,
     Reserved, Service, Syntax,
 };
-use crate::Error;
+use super::parse::NO_EDITIONS;
 use crate::error::Problem;
 use crate::limits::MAX_NESTING;
+use crate::{Error, base64};
 
 use values::Values;
 pub(super) use write::write;
@@ -26,9 +26,12 @@ pub(super) fn from_base64(text: &str) -> Option<Vec<u8>> {
 }
 
 pub(super) fn read(bytes: &[u8]) -> Result<File, Error> {
-    let file = Values::read(bytes).and_then(|values| file(&values));
-    file.ok_or_else(|| {
-        let what = "the schema is neither a .proto file nor a base64-encoded file descriptor";
+    let values = Values::read(bytes);
+    values.as_ref().and_then(file).ok_or_else(|| {
+        let what = match values.and_then(|values| values.text(12)?) {
+            Some("editions") => NO_EDITIONS,
+            _ => "the schema is neither a .proto file nor a base64-encoded file descriptor",
+        };
         let (path, what) = (String::new(), what.to_owned());
         Error::Invalid(Box::new(Problem { reference: None, position: None, path, what }))
     })
@@ -147,7 +150,11 @@ fn extends(values: &Values<'_>, number: u32, is_proto3: bool) -> Option<Vec<Exte
         let (name, field) = (of.word(2)??, field(&of, is_proto3)?);
         match extends.iter_mut().find(|extend| extend.name == name) {
             Some(extend) => extend.fields.push(field),
-            None => extends.push(Extend { name: name.to_owned(), fields: vec![field] }),
+            None => extends.push(Extend {
+                name: name.to_owned(),
+                fields: vec![field],
+                groups: Vec::new(),
+            }),
         }
     }
     Some(extends)

@@ -85,9 +85,10 @@ pub(crate) struct Oneof {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Group {
     pub(crate) label: Option<Label>,
-    pub(crate) name: String,
     pub(crate) number: i32,
-    pub(crate) fields: Vec<Field>,
+    pub(crate) options: Vec<Setting>,
+    /// It has the name of the group.
+    pub(crate) message: Arc<Message>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +109,7 @@ pub(crate) struct Extensions {
 pub(crate) struct Extend {
     pub(crate) name: String,
     pub(crate) fields: Vec<Field>,
+    pub(crate) groups: Vec<Group>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -185,10 +187,39 @@ impl Message {
         plain.chain(in_oneofs)
     }
 
+    /// All groups, with the name of the oneof they are in.
+    pub(crate) fn all_groups(&self) -> impl Iterator<Item = (Option<&str>, &Group)> {
+        let plain = self.groups.iter().map(|group| (None, group));
+        let in_oneofs = self.oneofs.iter().flat_map(|oneof| {
+            oneof.groups.iter().map(move |group| (Some(oneof.name.as_str()), group))
+        });
+        plain.chain(in_oneofs)
+    }
+
     /// Whether it stands for the entries of a map, as in descriptors.
     pub(crate) fn is_map_entry(&self) -> bool {
         let is_set = |option: &Setting| option.value == Value::Word("true".to_owned());
         self.options.iter().any(|option| option.name == "map_entry" && is_set(option))
+    }
+}
+
+impl Group {
+    /// The field that a group declares beside its message.
+    pub(crate) fn field(&self) -> Field {
+        Field {
+            label: self.label,
+            kind: Kind::Named(self.message.name.clone()),
+            name: self.message.name.to_lowercase(),
+            number: self.number,
+            options: self.options.clone(),
+            default: None,
+            json_name: None,
+            offset: 0,
+        }
+    }
+
+    pub(crate) fn definition(&self) -> Definition {
+        Definition::Message(Arc::clone(&self.message))
     }
 }
 

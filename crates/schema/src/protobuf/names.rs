@@ -53,11 +53,15 @@ impl Names {
         let source = source.map(str::to_owned);
         let origin = Origin { package: file.package.clone(), syntax: file.syntax, source };
         let package = file.package.as_deref();
-        self.add_extensions(&file.extends, package);
-        self.add_types(&file.types, package, &Arc::new(origin));
+        let origin = Arc::new(origin);
+        self.add_extensions(&file.extends, package, &origin);
+        self.add_types(&file.types, package, &origin);
     }
 
-    fn add_extensions(&mut self, extends: &[Extend], scope: Option<&str>) {
+    fn add_extensions(&mut self, extends: &[Extend], scope: Option<&str>, origin: &Arc<Origin>) {
+        for group in extends.iter().flat_map(|extend| &extend.groups) {
+            self.add_types(&[group.definition()], scope, origin);
+        }
         for field in extends.iter().flat_map(|extend| &extend.fields) {
             let scope_name = scope.unwrap_or_default().to_owned();
             let extension = Extension { field: field.clone(), scope: scope_name };
@@ -69,7 +73,10 @@ impl Names {
         for definition in types {
             let name = join(scope, definition.name());
             if let Definition::Message(message) = definition {
-                self.add_extensions(&message.extends, Some(&name));
+                self.add_extensions(&message.extends, Some(&name), origin);
+                for (_, group) in message.all_groups() {
+                    self.add_types(&[group.definition()], Some(&name), origin);
+                }
                 self.add_types(&message.types, Some(&name), origin);
             }
             let known = Known { definition: definition.clone(), origin: Arc::clone(origin) };
@@ -162,13 +169,15 @@ impl Check<'_> {
                 return Err(self.error(0, scope, what));
             }
             extend.fields.iter().try_for_each(|field| self.field(field, scope))?;
+            extend.groups.iter().try_for_each(|group| self.types(&[group.definition()], scope))?;
         }
         Ok(())
     }
 
     fn message(&self, message: &Message, name: &str) -> Result<(), Error> {
         let (mut numbers, mut names) = (HashMap::new(), HashSet::new());
-        for (_, field) in message.all_fields() {
+        let groups: Vec<_> = message.all_groups().map(|(_, group)| group.field()).collect();
+        for field in message.all_fields().map(|(_, field)| field).chain(&groups) {
             self.field(field, name)?;
             if let Some(other) = numbers.insert(field.number, &field.name) {
                 let (field_name, number) = (&field.name, field.number);
@@ -181,10 +190,7 @@ impl Check<'_> {
                 return Err(self.error(field.offset, name, what));
             }
         }
-        let groups = message.groups.iter().flat_map(|group| &group.fields);
-        groups
-            .chain(message.oneofs.iter().flat_map(|o| &o.groups).flat_map(|group| &group.fields))
-            .try_for_each(|field| self.field(field, name))?;
+        message.all_groups().try_for_each(|(_, group)| self.types(&[group.definition()], name))?;
         self.extends(&message.extends, name)?;
         self.types(&message.types, name)
     }

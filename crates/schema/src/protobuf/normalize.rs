@@ -7,7 +7,8 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 
 use super::elements::{
-    Definition, Enum, Extend, Extensions, Field, File, Kind, Message, Reserved, Syntax, is_scalar,
+    Definition, Enum, Extend, Extensions, Field, File, Group, Kind, Message, Reserved, Syntax,
+    is_scalar,
 };
 use super::names::{Names, join};
 
@@ -64,7 +65,7 @@ impl Normal<'_> {
 
     fn message(&self, message: &Message, name: &str) -> Message {
         let mut oneofs: Vec<_> = message.oneofs.clone();
-        oneofs.retain(|oneof| !oneof.fields.is_empty());
+        oneofs.retain(|oneof| !oneof.fields.is_empty() || !oneof.groups.is_empty());
         for oneof in &mut oneofs {
             oneof.fields = self.fields(&oneof.fields, name);
             oneof.options = self.options(&oneof.options, name);
@@ -151,16 +152,18 @@ impl Normal<'_> {
 
     /// One statement for each message that is extended.
     fn extends(&self, extends: &[Extend], scope: &str) -> Vec<Extend> {
-        let mut fields: IndexMap<String, Vec<Field>> = IndexMap::new();
+        let mut merged: IndexMap<String, (Vec<Field>, Vec<Group>)> = IndexMap::new();
         for extend in extends {
-            let name = self.full_name(&extend.name, scope);
-            fields.entry(name).or_default().extend(self.fields(&extend.fields, scope));
+            let (fields, groups) = merged.entry(self.full_name(&extend.name, scope)).or_default();
+            fields.extend(self.fields(&extend.fields, scope));
+            groups.extend_from_slice(&extend.groups);
         }
-        let extends = fields.into_iter().map(|(name, mut fields)| {
+        let extends = merged.into_iter().map(|(name, (mut fields, mut groups))| {
             fields.sort_by_key(|field| field.number);
-            Extend { name, fields }
+            groups.sort_by_key(|group| group.number);
+            Extend { name, fields, groups }
         });
-        extends.filter(|extend| !extend.fields.is_empty()).collect()
+        extends.filter(|extend| !extend.fields.is_empty() || !extend.groups.is_empty()).collect()
     }
 }
 

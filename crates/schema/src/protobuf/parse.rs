@@ -11,6 +11,9 @@ use crate::Error;
 
 use reader::Reader;
 
+pub(super) const NO_EDITIONS: &str =
+    "editions are not supported; use syntax = \"proto3\" or \"proto2\"";
+
 pub(super) fn parse(text: &str) -> Result<File, Error> {
     let mut parser = Parser { reader: Reader::new(text), syntax: None, depth: 0 };
     parser.file()
@@ -40,10 +43,7 @@ impl Parser<'_> {
                     return Err(self.reader.error_at(start, what));
                 }
                 "syntax" => self.syntax(&mut file)?,
-                "edition" => {
-                    let what = "editions are not supported; use syntax = \"proto3\" or \"proto2\"";
-                    return Err(self.reader.error_at(start, what));
-                }
+                "edition" => return Err(self.reader.error_at(start, NO_EDITIONS)),
                 "package" => {
                     file.package = Some(self.reader.name()?);
                     self.reader.require(';')?;

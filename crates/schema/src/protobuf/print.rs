@@ -92,7 +92,11 @@ impl Page {
     }
 
     fn message(&mut self, message: &Message) {
-        self.block(&format!("message {}", message.name), |page| {
+        self.body(&format!("message {}", message.name), message);
+    }
+
+    fn body(&mut self, head: &str, message: &Message) {
+        self.block(head, |page| {
             page.part(&message.reserved, |page, values| page.reserved(values));
             page.part(&message.options, Page::option);
             page.part(&message.fields, Page::field);
@@ -114,13 +118,17 @@ impl Page {
 
     fn group(&mut self, group: &Group) {
         let label = group.label.map_or("", Label::word);
-        let head = format!("{label}group {} = {}", group.name, group.number);
-        self.block(&head, |page| page.part(&group.fields, Page::field));
+        let Group { number, options, message, .. } = group;
+        let head = format!("{label}group {} = {number}{}", message.name, in_brackets(options));
+        self.body(&head, message);
     }
 
     fn extend(&mut self, extend: &Extend) {
         let head = format!("extend {}", extend.name);
-        self.block(&head, |page| page.part(&extend.fields, Page::field));
+        self.block(&head, |page| {
+            page.part(&extend.fields, Page::field);
+            page.part(&extend.groups, Page::group);
+        });
     }
 
     fn enumeration(&mut self, of: &Enum) {

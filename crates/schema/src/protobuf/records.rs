@@ -1,35 +1,68 @@
 //! Messages between their binary form and Protobuf's JSON.
 
+mod any;
+mod example;
 mod from_json;
 mod layout;
+mod readable;
 mod scalars;
 mod special;
-mod time;
 mod to_json;
 
 use super::Schema;
-use crate::Error;
 use crate::error::Path;
 use crate::json::{self, Dialect};
 use crate::limits::MAX_RECORD_BYTES;
+use crate::{Error, Style};
 
 use layout::Layouts;
+use to_json::Purpose;
 
 impl Schema {
     /// A message as JSON. `message` is its full name, as [`Schema::message_name`] gives it. Fields
     /// without a value are there with their defaults, unless they know whether they were set.
-    pub fn record_to_json(&self, message: &str, record: &[u8]) -> Result<String, Error> {
+    pub fn record_to_json(
+        &self,
+        message: &str,
+        record: &[u8],
+        style: Style,
+    ) -> Result<String, Error> {
+        self.read(message, record, Purpose::Show(style))
+    }
+
+    /// Checks that bytes are a message that Protobuf's parser accepts.
+    pub fn check_record(&self, message: &str, record: &[u8]) -> Result<(), Error> {
+        self.read(message, record, Purpose::Check).map(drop)
+    }
+
+    fn read(&self, message: &str, record: &[u8], purpose: Purpose) -> Result<String, Error> {
         let (layouts, path) = (Layouts::new(&self.names), Path::default());
         let mut out = String::new();
-        to_json::Reader { layouts, path }.message(message, record, &mut out)?;
+        to_json::Reader { layouts, path, purpose }.message(message, record, &mut out)?;
         Ok(out)
     }
 
     /// The binary form of a message that comes as JSON.
-    pub fn record_from_json(&self, message: &str, text: &str) -> Result<Vec<u8>, Error> {
+    pub fn record_from_json(
+        &self,
+        message: &str,
+        text: &str,
+        style: Style,
+    ) -> Result<Vec<u8>, Error> {
         let what = "bytes of a record as JSON";
-        let json = json::read_at_most(text, Dialect::Floats, MAX_RECORD_BYTES, what)?;
+        let json = json::read_at_most(text, Dialect::Verbatim, MAX_RECORD_BYTES, what)?;
         let (layouts, path) = (Layouts::new(&self.names), Path::default());
-        from_json::Writer { layouts, path }.message(message, &json)
+        from_json::Writer { layouts, path, style }.message(message, &json)
+    }
+
+    /// A value of a message that [`Schema::record_from_json`] accepts in [`Style::Readable`].
+    ///
+    /// # Errors
+    /// There is no such message, or every value of it is infinite or too large.
+    pub fn example(&self, message: &str) -> Result<String, Error> {
+        let layouts = Layouts::new(&self.names);
+        let mut example = example::Example { layouts, open: Vec::new(), out: String::new() };
+        example.message(message)?;
+        Ok(example.out)
     }
 }

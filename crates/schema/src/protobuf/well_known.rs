@@ -4,6 +4,7 @@ mod files;
 
 use std::sync::OnceLock;
 
+use super::elements::Message;
 use super::names::Names;
 use super::parse;
 
@@ -20,6 +21,18 @@ pub(super) fn names() -> &'static Names {
         }
         names
     })
+}
+
+/// Whether a message has the fields of the well-known one of its name. A schema may bring its own copy
+/// of a well-known file, or define something else under the same name.
+pub(super) fn has_fields_of(name: &str, message: &Message) -> bool {
+    fn fields(message: &Message) -> impl Iterator<Item = (i32, &str)> {
+        message.all_fields().map(|(_, field)| (field.number, field.name.as_str()))
+    }
+    let is_candidate = name.starts_with("google.") || name.starts_with("confluent.");
+    let known = is_candidate.then(|| names().resolve(&format!(".{name}"), "")).flatten();
+    let known = known.and_then(|(_, known)| known.definition.message());
+    known.is_some_and(|known| fields(known).eq(fields(message)))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::{ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition};
 use env::Instant;
+use schema_client::Part;
 use serde_json::json;
 use tokio::sync::mpsc;
 use web::{BodyStream, Response};
@@ -182,15 +183,16 @@ impl Scan {
         self.read += 1;
         self.bytes += size(record) as u64;
         if let Some(finder) = &self.finder {
-            let parts = [record.key.as_ref(), record.value.as_ref()];
+            let parts = [(Part::Key, &record.key), (Part::Value, &record.value)];
             let headers = record.headers.iter();
             let mut is_found = headers.clone().any(|header| finder.is_in(&header.key))
                 || headers.flat_map(|header| &header.value).any(|value| finder.is_in(value));
-            for part in parts.into_iter().flatten() {
-                is_found = is_found || finder.is_in(part);
+            for (part, bytes) in parts {
+                let Some(bytes) = bytes else { continue };
+                is_found = is_found || finder.is_in(bytes);
                 // What a schema describes does not read as it is stored.
-                if !is_found && part.first() == Some(&0) {
-                    let shown = decoder.show(Some(part), usize::MAX).await;
+                if !is_found && schema_client::frame(part, bytes, &record.headers).is_some() {
+                    let shown = decoder.show(record, part, usize::MAX).await;
                     is_found = shown.schema_id.is_some() && finder.is_in(shown.text.as_bytes());
                 }
             }

@@ -205,7 +205,9 @@ fn is_open(shapes: &Shapes, object: &Object) -> bool {
 /// The shape that the value of a property has to have that is not named.
 fn partly_open(shapes: &Shapes, object: &Object, name: &str) -> Option<ShapeId> {
     let mut patterns = object.patterns.iter();
-    if let Some((_, shape)) = patterns.find(|(pattern, _)| pattern.finds(name) == Some(true)) {
+    if let Some((_, shape)) =
+        patterns.find(|(pattern, _)| shapes.patterns.finds(pattern, name) == Ok(true))
+    {
         return Some(*shape);
     }
     match object.additional {

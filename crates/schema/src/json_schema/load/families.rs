@@ -7,7 +7,6 @@ use crate::Error;
 use crate::json::{Json, Object};
 use crate::json_schema::documents::Found;
 use crate::json_schema::draft::Draft;
-use crate::json_schema::pattern::Pattern;
 use crate::json_schema::shape::{self, Array, Combined, Kind, Others, Range, Rule, ShapeId, Text};
 
 /// The types whose values have keywords of their own.
@@ -124,11 +123,17 @@ impl<'a> Loader<'a> {
         family: Family,
     ) -> Result<ShapeId, Error> {
         let kind = match family {
-            Family::Text => Kind::Text(Text {
-                min_length: self.number(object, "minLength")?,
-                max_length: self.number(object, "maxLength")?,
-                pattern: self.text(object, "pattern")?.map(str::to_owned),
-            }),
+            Family::Text => {
+                let pattern = self.text(object, "pattern")?;
+                if let Some((pattern, at)) = pattern.zip(object.get("pattern")) {
+                    self.check_pattern(at, pattern)?;
+                }
+                Kind::Text(Text {
+                    min_length: self.number(object, "minLength")?,
+                    max_length: self.number(object, "maxLength")?,
+                    pattern: pattern.map(str::to_owned),
+                })
+            }
             Family::Number => Kind::Number(self.range(found, object)?),
             Family::Array => Kind::Array(Box::new(self.array(found, object)?)),
             Family::Object => Kind::Object(Box::new(self.object(found, object)?)),
@@ -256,7 +261,8 @@ impl<'a> Loader<'a> {
         }
         for (pattern, schema) in self.fields(object, "patternProperties")?.into_iter().flatten() {
             let property = self.inner(found, schema)?;
-            shape.patterns.push((Pattern::new(pattern), property));
+            self.check_pattern(schema, pattern)?;
+            shape.patterns.push((pattern.clone(), property));
         }
         if let Some(json) = object.get("required") {
             shape.required = self.names(json, "required")?;

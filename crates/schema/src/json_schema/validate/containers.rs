@@ -7,7 +7,6 @@ use crate::Error;
 use crate::json::{Json, Object};
 use crate::json_schema::documents::Found;
 use crate::json_schema::draft::Draft;
-use crate::json_schema::sorted;
 
 impl<'a> Checker<'a> {
     pub(super) fn items(
@@ -54,13 +53,9 @@ impl<'a> Checker<'a> {
     fn unique(&self, items: &[Json]) -> Result<(), Error> {
         let mut texts = HashSet::with_capacity(items.len());
         for (at, item) in items.iter().enumerate() {
-            // Numbers are the one kind that has several texts for one value.
-            let is_new = match item.as_number() {
-                Some(number) => texts.insert(format!("{:?}", number.as_f64())),
-                None => texts.insert(sorted(item).to_string()),
-            };
-            let others = || items[..at].iter().any(|other| values::same(other, item));
-            if !is_new && (item.as_number().is_none() || others()) {
+            let mut text = String::new();
+            values::write_canonical(item, &mut text);
+            if !texts.insert(text) {
                 return Err(self.error(format!("item {at} is a duplicate")));
             }
         }
@@ -119,7 +114,7 @@ impl<'a> Checker<'a> {
                 self.check(&Self::inner(found, schema), value)?;
             }
             for (pattern, schema) in patterns.into_iter().flatten() {
-                if self.finds(pattern, name) == Some(true) {
+                if self.finds(pattern, name)? {
                     is_known = true;
                     self.check(&Self::inner(found, schema), value)?;
                 }

@@ -1,8 +1,11 @@
 //! Keywords for single values: types, enums, numbers, strings.
 
-use super::Checker;
+use std::cmp::Ordering;
+
+use super::formats::has_format;
+use super::{Checker, MAX_CHECKS};
 use crate::Error;
-use crate::json::{Json, Number, Object, Value};
+use crate::json::{Json, Number, Object, Value, write_text};
 use crate::json_schema::documents::Found;
 use crate::json_schema::draft::Draft;
 
@@ -41,49 +44,58 @@ impl<'a> Checker<'a> {
         }
         match &value.value {
             Value::Number(number) => self.number(found.draft, object, number),
-            Value::Text(text) => self.text(object, text),
+            Value::Text(text) => self.text(found.draft, object, text),
             _ => Ok(()),
         }
     }
 
-    fn number(&self, draft: Draft, object: &Object, number: &Number) -> Result<(), Error> {
+    fn number(&mut self, draft: Draft, object: &Object, number: &Number) -> Result<(), Error> {
         let limit = |keyword: &str| object.get(keyword).and_then(Json::as_number);
         let is_set = |keyword: &str| object.get(keyword).and_then(Json::as_bool) == Some(true);
-        let value = number.as_f64();
-        for (keyword, exclusive, sign) in
-            [("minimum", "exclusiveMinimum", 1.0), ("maximum", "exclusiveMaximum", -1.0)]
-        {
-            let word = if sign > 0.0 { "less" } else { "more" };
-            let is_exclusive = draft == Draft::Four && is_set(exclusive);
-            if let Some(limit) = limit(keyword) {
-                let distance = (value - limit.as_f64()) * sign;
-                if distance < 0.0 || (is_exclusive && distance == 0.0) {
-                    return Err(self
-                        .error(format!("{value} is {word} than the limit of {}", limit.as_f64())));
+        for (keyword, exclusive, outside, word) in [
+            ("minimum", "exclusiveMinimum", Ordering::Less, "greater"),
+            ("maximum", "exclusiveMaximum", Ordering::Greater, "less"),
+        ] {
+            // In draft 4 the exclusive keyword is a flag for the other one.
+            let limits = [
+                (limit(keyword), draft == Draft::Four && is_set(exclusive)),
+                (limit(exclusive).filter(|_| draft > Draft::Four), true),
+            ];
+            for (limit, is_exclusive) in limits {
+                let Some(limit) = limit else { continue };
+                let order = number.compare(limit);
+                if order == outside || (is_exclusive && order.is_eq()) {
+                    let equal = if is_exclusive { "" } else { " or equal to" };
+                    return Err(
+                        self.error(format!("{} is not {word} than{equal} {limit}", short(number)))
+                    );
                 }
             }
-            if let Some(limit) = limit(exclusive).filter(|_| draft > Draft::Four)
-                && (value - limit.as_f64()) * sign <= 0.0
-            {
-                return Err(self
-                    .error(format!("{value} violates the exclusive limit of {}", limit.as_f64())));
-            }
         }
-        match limit("multipleOf") {
-            Some(unit) if !number.is_multiple_of(unit) => {
-                Err(self.error(format!("{value} is not a multiple of {}", unit.as_f64())))
-            }
-            _ => Ok(()),
+        let Some(divisor) = limit("multipleOf") else { return Ok(()) };
+        // Division takes time for each pair of digits.
+        let digits = divisor.to_string().len();
+        self.checks += digits.saturating_mul(digits + number.to_string().len()) / 4;
+        self.check_steps()?;
+        if !number.is_multiple_of(divisor) {
+            return Err(self.error(format!("{} is not a multiple of {divisor}", short(number))));
         }
+        Ok(())
     }
 
-    fn text(&mut self, object: &Object, text: &str) -> Result<(), Error> {
+    fn text(&mut self, draft: Draft, object: &Object, text: &str) -> Result<(), Error> {
         let length = text.chars().count();
         self.count(object, ("minLength", "maxLength"), length, "characters")?;
         if let Some(pattern) = object.get("pattern").and_then(Json::as_text)
-            && self.finds(pattern, text) == Some(false)
+            && !self.finds(pattern, text)?
         {
             return Err(self.error(format!("the string does not match the pattern '{pattern}'")));
+        }
+        let Some(format) = object.get("format").and_then(Json::as_text) else { return Ok(()) };
+        // Compiling a regular expression costs as much as many other checks.
+        self.checks += if format == "regex" { MAX_CHECKS / 1_000 } else { text.len() / 16 };
+        if !has_format(text, format, draft) {
+            return Err(self.error(format!("the string does not have the format '{format}'")));
         }
         Ok(())
     }
@@ -110,6 +122,11 @@ impl<'a> Checker<'a> {
     }
 }
 
+/// A number for a message.
+fn short(number: &Number) -> String {
+    Some(number.to_string()).filter(|text| text.len() <= 60).unwrap_or_else(|| "the number".into())
+}
+
 fn is_of_type(value: &Json, word: &str, draft: Draft) -> bool {
     match (&value.value, word) {
         (Value::Null, "null")
@@ -128,13 +145,9 @@ fn is_of_type(value: &Json, word: &str, draft: Draft) -> bool {
 }
 
 /// Whether two values are equal for JSON Schema: 1 and 1.0 are, the order of fields does not count.
-pub(super) fn same(one: &Json, other: &Json) -> bool {
+fn same(one: &Json, other: &Json) -> bool {
     match (&one.value, &other.value) {
-        (Value::Number(one), Value::Number(other)) => {
-            one == other
-                || (one.as_i64().is_none() || other.as_i64().is_none())
-                    && one.as_f64() == other.as_f64()
-        }
+        (Value::Number(one), Value::Number(other)) => one.compare(other).is_eq(),
         (Value::Array(one), Value::Array(other)) => {
             one.len() == other.len() && one.iter().zip(other).all(|(one, other)| same(one, other))
         }
@@ -146,4 +159,28 @@ pub(super) fn same(one: &Json, other: &Json) -> bool {
         }
         (one, other) => one == other,
     }
+}
+
+/// Appends a text that two values share if and only if they are the [`same`].
+pub(super) fn write_canonical(json: &Json, out: &mut String) {
+    match &json.value {
+        Value::Number(number) => out.push_str(&number.canonical()),
+        Value::Array(items) => {
+            out.push('[');
+            items.iter().for_each(|item| write_canonical(item, out));
+            out.push(']');
+        }
+        Value::Object(object) => {
+            let mut fields: Vec<_> = object.iter().collect();
+            fields.sort_unstable_by_key(|(name, _)| *name);
+            out.push('{');
+            for (name, value) in fields {
+                write_text(out, name);
+                write_canonical(value, out);
+            }
+            out.push('}');
+        }
+        _ => json.write(out),
+    }
+    out.push(',');
 }

@@ -58,7 +58,7 @@ pub(in crate::protobuf) fn write(file: &File, names: &Names) -> Vec<u8> {
     }
     writer.types(&mut out, (4, 5), &file.types, scope);
     file.services.iter().for_each(|service| out.message(6, &writer.service(service, scope)));
-    writer.extends(&mut out, 7, &file.extends, scope);
+    writer.extends(&mut out, (7, 4), &file.extends, scope);
     out.options(8, &file.options, options::FILE, "file_meta");
     match file.syntax {
         Some(Syntax::Proto3) => out.text(12, "proto3"),
@@ -130,15 +130,14 @@ impl Writer<'_> {
             .flat_map(|(at, oneof)| oneof.groups.iter().map(move |group| (Some(at), group)));
         for (oneof, group) in groups.chain(in_oneofs) {
             out.message(2, &group_field(group, oneof, scope));
-            let (name, fields) = (group.name.clone(), group.fields.clone());
-            added.push(self.message(&Message { name, fields, ..Message::default() }, scope));
+            added.push(self.message(&group.message, scope));
         }
         self.types(&mut out, (3, 4), &message.types, scope);
         added.iter().for_each(|message| out.message(3, message));
         for numbers in message.extensions.iter().flat_map(|extensions| &extensions.numbers) {
             ranges(&mut out, (5, 0), numbers, 1);
         }
-        self.extends(&mut out, 6, &message.extends, scope);
+        self.extends(&mut out, (6, 3), &message.extends, scope);
         out.options(7, &message.options, options::MESSAGE, "message_meta");
         for name in message.oneofs.iter().map(|oneof| &oneof.name).chain(&oneofs) {
             let mut oneof = Bytes::default();
@@ -202,10 +201,21 @@ impl Writer<'_> {
         out
     }
 
-    fn extends(&self, out: &mut Bytes, number: u32, extends: &[Extend], scope: &str) {
+    /// The messages of groups go to the field `messages`.
+    fn extends(
+        &self,
+        out: &mut Bytes,
+        (number, messages): (u32, u32),
+        extends: &[Extend],
+        scope: &str,
+    ) {
         for extend in extends {
-            for field in &extend.fields {
-                let mut written = self.field(field, scope);
+            for group in &extend.groups {
+                out.message(messages, &self.message(&group.message, scope));
+            }
+            let fields = extend.fields.iter().map(|field| self.field(field, scope));
+            let groups = extend.groups.iter().map(|group| group_field(group, None, scope));
+            for mut written in fields.chain(groups) {
                 written.text(2, &self.full(&extend.name, scope).0);
                 out.message(number, &written);
             }
@@ -253,11 +263,12 @@ fn entry_name(field: &str) -> String {
 
 fn group_field(group: &Group, oneof: Option<usize>, scope: &str) -> Bytes {
     let mut out = Bytes::default();
-    out.text(1, &group.name.to_lowercase());
+    out.text(1, &group.message.name.to_lowercase());
     out.number(3, group.number);
     out.number(4, label(group.label));
     out.number(5, GROUP);
-    out.text(6, &format!(".{scope}.{}", group.name));
+    out.text(6, &format!(".{}", join(Some(scope), &group.message.name)));
+    out.options(8, &group.options, options::FIELD, "field_meta");
     if let Some(at) = oneof {
         out.number(9, number(at));
     }

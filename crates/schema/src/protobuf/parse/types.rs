@@ -16,6 +16,12 @@ enum FieldOrGroup {
 
 impl Parser<'_> {
     pub(super) fn message(&mut self) -> Result<Message, Error> {
+        let name = self.reader.name()?;
+        self.body(name)
+    }
+
+    /// What a message or a group has in braces.
+    fn body(&mut self, name: String) -> Result<Message, Error> {
         if self.depth == MAX_NESTING {
             return Err(Error::TooLarge {
                 what: "levels of nesting in a schema",
@@ -23,7 +29,7 @@ impl Parser<'_> {
             });
         }
         self.depth += 1;
-        let mut message = Message { name: self.reader.name()?, ..Message::default() };
+        let mut message = Message { name, ..Message::default() };
         self.reader.require('{')?;
         while !self.reader.take('}')? {
             if self.reader.take(';')? {
@@ -51,12 +57,7 @@ impl Parser<'_> {
 
     pub(super) fn extend(&mut self) -> Result<Extend, Error> {
         let name = self.reader.word()?.to_owned();
-        Ok(Extend { name, fields: self.only_fields()? })
-    }
-
-    /// Fields in braces.
-    fn only_fields(&mut self) -> Result<Vec<Field>, Error> {
-        let mut fields = Vec::new();
+        let (mut fields, mut groups) = (Vec::new(), Vec::new());
         self.reader.require('{')?;
         while !self.reader.take('}')? {
             if self.reader.take(';')? {
@@ -66,12 +67,10 @@ impl Parser<'_> {
             let word = self.reader.word()?;
             match self.field(start, word)? {
                 FieldOrGroup::Field(field) => fields.push(field),
-                FieldOrGroup::Group(_) => {
-                    return Err(self.reader.error_at(start, "a group is not allowed here"));
-                }
+                FieldOrGroup::Group(group) => groups.push(group),
             }
         }
-        Ok(fields)
+        Ok(Extend { name, fields, groups })
     }
 
     /// What begins with `word`, a label or a type.
@@ -112,7 +111,8 @@ impl Parser<'_> {
         let name = self.reader.name()?;
         self.reader.require('=')?;
         let number = self.reader.number()?;
-        Ok(Group { label, name, number, fields: self.only_fields()? })
+        let options = self.options()?;
+        Ok(Group { label, number, options, message: self.body(name)?.into() })
     }
 
     fn rest_of_field(

@@ -5,16 +5,17 @@ use std::collections::HashSet;
 use super::layout::{Form, Layouts, Slot, Type};
 use super::scalars::{self, wire_type};
 use super::special;
-use crate::Error;
 use crate::error::Path;
 use crate::json::{Json, Object, Value};
 use crate::limits::MAX_RECORD_LEVELS;
-use crate::protobuf::binary::{WireType, write_bytes, write_key, write_number};
+use crate::protobuf::binary::{WireType, write_bytes, write_group, write_key, write_number};
 use crate::protobuf::elements::Enum;
+use crate::{Error, Style};
 
 pub(super) struct Writer<'a> {
     pub(super) layouts: Layouts<'a>,
     pub(super) path: Path,
+    pub(super) style: Style,
 }
 
 impl Writer<'_> {
@@ -29,14 +30,10 @@ impl Writer<'_> {
                 limit: MAX_RECORD_LEVELS,
             });
         }
-        if let Some(bytes) = special::from_json(self, name, json)? {
+        let layout = self.layouts.usable(name, &self.path)?;
+        if let Some(bytes) = special::from_json(self, name, &layout, json)? {
             return Ok(bytes);
         }
-        let layout = self.layouts.get(name);
-        let layout = layout.ok_or_else(|| {
-            let why = "it is undefined, or two of its fields have the same JSON name";
-            self.error(format!("message '{name}' cannot be used: {why}"))
-        })?;
         let Some(object) = json.as_object() else {
             let what = format!("expected an object for message '{name}', found {}", json.kind());
             return Err(self.error(what));
@@ -49,7 +46,12 @@ impl Writer<'_> {
         for slot in &layout.slots {
             // The name in the schema may be that of another field in JSON.
             let own_name = Some(&slot.name).filter(|name| !layout.json_names.contains(*name));
-            let value = object.get(&slot.json_name).or_else(|| object.get(own_name?));
+            let by_own_name = own_name.and_then(|name| object.get(name));
+            let value = object.get(&slot.json_name);
+            if value.is_some() && by_own_name.is_some() {
+                return Err(self.error(format!("field '{}' is set twice", slot.name)));
+            }
+            let value = value.or(by_own_name);
             let Some(value) = value.filter(|value| is_set(slot, value)) else {
                 if slot.is_required {
                     return Err(self.error(format!("field '{}' is missing", slot.name)));
@@ -78,7 +80,7 @@ impl Writer<'_> {
             Form::One(of) => {
                 let value = self.value(of, json)?;
                 let is_default = match of {
-                    Type::Message(_) => false,
+                    Type::Message(_) | Type::Group(_) => false,
                     _ => {
                         value.iter().all(|&byte| byte == 0)
                             && (kind_of(of) != WireType::Bytes || value.is_empty())
@@ -141,7 +143,7 @@ impl Writer<'_> {
     /// The bytes of one value, without its key and length.
     fn value(&mut self, of: &Type, json: &Json) -> Result<Vec<u8>, Error> {
         match of {
-            Type::Message(name) => self.message(name, json),
+            Type::Message(name) | Type::Group(name) => self.message(name, json),
             Type::Enum(of) => self.enumeration(of, json),
             Type::Scalar(word) => {
                 let value = scalars::from_json(word, json);
@@ -185,13 +187,16 @@ fn short(json: &Json) -> String {
 
 fn kind_of(of: &Type) -> WireType {
     match of {
-        Type::Message(_) => WireType::Bytes,
+        Type::Message(_) | Type::Group(_) => WireType::Bytes,
         Type::Enum(_) => WireType::Number,
         Type::Scalar(word) => wire_type(word),
     }
 }
 
 fn write_field(out: &mut Vec<u8>, number: u32, of: &Type, value: &[u8]) {
+    if matches!(of, Type::Group(_)) {
+        return write_group(out, number, value);
+    }
     if kind_of(of) == WireType::Bytes {
         return write_bytes(out, number, value);
     }

@@ -5,11 +5,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::scalars;
+use crate::Error;
+use crate::error::Path;
 use crate::protobuf::binary::Raw;
 use crate::protobuf::elements::{
     Definition, Enum, Field, Kind, Label, Message, Syntax, Value, is_scalar,
 };
 use crate::protobuf::names::Names;
+use crate::protobuf::well_known;
 
 pub(super) struct Layouts<'a> {
     names: &'a Names,
@@ -22,6 +25,8 @@ pub(super) struct Layout {
     /// The fields' names, in JSON and in the schema.
     pub(super) names: HashSet<String>,
     pub(super) json_names: HashSet<String>,
+    /// Whether it has the name and the fields of a well-known message.
+    pub(super) is_well_known: bool,
 }
 
 pub(super) struct Slot {
@@ -49,6 +54,18 @@ pub(super) enum Type {
     Enum(Arc<Enum>),
     /// A message by its full name.
     Message(String),
+    /// The same for a proto2 group, which has a start and an end instead of a length.
+    Group(String),
+}
+
+impl Type {
+    /// The full name of a message or a group.
+    pub(super) fn message(&self) -> Option<&str> {
+        match self {
+            Type::Message(name) | Type::Group(name) => Some(name),
+            Type::Scalar(_) | Type::Enum(_) => None,
+        }
+    }
 }
 
 impl<'a> Layouts<'a> {
@@ -67,7 +84,13 @@ impl<'a> Layouts<'a> {
         let is_proto3 = known.origin.syntax == Some(Syntax::Proto3);
         let fields = message.all_fields();
         let slots = fields.map(|(oneof, field)| self.slot(name, oneof, field, is_proto3));
-        let mut slots = slots.collect::<Option<Vec<_>>>()?;
+        let groups = message.all_groups().map(|(oneof, group)| {
+            let of = Type::Group(format!("{name}.{}", group.message.name));
+            let is_repeated = group.label == Some(Label::Repeated);
+            let form = if is_repeated { Form::Many(of) } else { Form::One(of) };
+            Some(Slot { form, ..self.slot(name, oneof, &group.field(), is_proto3)? })
+        });
+        let mut slots = slots.chain(groups).collect::<Option<Vec<_>>>()?;
         slots.sort_by_key(|slot| slot.number);
         let mut json_names = HashSet::new();
         if !slots.iter().all(|slot| json_names.insert(slot.json_name.clone())) {
@@ -75,9 +98,18 @@ impl<'a> Layouts<'a> {
         }
         let names =
             slots.iter().flat_map(|slot| [slot.name.clone(), slot.json_name.clone()]).collect();
-        let layout = Rc::new(Layout { slots, names, json_names });
+        let is_well_known = well_known::has_fields_of(name, message);
+        let layout = Rc::new(Layout { slots, names, json_names, is_well_known });
         self.known.insert(name.to_owned(), Rc::clone(&layout));
         Some(layout)
+    }
+
+    /// The layout of a message at `path` in a record.
+    pub(super) fn usable(&mut self, name: &str, path: &Path) -> Result<Rc<Layout>, Error> {
+        self.get(name).ok_or_else(|| {
+            let why = "it is undefined, or two of its fields have the same JSON name";
+            Error::in_record(path, format!("message '{name}' cannot be used: {why}"))
+        })
     }
 
     fn slot(
@@ -146,7 +178,9 @@ impl Form {
         let expected = match of {
             Type::Scalar(word) => scalars::default(word),
             Type::Enum(_) => Raw::Number(0),
-            Type::Message(_) => Raw::Bytes(&[]),
+            // A schema that was registered as a descriptor has messages in place of its groups.
+            Type::Message(_) => return matches!(raw, Raw::Bytes(_) | Raw::Group(_)),
+            Type::Group(_) => return matches!(raw, Raw::Group(_)),
         };
         let is_same = std::mem::discriminant(&raw) == std::mem::discriminant(&expected);
         // Repeated numbers may come in one piece.
@@ -155,7 +189,7 @@ impl Form {
 }
 
 /// A field's name in JSON: letters after an underscore are large.
-fn camel(name: &str) -> String {
+pub(super) fn camel(name: &str) -> String {
     let mut out = String::with_capacity(name.len());
     let mut is_start = false;
     for c in name.chars() {

@@ -1,7 +1,7 @@
 //! Single values: numbers, booleans, strings, bytes.
 
+use crate::base64;
 use crate::json::{Json, Number, Value, write_f32, write_f64, write_text};
-use crate::protobuf::base64;
 use crate::protobuf::binary::{Raw, WireType, from_zigzag, write_number, zigzag};
 
 /// Writes a value as JSON; none if it is not written as this type is.
@@ -54,7 +54,7 @@ pub(super) fn wire_type(word: &str) -> WireType {
     match default(word) {
         Raw::Number(_) => WireType::Number,
         Raw::Fixed64(_) => WireType::Fixed64,
-        Raw::Bytes(_) => WireType::Bytes,
+        Raw::Bytes(_) | Raw::Group(_) => WireType::Bytes,
         Raw::Fixed32(_) => WireType::Fixed32,
     }
 }

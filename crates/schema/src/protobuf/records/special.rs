@@ -1,12 +1,12 @@
 //! Well-known messages that JSON writes otherwise than their fields.
 
 use super::from_json::Writer;
-use super::layout::Layout;
-use super::time;
-use super::to_json::Reader;
-use crate::Error;
+use super::layout::{Layout, camel};
+use super::to_json::{Purpose, Reader};
+use super::{any, readable};
 use crate::json::{Json, Value, write_text};
 use crate::protobuf::binary::{Raw, WireType, write_bytes, write_key, write_number};
+use crate::{Error, Style, time};
 
 /// Messages around a single value, which stands alone in JSON.
 const WRAPPERS: [&str; 9] = [
@@ -21,6 +21,37 @@ const WRAPPERS: [&str; 9] = [
     "BytesValue",
 ];
 
+/// Whether Protobuf's JSON for a message is something else than its fields.
+pub(super) fn has_own_json(name: &str) -> bool {
+    let others = ["Timestamp", "Duration", "FieldMask", "Value", "Any", "Struct", "ListValue"];
+    let name = name.strip_prefix("google.protobuf.");
+    name.is_some_and(|name| WRAPPERS.contains(&name) || others.contains(&name))
+}
+
+/// The value of the field at a position of a message's layout.
+pub(super) fn last_number(values: &[Vec<Raw<'_>>], at: usize) -> i64 {
+    match values.get(at).and_then(|values| values.last()) {
+        Some(Raw::Number(value)) => value.cast_signed(),
+        _ => 0,
+    }
+}
+
+/// The same for a string or bytes.
+pub(super) fn last_bytes<'a>(values: &[Vec<Raw<'a>>], at: usize) -> &'a [u8] {
+    match values.get(at).and_then(|values| values.last()) {
+        Some(Raw::Bytes(bytes)) => bytes,
+        _ => &[],
+    }
+}
+
+/// A path of a field mask as the schema spells it, from its lowerCamelCase.
+fn snake(path: &str) -> String {
+    let letters = path.chars().flat_map(|letter| {
+        letter.is_ascii_uppercase().then_some('_').into_iter().chain([letter.to_ascii_lowercase()])
+    });
+    letters.collect()
+}
+
 /// Writes a message if it is a special one, and tells whether it was.
 pub(super) fn to_json(
     reader: &mut Reader<'_>,
@@ -29,24 +60,32 @@ pub(super) fn to_json(
     values: &[Vec<Raw<'_>>],
     out: &mut String,
 ) -> Result<bool, Error> {
+    if !layout.is_well_known || reader.purpose == Purpose::Check {
+        return Ok(false);
+    }
+    let is_readable = reader.purpose == Purpose::Show(Style::Readable);
+    if is_readable && let Some(json) = readable::to_json(name, values) {
+        out.push_str(&json);
+        return Ok(true);
+    }
     let Some(name) = name.strip_prefix("google.protobuf.") else { return Ok(false) };
     match name {
         "Timestamp" | "Duration" => {
-            let whole = |at: usize| match values[at].last() {
-                Some(Raw::Number(value)) => value.cast_signed(),
-                _ => 0,
-            };
+            let whole = |at: usize| last_number(values, at);
             let text = match name {
                 "Timestamp" => time::timestamp(whole(0), whole(1)),
                 _ => time::duration(whole(0), whole(1)),
             };
+            if text.is_none() && is_readable {
+                return Ok(false);
+            }
             let what =
                 format!("{} seconds and {} nanoseconds is not a valid {name}", whole(0), whole(1));
             write_text(out, &text.ok_or_else(|| reader.error(what))?);
         }
         "FieldMask" => {
             let paths = values[0].iter().filter_map(|raw| match raw {
-                Raw::Bytes(bytes) => std::str::from_utf8(bytes).ok(),
+                Raw::Bytes(bytes) => std::str::from_utf8(bytes).ok().map(camel),
                 _ => None,
             });
             write_text(out, &paths.collect::<Vec<_>>().join(","));
@@ -56,7 +95,7 @@ pub(super) fn to_json(
             Some((slot, values)) if slot.number != 1 => reader.field(slot, values, out)?,
             _ => out.push_str("null"),
         },
-        "Any" => return Err(reader.error("google.protobuf.Any is not supported as JSON")),
+        "Any" => any::to_json(reader, (last_bytes(values, 0), last_bytes(values, 1)), out)?,
         _ if WRAPPERS.contains(&name) || matches!(name, "Struct" | "ListValue") => {
             reader.field(&layout.slots[0], &values[0], out)?;
         }
@@ -69,11 +108,26 @@ pub(super) fn to_json(
 pub(super) fn from_json(
     writer: &mut Writer<'_>,
     name: &str,
+    layout: &Layout,
     json: &Json,
 ) -> Result<Option<Vec<u8>>, Error> {
+    if !layout.is_well_known {
+        return Ok(None);
+    }
+    if writer.style == Style::Readable
+        && let Some(bytes) = readable::from_json(name, json)
+    {
+        return bytes.map(Some).map_err(|expected| writer.error(format!("expected {expected}")));
+    }
     let Some(short) = name.strip_prefix("google.protobuf.") else { return Ok(None) };
     let mut out = Vec::new();
     match short {
+        // Readable JSON shows the fields of a value that is out of range.
+        "Timestamp" | "Duration"
+            if writer.style == Style::Readable && json.as_object().is_some() =>
+        {
+            return Ok(None);
+        }
         "Timestamp" | "Duration" => {
             let parse =
                 if short == "Timestamp" { time::read_timestamp } else { time::read_duration };
@@ -93,9 +147,9 @@ pub(super) fn from_json(
             let paths = json.as_text().ok_or_else(what)?.split(',');
             paths
                 .filter(|path| !path.is_empty())
-                .for_each(|path| write_bytes(&mut out, 1, path.as_bytes()));
+                .for_each(|path| write_bytes(&mut out, 1, snake(path).as_bytes()));
         }
-        "Any" => return Err(writer.error("google.protobuf.Any is not supported as JSON")),
+        "Any" => out = any::from_json(writer, json)?,
         _ => {
             let at = match (short, &json.value) {
                 ("Value", Value::Null) => 0,
@@ -108,8 +162,7 @@ pub(super) fn from_json(
                 _ if WRAPPERS.contains(&short) => 0,
                 _ => return Ok(None),
             };
-            let layout = writer.layouts.get(name);
-            if let Some(slot) = layout.as_ref().and_then(|layout| layout.slots.get(at)) {
+            if let Some(slot) = layout.slots.get(at) {
                 writer.field(slot, json, &mut out)?;
             }
         }

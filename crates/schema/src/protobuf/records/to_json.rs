@@ -4,16 +4,26 @@ use std::collections::HashMap;
 
 use super::layout::{Form, Layout, Layouts, Slot, Type};
 use super::{scalars, special};
-use crate::Error;
 use crate::error::Path;
 use crate::json::write_text;
 use crate::limits::{MAX_RECORD_BYTES, MAX_RECORD_LEVELS};
 use crate::protobuf::binary::{Fields, Raw, number};
 use crate::protobuf::elements::Enum;
+use crate::{Error, Style};
+
+/// Why a message is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Show(Style),
+    /// Only the verdict of Protobuf's parser counts: required fields must be set, and well-known
+    /// messages are messages like any other.
+    Check,
+}
 
 pub(super) struct Reader<'a> {
     pub(super) layouts: Layouts<'a>,
     pub(super) path: Path,
+    pub(super) purpose: Purpose,
 }
 
 impl Reader<'_> {
@@ -37,17 +47,16 @@ impl Reader<'_> {
             let what = "bytes of a record as JSON";
             return Err(Error::TooLarge { what, limit: MAX_RECORD_BYTES });
         }
-        let layout = self.layouts.get(name);
-        let layout = layout.ok_or_else(|| {
-            let why = "it is undefined, or two of its fields have the same JSON name";
-            self.error(format!("message '{name}' cannot be used: {why}"))
-        })?;
+        let layout = self.layouts.usable(name, &self.path)?;
         let values = self.values(&layout, bytes)?;
         if special::to_json(self, name, &layout, &values, out)? {
             return Ok(());
         }
         let mut separator = '{';
         for (slot, values) in layout.slots.iter().zip(&values) {
+            if values.is_empty() && slot.is_required && self.purpose == Purpose::Check {
+                return Err(self.error(format!("required field '{}' is missing", slot.name)));
+            }
             if values.is_empty() && slot.has_presence && matches!(slot.form, Form::One(_)) {
                 continue;
             }
@@ -97,10 +106,10 @@ impl Reader<'_> {
         out: &mut String,
     ) -> Result<(), Error> {
         match &slot.form {
-            Form::One(Type::Message(name)) => {
+            Form::One(Type::Message(name) | Type::Group(name)) => {
                 // A message that comes in parts is what all the parts say.
                 let parts = values.iter().filter_map(|raw| match raw {
-                    Raw::Bytes(bytes) => Some(*bytes),
+                    Raw::Bytes(bytes) | Raw::Group(bytes) => Some(*bytes),
                     _ => None,
                 });
                 self.message(name, &parts.collect::<Vec<_>>().concat(), out)
@@ -165,7 +174,10 @@ impl Reader<'_> {
     /// Writes one value; none stands for the type's default.
     fn value(&mut self, of: &Type, raw: Option<Raw<'_>>, out: &mut String) -> Result<(), Error> {
         match (of, raw) {
-            (Type::Message(name), Some(Raw::Bytes(bytes))) => self.message(name, bytes, out),
+            (
+                Type::Message(name) | Type::Group(name),
+                Some(Raw::Bytes(bytes) | Raw::Group(bytes)),
+            ) => self.message(name, bytes, out),
             (Type::Message(name), None) => self.message(name, &[], out),
             (Type::Enum(of), Some(Raw::Number(number))) => {
                 // Negative numbers are written with 64 bits, the upper ones of which say nothing.
@@ -202,7 +214,7 @@ fn enumeration(of: &Enum, number: i32, out: &mut String) {
 /// ends in the middle of a value.
 fn unpacked<'m>(of: &Type, values: &[Raw<'m>]) -> Option<Vec<Raw<'m>>> {
     let word = match of {
-        Type::Message(_) => return Some(values.to_vec()),
+        Type::Message(_) | Type::Group(_) => return Some(values.to_vec()),
         Type::Enum(_) => "int32",
         Type::Scalar(word) if word == "string" || word == "bytes" => return Some(values.to_vec()),
         Type::Scalar(word) => word,

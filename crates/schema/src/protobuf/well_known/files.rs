@@ -1,5 +1,4 @@
-//! The well-known files: path, and the types as their users see them. Of `descriptor.proto` there is
-//! what options extend.
+//! The well-known files: path, and the types as their users see them.
 
 pub(super) const FILES: &[(&str, &str)] = &[
     (
@@ -19,20 +18,7 @@ pub(super) const FILES: &[(&str, &str)] = &[
           Syntax syntax = 7; string edition = 8; }
         message Mixin { string name = 1; string root = 2; }"#,
     ),
-    (
-        "google/protobuf/descriptor.proto",
-        r#"syntax = "proto2"; package google.protobuf;
-        message FileOptions { extensions 1000 to max; }
-        message MessageOptions { extensions 1000 to max; }
-        message FieldOptions { extensions 1000 to max; }
-        message OneofOptions { extensions 1000 to max; }
-        message ExtensionRangeOptions { extensions 1000 to max; }
-        message EnumOptions { extensions 1000 to max; }
-        message EnumValueOptions { extensions 1000 to max; }
-        message ServiceOptions { extensions 1000 to max; }
-        message MethodOptions { extensions 1000 to max; }
-        message FeatureSet { extensions 1000 to 9999; }"#,
-    ),
+    ("google/protobuf/descriptor.proto", include_str!("descriptor.proto")),
     (
         "google/protobuf/duration.proto",
         r#"syntax = "proto3"; package google.protobuf;

@@ -1,14 +1,21 @@
 //! Points in time as `2021-02-05T19:14:42.5Z`.
 
+use crate::error::Error;
+
 const DAY_MS: i64 = 86_400_000;
 
 /// Reads a time with `Z` or an offset, as ms since 1970.
-pub(super) fn read(text: &str) -> Option<i64> {
+pub(crate) fn read(text: &str) -> Result<i64, Error> {
+    let invalid = || Error::bad_request(format!("timestamp {text} is not a valid ISO 8601 time"));
+    parse(text).ok_or_else(invalid)
+}
+
+fn parse(text: &str) -> Option<i64> {
     let (date, time) = text.split_once(['T', 't', ' '])?;
     let mut date = date.splitn(3, '-').map(number);
     let (year, month, day) = (date.next()??, date.next()??, date.next()??);
     let (time, offset_minutes) = match time.find(['Z', 'z', '+', '-']) {
-        Some(at) if matches!(time.get(at..=at)?, "Z" | "z") => (time.get(..at)?, 0),
+        Some(at) if matches!(time.get(at..)?, "Z" | "z") => (time.get(..at)?, 0),
         Some(at) => {
             let (hours, minutes) = time.get(at + 1..)?.split_once(':')?;
             let minutes = number(hours)? * 60 + number(minutes)?;
@@ -19,13 +26,13 @@ pub(super) fn read(text: &str) -> Option<i64> {
     let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
     let mut time = time.splitn(3, ':').map(number);
     let (hour, minute, second) = (time.next()??, time.next()??, time.next().unwrap_or(Some(0))?);
-    let is_valid = (1..=12).contains(&month) && (1..=31).contains(&day) && year <= 9999;
-    if !is_valid || hour > 23 || minute > 59 || second > 60 || offset_minutes.abs() > 18 * 60 {
+    let days = calendar::checked_days(year, month, day)?;
+    if hour > 23 || minute > 59 || second > 60 || offset_minutes.abs() > 18 * 60 {
         return None;
     }
     let digits: String = fraction.chars().chain("000".chars()).take(3).collect();
     let seconds = (hour * 60 + minute - offset_minutes) * 60 + second;
-    Some(calendar::days(year, month, day) * DAY_MS + seconds * 1_000 + number(&digits)?)
+    Some(days * DAY_MS + seconds * 1_000 + number(&digits)?)
 }
 
 fn number(text: &str) -> Option<i64> {
@@ -34,7 +41,7 @@ fn number(text: &str) -> Option<i64> {
 }
 
 /// Writes ms since 1970 in UTC.
-pub(super) fn write(ms: i64) -> String {
+pub(crate) fn write(ms: i64) -> String {
     let (days, rest) = (ms.div_euclid(DAY_MS), ms.rem_euclid(DAY_MS));
     let (year, month, day) = calendar::date(days);
     let (seconds, ms) = (rest / 1_000, rest % 1_000);
@@ -55,10 +62,10 @@ mod tests {
             ("2024-02-29T23:59:59.999Z", 1_709_251_199_999),
             ("1969-12-31T23:59:59.500Z", -500),
         ] {
-            assert_eq!(read(text), Some(ms), "{text}");
+            assert_eq!(parse(text), Some(ms), "{text}");
             assert_eq!(write(ms), text);
         }
-        assert_eq!(read("2021-02-05T20:14:42.0+01:00"), Some(1_612_552_482_000));
+        assert_eq!(parse("2021-02-05T20:14:42.0+01:00"), Some(1_612_552_482_000));
         for bad in [
             "",
             "2021",
@@ -67,7 +74,7 @@ mod tests {
             "2021-02-05T00:00:00",
             "a-b-cTd:e:fZ",
         ] {
-            assert_eq!(read(bad), None, "{bad}");
+            assert_eq!(parse(bad), None, "{bad}");
         }
     }
 }

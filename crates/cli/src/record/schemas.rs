@@ -1,0 +1,173 @@
+//! Keys and values that are serialized with a schema of Schema Registry.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use client::ConsumedRecord;
+use kafka_tools::error::Error;
+use schema_client::{Client, Decoder, ParsedSchema, Part, Registry, Style};
+use wire::Str;
+
+use crate::Context;
+
+/// The resource type of a broker in DescribeConfigs.
+const BROKER: i8 = 4;
+const HINT: &str = "name it with --schema-registry";
+
+/// Where Schema Registry is.
+#[derive(Debug, clap::Args)]
+pub(super) struct RegistryOption {
+    /// The URL of Schema Registry (or OTTLA_SCHEMA_REGISTRY). The default is `schema.registry.url`
+    /// in `--config`, or the registry that a broker runs or uses.
+    #[arg(long, env = "OTTLA_SCHEMA_REGISTRY", hide_env = true, value_name = "URL")]
+    schema_registry: Option<String>,
+}
+
+impl RegistryOption {
+    /// Finds the registry. The credentials in `--config` go only to one that the user has named.
+    async fn find(&self, context: &Context<'_>) -> Result<Registry, Error> {
+        let properties = &context.properties;
+        let named =
+            self.schema_registry.as_deref().or_else(|| properties.get("schema.registry.url"));
+        let client = match named {
+            Some(url) => Client::from_settings(&context.env, url, |name| properties.get(name)),
+            None => {
+                let unknown = || Error::Refused(format!("no Schema Registry is known; {HINT}"));
+                let url = of_broker(context).await.ok_or_else(unknown)?;
+                let tls = |name: &str| properties.get(name).filter(|_| name.contains(".ssl."));
+                Client::from_settings(&context.env, &url, tls)
+            }
+        };
+        Ok(client.map_err(Error::Refused)?.into())
+    }
+
+    /// The latest schema of the topic's subject.
+    pub(super) async fn latest(
+        &self,
+        context: &Context<'_>,
+        (topic, part): (&str, Part),
+    ) -> Result<Arc<ParsedSchema>, Error> {
+        let subject = part.subject(topic);
+        let found = self.find(context).await?.by_subject(&subject, None).await;
+        let found = found.map_err(|error| Error::Refused(error.message))?;
+        found.ok_or_else(|| Error::Refused(format!("subject {subject} does not exist")))
+    }
+}
+
+/// The URL of the registry in the settings of a broker.
+async fn of_broker(context: &Context<'_>) -> Option<String> {
+    let metadata = context.admin.cluster().metadata(Some(&[])).await.ok()?;
+    let broker = metadata.brokers.first()?;
+    let id = Str::from(broker.node_id.to_string());
+    let settings = context.admin.describe_config_synonyms(BROKER, &id).await.ok()?;
+    let get = |name: &str| {
+        let value = settings.iter().find(|setting| &*setting.name == name)?.value.as_deref();
+        value.filter(|value| !value.is_empty())
+    };
+    let urls = get("confluent.schema.registry.url").or_else(|| get("schema.registry.listeners"))?;
+    seen_from_here(urls.split(',').next()?.trim(), &broker.host)
+}
+
+/// A URL in which the broker means its own host, with that host.
+fn seen_from_here(url: &str, broker: &str) -> Option<String> {
+    let (scheme, address) = url.split_once("://")?;
+    let own = ["", "0.0.0.0", "[::]", "localhost", "127.0.0.1", "[::1]"];
+    Some(match address.rsplit_once(':') {
+        Some((host, port)) if own.contains(&host) && broker.contains(':') => {
+            format!("{scheme}://[{broker}]:{port}")
+        }
+        Some((host, port)) if own.contains(&host) => format!("{scheme}://{broker}:{port}"),
+        _ => url.to_owned(),
+    })
+}
+
+/// Serializes JSON by a schema.
+pub(super) fn encode(
+    schema: &ParsedSchema,
+    part: Part,
+    json: &[u8],
+) -> Result<Option<Bytes>, Error> {
+    let refused = |what: String| Error::Refused(format!("invalid {}: {what}", part.name()));
+    let json = std::str::from_utf8(json).map_err(|error| refused(error.to_string()))?;
+    schema.encode(json, Style::Readable, None).map_err(|error| refused(error.message))
+}
+
+/// Decodes records. It looks for the registry when the first record names a schema.
+pub(super) struct Decoding<'a> {
+    option: &'a RegistryOption,
+    registry: &'a OnceLock<Result<Registry, String>>,
+    decoder: Option<Decoder<'a>>,
+    /// The parts for which a failure was reported.
+    warned: Vec<Part>,
+}
+
+impl<'a> Decoding<'a> {
+    /// `registry` is empty; it keeps the registry once that is found.
+    pub(super) fn new(
+        option: &'a RegistryOption,
+        registry: &'a OnceLock<Result<Registry, String>>,
+    ) -> Self {
+        Self { option, registry, decoder: None, warned: Vec::new() }
+    }
+
+    /// Replaces the key and the value with their JSON, where they name a schema.
+    pub(super) async fn apply(&mut self, record: &mut ConsumedRecord, context: &mut Context<'_>) {
+        for part in [Part::Key, Part::Value] {
+            match self.json(record, part, context).await {
+                Ok(None) => {}
+                Ok(Some(json)) if part == Part::Key => record.key = Some(json.into()),
+                Ok(Some(json)) => record.value = Some(json.into()),
+                Err(_) if self.warned.contains(&part) => {}
+                Err(why) => {
+                    self.warned.push(part);
+                    context.terminal.complain(format!(
+                        "ottla: {}s that cannot be decoded are printed as they are stored; the \
+                         first is at partition {}, offset {}: {why}",
+                        part.name(),
+                        record.partition,
+                        record.offset
+                    ));
+                }
+            }
+        }
+    }
+
+    async fn json(
+        &mut self,
+        record: &ConsumedRecord,
+        part: Part,
+        context: &mut Context<'_>,
+    ) -> Result<Option<String>, String> {
+        let bytes = if part == Part::Key { &record.key } else { &record.value };
+        let is_framed =
+            |bytes: &&Bytes| schema_client::frame(part, bytes, &record.headers).is_some();
+        let Some(bytes) = bytes.as_ref().filter(is_framed) else { return Ok(None) };
+        let registry = match self.registry.get() {
+            Some(registry) => registry,
+            None => {
+                let found = Box::pin(self.option.find(context)).await;
+                self.registry.get_or_init(|| found.map_err(|error| error.to_string()))
+            }
+        };
+        let registry = registry.as_ref().map_err(Clone::clone)?;
+        let decoder = self.decoder.get_or_insert_with(|| Decoder::new(registry, Style::Readable));
+        let decoded = Box::pin(decoder.decode(&record.topic, part, bytes, &record.headers)).await;
+        Ok(decoded.map_err(|error| error.message)?.map(|it| schema_client::compact(&it.json)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::seen_from_here;
+
+    #[test]
+    fn the_brokers_localhost_is_not_ours() {
+        for (url, broker, expected) in [
+            ("http://localhost:8081", "kafka-1", "http://kafka-1:8081"),
+            ("https://:8081", "fd00::1", "https://[fd00::1]:8081"),
+            ("http://registry:8081", "kafka-1", "http://registry:8081"),
+        ] {
+            assert_eq!(seen_from_here(url, broker).as_deref(), Some(expected));
+        }
+    }
+}

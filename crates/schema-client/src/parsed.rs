@@ -1,0 +1,274 @@
+//! A schema of the registry, with which records are encoded and decoded.
+
+use bytes::Bytes;
+use schema::framing::{self, Frame};
+use schema::{Checks, ReferencedSchema, Style, avro, json_schema, protobuf};
+use serde::de::IgnoredAny;
+
+use crate::client::Schema;
+use crate::error::Error;
+use crate::{Format, compact};
+
+#[derive(Debug)]
+enum Language {
+    Avro(avro::Schema),
+    Json(json_schema::Schema),
+    Protobuf(Box<protobuf::Schema>),
+}
+
+/// A registered schema.
+#[derive(Debug)]
+pub struct ParsedSchema {
+    /// Its ID in its context.
+    pub id: i32,
+    /// A subject that has it, with its context, and its version there; if the registry says so.
+    pub subject: Option<(String, i32)>,
+    language: Language,
+}
+
+impl ParsedSchema {
+    /// Parses a schema; `references` come in an order in which each needs only earlier ones.
+    pub(crate) fn parse(found: &Schema, references: &[(String, String)]) -> Result<Self, Error> {
+        let references: Vec<ReferencedSchema<'_>> =
+            references.iter().map(|(name, schema)| ReferencedSchema { name, schema }).collect();
+        let (id, text, checks) = (found.id, &found.schema, Checks::Stored);
+        let invalid = |error: schema::Error| Error::new(42205, format!("schema {id}: {error}"));
+        let language = match found.schema_type.as_deref() {
+            Some("JSON") => {
+                let schema = json_schema::Schema::parse(text, &references, checks);
+                Language::Json(schema.map_err(invalid)?)
+            }
+            Some("PROTOBUF") => {
+                let schema = protobuf::Schema::parse(text, &references, checks);
+                Language::Protobuf(Box::new(schema.map_err(invalid)?))
+            }
+            None | Some("AVRO") => {
+                Language::Avro(avro::Schema::parse(text, &references, checks).map_err(invalid)?)
+            }
+            Some(other) => {
+                return Err(Error::new(42205, format!("schema {id} has the unknown type {other}")));
+            }
+        };
+        let subject = found.subject.clone().filter(|_| found.version > 0);
+        Ok(Self { id, subject: subject.map(|subject| (subject, found.version)), language })
+    }
+
+    pub fn format(&self) -> Format {
+        match self.language {
+            Language::Avro(_) => Format::Avro,
+            Language::Json(_) => Format::JsonSchema,
+            Language::Protobuf(_) => Format::Protobuf,
+        }
+    }
+
+    /// The language that it is written in: `avro`, `json schema` or `protobuf`.
+    pub fn language(&self) -> &'static str {
+        match self.language {
+            Language::Avro(_) => "avro",
+            Language::Json(_) => "json schema",
+            Language::Protobuf(_) => "protobuf",
+        }
+    }
+
+    /// The name of the record that it describes; for Protobuf, of the first message.
+    pub fn record_name(&self) -> Option<String> {
+        match &self.language {
+            Language::Avro(schema) => schema.record_name(),
+            Language::Json(schema) => schema.title().map(str::to_owned),
+            Language::Protobuf(schema) => schema.record_name(),
+        }
+    }
+
+    /// The name of the record or message that a key or value is.
+    pub(crate) fn record_name_of(&self, frame: &Frame<'_>) -> Option<String> {
+        match &self.language {
+            Language::Protobuf(schema) => Some(message_of(schema, frame).ok()?.0),
+            _ => self.record_name(),
+        }
+    }
+
+    /// The full names of the messages of a Protobuf schema; none for other schemas.
+    pub fn messages(&self) -> Vec<String> {
+        let Language::Protobuf(schema) = &self.language else { return Vec::new() };
+        schema.messages().into_iter().map(|(name, _)| name).collect()
+    }
+
+    /// An example for [`ParsedSchema::encode`] in [`Style::Readable`], without white space.
+    ///
+    /// # Errors
+    /// There is no such message, or every value of the schema is infinite.
+    pub fn example(&self, message: Option<&str>) -> Result<String, Error> {
+        let example = match self.without_messages(message)? {
+            Language::Avro(schema) => schema.example(),
+            Language::Json(schema) => Ok(schema.example()),
+            Language::Protobuf(schema) => schema.example(&named_message(schema, message)?.0),
+        };
+        example.map_err(|error| Error::payload(format!("schema {}: {error}", self.id)))
+    }
+
+    /// Serializes JSON in Confluent's wire format; `null` is no value. `message` is the full name of
+    /// a Protobuf message, by default the first.
+    ///
+    /// # Errors
+    /// The JSON is invalid or does not match the schema.
+    pub fn encode(
+        &self,
+        json: &str,
+        style: Style,
+        message: Option<&str>,
+    ) -> Result<Option<Bytes>, Error> {
+        if json.trim_ascii() == "null" {
+            return Ok(None);
+        }
+        let invalid = |error: schema::Error| Error::payload(format!("data: {error}"));
+        let mut bytes = framing::prefix(self.id).to_vec();
+        match self.without_messages(message)? {
+            Language::Avro(schema) => {
+                let datum = schema.record_from_json(json, style).map_err(invalid)?;
+                let is_bytes = schema.is_bytes();
+                bytes.extend(if is_bytes { framing::without_avro_length(&datum) } else { &datum });
+            }
+            Language::Json(schema) => {
+                schema.check_record(json).map_err(invalid)?;
+                bytes.extend(compact(json).as_bytes());
+            }
+            Language::Protobuf(schema) => {
+                let (name, indexes) = named_message(schema, message)?;
+                framing::write_indexes(&mut bytes, &indexes);
+                bytes.extend(schema.record_from_json(&name, json, style).map_err(invalid)?);
+            }
+        }
+        Ok(Some(bytes.into()))
+    }
+
+    /// The language, after checking that only Protobuf is asked for a message.
+    fn without_messages(&self, message: Option<&str>) -> Result<&Language, Error> {
+        if message.is_some() && self.format() != Format::Protobuf {
+            let what = format!("schema {} is not Protobuf, so it has no messages", self.id);
+            return Err(Error::payload(what));
+        }
+        Ok(&self.language)
+    }
+
+    /// Says where a key or value violates the schema.
+    pub(crate) fn check(&self, frame: &Frame<'_>) -> Result<(), String> {
+        match &self.language {
+            Language::Avro(_) => self.decode(frame, Style::Standard).map(drop),
+            Language::Json(schema) => {
+                schema.check_record(utf8(frame)?).map_err(|error| error.to_string())
+            }
+            Language::Protobuf(schema) => {
+                let (name, payload) = message_of(schema, frame)?;
+                schema.check_record(&name, payload).map_err(|error| error.to_string())
+            }
+        }
+    }
+
+    /// The JSON of a key or value, or why it is invalid.
+    pub(crate) fn decode(&self, frame: &Frame<'_>, style: Style) -> Result<String, String> {
+        let json = match &self.language {
+            Language::Avro(schema) if schema.is_bytes() => {
+                schema.record_to_json(&framing::with_avro_length(frame.payload()), style)
+            }
+            Language::Avro(schema) => schema.record_to_json(frame.payload(), style),
+            Language::Json(_) => {
+                let text = utf8(frame)?;
+                let parsed = serde_json::from_str::<IgnoredAny>(text);
+                parsed.map_err(|error| format!("invalid JSON: {error}"))?;
+                Ok(text.to_owned())
+            }
+            Language::Protobuf(schema) => {
+                let (name, payload) = message_of(schema, frame)?;
+                schema.record_to_json(&name, payload, style)
+            }
+        };
+        json.map_err(|error| error.to_string())
+    }
+}
+
+fn utf8<'a>(frame: &Frame<'a>) -> Result<&'a str, String> {
+    std::str::from_utf8(frame.payload()).map_err(|error| error.to_string())
+}
+
+/// The full name and the bytes of the message in a key or value.
+fn message_of<'a>(
+    schema: &protobuf::Schema,
+    frame: &Frame<'a>,
+) -> Result<(String, &'a [u8]), String> {
+    let found = frame.protobuf_payload();
+    let found =
+        found.and_then(|(indexes, payload)| Some((schema.message_name(&indexes)?, payload)));
+    found.ok_or_else(|| "the record has no valid Protobuf message indexes".to_owned())
+}
+
+/// The full name and the indexes of a message; of the first, without a name.
+fn named_message(
+    schema: &protobuf::Schema,
+    name: Option<&str>,
+) -> Result<(String, Vec<usize>), Error> {
+    let Some(name) = name else {
+        let first = schema.record_name().map(|name| (name, vec![0]));
+        return first.ok_or_else(|| Error::payload("the schema has no message"));
+    };
+    let found = schema.messages().into_iter().find(|(known, _)| known == name);
+    found.ok_or_else(|| Error::payload(format!("the schema has no message '{name}'")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parsed(kind: &str, text: &str) -> ParsedSchema {
+        ParsedSchema::parse(&Schema { id: 7, ..Schema::unregistered(kind, text) }, &[]).unwrap()
+    }
+
+    fn decoded(schema: &ParsedSchema, bytes: &[u8]) -> Result<String, String> {
+        schema.decode(&Frame::read(bytes, None).unwrap(), Style::Standard)
+    }
+
+    #[test]
+    fn records_go_through_each_language() {
+        let message = "syntax = \"proto3\"; message A { string a = 1; }";
+        let record = r#"{"type":"record","name":"A","fields":[{"name":"a","type":"string"}]}"#;
+        for (kind, text) in [("AVRO", record), ("PROTOBUF", message), ("JSON", "{}")] {
+            let schema = parsed(kind, text);
+            let bytes = schema.encode(r#"{ "a": "b" }"#, Style::Standard, None).unwrap().unwrap();
+            assert_eq!(bytes[..5], [0, 0, 0, 0, 7], "{kind}");
+            assert_eq!(decoded(&schema, &bytes).unwrap(), r#"{"a":"b"}"#, "{kind}");
+            assert_eq!(schema.encode("null", Style::Standard, None).unwrap(), None);
+            let example = schema.example(None).unwrap();
+            assert!(schema.encode(&example, Style::Readable, None).is_ok(), "{example}");
+        }
+        let error = parsed("AVRO", record).encode(r#"{"b":1}"#, Style::Standard, None).unwrap_err();
+        assert_eq!(error.code, 422);
+    }
+
+    #[test]
+    fn avro_bytes_at_the_top_have_no_length() {
+        let schema = parsed("AVRO", r#""bytes""#);
+        let bytes = schema.encode(r#""abc""#, Style::Standard, None).unwrap().unwrap();
+        assert_eq!(&bytes[..], b"\0\0\0\0\x07abc");
+        assert_eq!(decoded(&schema, b"\0\0\0\0\x07hello world").unwrap(), r#""hello world""#);
+    }
+
+    #[test]
+    fn any_message_of_a_file_can_be_written() {
+        let text = "syntax = \"proto3\"; package p; message A {} \
+                    message B { message C { int32 n = 1; } }";
+        let schema = parsed("PROTOBUF", text);
+        assert_eq!(schema.messages(), ["p.A", "p.B", "p.B.C"]);
+        let bytes = schema.encode(r#"{"n":3}"#, Style::Readable, Some("p.B.C")).unwrap().unwrap();
+        assert_eq!(bytes[5..], [4, 2, 0, 8, 3]);
+        let in_header = Frame::read(&bytes[8..], Some(&bytes[..8])).unwrap();
+        assert_eq!(schema.record_name_of(&in_header).as_deref(), Some("p.B.C"));
+        assert_eq!(schema.decode(&in_header, Style::Readable).unwrap(), r#"{"n":3}"#);
+        assert!(schema.encode("{}", Style::Readable, Some("C")).is_err());
+    }
+
+    #[test]
+    fn a_json_payload_is_never_repaired() {
+        for payload in [&b"\0\0\0\0\x07\"\xFF\""[..], b"\0\0\0\0\x07oops"] {
+            assert!(decoded(&parsed("JSON", "{}"), payload).is_err());
+        }
+    }
+}
