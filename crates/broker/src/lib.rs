@@ -35,6 +35,7 @@ mod streams_topics;
 mod succession;
 mod telemetry;
 mod topic_name;
+mod traffic;
 mod transactions;
 mod view;
 mod writers;

@@ -109,6 +109,8 @@ pub struct Broker {
     pub(crate) waiting_produces: Level,
     pub(crate) failures: Failures,
     pub(crate) writers: Writers,
+    /// The request times of the client listeners, once they exist.
+    pub(crate) meter: OnceLock<net::Meter>,
     schema_checks: OnceLock<Arc<dyn SchemaChecks>>,
 }
 
@@ -159,6 +161,7 @@ impl Broker {
             waiting_produces: Level::default(),
             failures: Failures::default(),
             writers: Writers::default(),
+            meter: OnceLock::new(),
             schema_checks: OnceLock::new(),
         })
     }
@@ -167,6 +170,12 @@ impl Broker {
     pub fn check_schemas_with(&self, checks: Arc<dyn SchemaChecks>) {
         // The first one stays.
         let _ = self.schema_checks.set(checks);
+    }
+
+    /// Reports the request times of this server to consoles from now on.
+    pub fn report_times_of(&self, meter: net::Meter) {
+        // The first one stays.
+        let _ = self.meter.set(meter);
     }
 
     pub(crate) fn schema_checks(&self) -> Option<&dyn SchemaChecks> {

@@ -63,6 +63,12 @@ impl Distribution {
         self.sum
     }
 
+    /// Returns the largest value and the count of each bucket that has values, in ascending order.
+    pub fn buckets(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
+        let counted = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
+        counted.map(|(index, count)| (largest_of(index), *count))
+    }
+
     /// Adds the values of another one.
     pub fn merge(&mut self, other: &Self) {
         self.counts.iter_mut().zip(&other.counts).for_each(|(sum, count)| *sum += count);

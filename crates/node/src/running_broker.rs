@@ -105,6 +105,7 @@ impl RunningBroker {
         };
         let handler = Arc::new(BrokerHandler::new(Arc::clone(&broker)));
         let server = listen(env, config, listeners, handler).await?;
+        broker.report_times_of(server.meter());
         tasks.extend(replicate(env, config, &broker, broker_epoch, in_sync, fetching));
         lifecycle.until_unfenced().await;
         broker.start_coordinators();

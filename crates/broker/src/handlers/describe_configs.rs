@@ -14,6 +14,7 @@ use wire::{ErrorCode, Str};
 
 use crate::broker_settings::Refused;
 use crate::request::Request;
+use crate::traffic::{self, TRAFFIC};
 use crate::writers::WRITERS;
 
 /// Answers from the current settings and the image; log levels, and who writes, are those of this
@@ -28,8 +29,11 @@ pub(crate) async fn handle(
             Some(ResourceType::BrokerLogger) => {
                 Some(of_process(&request, resource, || loggers(&request, &message, resource)))
             }
-            Some(ResourceType::Broker) if asks_for_writers(resource) => {
+            Some(ResourceType::Broker) if asks_for(resource, WRITERS) => {
                 Some(of_process(&request, resource, || writers(&request)))
+            }
+            Some(ResourceType::Broker) if asks_for(resource, TRAFFIC) => {
+                Some(of_process(&request, resource, || traffic(&request)))
             }
             _ => None,
         }
@@ -57,8 +61,19 @@ fn of_process(
     }
 }
 
-fn asks_for_writers(resource: &DescribeConfigsResource) -> bool {
-    resource.configuration_keys.as_ref().is_some_and(|keys| *keys == [WRITERS])
+fn asks_for(resource: &DescribeConfigsResource, name: &str) -> bool {
+    resource.configuration_keys.as_ref().is_some_and(|keys| *keys == [name])
+}
+
+fn traffic(request: &Request) -> Vec<DescribeConfigsResourceResult> {
+    let may_see = |topic: &Str| request.may_unlogged(Operation::Describe, Resource::Topic(topic));
+    let entry = |(name, value): (String, String)| DescribeConfigsResourceResult {
+        name: Str::from(name),
+        value: Some(Str::from(value)),
+        read_only: true,
+        ..DescribeConfigsResourceResult::default()
+    };
+    traffic::report(&request.broker, may_see).into_iter().map(entry).collect()
 }
 
 fn writers(request: &Request) -> Vec<DescribeConfigsResourceResult> {

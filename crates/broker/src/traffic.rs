@@ -1,0 +1,39 @@
+//! Reports a broker's byte counters and request latencies to consoles.
+//!
+//! Kafka's protocol has no request for them. DescribeConfigs of a broker returns them here if it is
+//! asked for the name [`TRAFFIC`]; Apache Kafka returns no entries for that name.
+
+use net::Stage;
+use wire::{ApiKey, Str};
+
+use crate::state::Broker;
+
+/// The name to ask for. The response has these entries, with counts since the broker started:
+///
+/// - [`TRAFFIC`]: Ottla's version.
+/// - `produce` and `fetch`: a latency histogram, as `MICROSECONDS:COUNT` separated by spaces.
+/// - `topic.NAME`, for each topic with traffic: `BYTES_IN BYTES_OUT`.
+pub(crate) const TRAFFIC: &str = "ottla.traffic";
+
+/// A fetch's total time is mostly its wait for new records, so only its processing time is reported.
+const LATENCIES: [(&str, ApiKey, Stage); 2] =
+    [("produce", ApiKey::Produce, Stage::Total), ("fetch", ApiKey::Fetch, Stage::Local)];
+
+/// Returns the entries, without the topics that `may_see` rejects.
+pub(crate) fn report(broker: &Broker, may_see: impl Fn(&Str) -> bool) -> Vec<(String, String)> {
+    let mut entries = vec![(TRAFFIC.to_owned(), env!("CARGO_PKG_VERSION").to_owned())];
+    let requests = broker.meter.get().map(net::Meter::request_times).unwrap_or_default();
+    for (name, api, stage) in LATENCIES {
+        let times = requests.iter().filter(|times| ApiKey::from_code(times.api_key) == Some(api));
+        let buckets = times.flat_map(|times| times.stage(stage).buckets());
+        let buckets: Vec<String> = buckets.map(|(max, count)| format!("{max}:{count}")).collect();
+        entries.push((name.to_owned(), buckets.join(" ")));
+    }
+    for (topic, counts) in broker.replicas.traffic().by_topic {
+        if (counts.bytes_in > 0 || counts.bytes_out > 0) && may_see(&topic) {
+            let bytes = format!("{} {}", counts.bytes_in, counts.bytes_out);
+            entries.push((format!("topic.{topic}"), bytes));
+        }
+    }
+    entries
+}
