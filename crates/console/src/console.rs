@@ -15,10 +15,11 @@ use web::{Answering, Credentials, Handler, Request, Response};
 use crate::alerts::Shared;
 use crate::api::other;
 use crate::call::{Call, Context, JSON};
+use crate::connectors::{Connector, Connectors};
 use crate::error::Error;
 use crate::keeper::Keeper;
 use crate::routes::{ROUTES, schemas};
-use crate::survey::Survey;
+use crate::survey::{ClusterSnapshot, Survey};
 use crate::writers::Writers;
 use crate::{mcp, page};
 
@@ -41,6 +42,8 @@ pub struct Settings {
     pub assistants_may_change: bool,
     /// The broker beside which this console runs. Its alerts are those of all such consoles.
     pub node_id: Option<i32>,
+    /// The cluster's name in the header.
+    pub cluster_name: Option<String>,
 }
 
 /// The console. It connects to its cluster with the first request.
@@ -53,6 +56,7 @@ struct Inner {
     registry: schema_client::Registry,
     survey: Survey,
     writers: Writers,
+    connectors: Connectors,
     /// One for all users.
     keeper: Arc<Keeper>,
     settings: Settings,
@@ -126,6 +130,7 @@ impl Console {
             registry: schema_client::Registry::new(cluster.env(), settings.schema_registry.clone()),
             survey: Survey::new(&cluster),
             writers: Writers::default(),
+            connectors: Connectors::default(),
             keeper,
             cluster,
             settings,
@@ -150,6 +155,20 @@ impl Console {
 
     pub(crate) fn writers(&self) -> &Writers {
         &self.0.writers
+    }
+
+    /// All connectors; `None` if Kafka Connect does not respond.
+    pub(crate) async fn connectors(&self) -> Option<Arc<[Connector]>> {
+        self.0.connectors.latest(self).await
+    }
+
+    /// The connectors for a background sample. Kafka Connect is polled only if it seems to be in use.
+    pub(crate) async fn connectors_in_use(&self, snapshot: &ClusterSnapshot) -> Arc<[Connector]> {
+        let has_workers = snapshot.groups.iter().flatten().any(|group| group.protocol == "connect");
+        if has_workers || self.0.connectors.were_seen().await {
+            return self.connectors().await.unwrap_or_default();
+        }
+        Arc::default()
     }
 
     pub(crate) fn keeper(&self) -> &Arc<Keeper> {

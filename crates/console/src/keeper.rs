@@ -1,6 +1,6 @@
-//! Looks at the cluster once a minute while nobody else does: for the metrics of the last day, and
-//! for alerts. Both, and whether assistants may change things, outlive the process if it has a
-//! folder for them.
+//! Samples the cluster in the background, for the charts and for alerts. The last day's metrics,
+//! the alerts, and whether assistants may change things outlive the process if it has a folder for
+//! them.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,19 +8,27 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use env::Env;
-use tokio::sync::OnceCell;
+use env::{Env, Instant};
+use tokio::sync::{Notify, OnceCell};
 
 use crate::alerts::{Alerts, Part, Shared};
 use crate::console::Console;
-use crate::day::Day;
 use crate::error::Error;
+use crate::metrics::{Metrics, Reading};
 use crate::survey::ClusterSnapshot;
 
 /// The pause between two looks is this many times what the last one took, within these bounds, so
 /// that they cost a large cluster next to nothing.
 const PAUSE_FACTOR: u32 = 1_000;
 const PAUSE_MIN: Duration = Duration::from_mins(1);
+/// The shortest pause while the cluster has traffic.
+const PAUSE_BUSY: Duration = Duration::from_secs(10);
+/// The pause while a chart is open, and its factor.
+const PAUSE_WATCHED: Duration = Duration::from_secs(5);
+const PAUSE_FACTOR_WATCHED: u32 = 30;
+/// The pause until there are enough samples for a line.
+const PAUSE_STARTING: Duration = Duration::from_secs(2);
+const ALERTS_EVERY: Duration = Duration::from_mins(1);
 const PAUSE_MAX: Duration = Duration::from_mins(5);
 const PAUSE_FIRST: Duration = Duration::from_secs(10);
 const DAY_FILE: &str = "ottla-day.json";
@@ -40,11 +48,13 @@ pub(crate) struct Keeper {
     shared: Option<Shared>,
     /// Whether the others do not know yet what was told here.
     is_told_alone: AtomicBool,
+    /// Notified when a chart asks for metrics.
+    watched: Notify,
 }
 
 /// What is read from the folder when it is first needed.
 struct Kept {
-    day: Mutex<Day>,
+    metrics: Mutex<Metrics>,
     alerts: Alerts,
     assistants_may_change: AtomicBool,
 }
@@ -52,7 +62,7 @@ struct Kept {
 impl Keeper {
     pub(crate) fn new(env: &Env, folder: Option<PathBuf>, shared: Option<Shared>) -> Self {
         let (env, kept, is_told_alone) = (env.clone(), OnceCell::new(), AtomicBool::new(false));
-        Self { env, folder, kept, shared, is_told_alone }
+        Self { env, folder, kept, shared, is_told_alone, watched: Notify::new() }
     }
 
     /// Whether settings are there after a restart.
@@ -62,11 +72,11 @@ impl Keeper {
 
     async fn kept(&self) -> &Kept {
         let open = || async {
-            let day = self.read(DAY_FILE).await.and_then(|bytes| Day::read(&bytes));
+            let day = self.read(DAY_FILE).await;
             let alerts = self.read(ALERTS_FILE).await.and_then(|bytes| Alerts::read(&bytes));
             let may_change = self.read(ASSISTANTS_FILE).await.is_some();
             Kept {
-                day: Mutex::new(day.unwrap_or_default()),
+                metrics: Mutex::new(Metrics::open(day.as_deref())),
                 alerts: alerts.unwrap_or_default(),
                 assistants_may_change: AtomicBool::new(may_change),
             }
@@ -109,10 +119,14 @@ impl Keeper {
         alerts
     }
 
-    /// Works with the metrics of the last day.
-    pub(crate) async fn with_day<T>(&self, work: impl FnOnce(&mut Day) -> T) -> T {
+    pub(crate) async fn with_metrics<T>(&self, work: impl FnOnce(&mut Metrics) -> T) -> T {
         let kept = self.kept().await;
-        work(&mut kept.day.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut kept.metrics.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Brings the next sample forward, because a chart is open.
+    pub(crate) fn watch(&self) {
+        self.watched.notify_one();
     }
 
     /// Whether the operator lets assistants change what their users may change.
@@ -143,19 +157,41 @@ impl Keeper {
     /// Looks again and again.
     pub(crate) async fn run(&self, console: &Console) {
         // Nodes that have just started have other things to do.
-        self.env.sleep(PAUSE_FIRST).await;
+        self.pause(Duration::ZERO, PAUSE_FIRST).await;
+        let mut alerted: Option<Instant> = None;
         loop {
             let began = self.env.now();
             let looked = console.survey().glance().await;
-            let mut pause = PAUSE_MIN;
+            let (mut watched, mut unwatched) = (PAUSE_WATCHED, PAUSE_MIN);
             if let Ok(picture) = &looked {
                 let took = self.env.now().saturating_duration_since(began);
-                pause = (took * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
-                self.add_to_day(picture).await;
+                let connectors = console.connectors_in_use(picture).await;
+                self.sample(Reading::take(console, picture, &connectors).await).await;
+                let state = |metrics: &mut Metrics| (metrics.is_starting(), metrics.has_traffic());
+                let (is_starting, has_traffic) = self.with_metrics(state).await;
+                let min = if is_starting { PAUSE_STARTING } else { PAUSE_WATCHED };
+                watched = (took * PAUSE_FACTOR_WATCHED).clamp(min, PAUSE_MIN);
+                let min = if has_traffic { PAUSE_BUSY } else { PAUSE_MIN };
+                unwatched = (took * PAUSE_FACTOR).clamp(min, PAUSE_MAX);
             }
-            self.tell(console, looked).await;
+            if alerted.is_none_or(|at| began.saturating_duration_since(at) >= ALERTS_EVERY) {
+                alerted = Some(began);
+                self.tell(console, looked).await;
+            }
             console.survey().forget_large();
-            self.env.sleep(pause).await;
+            self.pause(watched, unwatched).await;
+        }
+    }
+
+    /// Waits for `unwatched`, or only for `watched` if a chart is open.
+    async fn pause(&self, watched: Duration, unwatched: Duration) {
+        let chart = async {
+            self.env.sleep(watched).await;
+            self.watched.notified().await;
+        };
+        tokio::select! {
+            () = chart => {}
+            () = self.env.sleep(unwatched) => {}
         }
     }
 
@@ -184,13 +220,13 @@ impl Keeper {
         saved.unwrap_or_else(|error| tracing::warn!("{error}"));
     }
 
-    async fn add_to_day(&self, picture: &ClusterSnapshot) {
-        let add = |day: &mut Day| {
-            let written = day.add(picture).then(|| day.write())?;
-            let is_due = written.len() <= OFTEN_BYTES_MAX || day.last() % SELDOM == 0;
-            is_due.then_some(written)
+    async fn sample(&self, reading: Reading) {
+        let add = |metrics: &mut Metrics| {
+            let step = metrics.add(reading)?;
+            let written = metrics.write_day();
+            (written.len() <= OFTEN_BYTES_MAX || step % SELDOM == 0).then_some(written)
         };
-        let (Some(written), Some(folder)) = (self.with_day(add).await, &self.folder) else {
+        let (Some(written), Some(folder)) = (self.with_metrics(add).await, &self.folder) else {
             return;
         };
         let (path, files) = (folder.join(DAY_FILE), self.env.files().clone());

@@ -3,18 +3,19 @@
 //!
 //! [`Console`] serves a page and the API below `/api` that the page uses; `routes` lists that API.
 //! `survey` keeps a picture of the cluster while somebody looks, so that ten thousand topics are
-//! listed at once. `keeper` looks once a minute while nobody does, for the metrics of the last day
-//! and for `alerts`. `api` answers requests, and `mcp` those of assistants. `shown` turns the bytes
-//! of records into text. The files of the page are in `page`, made from `web` by `cargo xtask web`.
+//! listed at once. `keeper` samples it in the background, for the charts' `metrics` and for `alerts`.
+//! `api` answers requests, and `mcp` those of assistants. `shown` turns the bytes of records into
+//! text. The files of the page are in `page`, made from `web` by `cargo xtask web`.
 
 mod alerts;
 mod api;
 mod call;
+mod connectors;
 mod console;
-mod day;
 mod error;
 mod keeper;
 mod mcp;
+mod metrics;
 mod page;
 mod problems;
 mod routes;

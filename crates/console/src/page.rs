@@ -11,24 +11,22 @@ use web::{Request, Response};
 
 use crate::error::Error;
 
-struct File {
-    path: &'static str,
-    content_type: &'static str,
-    content: &'static [u8],
-    /// The same, compressed when it is first asked for.
-    compressed: OnceLock<Bytes>,
-}
+/// Names and contents, sorted by name; `build.rs` lists them.
+const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/files.rs"));
+/// Each file is compressed when it is first requested.
+static COMPRESSED: [OnceLock<Bytes>; FILES.len()] = [const { OnceLock::new() }; FILES.len()];
 
-const fn new(path: &'static str, content_type: &'static str, content: &'static [u8]) -> File {
-    File { path, content_type, content, compressed: OnceLock::new() }
-}
+const INDEX: &str = "index.html";
 
-static FILES: [File; 4] = [
-    new("index.html", "text/html; charset=utf-8", include_bytes!("../page/index.html")),
-    new("app.js", "text/javascript; charset=utf-8", include_bytes!("../page/app.js")),
-    new("app.css", "text/css; charset=utf-8", include_bytes!("../page/app.css")),
-    new("icon.svg", "image/svg+xml", include_bytes!("../page/icon.svg")),
-];
+fn content_type(name: &str) -> &'static str {
+    match name.rsplit_once('.').map(|(_, extension)| extension) {
+        Some("html") => "text/html; charset=utf-8",
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "text/plain; charset=utf-8",
+    }
+}
 
 /// The page runs only its own code, and talks only to the server it came from.
 const PROTECTION: [(HeaderName, &str); 5] = [
@@ -49,15 +47,16 @@ pub(crate) fn file(path: &[String], request: &Request) -> Result<Response, Error
     if !matches!(request.method.as_str(), "GET" | "HEAD") {
         return Err(Error::new(405, "method not allowed; this path supports GET"));
     }
-    let named = path.first().filter(|_| path.len() == 1);
-    let file = named.and_then(|name| FILES.iter().find(|file| file.path == name));
-    let file = file.unwrap_or(&FILES[0]);
+    let find = |name: &str| FILES.binary_search_by_key(&name, |(name, _)| *name).ok();
+    let named = path.first().filter(|_| path.len() == 1).and_then(|name| find(name));
+    let at = named.or_else(|| find(INDEX)).ok_or_else(|| Error::not_found("no such file"))?;
+    let (name, content) = FILES[at];
     let accepted = request.header("accept-encoding").unwrap_or_default();
     if !accepted.contains("gzip") {
-        return Ok(Response::new(200, file.content_type, Bytes::from_static(file.content)));
+        return Ok(Response::new(200, content_type(name), Bytes::from_static(content)));
     }
-    let compressed = file.compressed.get_or_init(|| compress(file.content)).clone();
-    let mut response = Response::new(200, file.content_type, compressed);
+    let compressed = COMPRESSED[at].get_or_init(|| compress(content)).clone();
+    let mut response = Response::new(200, content_type(name), compressed);
     response.headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     Ok(response)
 }
@@ -72,5 +71,29 @@ fn compress(content: &[u8]) -> Bytes {
 pub(crate) fn protect(response: &mut Response) {
     for (name, value) in PROTECTION {
         response.headers.insert(name, HeaderValue::from_static(value));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_chunk_that_is_imported_is_embedded() {
+        let mut imports = 0;
+        for (name, content) in
+            FILES.iter().filter(|(name, _)| content_type(name).contains("script"))
+        {
+            let code = std::str::from_utf8(content).unwrap();
+            for rest in ["from\"./", "import\"./", "import(\"./"]
+                .iter()
+                .flat_map(|start| code.split(start).skip(1))
+            {
+                let chunk = rest.split('"').next().unwrap();
+                assert!(FILES.iter().any(|(known, _)| *known == chunk), "{name} imports {chunk}");
+                imports += 1;
+            }
+        }
+        assert!(imports > 10);
     }
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::api::groups;
+use crate::connectors::Connector;
 use crate::survey::{ClusterSnapshot, Group, Topic};
 use crate::words::{count, duration, grouped};
 
@@ -99,7 +101,7 @@ impl Problem {
             "Lag is {}. The group's page shows the cause.",
             count(lag, "record", "records")
         );
-        let link = format!("/groups/{}", web::url::encode(group));
+        let link = groups::link(group);
         Self::new((Kind::Lag, group), Level::Warning, title, advice, &link)
     }
 
@@ -126,23 +128,27 @@ impl Problem {
         Self::new((Kind::Broker, "cluster"), Level::Error, title, advice, "/brokers")
     }
 
-    pub(crate) fn failed_tasks((connector, count_of_tasks): (String, usize)) -> Self {
-        let title = format!("Connector {connector} has failed");
+    /// Returns `None` if neither the connector nor a task has failed.
+    pub(crate) fn failed_tasks(connector: &Connector) -> Option<Self> {
+        let (name, failures) = (&connector.name, connector.failures());
+        let title = format!("Connector {name} has failed");
         let advice = format!(
             "{} failed. Open the connector to see the error, fix its config, then restart it.",
-            count(count_of_tasks, "task", "tasks")
+            count(failures, "task", "tasks")
         );
-        let link = format!("/connectors/{}", web::url::encode(&connector));
-        Self::new((Kind::Connector, &connector), Level::Error, title, advice, &link)
+        let link = format!("/connectors/{}", web::url::encode(name));
+        (failures > 0)
+            .then(|| Self::new((Kind::Connector, name), Level::Error, title, advice, &link))
     }
 }
 
 /// The problems of a cluster.
-pub(crate) fn find(picture: &ClusterSnapshot) -> Vec<Problem> {
+pub(crate) fn find(picture: &ClusterSnapshot, connectors: &[Connector]) -> Vec<Problem> {
     let mut problems = Vec::new();
     replicas(picture, &mut problems);
     disks(picture, FREE_RATIO_MIN, &mut problems);
-    lags(picture, &mut problems);
+    problems.extend(connectors.iter().filter_map(Problem::failed_tasks));
+    lags(picture, connectors, &mut problems);
     problems
 }
 
@@ -224,16 +230,22 @@ pub(crate) fn disks(picture: &ClusterSnapshot, room_min: f64, problems: &mut Vec
     }
 }
 
-fn lags(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
-    let late = |group: &&Group| {
-        group.lag() >= LAG_MIN
-            && (!group.has_members() || group.growth.is_some_and(|growth| growth > 0.0))
-    };
+/// Whether a group's lag is a problem.
+pub(crate) fn is_lagging(group: &Group) -> bool {
+    group.lag() >= LAG_MIN && (!group.has_members() || group.is_falling_behind())
+}
+
+fn lags(picture: &ClusterSnapshot, connectors: &[Connector], problems: &mut Vec<Problem>) {
+    // A failed sink is already reported as such.
+    let failed = connectors.iter().filter(|connector| connector.failures() > 0);
+    let failed: BTreeSet<&str> = failed.filter_map(|sink| sink.group.as_deref()).collect();
+    let late = |group: &&Group| is_lagging(group) && !failed.contains(group.id.as_str());
     let mut groups: Vec<&Group> = picture.groups.iter().flatten().filter(late).collect();
     groups.sort_by_key(|group| std::cmp::Reverse(group.lag()));
     for group in groups.iter().take(EACH_MAX) {
-        let (id, lag) = (&group.id, grouped(group.lag()));
-        let link = format!("/groups/{}", web::url::encode(id));
+        let about = if group.uncommitted() > 0 { "~" } else { "" };
+        let (id, lag) = (&group.id, format!("{about}{}", grouped(group.lag())));
+        let link = groups::link(id);
         let (title, advice) = if group.has_members() {
             let advice = "Records are produced faster than the group consumes them. Add members, up to one \
                  per partition, or speed up processing.";

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use web::api::{About, Parameter, Route};
 
 use crate::api::{
-    access, alerts, assistants, brokers, flow, groups, history, moves, overview, produce, records,
-    reset, settings, topics,
+    access, alerts, assistants, brokers, flow, groups, history, metrics, moves, overview, policies,
+    produce, records, reset, settings, topics,
 };
 use crate::call::Action;
 
@@ -50,6 +50,16 @@ const SCAN: &[Parameter] = &[
     number("partition", "only this partition"),
     number("limit", "stop after this many matching records"),
     text("search", "only records whose key, value or headers contain this text (case-insensitive)"),
+];
+
+const METRICS: &[Parameter] = &[
+    number("range", "how many seconds back, up to 86400; the default is 900"),
+    text("topic", "the metrics of this topic"),
+    text("group", "the metrics of this consumer group"),
+    text("broker", "the metrics of this broker"),
+    text("connector", "the metrics of this connector"),
+    text("by", "topic, group, broker or connector: one series for each of them"),
+    text("metric", "the metric for `by`, such as records_in or lag"),
 ];
 
 const TOPIC: &str = "/api/topics/{topic}";
@@ -163,7 +173,10 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         "/api/flow",
         |call| Box::pin(flow::show(call)),
         "Get the data flow between producers, topics and consumers; small nodes are collapsed",
-        &[text("search", "only what is connected to names that contain this text")],
+        &[
+            text("search", "only what is connected to names that contain this text"),
+            text("internal", "true includes internal topics"),
+        ],
     ),
     get(
         "/api/brokers",
@@ -206,6 +219,17 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         |call| Box::pin(history::show(call)),
         "Get the last day's throughput or a group's lag, in two-minute steps",
         &[text("topic", "only this topic"), text("group", "the lag of this consumer group")],
+    ),
+    asking(
+        "/api/metrics",
+        |call| Box::pin(metrics::show(call)),
+        "Get throughput, latency and lag over time, of the cluster or one of its resources",
+        METRICS,
+    ),
+    get(
+        "/api/topic-policies",
+        |call| Box::pin(policies::list(call)),
+        "List the cleanup policy and retention of all topics",
     ),
     get("/api/alerts", |call| Box::pin(alerts::show(call)), "Get alert rules and receivers"),
     change(

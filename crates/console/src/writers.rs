@@ -1,7 +1,7 @@
 //! Asks brokers who writes to which topic. Those of Ottla count it while somebody asks; the
 //! protocol of Kafka does not tell.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +18,8 @@ const BROKER_RESOURCE: i8 = 4;
 const WRITERS: Str = Str::from_static("ottla.writers");
 /// An answer of this age will do.
 const AGE_MAX: Duration = Duration::from_millis(900);
+/// Rates are averaged over about this time.
+const WINDOW: Duration = Duration::from_secs(10);
 /// Brokers that do not tell are asked again after this time: they may have been upgraded.
 const SILENT_AGE_MAX: Duration = Duration::from_mins(1);
 
@@ -45,8 +47,8 @@ pub(crate) struct Writers(Mutex<State>);
 #[derive(Default)]
 struct State {
     asked: Option<(Instant, ProducerReport)>,
-    /// By broker.
-    samples: BTreeMap<i32, Sample>,
+    /// By broker, the oldest first.
+    samples: BTreeMap<i32, VecDeque<Sample>>,
 }
 
 /// What a broker has counted by a time.
@@ -73,14 +75,19 @@ impl Writers {
             let Some(text) = ask(cluster, *id).await else { continue };
             does_any_tell = true;
             let sample = Sample::read(&text, cluster.env().now());
-            if let Some(before) = state.samples.get(id).filter(|it| it.since_ms == sample.since_ms)
+            let samples = state.samples.entry(*id).or_default();
+            samples.retain(|before| before.since_ms == sample.since_ms);
+            while samples.get(1).is_some_and(|it| now.saturating_duration_since(it.time) >= WINDOW)
             {
+                samples.pop_front();
+            }
+            if let Some(before) = samples.front() {
                 is_any_ready = true;
                 for (writer, rate) in sample.rates(before) {
                     *rates.entry(writer).or_default() += rate;
                 }
             }
-            state.samples.insert(*id, sample);
+            samples.push_back(sample);
         }
         let writers = rates
             .into_iter()

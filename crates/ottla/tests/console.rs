@@ -5,7 +5,7 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::{Producer, ProducerConfig, ProducerRecord};
+use client::{AcknowledgeType, Producer, ProducerConfig, ProducerRecord};
 use console::{Console, Settings};
 use env::{Env, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
@@ -51,6 +51,7 @@ fn shown(cluster: &client::Cluster) -> Settings {
         folder: Some("/kept".into()),
         assistants_may_change: false,
         node_id: None,
+        cluster_name: None,
     }
 }
 
@@ -362,6 +363,91 @@ fn replicas_are_moved_at_a_limited_rate() {
         let too_many = r#"{"aim": {"copies": {"topic": "t", "count": 4}}}"#;
         let refused = transcript::ask(&console, "POST /api/moves", too_many).await;
         assert!(refused.starts_with("400"), "{refused}");
+    });
+}
+
+#[test]
+fn charts_have_traffic_and_latency_within_seconds() {
+    with_console(&[], async |console, cluster| {
+        let env = cluster.env();
+        support::create_topic(cluster, "1").await;
+        drop(env.spawn("watch", console.clone().keep_watch()));
+        let producer = Producer::new(cluster, ProducerConfig::default());
+        for _ in 0..100 {
+            let record = ProducerRecord { value: Some(vec![7; 1_000].into()), ..record() };
+            producer.send(record).await.expect("sent");
+            json(console, "GET /api/metrics", "").await;
+            env.sleep(Duration::from_millis(100)).await;
+        }
+        for of in ["", "?topic=t", "?broker=1"] {
+            let chart = json(console, &format!("GET /api/metrics{of}"), "").await;
+            let last = |metric: &str| chart["series"][metric].as_array()?.last()?.as_f64();
+            assert!(chart["times"].as_array().expect("times").len() >= 3, "{chart}");
+            assert!(last("records_in").is_some_and(|it| (7.0..11.0).contains(&it)), "{chart}");
+            assert!(last("bytes_in").is_some_and(|it| (7e3..12e3).contains(&it)), "{chart}");
+            assert_eq!(last("bytes_out"), Some(0.0), "{chart}");
+            assert_eq!(last("produce_p99").is_some(), of != "?topic=t", "{chart}");
+            assert_eq!(chart["estimated"], serde_json::json!({}));
+        }
+        let by_topic = json(console, "GET /api/metrics?by=topic&metric=bytes_in", "").await;
+        assert!(by_topic["series"]["t"].is_array(), "{by_topic}");
+        assert_eq!(
+            json(console, "GET /api/overview", "").await["version"],
+            env!("CARGO_PKG_VERSION")
+        );
+        for query in ["range=0", "range=soon", "by=topic", "by=topic&metric=joy"] {
+            let answer = transcript::ask(console, &format!("GET /api/metrics?{query}"), "").await;
+            assert!(answer.starts_with("400"), "{query}: {answer}");
+        }
+    });
+}
+
+#[test]
+fn a_share_group_has_one_lag_without_its_finished_records() {
+    let settings = [
+        ("share.coordinator.state.topic.replication.factor", "1"),
+        ("share.coordinator.state.topic.min.isr", "1"),
+    ];
+    with_console(&settings, async |console, cluster| {
+        support::create_topic(cluster, "1").await;
+        let config = client::ConsumerConfig { group_id: Some("jobs".into()), ..Default::default() };
+        let mut consumer = client::ShareConsumer::new(cluster, config, false).expect("a group id");
+        consumer.subscribe(&[support::TOPIC]);
+        // The group starts at the end of the topic once it has its assignment.
+        consumer.poll(Duration::from_secs(20)).await.expect("no records");
+        for _ in 0..5 {
+            support::produce(cluster, "job").await;
+        }
+        let mut finished = 0;
+        while finished < 4 {
+            for job in consumer.poll(Duration::from_secs(1)).await.expect("records") {
+                // The first job stays open, so the start offset does not move.
+                let is_first = job.offset == 0;
+                finished += usize::from(!is_first);
+                let (release, accept) = (AcknowledgeType::Release, AcknowledgeType::Accept);
+                consumer.acknowledge(&job, if is_first { release } else { accept });
+            }
+        }
+        consumer.close().await.expect("acknowledged");
+        let page = json(console, "GET /api/groups/jobs", "").await;
+        let list = json(console, "GET /api/groups", "").await;
+        assert_eq!(page["partitions"][0]["committed"], 0, "{page}");
+        for lag in [&page["partitions"][0], &page["group"], &list["groups"][0]].map(|it| &it["lag"])
+        {
+            assert_eq!(lag, 1, "{page} {list}");
+        }
+    });
+}
+
+#[test]
+fn a_group_named_like_a_parent_directory_can_be_opened() {
+    with_console(&[], async |console, cluster| {
+        support::create_topic(cluster, "1").await;
+        let offset = client::GroupOffset { offset: 0, leader_epoch: -1, metadata: "".into() };
+        let offsets = [((support::TOPIC, 0), offset)].into_iter().collect();
+        let admin = client::Admin::new(cluster);
+        admin.alter_group_offsets(&"..".into(), &offsets).await.expect("a group");
+        assert_eq!(json(console, "GET /api/groups/%252E%252E", "").await["group"]["id"], "..");
     });
 }
 

@@ -54,6 +54,7 @@ typed! {
         console_assistant_api_key: Option<Password> = "console.assistant.api.key",
         console_assistant_model: String = "console.assistant.model",
         console_assistant_url: String = "console.assistant.url",
+        console_cluster_name: String = "console.cluster.name",
         console_connect_url: String = "console.connect.url",
         /// As `http://host:port`.
         console_listeners: Vec<String> = "console.listeners",

@@ -32,10 +32,14 @@ pub(super) const ROWS: &[Setting] = &[
          `http://localhost:11434/v1`. If empty, the assistant is off. Questions and tool results, \
          including records, are sent there.",
     ),
-    string("console.connect.url", "http://localhost:8083")
+    string("console.cluster.name", "")
         .own()
         .works()
-        .doc("Kafka Connect URL used by the console, as `http://host:port`."),
+        .doc("Name of the cluster in the console's header. If empty, its address is shown."),
+    string("console.connect.url", "http://localhost:8083").own().works().doc(
+        "Kafka Connect URL used by the console, as `http://host:port`. Unless it is set, the \
+         console uses the node's own Kafka Connect, if that has an `http` listener.",
+    ),
     list("console.listeners", "http://localhost:8080").items(Items::ANY).own().works().doc(
         "Listeners of the web console, in the format of `schema.registry.listeners`. Its users \
          can change topics and read records.",

@@ -4,7 +4,6 @@ use client::Admin;
 
 use super::settings::Settings;
 use crate::api::groups::{committed, look_up};
-use crate::api::other::failed_tasks;
 use crate::console::Console;
 use crate::error::Error;
 use crate::problems::{self, Kind, Problem};
@@ -28,8 +27,8 @@ pub(crate) async fn find(
 ) -> Found {
     let mut found = Found::default();
     if settings.connectors {
-        match failed_tasks(console).await {
-            Some(failed) => found.problems.extend(failed.into_iter().map(Problem::failed_tasks)),
+        match console.connectors().await {
+            Some(all) => found.problems.extend(all.iter().filter_map(Problem::failed_tasks)),
             None => found.unknown.push(Kind::Connector),
         }
     }

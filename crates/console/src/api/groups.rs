@@ -5,15 +5,16 @@ use std::collections::BTreeMap;
 use client::{Admin, OffsetResult, TopicPartition};
 use serde_json::{Value, json};
 use web::Response;
-use wire::consumer_protocol::ConsumerProtocolAssignment;
-use wire::{Bytes, Reader, Str};
+use wire::Str;
 
 use super::reason::{Part, reason};
 use super::records::read;
 use crate::call::{Call, json as answer};
 use crate::console::Console;
 use crate::error::Error;
-use crate::survey::Group;
+use crate::survey::lag::{self, PartitionLag, Position, Positions};
+use crate::survey::members::{self, Member};
+use crate::survey::{ClusterSnapshot, Group, add_expected};
 
 /// Partitions whose lag is told in time, too: each costs a record.
 const TIMED_MAX: usize = 50;
@@ -28,7 +29,10 @@ fn summary(group: &Group) -> Value {
         "coordinator": group.coordinator,
         "lag": group.lag(),
         "growth": group.growth,
-        "rate": group.topics.values().filter_map(|progress| progress.rate).reduce(|a, b| a + b),
+        "uncommitted": group.uncommitted(),
+        "rate": group.rate(),
+        "members": group.members,
+        "internal": group.is_internal(),
         "topics": topics,
     })
 }
@@ -48,20 +52,46 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     }))
 }
 
+/// Browsers remove the segments `.` and `..` from a URL, even if they are percent-encoded. Groups
+/// with these names are therefore encoded twice.
+const DOT_SEGMENTS: [(&str, &str); 2] = [(".", "%2E"), ("..", "%2E%2E")];
+
+/// The URL of a group's page.
+pub(crate) fn link(id: &str) -> String {
+    let escaped = DOT_SEGMENTS.iter().find(|(dots, _)| *dots == id);
+    format!("/groups/{}", web::url::encode(escaped.map_or(id, |(_, escaped)| escaped)))
+}
+
+/// The group that a request's path names.
+pub(super) fn group_id(call: &Call) -> Str {
+    let id = call.argument(0);
+    let exists = |id| call.console.survey().known().is_some_and(|known| known.group(id).is_some());
+    let dots = DOT_SEGMENTS.iter().find(|(_, escaped)| *escaped == id && !exists(id));
+    Str::copy_from(dots.map_or(id, |(dots, _)| dots))
+}
+
 fn unknown(id: &str) -> Error {
     Error::not_found(format!("Group {id} does not exist"))
 }
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
-    let id = Str::copy_from(call.argument(0));
+    let id = group_id(&call);
     let survey = call.console.survey();
     let mut view = survey.latest().await?;
     if view.picture.group(&id).is_none() {
         view = survey.after_change().await?;
     }
     let group = view.picture.group(&id).ok_or_else(|| unknown(&id))?;
-    let members = members(&call.admin(), group).await?;
-    let partitions = partitions(&call, group, &members).await?;
+    let members = members(&call, group).await?;
+    let lags = lags(&call, &view.picture, (group, &members)).await?;
+    let partitions = partitions(&call.console, &lags, &members).await;
+    // The totals are those of the partitions shown, not of the older snapshot.
+    let mut topics = lag::by_topic(&lags);
+    for (name, progress) in &mut topics {
+        progress.rate = group.topics.get(name).and_then(|known| known.rate);
+    }
+    let group = &Group { topics, members: Some(members.len()), ..group.clone() };
+    let now_ms = call.cluster().env().clock().wall_ms();
     let members_shown = members.iter().map(|member| {
         json!({
             "id": &*member.id,
@@ -71,88 +101,33 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         })
     });
     answer(&json!({
-        "time_ms": view.picture.time_ms,
+        "time_ms": now_ms,
         "group": summary(group),
-        "reason": reason(group, &partitions, members.len(), view.picture.time_ms),
+        "reason": reason(group, &partitions, members.len(), now_ms),
         "members": members_shown.collect::<Vec<_>>(),
         "partitions": partitions,
         "history": survey.lag_history(&id),
     }))
 }
 
-struct Member {
-    id: Str,
-    client: Str,
-    host: Str,
-    partitions: Vec<TopicPartition>,
+async fn members(call: &Call, group: &Group) -> Result<Vec<Member>, Error> {
+    let of = (group.coordinator, group.kind.as_str());
+    let described = members::describe(call.cluster(), of, vec![group.id.clone()]).await?;
+    let (_, members) = described.into_iter().next().ok_or_else(|| unknown(&group.id))?;
+    Ok(members?)
 }
 
-/// The partitions that a member of a classic group got.
-fn assigned(bytes: Bytes) -> Vec<TopicPartition> {
-    let mut reader = Reader::new(bytes);
-    let Ok(version) = reader.i16() else { return Vec::new() };
-    let version = version.clamp(0, ConsumerProtocolAssignment::MAX_VERSION);
-    let Ok(assignment) = ConsumerProtocolAssignment::decode(&mut reader, version) else {
-        return Vec::new();
-    };
-    flat(assignment.assigned_partitions.into_iter().map(|topic| (topic.topic, topic.partitions)))
-}
-
-fn flat(topics: impl Iterator<Item = (Str, Vec<i32>)>) -> Vec<TopicPartition> {
-    let each = topics.flat_map(|(name, partitions)| {
-        partitions.into_iter().map(move |partition| (name.clone(), partition))
-    });
-    each.collect()
-}
-
-async fn members(admin: &Admin, group: &Group) -> Result<Vec<Member>, Error> {
-    Ok(match group.kind.as_str() {
-        "consumer" => {
-            let found = admin.describe_consumer_group(&group.id).await?;
-            let member = found.members.into_iter().map(|member| {
-                let topics = member.assignment.topic_partitions.into_iter();
-                let partitions = flat(topics.map(|topic| (topic.topic_name, topic.partitions)));
-                let (client, host) = (member.client_id, member.client_host);
-                Member { id: member.member_id, client, host, partitions }
-            });
-            member.collect()
-        }
-        "share" => {
-            let found = admin.describe_share_group(&group.id).await?;
-            let member = found.members.into_iter().map(|member| {
-                let topics = member.assignment.topic_partitions.into_iter();
-                let partitions = flat(topics.map(|topic| (topic.topic_name, topic.partitions)));
-                let (client, host) = (member.client_id, member.client_host);
-                Member { id: member.member_id, client, host, partitions }
-            });
-            member.collect()
-        }
-        "streams" => {
-            let found = admin.describe_streams_group(&group.id).await?;
-            let member = found.members.into_iter().map(|member| Member {
-                id: member.member_id,
-                client: member.client_id,
-                host: member.client_host,
-                partitions: Vec::new(),
-            });
-            member.collect()
-        }
-        _ => {
-            let found = admin.describe_classic_group(&group.id).await?;
-            let is_consumer = matches!(found.protocol_type.as_str(), "" | "consumer");
-            let member = found.members.into_iter().map(|member| Member {
-                id: member.member_id,
-                client: member.client_id,
-                host: member.client_host,
-                partitions: if is_consumer {
-                    assigned(member.member_assignment)
-                } else {
-                    Vec::new()
-                },
-            });
-            member.collect()
-        }
-    })
+async fn positions(admin: &Admin, group: &Group) -> Result<Positions, Error> {
+    if group.kind == "share" {
+        let found = admin.share_group_offsets(&group.id).await?.into_iter();
+        let known = found.filter_map(|(at, found)| {
+            let found = found?;
+            Some((at, Position { offset: Some(found.start_offset), lag: found.lag }))
+        });
+        return Ok(known.collect());
+    }
+    let found = admin.group_offsets(&group.id, None).await?.into_iter();
+    Ok(found.map(|(at, found)| (at, Position { offset: Some(found.offset), lag: None })).collect())
 }
 
 /// The offset that a group has committed in each partition.
@@ -160,13 +135,8 @@ pub(crate) async fn committed(
     admin: &Admin,
     group: &Group,
 ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
-    if group.kind == "share" {
-        let found = admin.share_group_offsets(&group.id).await?;
-        let known = found.into_iter().filter_map(|(at, offset)| Some((at, offset?.start_offset)));
-        return Ok(known.collect());
-    }
-    let found = admin.group_offsets(&group.id, None).await?;
-    Ok(found.into_iter().map(|(at, offset)| (at, offset.offset)).collect())
+    let positions = positions(admin, group).await?.into_iter();
+    Ok(positions.filter_map(|(at, position)| Some((at, position.offset?))).collect())
 }
 
 /// Looks offsets up by a time, or by Kafka's numbers for the start and the end.
@@ -181,46 +151,55 @@ pub(crate) async fn look_up(
     Ok(found.into_iter().filter_map(|(at, result)| Some((at, result.ok()?))).collect())
 }
 
-async fn partitions(call: &Call, group: &Group, members: &[Member]) -> Result<Vec<Part>, Error> {
+/// The lag in each partition, from offsets that are fetched now.
+async fn lags(
+    call: &Call,
+    picture: &ClusterSnapshot,
+    (group, members): (&Group, &[Member]),
+) -> Result<Vec<PartitionLag>, Error> {
     let admin = call.admin();
-    let committed = committed(&admin, group).await?;
+    let connectors = call.console.connectors().await.unwrap_or_default();
+    let mut positions = positions(&admin, group).await?;
+    let is_sink = add_expected(&mut positions, (&group.id, members), picture, &connectors);
+    let ends = look_up(&admin, positions.keys(), -1).await?;
+    let bounds = |at: &TopicPartition| {
+        let start = picture.topic(&at.0).and_then(|topic| topic.partition(at.1)?.start);
+        (start, ends.get(at).map(|end| end.offset))
+    };
+    Ok(lag::by_partition(&positions, is_sink, bounds))
+}
+
+async fn partitions(console: &Console, lags: &[PartitionLag], members: &[Member]) -> Vec<Part> {
     let owners: BTreeMap<&TopicPartition, &Member> = members
         .iter()
         .flat_map(|member| member.partitions.iter().map(move |partition| (partition, member)))
         .collect();
-    let mut all: Vec<&TopicPartition> = committed.keys().chain(owners.keys().copied()).collect();
-    all.sort();
-    all.dedup();
-    let ends = look_up(&admin, all.iter().copied(), -1).await?;
-    let mut late: Vec<(i64, &TopicPartition)> = Vec::new();
-    for at in &all {
-        if let (Some(offset), Some(end)) = (committed.get(*at), ends.get(*at)) {
-            late.push((end.offset - offset, at));
-        }
-    }
-    late.retain(|(lag, _)| *lag > 0);
-    late.sort_by_key(|(lag, _)| std::cmp::Reverse(*lag));
+    let mut late: Vec<&PartitionLag> = lags.iter().filter(|it| it.lag > Some(0)).collect();
+    late.sort_by_key(|partition| std::cmp::Reverse(partition.lag));
     let mut waiting_since = BTreeMap::new();
-    for (_, at) in late.into_iter().take(TIMED_MAX) {
-        if let Some(time) = next_time(&call.console, at, committed[at]).await {
-            waiting_since.insert(at, time);
+    for partition in late.into_iter().take(TIMED_MAX) {
+        let Some(next) = partition.committed.or_else(|| Some(partition.end? - partition.lag?))
+        else {
+            continue;
+        };
+        if let Some(time) = next_time(console, &partition.at, next).await {
+            waiting_since.insert(&partition.at, time);
         }
     }
-    let shown = all.into_iter().map(|at| {
-        let (offset, end) = (committed.get(at), ends.get(at).map(|end| end.offset));
+    let shown = lags.iter().map(|PartitionLag { at, committed, end, lag, .. }| {
         let owner = owners.get(at);
         Part {
             topic: at.0.to_string(),
             partition: at.1,
-            committed: offset.copied(),
-            end,
-            lag: offset.zip(end).map(|(offset, end)| (end - offset).max(0)),
+            committed: *committed,
+            end: *end,
+            lag: *lag,
             waiting_since_ms: waiting_since.get(at).copied(),
             member: owner.map(|member| member.id.to_string()),
             client: owner.map(|member| member.client.to_string()),
         }
     });
-    Ok(shown.collect())
+    shown.collect()
 }
 
 /// When the next record that a group will read was written.
@@ -230,7 +209,7 @@ async fn next_time(console: &Console, at: &TopicPartition, offset: i64) -> Optio
 }
 
 pub(crate) async fn delete(call: Call) -> Result<Response, Error> {
-    call.admin().delete_group(&Str::copy_from(call.argument(0))).await?;
+    call.admin().delete_group(&group_id(&call)).await?;
     call.console.survey().after_change().await?;
     Ok(Response::empty())
 }

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use serde::Deserialize;
 use web::client::{ClientRequest, ask, ask_over};
 use web::header::{self, HeaderValue};
 use web::url::encode;
@@ -101,43 +100,13 @@ pub(crate) async fn pass_on(
     Ok(Response::new(reply.status, content_type, reply.body))
 }
 
-#[derive(Deserialize)]
-struct Expanded {
-    status: Status,
-}
-
-#[derive(Deserialize)]
-struct Status {
-    connector: State,
-    #[serde(default)]
-    tasks: Vec<State>,
-}
-
-#[derive(Deserialize)]
-struct State {
-    state: String,
-}
-
-/// Connectors that have failed, with the number of their failed tasks. None if Kafka Connect does
-/// not answer.
-pub(crate) async fn failed_tasks(console: &Console) -> Option<Vec<(String, usize)>> {
+/// The body of a successful GET request to Kafka Connect, if it responds promptly.
+pub(crate) async fn get_from_connect(console: &Console, target: &str) -> Option<bytes::Bytes> {
     let mut headers = HeaderMap::new();
     Server::Connect.log_in(console, &mut headers);
-    let question = ClientRequest {
-        method: Method::GET,
-        target: "/connectors?expand=status".to_owned(),
-        headers,
-        body: bytes::Bytes::new(),
-    };
+    let (target, body) = (target.to_owned(), bytes::Bytes::new());
+    let question = ClientRequest { method: Method::GET, target, headers, body };
     let address = Server::Connect.address(console);
     let reply = ask(console.cluster().env(), address, question, OVERVIEW_TIMEOUT).await.ok()?;
-    let found: std::collections::BTreeMap<String, Expanded> =
-        serde_json::from_slice(&reply.body).ok()?;
-    let failed = found.into_iter().filter_map(|(name, Expanded { status })| {
-        let has_failed = |state: &&State| state.state == "FAILED";
-        let tasks = status.tasks.iter().filter(has_failed).count();
-        let is_failed = tasks > 0 || status.connector.state == "FAILED";
-        is_failed.then_some((name, tasks.max(1)))
-    });
-    Some(failed.collect())
+    (reply.status == 200).then_some(reply.body)
 }

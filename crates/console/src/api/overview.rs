@@ -1,71 +1,117 @@
-//! The state of the cluster in one sentence, what is wrong, and what to do about it.
+//! The cluster's identity and health: one sentence, the problems, and what to do about them.
 
 use serde_json::{Value, json};
 use web::Response;
 
-use super::other::failed_tasks;
 use crate::call::{Call, json as answer};
+use crate::connectors::Connector;
 use crate::error::Error;
+use crate::metrics::Metrics;
 use crate::problems::{Problem, find};
-use crate::survey::ClusterSnapshot;
+use crate::survey::{ClusterSnapshot, Group, Topic};
 use crate::words::count;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
+    let connectors = call.console.connectors().await;
     let view = call.console.survey().latest().await?;
     let picture = &view.picture;
     let mut problems = Vec::new();
     if let Some(failure) = &view.failure {
         problems.push(Problem::unreachable(failure));
     }
-    problems.extend(find(picture));
-    let failed = failed_tasks(&call.console).await;
-    problems.extend(failed.into_iter().flatten().map(Problem::failed_tasks));
+    problems.extend(find(picture, connectors.as_deref().unwrap_or_default()));
     problems.sort_by_key(|problem| !problem.is_error());
+    let settings = call.console.settings();
+    let version = match settings.node_id {
+        Some(_) => Some(env!("CARGO_PKG_VERSION").to_owned()),
+        None => {
+            let reported = |metrics: &mut Metrics| metrics.version().map(str::to_owned);
+            call.console.keeper().with_metrics(reported).await
+        }
+    };
+    let servers = settings.bootstrap_servers.iter().map(|(host, port)| match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
+    });
     let now = call.cluster().env().clock().wall_ms();
     answer(&json!({
         "time_ms": picture.time_ms,
         "age_ms": (now - picture.time_ms).max(0),
         "cluster_id": &*picture.cluster_id,
+        "name": settings.cluster_name,
+        "version": version,
+        "bootstrap_servers": servers.collect::<Vec<_>>().join(","),
         "verdict": verdict(picture, &problems),
         "problems": problems,
-        "counts": counts(picture),
+        "counts": counts(picture, connectors.as_deref()),
         "traffic": call.console.survey().traffic(),
         "missing": picture.missing,
     }))
 }
 
+fn own_groups(picture: &ClusterSnapshot) -> Option<Vec<&Group>> {
+    Some(picture.groups.as_ref()?.iter().filter(|group| !group.is_internal()).collect())
+}
+
 fn verdict(picture: &ClusterSnapshot, problems: &[Problem]) -> String {
     let errors = problems.iter().filter(|problem| problem.is_error()).count();
-    let warnings = problems.len() - errors;
-    match (errors, warnings) {
+    let warnings = count(problems.len() - errors, "warning", "warnings");
+    match (errors, problems.len() - errors) {
         (0, 0) => {
             let topics = picture.topics.iter().filter(|topic| !topic.is_internal).count();
-            let groups = picture.groups.as_ref().map_or(0, Vec::len);
+            let groups = own_groups(picture).map_or(0, |groups| groups.len());
             let mut parts = vec![count(picture.brokers.len(), "broker", "brokers")];
             parts.push(count(topics, "topic", "topics"));
             if groups > 0 {
-                parts.push(count(groups, "group", "groups"));
+                parts.push(count(groups, "consumer group", "consumer groups"));
             }
-            format!("All is well: {}.", parts.join(", "))
+            format!("The cluster is healthy: {}.", parts.join(", "))
         }
-        (0, 1) => "The cluster is available, with one warning.".to_owned(),
-        (0, many) => format!("The cluster is available, with {many} warnings."),
-        (1, _) => "One problem needs attention.".to_owned(),
-        (many, _) => format!("{many} problems need attention."),
+        (0, _) => format!("The cluster is available, with {warnings}."),
+        (_, 0) => format!("{} attention.", count(errors, "error needs", "errors need")),
+        _ => format!("{} and {warnings} need attention.", count(errors, "error", "errors")),
     }
 }
 
-fn counts(picture: &ClusterSnapshot) -> Value {
-    let own = || picture.topics.iter().filter(|topic| !topic.is_internal);
-    let bytes = picture.topics.iter().filter_map(|topic| topic.bytes).sum::<i64>();
-    let rates = own().filter_map(|topic| topic.rate);
+/// Topics, partitions and groups are counted as their lists show them: without internal ones.
+fn counts(picture: &ClusterSnapshot, connectors: Option<&[Connector]>) -> Value {
+    let (internal, own): (Vec<&Topic>, Vec<&Topic>) =
+        picture.topics.iter().partition(|topic| topic.is_internal);
+    let partitions = |topics: &[&Topic]| topics.iter().map(|it| it.partitions.len()).sum::<usize>();
+    let groups = own_groups(picture);
+    let failed = connectors.unwrap_or_default().iter().filter(|it| it.failures() > 0);
     json!({
         "brokers": picture.brokers.len(),
-        "topics": own().count(),
-        "internal_topics": picture.topics.len() - own().count(),
-        "partitions": picture.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>(),
-        "groups": picture.groups.as_ref().map(Vec::len),
-        "bytes": bytes,
-        "rate": rates.reduce(|a, b| a + b),
+        "topics": own.len(),
+        "internal_topics": internal.len(),
+        "partitions": partitions(&own),
+        "internal_partitions": partitions(&internal),
+        "under_replicated": picture.topics.iter().map(Topic::under_replicated).sum::<usize>(),
+        "offline": picture.topics.iter().map(Topic::without_leader).sum::<usize>(),
+        "groups": groups.as_ref().map(Vec::len),
+        "lag": groups.map(|groups| groups.into_iter().map(Group::lag).sum::<i64>()),
+        "connectors": connectors.map(<[Connector]>::len),
+        "failed_connectors": failed.count(),
+        "bytes": picture.topics.iter().filter_map(|topic| topic.bytes).sum::<i64>(),
+        "rate": own.iter().filter_map(|topic| topic.rate).reduce(|a, b| a + b),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_verdict_counts_every_problem_and_the_counts_agree() {
+        let internal = Topic { is_internal: true, ..Topic::with_records("_schemas", 1) };
+        let picture = ClusterSnapshot::of_topics(0, vec![internal, Topic::with_records("t", 1)]);
+        let problems = [Problem::unreachable("down"), Problem::test(), Problem::test()];
+        assert_eq!(verdict(&picture, &problems), "1 error and 2 warnings need attention.");
+        assert_eq!(verdict(&picture, &problems[..1]), "1 error needs attention.");
+        assert_eq!(verdict(&picture, &[]), "The cluster is healthy: 1 broker, 1 topic.");
+        let counts = counts(&picture, None);
+        for name in ["topics", "partitions", "internal_topics", "internal_partitions"] {
+            assert_eq!(counts[name], 1, "{name}");
+        }
+    }
 }

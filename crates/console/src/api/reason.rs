@@ -27,6 +27,8 @@ pub(super) struct Reason {
 
 /// Changes of the lag in records per second that mean something.
 const GROWTH: f64 = 0.5;
+/// Records younger than this may have been consumed, and only wait for the next commit.
+const COMMIT_INTERVAL_MS: i64 = 30_000;
 
 pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64) -> Reason {
     let good = |text: String| Reason { is_good: true, text };
@@ -35,7 +37,7 @@ pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64)
     let lag: i64 = late.iter().filter_map(|part| part.lag).sum();
     let all = count(parts.len(), "partition", "partitions");
     let place = match late[..] {
-        [] if parts.is_empty() => {
+        [] if parts.iter().all(|part| part.committed.is_none()) => {
             return good("This group has not committed any offsets.".to_owned());
         }
         [] => return good("No lag: the group has consumed all records.".to_owned()),
@@ -45,7 +47,8 @@ pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64)
     let oldest = late.iter().filter_map(|part| part.waiting_since_ms).min();
     let age = |oldest: i64| duration(u64::try_from(now_ms - oldest).unwrap_or(0));
     let since = oldest.map_or(String::new(), |at| format!("; the oldest has waited {}", age(at)));
-    let behind = format!("{} behind {place}{since}.", count(lag, "record", "records"));
+    let about = if late.iter().any(|part| part.committed.is_none()) { "About " } else { "" };
+    let behind = format!("{about}{} behind {place}{since}.", count(lag, "record", "records"));
     if members == 0 {
         let why = "The group has no active members. Start its application.";
         return bad(format!("{behind} {why}"));
@@ -66,6 +69,9 @@ pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64)
             good(format!(
                 "{behind} The group is catching up and will be done in {left} at this rate."
             ))
+        }
+        _ if oldest.is_some_and(|oldest| now_ms - oldest < COMMIT_INTERVAL_MS) => {
+            good(format!("{behind} The group is keeping up."))
         }
         _ => bad(format!("{behind} Lag is stable.")),
     }
@@ -90,8 +96,6 @@ fn advice(is_in_few: bool, members: usize, parts: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
 
     fn told(growth: Option<f64>, lags: &[i64], members: usize) -> String {
@@ -101,8 +105,8 @@ mod tests {
             protocol: "consumer".into(),
             state: "Stable".into(),
             coordinator: 1,
-            topics: BTreeMap::new(),
             growth,
+            ..Group::default()
         };
         let part = |(partition, lag): (i32, &i64)| Part {
             topic: "orders".to_owned(),

@@ -8,7 +8,7 @@ use serde_json::json;
 use web::Response;
 use wire::Str;
 
-use super::groups::{committed, look_up};
+use super::groups::{committed, group_id, look_up};
 use crate::call::{Call, json as answer};
 use crate::error::Error;
 use crate::survey::Group;
@@ -45,7 +45,7 @@ const START: i64 = -2;
 
 pub(crate) async fn reset(mut call: Call) -> Result<Response, Error> {
     let reset: Reset = call.json().await?;
-    let id = Str::copy_from(call.argument(0));
+    let id = group_id(&call);
     let view = call.console.survey().after_change().await?;
     let unknown = || Error::not_found(format!("Group {id} does not exist"));
     let group = view.picture.group(&id).ok_or_else(unknown)?;

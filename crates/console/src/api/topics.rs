@@ -98,6 +98,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
             "isr": &*partition.isr,
             "start": partition.start,
             "end": partition.end,
+            "bytes": partition.bytes,
         })
     };
     let groups = picture.groups.iter().flatten().filter_map(|group| {
@@ -106,6 +107,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
             "id": &*group.id,
             "state": &*group.state,
             "lag": progress.lag,
+            "uncommitted": progress.uncommitted,
             "rate": progress.rate,
             "partitions": progress.partitions,
         }))

@@ -1,4 +1,4 @@
-//! Asks for groups, and how far they are.
+//! Lists groups with their members, offsets and lag.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,10 @@ use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use wire::messages::{DescribeShareGroupOffsetsRequest, ListGroupsRequest, OffsetFetchRequest};
 use wire::{ApiKey, Str};
 
-use super::picture::{ClusterSnapshot, Group, Progress};
+use super::lag::{self, Position, Positions};
+use super::members;
+use super::picture::{ClusterSnapshot, Group};
+use crate::connectors::Connector;
 use crate::error::Error;
 
 /// The last version with names of topics, and the first with several groups.
@@ -21,33 +24,92 @@ const GROUPS_MAX: usize = 200;
 pub(super) async fn survey(
     cluster: &Cluster,
     picture: &ClusterSnapshot,
+    connectors: &[Connector],
 ) -> Result<Vec<Group>, Error> {
-    let mut groups = BTreeMap::new();
+    let mut all = Vec::new();
     for broker in &picture.brokers {
         let connection = cluster.broker(broker.id).await?;
         let response = connection.call(&ListGroupsRequest::default()).await?;
         client::check(response.error_code, None)?;
         // Each broker lists the groups that it coordinates.
-        for listed in response.groups {
-            groups.insert(listed.group_id.detach(), group(listed, broker.id));
+        let mut groups: Vec<Group> =
+            response.groups.into_iter().map(|listed| group(&listed, broker.id)).collect();
+        groups.sort_by(|a, b| a.kind.cmp(&b.kind));
+        for of_kind in groups.chunk_by_mut(|a, b| a.kind == b.kind) {
+            for batch in of_kind.chunks_mut(GROUPS_MAX) {
+                complete(cluster, batch, picture, connectors).await?;
+            }
         }
-        let mut shared = Vec::new();
-        let mut others = Vec::new();
-        for (id, group) in groups.iter().filter(|(_, group)| group.coordinator == broker.id) {
-            let list = if group.kind == "share" { &mut shared } else { &mut others };
-            list.push(id.clone());
-        }
-        for ids in others.chunks(GROUPS_MAX) {
-            committed(cluster, broker.id, ids, (picture, &mut groups)).await?;
-        }
-        for ids in shared.chunks(GROUPS_MAX) {
-            shared_progress(cluster, broker.id, ids, &mut groups).await?;
-        }
+        all.extend(groups);
     }
-    Ok(groups.into_values().collect())
+    all.sort_by(|a, b| a.id.cmp(&b.id));
+    // While a coordinator moves, two brokers may list a group.
+    all.dedup_by(|a, b| a.id == b.id);
+    Ok(all)
 }
 
-fn group(listed: ListedGroup, coordinator: i32) -> Group {
+/// Adds members and lag to groups of one type that have the same coordinator.
+async fn complete(
+    cluster: &Cluster,
+    groups: &mut [Group],
+    picture: &ClusterSnapshot,
+    connectors: &[Connector],
+) -> Result<(), Error> {
+    let Some(Group { coordinator, kind, .. }) = groups.first().cloned() else { return Ok(()) };
+    let ids: Vec<Str> = groups.iter().map(|group| group.id.clone()).collect();
+    let mut offsets = match kind.as_str() {
+        "share" => share_offsets(cluster, coordinator, &ids).await?,
+        _ => committed(cluster, coordinator, &ids).await?,
+    };
+    let active: Vec<Str> =
+        groups.iter().filter(|group| group.has_members()).map(|group| group.id.clone()).collect();
+    let described: BTreeMap<Str, _> = match active.is_empty() {
+        true => BTreeMap::new(),
+        false => {
+            BTreeMap::from_iter(members::describe(cluster, (coordinator, &kind), active).await?)
+        }
+    };
+    for group in groups {
+        let members = described.get(&group.id).and_then(|members| members.as_ref().ok());
+        group.members = if group.has_members() { members.map(Vec::len) } else { Some(0) };
+        let mut positions = offsets.remove(&group.id).unwrap_or_default();
+        let is_sink = add_expected(
+            &mut positions,
+            (&group.id, members.map(Vec::as_slice).unwrap_or_default()),
+            picture,
+            connectors,
+        );
+        let bounds = |(topic, index): &client::TopicPartition| {
+            let partition = picture.topic(topic).and_then(|topic| topic.partition(*index));
+            partition.map_or((None, None), |partition| (partition.start, partition.end))
+        };
+        group.topics = lag::by_topic(&lag::by_partition(&positions, is_sink, bounds));
+    }
+    Ok(())
+}
+
+/// Adds the partitions that a group is expected to consume: those assigned to its members, and all
+/// of a sink connector's topics. Returns whether it is the group of a sink.
+pub(crate) fn add_expected(
+    positions: &mut Positions,
+    (id, members): (&str, &[members::Member]),
+    picture: &ClusterSnapshot,
+    connectors: &[Connector],
+) -> bool {
+    for at in members.iter().flat_map(|member| &member.partitions) {
+        positions.entry(at.clone()).or_default();
+    }
+    let sink = connectors.iter().find(|connector| connector.group.as_deref() == Some(id));
+    let topics = sink.map(|sink| sink.topics_in(picture)).unwrap_or_default();
+    for topic in topics.into_iter().filter_map(|name| picture.topic(name)) {
+        for partition in &topic.partitions {
+            positions.entry((topic.name.clone(), partition.index)).or_default();
+        }
+    }
+    sink.is_some()
+}
+
+fn group(listed: &ListedGroup, coordinator: i32) -> Group {
     let kind = listed.group_type.to_lowercase();
     Group {
         id: listed.group_id.detach(),
@@ -55,8 +117,7 @@ fn group(listed: ListedGroup, coordinator: i32) -> Group {
         protocol: listed.protocol_type.detach(),
         state: listed.group_state.detach(),
         coordinator,
-        topics: BTreeMap::new(),
-        growth: None,
+        ..Group::default()
     }
 }
 
@@ -64,8 +125,7 @@ async fn committed(
     cluster: &Cluster,
     coordinator: i32,
     ids: &[Str],
-    (picture, groups): (&ClusterSnapshot, &mut BTreeMap<Str, Group>),
-) -> Result<(), Error> {
+) -> Result<BTreeMap<Str, Positions>, Error> {
     let connection = cluster.broker(coordinator).await?;
     let version = connection.version(ApiKey::OffsetFetch, OFFSETS_BY_NAME)?;
     if version < OFFSETS_OF_GROUPS {
@@ -83,32 +143,24 @@ async fn committed(
     };
     let timeout = cluster.config().request_timeout;
     let response = connection.call_version(&request, version, timeout).await?;
+    let mut groups: BTreeMap<Str, Positions> = BTreeMap::new();
     for found in response.groups {
-        let Some(group) = groups.get_mut(&found.group_id) else { continue };
+        let positions = groups.entry(found.group_id).or_default();
         for topic in found.topics {
-            let known = picture.topic(&topic.name);
-            let mut progress = Progress::default();
             for partition in topic.partitions.iter().filter(|found| found.committed_offset >= 0) {
-                progress.partitions += 1;
-                progress.committed += partition.committed_offset;
-                let end = known.and_then(|known| known.partition(partition.partition_index)?.end);
-                let lag = end.map_or(0, |end| end - partition.committed_offset);
-                progress.lag += lag.max(0);
-            }
-            if progress.partitions > 0 {
-                group.topics.insert(topic.name.detach(), progress);
+                let position = Position { offset: Some(partition.committed_offset), lag: None };
+                positions.insert((topic.name.clone(), partition.partition_index), position);
             }
         }
     }
-    Ok(())
+    Ok(groups)
 }
 
-async fn shared_progress(
+async fn share_offsets(
     cluster: &Cluster,
     coordinator: i32,
     ids: &[Str],
-    groups: &mut BTreeMap<Str, Group>,
-) -> Result<(), Error> {
+) -> Result<BTreeMap<Str, Positions>, Error> {
     let group = |id: &Str| DescribeShareGroupOffsetsRequestGroup {
         group_id: id.clone(),
         topics: None,
@@ -119,19 +171,16 @@ async fn shared_progress(
         ..DescribeShareGroupOffsetsRequest::default()
     };
     let response = cluster.broker(coordinator).await?.call(&request).await?;
+    let mut groups: BTreeMap<Str, Positions> = BTreeMap::new();
     for found in response.groups {
-        let Some(group) = groups.get_mut(&found.group_id) else { continue };
+        let positions = groups.entry(found.group_id).or_default();
         for topic in found.topics {
-            let mut progress = Progress::default();
             for partition in topic.partitions.iter().filter(|found| found.start_offset >= 0) {
-                progress.partitions += 1;
-                progress.committed += partition.start_offset;
-                progress.lag += partition.lag.max(0);
-            }
-            if progress.partitions > 0 {
-                group.topics.insert(topic.topic_name.detach(), progress);
+                let lag = Some(partition.lag).filter(|lag| *lag >= 0);
+                let position = Position { offset: Some(partition.start_offset), lag };
+                positions.insert((topic.topic_name.clone(), partition.partition_index), position);
             }
         }
     }
-    Ok(())
+    Ok(groups)
 }

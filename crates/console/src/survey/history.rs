@@ -4,24 +4,22 @@ use std::collections::{HashMap, VecDeque};
 
 use wire::Str;
 
-use super::picture::ClusterSnapshot;
+use super::picture::{ClusterSnapshot, Progress};
+use super::rate::{Counter, growth};
 
 /// Samples that are kept: ten minutes at one a second.
 const SAMPLES_MAX: usize = 600;
 /// Groups whose lag is kept.
 const GROUPS_MAX: usize = 500;
-/// The time over which growth is told, in ms.
-const GROWTH_OVER_MS: i64 = 60_000;
 
 #[derive(Default)]
 pub(super) struct History {
     lags: HashMap<Str, VecDeque<(i64, i64)>>,
     traffic: VecDeque<(i64, f64)>,
-}
-
-/// A rate per second, if the count did not fall and time has passed.
-fn rate(now: i64, before: i64, elapsed_ms: i64) -> Option<f64> {
-    (elapsed_ms > 0 && now >= before).then(|| (now - before) as f64 * 1_000.0 / elapsed_ms as f64)
+    /// The end offsets of topics that changed lately.
+    produced: HashMap<Str, Counter>,
+    /// The committed offsets of groups with members or recent commits, by group and topic.
+    consumed: HashMap<(Str, Str), Counter>,
 }
 
 fn push<T>(samples: &mut VecDeque<T>, sample: T) {
@@ -34,7 +32,8 @@ fn push<T>(samples: &mut VecDeque<T>, sample: T) {
 impl History {
     /// Remembers a picture, and completes it with rates, growth, and who reads each topic.
     pub(super) fn add(&mut self, picture: &mut ClusterSnapshot, before: Option<&ClusterSnapshot>) {
-        if let Some(before) = before {
+        // The very first picture has only names.
+        if let Some(before) = before.filter(|before| before.time_ms < picture.time_ms) {
             self.add_rates(picture, before);
         }
         let time = picture.time_ms;
@@ -53,12 +52,8 @@ impl History {
                 continue;
             }
             let samples = self.lags.entry(group.id.clone()).or_default();
-            let lag = group.lag();
-            push(samples, (time, lag));
-            let first = samples.iter().find(|(then, _)| time - then <= GROWTH_OVER_MS);
-            group.growth = first
-                .filter(|(then, _)| time > *then)
-                .map(|(then, was)| (lag - was) as f64 * 1_000.0 / (time - then) as f64);
+            push(samples, (time, group.lag()));
+            group.growth = growth(samples.make_contiguous());
         }
         if let Some(groups) = &groups {
             let is_there = |id: &Str| groups.binary_search_by(|group| group.id.cmp(id)).is_ok();
@@ -68,24 +63,52 @@ impl History {
     }
 
     fn add_rates(&mut self, picture: &mut ClusterSnapshot, before: &ClusterSnapshot) {
-        let elapsed = picture.time_ms - before.time_ms;
+        let (now, then) = (picture.time_ms, before.time_ms);
+        let mut produced = std::mem::take(&mut self.produced);
         let mut total = None;
         for topic in &mut picture.topics {
-            let ends = before.topic(&topic.name).and_then(|known| known.end_sum());
-            let ends = topic.end_sum().zip(ends);
-            topic.rate = ends.and_then(|(now, before)| rate(now, before, elapsed));
-            if let Some(rate) = topic.rate.filter(|_| !topic.is_internal) {
+            let was = before.topic(&topic.name).and_then(|known| known.end_sum());
+            let Some((end, was)) = topic.end_sum().zip(was) else { continue };
+            let counter = produced.remove(&topic.name);
+            let mut rate = 0.0;
+            if let Some(mut counter) =
+                counter.or_else(|| (end != was).then(|| Counter::new(then, was)))
+            {
+                rate = counter.observe(then, (now, end));
+                if !counter.is_idle(now) {
+                    self.produced.insert(topic.name.clone(), counter);
+                }
+            }
+            topic.rate = Some(rate);
+            if !topic.is_internal {
                 *total.get_or_insert(0.0) += rate;
             }
         }
         if let Some(total) = total {
-            push(&mut self.traffic, (picture.time_ms, total));
+            push(&mut self.traffic, (now, total));
         }
+        let mut consumed = std::mem::take(&mut self.consumed);
         for group in picture.groups.iter_mut().flatten() {
             let Some(known) = before.group(&group.id) else { continue };
+            let has_members = group.has_members();
             for (topic, progress) in &mut group.topics {
-                let before = known.topics.get(topic).map(|progress| progress.committed);
-                progress.rate = before.and_then(|was| rate(progress.committed, was, elapsed));
+                // A partition's first commit adds its whole offset to the sum.
+                let is_comparable = |was: &&Progress| {
+                    (was.partitions, was.uncommitted) == (progress.partitions, progress.uncommitted)
+                };
+                let Some(was) = known.topics.get(topic).filter(is_comparable) else { continue };
+                let key = (group.id.clone(), topic.clone());
+                let is_active = has_members || progress.committed != was.committed;
+                let counter = consumed.remove(&key);
+                let counter =
+                    counter.or_else(|| is_active.then(|| Counter::new(then, was.committed)));
+                progress.rate = Some(0.0);
+                if let Some(mut counter) = counter {
+                    progress.rate = Some(counter.observe(then, (now, progress.committed)));
+                    if has_members || !counter.is_idle(now) {
+                        self.consumed.insert(key, counter);
+                    }
+                }
             }
         }
     }

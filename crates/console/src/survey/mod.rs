@@ -3,8 +3,11 @@
 
 mod groups;
 mod history;
+pub(crate) mod lag;
+pub(crate) mod members;
 mod offsets;
 mod picture;
+mod rate;
 mod sizes;
 mod topics;
 
@@ -19,7 +22,9 @@ use history::History;
 use tokio::sync::{Notify, watch};
 use wire::Str;
 
+use crate::connectors::Connector;
 use crate::error::Error;
+pub(crate) use groups::add_expected;
 pub(crate) use picture::{ClusterSnapshot, Group, Partition, Topic};
 
 /// The pause between two surveys is this many times what the last one took, within these bounds, so
@@ -31,8 +36,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 const IDLE_AFTER: Duration = Duration::from_secs(15);
 /// A picture of this age is shown without waiting for the next.
 const AGE_MAX: Duration = Duration::from_secs(60);
-/// One of this age is new enough for what is looked at once a minute.
-const BACKGROUND_AGE_MAX: Duration = Duration::from_secs(20);
+/// One of this age is new enough for a background sample.
+const BACKGROUND_AGE_MAX: Duration = Duration::from_secs(2);
 /// A picture of more partitions than this is not kept for people who may look later.
 const KEPT_MAX: usize = 10_000;
 /// How long a request waits for a picture.
@@ -62,6 +67,7 @@ struct Inner {
     change: Notify,
     has_changed: AtomicBool,
     history: Mutex<History>,
+    connectors: Mutex<Arc<[Connector]>>,
 }
 
 /// A picture, and why there is no newer one.
@@ -82,6 +88,7 @@ impl Survey {
             change: Notify::new(),
             has_changed: AtomicBool::new(false),
             history: Mutex::default(),
+            connectors: Mutex::default(),
         }))
     }
 
@@ -106,6 +113,11 @@ impl Survey {
         self.taken_since(Some(self.0.cluster.env().now())).await
     }
 
+    /// Sets the connectors whose groups are expected to consume their topics.
+    pub(crate) fn set_connectors(&self, connectors: Arc<[Connector]>) {
+        *lock(&self.0.connectors) = connectors;
+    }
+
     /// The latest picture, whatever its age.
     pub(crate) fn known(&self) -> Option<Arc<ClusterSnapshot>> {
         self.0.known.borrow().picture.clone()
@@ -119,7 +131,9 @@ impl Survey {
     pub(crate) async fn glance(&self) -> Result<Arc<ClusterSnapshot>, Error> {
         let now = self.0.cluster.env().now();
         let known = self.0.known.borrow().clone();
-        let is_new = |began: Instant| now.saturating_duration_since(began) < BACKGROUND_AGE_MAX;
+        // While a page is open, a large cluster is not surveyed a second time.
+        let age_max = if self.is_looked_at() { PAUSE_MAX } else { BACKGROUND_AGE_MAX };
+        let is_new = |began: Instant| now.saturating_duration_since(began) < age_max;
         match known {
             Known { failure: Some((began, error)), .. } if is_new(began) => Err(error),
             Known { picture: Some(picture), failure: None }
@@ -239,7 +253,8 @@ impl Survey {
         if is_slow_due {
             note("log sizes", sizes::survey(cluster, &mut picture).await);
         }
-        match groups::survey(cluster, &picture).await {
+        let connectors = Arc::clone(&lock(&self.0.connectors));
+        match groups::survey(cluster, &picture, &connectors).await {
             Ok(groups) => picture.groups = Some(groups),
             Err(error) => note("groups", Err(error)),
         }

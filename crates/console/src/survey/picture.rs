@@ -53,7 +53,7 @@ pub(crate) struct Topic {
     pub(crate) partitions: Vec<Partition>,
     /// The size of one copy: that of the leaders.
     pub(crate) bytes: Option<i64>,
-    /// Records per second that were written since the last survey.
+    /// Records produced per second, over the last seconds.
     pub(crate) rate: Option<f64>,
     /// Who reads it, with the lag.
     pub(crate) groups: Vec<(Str, i64)>,
@@ -72,7 +72,7 @@ pub(crate) struct Partition {
     pub(crate) bytes: Option<i64>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Group {
     pub(crate) id: Str,
     /// `classic`, `consumer`, `share` or `streams`.
@@ -81,8 +81,10 @@ pub(crate) struct Group {
     pub(crate) protocol: Str,
     pub(crate) state: Str,
     pub(crate) coordinator: i32,
+    /// `None` if the group could not be described.
+    pub(crate) members: Option<usize>,
     pub(crate) topics: BTreeMap<Str, Progress>,
-    /// How fast the lag grows, in records per second over the last minute.
+    /// How fast the lag grows, in records per second over the last minute; 0 if it only fluctuates.
     pub(crate) growth: Option<f64>,
 }
 
@@ -90,10 +92,12 @@ pub(crate) struct Group {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Progress {
     pub(crate) partitions: u32,
+    /// Partitions that have records but no committed offset. With any, the lag is an estimate.
+    pub(crate) uncommitted: u32,
     pub(crate) lag: i64,
     /// The sum of the committed offsets.
     pub(crate) committed: i64,
-    /// Records per second that were read since the last survey.
+    /// Records consumed per second, between the last commits.
     pub(crate) rate: Option<f64>,
 }
 
@@ -143,6 +147,23 @@ impl Topic {
 impl Group {
     pub(crate) fn lag(&self) -> i64 {
         self.topics.values().map(|progress| progress.lag).sum()
+    }
+
+    pub(crate) fn uncommitted(&self) -> u32 {
+        self.topics.values().map(|progress| progress.uncommitted).sum()
+    }
+
+    pub(crate) fn rate(&self) -> Option<f64> {
+        self.topics.values().filter_map(|progress| progress.rate).reduce(|a, b| a + b)
+    }
+
+    pub(crate) fn is_falling_behind(&self) -> bool {
+        self.growth.is_some_and(|growth| growth > 0.0)
+    }
+
+    /// Whether it coordinates Kafka Connect workers or Schema Registry instances.
+    pub(crate) fn is_internal(&self) -> bool {
+        matches!(self.protocol.as_str(), "connect" | "sr")
     }
 
     pub(crate) fn has_members(&self) -> bool {

@@ -26,6 +26,7 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
     let mut topics: Vec<Topic> =
         metadata.topics.into_iter().filter_map(|found| topic(found, &mut sets)).collect();
     topics.sort_by(|a, b| a.name.cmp(&b.name));
+    mark_connect_topics(&mut topics);
     Ok(ClusterSnapshot {
         began,
         time_ms,
@@ -36,6 +37,28 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
         slow_part: None,
         missing: Vec::new(),
     })
+}
+
+/// Marks the storage topics of Kafka Connect clusters as internal: three topics whose names differ
+/// only in their suffix, and contain `connect`.
+fn mark_connect_topics(topics: &mut [Topic]) {
+    let configs = topics.iter().filter_map(|topic| topic.name.strip_suffix("configs"));
+    let prefixes: Vec<String> =
+        configs.filter(|prefix| prefix.contains("connect")).map(str::to_owned).collect();
+    for prefix in prefixes {
+        let find = |suffix: &str| {
+            let name = format!("{prefix}{suffix}");
+            topics.binary_search_by(|topic| topic.name.as_str().cmp(&name)).ok()
+        };
+        let status = find("status").or_else(|| find("statuses"));
+        if let (Some(configs), Some(offsets), Some(status)) =
+            (find("configs"), find("offsets"), status)
+        {
+            for at in [configs, offsets, status] {
+                topics[at].is_internal = true;
+            }
+        }
+    }
 }
 
 /// Lists of brokers, of which a cluster has few different ones.
@@ -93,5 +116,24 @@ pub(super) fn keep_slow_part(picture: &mut ClusterSnapshot, before: &ClusterSnap
             partition.end = known.end;
             partition.bytes = known.bytes;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_complete_sets_of_connect_topics_are_internal() {
+        let names = [
+            "app-configs",
+            "connect-configs",
+            "connect-offsets",
+            "connect-status",
+            "connected-configs",
+        ];
+        let mut topics = names.map(|name| Topic::with_records(name, 0));
+        mark_connect_topics(&mut topics);
+        assert_eq!(topics.map(|topic| topic.is_internal), [false, true, true, true, false]);
     }
 }

@@ -55,9 +55,9 @@ export function setQuery(changes: Record<string, string | null>, replace = true)
   go(location.pathname + (text === "" ? "" : `?${text}`), replace);
 }
 
-/** A path of these segments. */
+/** A path of these segments. Browsers drop `.` and `..`, so those are encoded twice. */
 export function to(...segments: (string | number)[]): string {
-  return `/${segments.map((segment) => encodeURIComponent(segment)).join("/")}`;
+  return `/${segments.map((segment) => encodeURIComponent(segment).replace(/^\.\.?$/, (dots) => "%252E".repeat(dots.length))).join("/")}`;
 }
 
 /** Lets links change the address without loading the page again. */

@@ -19,7 +19,7 @@ async function failure(response: Response): Promise<Failure> {
   } catch {
     // The answer is no JSON: the status has to do.
   }
-  return new Failure(response.status, `The console answered with status ${response.status}.`);
+  return new Failure(response.status, `The console responded with status ${response.status}.`);
 }
 
 async function request(method: string, path: string, body: unknown, signal?: AbortSignal): Promise<Response> {
@@ -34,7 +34,7 @@ async function request(method: string, path: string, body: unknown, signal?: Abo
     response = await fetch(`/api/${path}`, init);
   } catch (error) {
     if (signal?.aborted) throw error;
-    throw new Failure(0, "The console does not answer. Is Ottla still running?");
+    throw new Failure(0, "Cannot reach the console. Check that Ottla is still running.");
   }
   if (!response.ok) throw await failure(response);
   return response;

@@ -58,3 +58,9 @@ export const utc = (ms: number) => (ms < 0 ? "" : `${new Date(ms).toISOString()}
 export function timeInput(ms: number): string {
   return time(ms).slice(0, 19).replace(" ", "T");
 }
+
+/** A latency in milliseconds. */
+export function millis(value: number): string {
+  if (value >= 1000) return `${(value / 1000).toFixed(1)} s`;
+  return `${value.toFixed(value >= 100 ? 0 : value >= 1 ? 1 : 2)} ms`;
+}

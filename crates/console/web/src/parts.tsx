@@ -1,15 +1,21 @@
 // Small parts that several pages use.
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Failure } from "./api";
 import { setQuery, useAddress } from "./address";
+import { Button } from "./ui/button";
+import { Notice } from "./ui/card";
+import { FormDialog } from "./ui/form-dialog";
+import { Icon, type IconName } from "./ui/icon";
+import { copyText } from "./ui/toast";
 
-export function Title({ children, above }: { children: ComponentChildren; above?: ComponentChildren }) {
+export function Title({ children, above, subtitle }: { children: ComponentChildren; above?: ComponentChildren; subtitle?: ComponentChildren }) {
   return (
     <header class="title">
-      {above && <nav aria-label="Where you are" class="above">{above}</nav>}
+      {above && <nav aria-label="Breadcrumb" class="above">{above}<Icon name="next" size={13} /></nav>}
       <div class="title-row">{children}</div>
+      {subtitle && <p class="subtitle">{subtitle}</p>}
     </header>
   );
 }
@@ -25,16 +31,26 @@ export function Heading({ text }: { text: string }) {
 export function Trouble({ error, has }: { error: Failure | undefined; has?: boolean }) {
   if (!error) return null;
   return (
-    <p class="trouble" role="alert">
-      {has && "This is what was known last. "}
+    <Notice tone="bad">
+      {has && "Showing the last known state. "}
       {error.message}
-    </p>
+    </Notice>
   );
 }
 
 /** Until the first answer is there. */
 export function Waiting({ error }: { error: Failure | undefined }) {
-  return error ? <Trouble error={error} /> : <p class="quiet" role="status">Asking the cluster …</p>;
+  return error ? <Trouble error={error} /> : <div class="skeleton" role="status"><span class="visually-hidden">Loading</span><i /><i /><i /></div>;
+}
+
+export function SearchInput({ label, value, onInput }: { label: string; value: string; onInput: (text: string) => void }) {
+  return (
+    <span class="search">
+      <Icon name="search" size={15} />
+      <input type="search" aria-label={label} placeholder={label} value={value} onInput={(event) => onInput(event.currentTarget.value)} />
+      <kbd aria-hidden="true">/</kbd>
+    </span>
+  );
 }
 
 /** Narrows a list down while one types; the address remembers it. */
@@ -42,13 +58,7 @@ export function Filter({ what, shown, all }: { what: string; shown: number; all:
   const { query } = useAddress();
   return (
     <div class="filter">
-      <input
-        type="search"
-        aria-label={`Filter ${what}`}
-        placeholder={`Filter ${what}   /`}
-        value={query.get("q") ?? ""}
-        onInput={(event) => setQuery({ q: event.currentTarget.value })}
-      />
+      <SearchInput label={`Filter ${what}`} value={query.get("q") ?? ""} onInput={(q) => setQuery({ q })} />
       <span class="quiet" role="status">{shown === all ? `${all.toLocaleString("en")}` : `${shown.toLocaleString("en")} of ${all.toLocaleString("en")}`}</span>
     </div>
   );
@@ -66,11 +76,12 @@ export function useFilter<Row>(rows: Row[], text: (row: Row) => string): Row[] {
   }, [rows, search]);
 }
 
-export function Tabs({ tabs, current }: { tabs: { name: string; to: string; note?: string }[]; current: string }) {
+export function Tabs({ tabs, current }: { tabs: { name: string; to: string; note?: string; icon?: IconName }[]; current: string }) {
   return (
-    <nav class="tabs" aria-label="Parts">
-      {tabs.map(({ name, to, note }) => (
+    <nav class="tabs" aria-label="Tabs">
+      {tabs.map(({ name, to, note, icon }) => (
         <a key={name} href={to} {...(name === current ? { "aria-current": "page" as const } : {})}>
+          {icon && <Icon name={icon} size={15} />}
           {name}
           {note && <span class="note">{note}</span>}
         </a>
@@ -83,15 +94,17 @@ export interface Fact {
   name: string;
   value: ComponentChildren;
   tone?: Tone | undefined;
+  /** A small line below the value. */
+  note?: ComponentChildren;
 }
 
 export function Facts({ facts }: { facts: Fact[] }) {
   return (
     <dl class="facts">
-      {facts.map(({ name, value, tone }) => (
+      {facts.map(({ name, value, tone, note }) => (
         <div key={name}>
           <dt>{name}</dt>
-          <dd class={tone ?? ""}>{value}</dd>
+          <dd class={tone ?? ""}>{value}{note && <small>{note}</small>}</dd>
         </div>
       ))}
     </dl>
@@ -105,17 +118,23 @@ export function State({ tone, children }: { tone: Tone; children: ComponentChild
 }
 
 /** A window over the page that asks or tells; Escape closes it. */
-export function Dialog({ title, onClose, children }: { title: string; onClose: () => void; children: ComponentChildren }) {
+export function Dialog({ title, large, onClose, children }: { title: string; large?: boolean; onClose: () => void; children: ComponentChildren }) {
   const dialog = useRef<HTMLDialogElement>(null);
-  useEffect(() => {
-    dialog.current?.showModal();
+  useLayoutEffect(() => {
+    const element = dialog.current;
+    const opener = document.activeElement;
+    element?.showModal();
+    // Removing an open dialog does not restore the focus; closing it does.
+    return () => {
+      if (opener instanceof HTMLElement && opener.isConnected) queueMicrotask(() => opener.focus({ preventScroll: true }));
+    };
   }, []);
   return (
-    <dialog ref={dialog} aria-label={title} onClose={onClose} onClick={(event) => event.target === dialog.current && onClose()}>
+    <dialog ref={dialog} class={large ? "large" : undefined} aria-label={title} onClose={onClose} onMouseDown={(event) => event.target === dialog.current && onClose()}>
       <div class="dialog">
         <div class="title-row">
           <h2>{title}</h2>
-          <button type="button" class="plain" aria-label="Close" onClick={onClose}>✕</button>
+          <Button icon="close" variant="plain" label="Close" onClick={onClose} />
         </div>
         {children}
       </div>
@@ -145,13 +164,7 @@ export function useAction(): { run: (action: () => Promise<unknown>) => Promise<
 
 /** A button that copies a text. */
 export function Copy({ text }: { text: string }) {
-  const [isDone, setDone] = useState(false);
-  const copy = async () => {
-    await navigator.clipboard.writeText(text);
-    setDone(true);
-    setTimeout(() => setDone(false), 1500);
-  };
-  return <button type="button" class="plain" onClick={() => void copy()}>{isDone ? "Copied" : "Copy"}</button>;
+  return <Button icon="copy" variant="plain" small onClick={() => void copyText(text)}>Copy</Button>;
 }
 
 /** Asks before something is gone. What matters has to be typed. */
@@ -160,60 +173,27 @@ export function Destroy(properties: {
   name: string;
   what: string;
   verb: string;
+  /** The toast afterwards. */
+  success?: string;
   action: () => Promise<unknown>;
   onClose: () => void;
   onDone: () => void;
 }) {
-  const { title, name, what, verb, action, onClose, onDone } = properties;
+  const { name, what, ...rest } = properties;
   const [typed, setTyped] = useState("");
-  const { run, isBusy, problem } = useAction();
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    if (await run(action)) onDone();
-  };
   return (
-    <Dialog title={title} onClose={onClose}>
-      <form onSubmit={submit}>
-        <p>{what}</p>
-        <label>
-          Type <b>{name}</b> to confirm
-          <input value={typed} autocomplete="off" onInput={(event) => setTyped(event.currentTarget.value)} />
-        </label>
-        {problem && <p class="trouble" role="alert">{problem}</p>}
-        <div class="buttons">
-          <button type="submit" class="danger" disabled={typed !== name || isBusy}>{verb}</button>
-          <button type="button" onClick={onClose}>Cancel</button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog {...rest} danger disabled={typed !== name}>
+      <p>{what}</p>
+      <label>
+        <span>Type <code>{name}</code> to confirm</span>
+        <input value={typed} autofocus autocomplete="off" onInput={(event) => setTyped(event.currentTarget.value)} />
+      </label>
+    </FormDialog>
   );
 }
 
 /** A number with its share of the largest one. */
-export function Share({ value, most, children }: { value: number; most: number; children: ComponentChildren }) {
+export function Share({ value, most, tone, children }: { value: number; most: number; tone?: Tone | undefined; children: ComponentChildren }) {
   const percent = most > 0 ? Math.min(100, (value / most) * 100) : 0;
-  return <span class="share">{children}<span class="bar" aria-hidden="true"><i style={{ width: `${percent}%` }} /></span></span>;
-}
-
-/** A line over time. Two axes' ends are told in words, for those who do not see it. */
-export function Spark({ points, name, tell }: { points: [number, number][]; name: string; tell: (value: number) => string }) {
-  const first = points[0];
-  const last = points[points.length - 1];
-  if (!first || !last || points.length < 2) return <p class="quiet">The line begins as soon as this page has been open for a moment.</p>;
-  const most = Math.max(...points.map(([, value]) => value), 1);
-  const span = Math.max(1, last[0] - first[0]);
-  const at = ([time, value]: [number, number]) => `${(((time - first[0]) / span) * 600).toFixed(1)},${(78 - (value / most) * 74).toFixed(1)}`;
-  const line = points.map(at).join(" ");
-  return (
-    <figure class="spark">
-      <svg viewBox="0 0 600 80" preserveAspectRatio="none" role="img" aria-label={`${name}: now ${tell(last[1])}, at most ${tell(most)}`}>
-        <polygon points={`0,80 ${line} 600,80`} />
-        <polyline points={line} />
-      </svg>
-      <figcaption>
-        <span>{name}</span>
-        <span>now {tell(last[1])} · most {tell(most)}</span>
-      </figcaption>
-    </figure>
-  );
+  return <span class={`share ${tone ?? ""}`}>{children}<span class="bar" aria-hidden="true"><i style={{ width: `${percent}%` }} /></span></span>;
 }

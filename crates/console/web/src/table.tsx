@@ -3,6 +3,8 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { setQuery, useAddress } from "./address";
+import { Button } from "./ui/button";
+import { Icon } from "./ui/icon";
 
 export interface Column<Row> {
   id: string;
@@ -14,6 +16,14 @@ export interface Column<Row> {
   number?: boolean;
   /** Left out where there is little room. */
   wide?: boolean;
+  /** Shown only in a very wide table. */
+  extra?: boolean;
+  /** Takes the width that the other columns leave; the first column by default. */
+  main?: boolean;
+  /** Holds buttons; only screen readers get its title. */
+  actions?: boolean;
+  /** A tooltip for the title. */
+  hint?: string;
 }
 
 interface Properties<Row> {
@@ -24,9 +34,17 @@ interface Properties<Row> {
   empty: ComponentChildren;
   /** The column that sorts if the address does not say, with a minus for the largest first. */
   sort?: string;
+  /** Keeps the order out of the URL, for a page's second table. */
+  localSort?: boolean;
+  /** Called for a click on a row outside its links and buttons. */
+  onRowClick?: (row: Row) => void;
+  /** The id of the row to highlight. */
+  active?: string | null;
+  /** Adds checkboxes. Returns the buttons for the selected rows; filtered-out rows are never among them. */
+  bulk?: (rows: Row[], clear: () => void) => ComponentChildren;
 }
 
-const ROW_HEIGHT = 37;
+const ROW_HEIGHT = 38;
 /** Rows that are made before and after those on the screen. */
 const MARGIN = 12;
 
@@ -38,10 +56,13 @@ function sorted<Row>(rows: Row[], by: ((row: Row) => string | number) | undefine
   return keyed.map(({ row }) => row);
 }
 
-export function Table<Row>({ name, columns, rows, id, empty, sort = "" }: Properties<Row>) {
+export function Table<Row>({ name, columns, rows, id, empty, sort = "", localSort, onRowClick, active, bulk }: Properties<Row>) {
   const { query } = useAddress();
-  const column = query.get("sort") ?? sort.replace(/^-/, "");
-  const isDown = query.has("sort") ? query.get("down") === "1" : sort.startsWith("-");
+  const [local, setLocal] = useState(sort);
+  const [checked, setChecked] = useState<ReadonlySet<string>>(new Set());
+  const isInUrl = !localSort && columns.some((known) => known.id === query.get("sort"));
+  const column = isInUrl ? query.get("sort") : local.replace(/^-/, "");
+  const isDown = isInUrl ? query.get("down") === "1" : local.startsWith("-");
   const shown = useMemo(
     () => sorted(rows, columns.find((known) => known.id === column)?.by, isDown),
     [rows, columns, column, isDown],
@@ -51,64 +72,91 @@ export function Table<Row>({ name, columns, rows, id, empty, sort = "" }: Proper
   const measure = () => {
     const top = body.current?.getBoundingClientRect().top ?? 0;
     const from = Math.max(0, Math.floor(-top / ROW_HEIGHT) - MARGIN);
-    const to = Math.ceil((innerHeight - top) / ROW_HEIGHT) + MARGIN;
+    const to = Math.max(from + 2 * MARGIN, Math.ceil((innerHeight - top) / ROW_HEIGHT) + MARGIN);
     setRange((before) => (before.from === from && before.to === to ? before : { from, to }));
   };
   useLayoutEffect(measure, [shown]);
   useLayoutEffect(() => {
-    addEventListener("scroll", measure, { passive: true });
+    addEventListener("scroll", measure, { passive: true, capture: true });
     addEventListener("resize", measure);
     return () => {
-      removeEventListener("scroll", measure);
+      removeEventListener("scroll", measure, { capture: true });
       removeEventListener("resize", measure);
     };
   }, []);
-  if (rows.length === 0) return <div class="empty">{empty}</div>;
+  if (rows.length === 0) return <div class="table-frame"><div class="empty">{empty}</div></div>;
   const from = Math.min(range.from, Math.max(0, shown.length - 1));
   const to = Math.min(range.to, shown.length);
   const gap = (count: number) =>
     count > 0 && (
       <tr aria-hidden="true" class="gap">
-        <td colSpan={columns.length} style={{ height: `${count * ROW_HEIGHT}px` }} />
+        <td colSpan={columns.length + (bulk ? 1 : 0)} style={{ height: `${count * ROW_HEIGHT}px` }} />
       </tr>
     );
-  const classes = ({ number, wide }: Column<Row>) => `${number ? "number" : ""} ${wide ? "wide" : ""}`.trim();
+  const main = columns.find((known) => known.main) ?? columns[0];
+  const classes = (known: Column<Row>) =>
+    [known.number && "number", known.wide && "wide", known.extra && "extra", known.actions && "actions", known === main && "main-cell"].filter(Boolean).join(" ");
+  const selected = checked.size === 0 ? [] : shown.filter((row) => checked.has(id(row)));
+  const clear = () => setChecked(new Set());
+  const toggle = (key: string) => setChecked(new Set(checked.has(key) ? [...checked].filter((other) => other !== key) : [...checked, key]));
+  const click = (event: MouseEvent, row: Row) => {
+    const isControl = (event.target as Element).closest("a, button, label, [role=menu]");
+    if (!isControl && getSelection()?.isCollapsed !== false) onRowClick?.(row);
+  };
+  const heading = (known: Column<Row>) => {
+    const isSorting = known.id === column;
+    const order = isSorting ? (isDown ? "descending" : "ascending") : "none";
+    const down = isSorting ? !isDown : known.number;
+    const turn = () => (localSort ? setLocal(`${down ? "-" : ""}${known.id}`) : setQuery({ sort: known.id, down: down ? "1" : null }));
+    return (
+      <th key={known.id} class={classes(known)} scope="col" title={known.hint} {...(known.by ? { "aria-sort": order } : {})}>
+        {known.by ? (
+          <button type="button" class="sort" onClick={turn}>{known.title}<Icon name={isDown ? "sortDown" : "sortUp"} size={13} /></button>
+        ) : (
+          <span class={known.actions ? "visually-hidden" : undefined}>{known.title}</span>
+        )}
+      </th>
+    );
+  };
   return (
-    <table aria-label={name} aria-rowcount={shown.length + 1} class="rows">
-      <thead>
-        <tr>
-          {columns.map((known) => {
-            const isSorting = known.id === column;
-            const order = isSorting ? (isDown ? "descending" : "ascending") : "none";
-            const turn = () => setQuery({ sort: known.id, down: isSorting ? (isDown ? null : "1") : known.number ? "1" : null });
-            return (
-              <th key={known.id} class={classes(known)} scope="col" {...(known.by ? { "aria-sort": order } : {})}>
-                {known.by ? (
-                  <button type="button" class="sort" onClick={turn}>
-                    {known.title}
-                    <span aria-hidden="true">{isSorting ? (isDown ? " ↓" : " ↑") : ""}</span>
-                  </button>
-                ) : (
-                  known.title
-                )}
-              </th>
-            );
-          })}
-        </tr>
-      </thead>
-      <tbody ref={body}>
-        {gap(from)}
-        {shown.slice(from, to).map((row, at) => (
-          <tr key={id(row)} aria-rowindex={from + at + 2}>
-            {columns.map((known) => (
-              <td key={known.id} class={classes(known)}>
-                {known.show(row)}
-              </td>
-            ))}
-          </tr>
-        ))}
-        {gap(shown.length - to)}
-      </tbody>
-    </table>
+    <>
+      <div class="table-frame">
+        <table aria-label={name} aria-rowcount={shown.length + 1} class="rows">
+          <thead>
+            <tr>
+              {bulk && (
+                <th scope="col" class="select">
+                  <label>
+                    <input type="checkbox" checked={selected.length === shown.length} indeterminate={selected.length > 0 && selected.length < shown.length} onChange={() => setChecked(new Set(selected.length > 0 ? [] : shown.map(id)))} />
+                    <span class="visually-hidden">Select all</span>
+                  </label>
+                </th>
+              )}
+              {columns.map(heading)}
+            </tr>
+          </thead>
+          <tbody ref={body}>
+            {gap(from)}
+            {shown.slice(from, to).map((row, at) => {
+              const key = id(row);
+              return (
+                <tr key={key} aria-rowindex={from + at + 2} class={`${onRowClick ? "clickable" : ""} ${checked.has(key) || key === active ? "selected" : ""}`} onClick={onRowClick && ((event) => click(event, row))}>
+                  {bulk && <td class="select"><label><input type="checkbox" aria-label={`Select ${key}`} checked={checked.has(key)} onChange={() => toggle(key)} /></label></td>}
+                  {columns.map((known) => <td key={known.id} class={classes(known)}>{known.show(row)}</td>)}
+                </tr>
+              );
+            })}
+            {gap(shown.length - to)}
+          </tbody>
+        </table>
+      </div>
+      {bulk && selected.length > 0 && (
+        <div class="bulk" role="group" aria-label="Bulk actions">
+          <b role="status">{selected.length.toLocaleString("en")} selected</b>
+          {bulk(selected, clear)}
+          <Button icon="close" variant="plain" label="Clear selection" onClick={clear} />
+        </div>
+      )}
+    </>
   );
 }

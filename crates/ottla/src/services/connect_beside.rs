@@ -75,7 +75,7 @@ struct Active {
 
 /// Serves Kafka Connect's REST API for a node.
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
-    let Host { env, config, addresses, loggers, schemas } = host;
+    let Host { env, config, addresses, loggers, schemas, .. } = host;
     let listeners: &[String] = &config.products.connect_listeners;
     let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
     let access = access.await.map_err(start_error)?;

@@ -1,5 +1,6 @@
 //! The platform in a browser: beside a broker, or by itself as `ottla console`.
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -76,6 +77,9 @@ pub struct ConsoleArguments {
     /// A directory for alerts and the last day's metrics. Without it they are lost on exit.
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
+    /// The cluster's name in the header. The default is its address.
+    #[arg(long, value_name = "NAME")]
+    pub name: Option<String>,
 }
 
 /// The host and port of another server.
@@ -117,6 +121,7 @@ impl ClusterArguments {
             folder: None,
             assistants_may_change: false,
             node_id: None,
+            cluster_name: None,
         })
     }
 }
@@ -126,7 +131,8 @@ impl ClusterArguments {
 /// # Errors
 /// Why it did not start.
 pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
-    let settings = Settings { folder: arguments.data.clone(), ..arguments.cluster.begin()? };
+    let (folder, cluster_name) = (arguments.data.clone(), arguments.name.clone());
+    let settings = Settings { folder, cluster_name, ..arguments.cluster.begin()? };
     let listeners: Vec<String> = arguments.listeners.split(',').map(str::to_owned).collect();
     run_alone(|env| async move {
         if let Some(folder) = &settings.folder {
@@ -144,6 +150,19 @@ pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
     })
 }
 
+/// The address of Kafka Connect: the configured one, or else the node's own.
+fn connect_of(host: Host<'_>) -> Result<(String, u16), StartError> {
+    let is_set = host.config.static_config().get(CONNECT).is_some();
+    let plain = host.connect.urls.iter().filter_map(|url| url.strip_prefix("http://"));
+    match plain.filter_map(|address| address.parse::<SocketAddr>().ok()).next() {
+        Some(own) if !is_set => {
+            let ip = if own.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { own.ip() };
+            Ok((ip.to_string(), own.port()))
+        }
+        _ => server(CONNECT, &host.config.products.console_connect_url),
+    }
+}
+
 /// Starts the console of a node, on a thread of its own.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, schemas, .. } = host;
@@ -151,7 +170,8 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
     let access = access.await.map_err(start_error)?;
     let own = env.separate("console").map_err(start_error)?;
-    let connect = server(CONNECT, &config.products.console_connect_url)?;
+    let connect = connect_of(host)?;
+    let name = &config.products.console_cluster_name;
     let open = |client: ClientConfig, login: Option<Credentials>| {
         let mut schema_registry = schemas_here(config, schemas);
         schema_registry.credentials.clone_from(&login);
@@ -165,6 +185,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             folder: config.log_manager.dirs().first().map(PathBuf::from),
             assistants_may_change: false,
             node_id: Some(config.node.node_id),
+            cluster_name: (!name.is_empty()).then(|| name.clone()),
         };
         Console::new(&own, settings)
     };

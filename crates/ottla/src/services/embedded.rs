@@ -1,4 +1,4 @@
-//! The services that run inside a broker's process: one list, started and stopped in its order.
+//! The services that run inside a broker's process: one list, reported and stopped in its order.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -43,6 +43,8 @@ pub(crate) struct Host<'a> {
     pub(crate) loggers: &'a Arc<Loggers>,
     /// The node's Schema Registry. It has no addresses if it does not run.
     pub(crate) schemas: &'a Running,
+    /// The same for the node's Kafka Connect.
+    pub(crate) connect: &'a Running,
 }
 
 /// The services of a node. Dropping this closes their listeners.
@@ -58,17 +60,26 @@ impl Services {
     ) -> Self {
         let mut started: Vec<(Service, Running)> = Vec::new();
         let none = Running::default();
-        for service in SERVICES {
+        let mut order = SERVICES;
+        // The console is given the address of Kafka Connect.
+        order.sort_by_key(|service| service.name == console::SERVICE.name);
+        for service in order {
             let mut running = Running::default();
             if config.node.process_roles.broker && !(service.listeners)(config).is_empty() {
-                let schemas = started.first().map_or(&none, |(_, schemas)| schemas);
-                let host = Host { env, config, addresses, loggers, schemas };
+                let find = |wanted: Service| {
+                    let found = started.iter().find(|(known, _)| known.name == wanted.name);
+                    found.map_or(&none, |(_, running)| running)
+                };
+                let (schemas, connect) =
+                    (find(schema_registry::SERVICE), find(connect_beside::SERVICE));
+                let host = Host { env, config, addresses, loggers, schemas, connect };
                 if let Err(error) = (service.start)(host, &mut running).await {
                     log_start_failure(config, &service, &error);
                 }
             }
             started.push((service, running));
         }
+        started.sort_by_key(|(service, _)| SERVICES.iter().position(|it| it.name == service.name));
         Self(started)
     }
 

@@ -1,165 +1,104 @@
 import { useState } from "preact/hooks";
-import { send, useData } from "../api";
-import { setQuery, useAddress } from "../address";
-import { bytes } from "../format";
-import { Destroy, Dialog, Heading, State, Tabs, Title, Trouble, useAction, Waiting } from "../parts";
-import { Table, type Column } from "../table";
-import { Assistants } from "./assistants";
+import { Button, type Column, Destroy, EmptyState, Filter, FormDialog, go, Heading, lazy, Menu, Notice, plural, send, setQuery, Table, Tabs, Title, Trouble, useAddress, useData, useFilter, Waiting } from "../ui";
+import { type Acl, Acls } from "./acls";
+import { type Quota, Quotas } from "./quotas";
 
-interface Rule {
-  principal: string;
-  permission: string;
-  operation: string;
-  resource: string;
+const Assistants = lazy(async () => (await import("./assistants")).Assistants);
+
+interface User {
   name: string;
-  pattern: string;
-  host: string;
+  mechanisms: string[];
 }
 
 interface Access {
   /** None without access control. */
-  rules: Rule[] | null;
-  users: { name: string; mechanisms: string[] }[];
-  quotas: { entity: Record<string, string | null>; values: Record<string, number> }[];
+  rules: Acl[] | null;
+  users: User[];
+  quotas: Quota[];
 }
 
-const RESOURCES = ["topic", "group", "transactional id", "cluster"];
-const OPERATIONS = ["read", "write", "describe", "create", "delete", "alter", "describe configs", "alter configs", "idempotent write", "cluster action", "all"];
+const userPath = (name: string) => `access/users/${encodeURIComponent(name)}`;
 
-const where = ({ resource, name, pattern }: Rule) =>
-  resource === "cluster" ? "the cluster" : pattern === "prefixed" ? `${resource}s ${name}*` : name === "*" ? `each ${resource}` : `${resource} ${name}`;
-
-const key = (rule: Rule) => Object.values(rule).join("\n");
-
-function columns(remove: (rule: Rule) => void): Column<Rule>[] {
-  return [
-    { id: "principal", title: "Who", by: ({ principal }) => principal, show: ({ principal }) => <span class="name">{principal === "User:*" ? "everybody" : principal.replace(/^User:/, "")}</span> },
-    { id: "permission", title: "May", by: ({ permission }) => permission, show: ({ permission, operation }) => <State tone={permission === "deny" ? "bad" : "good"}>{permission === "deny" ? `not ${operation}` : operation}</State> },
-    { id: "where", title: "What", by: where, show: where },
-    { id: "host", title: "From", wide: true, by: ({ host }) => host, show: ({ host }) => (host === "*" ? "anywhere" : host) },
-    { id: "action", title: "Action", show: (rule) => <button type="button" class="link" aria-label={`Delete: ${rule.principal} ${rule.operation} ${where(rule)}`} onClick={() => remove(rule)}>Delete</button> },
-  ];
-}
-
-function NewRule({ onClose, onDone }: { onClose: () => void; onDone: () => void }) {
-  const [rule, setRule] = useState<Rule>({ principal: "", permission: "allow", operation: "read", resource: "topic", name: "", pattern: "literal", host: "*" });
-  const { run, isBusy, problem } = useAction();
-  const set = (changes: Partial<Rule>) => setRule({ ...rule, ...changes });
-  const isCluster = rule.resource === "cluster";
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    const principal = rule.principal.includes(":") ? rule.principal : `User:${rule.principal}`;
-    const body = { ...rule, principal, ...(isCluster ? { name: "kafka-cluster", pattern: "literal" } : {}) };
-    if (await run(() => send("POST", "access/rules", body))) onDone();
-  };
-  return (
-    <Dialog title="New rule" onClose={onClose}>
-      <form onSubmit={submit}>
-        <label>User<input required autofocus value={rule.principal} placeholder="ann, or * for everybody" onInput={(event) => set({ principal: event.currentTarget.value })} /></label>
-        <div class="pair">
-          <label>
-            May
-            <select value={rule.permission} onChange={(event) => set({ permission: event.currentTarget.value })}><option value="allow">do this</option><option value="deny">never do this</option></select>
-          </label>
-          <label>
-            Operation
-            <select value={rule.operation} onChange={(event) => set({ operation: event.currentTarget.value })}>{OPERATIONS.map((name) => <option key={name} value={name}>{name}</option>)}</select>
-          </label>
-          <label>
-            On
-            <select value={rule.resource} onChange={(event) => set({ resource: event.currentTarget.value })}>{RESOURCES.map((name) => <option key={name} value={name}>{name}</option>)}</select>
-          </label>
-          {!isCluster && <label>Name<input required value={rule.name} placeholder="orders, or * for each" onInput={(event) => set({ name: event.currentTarget.value })} /></label>}
-        </div>
-        {!isCluster && <label class="check"><input type="checkbox" checked={rule.pattern === "prefixed"} onChange={(event) => set({ pattern: event.currentTarget.checked ? "prefixed" : "literal" })} />All whose name begins like this</label>}
-        {problem && <p class="trouble" role="alert">{problem}</p>}
-        <div class="buttons"><button type="submit" class="main" disabled={isBusy}>Add</button><button type="button" onClick={onClose}>Cancel</button></div>
-      </form>
-    </Dialog>
-  );
-}
-
-function NewUser({ onClose, onDone }: { onClose: () => void; onDone: () => void }) {
-  const [name, setName] = useState("");
+function NewUser({ user, users, onClose, onDone }: { user?: string; users: User[]; onClose: () => void; onDone: () => void }) {
+  const [name, setName] = useState(user ?? "");
   const [password, setPassword] = useState("");
-  const { run, isBusy, problem } = useAction();
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    if (await run(() => send("PUT", `access/users/${encodeURIComponent(name)}`, { password }))) onDone();
-  };
   return (
-    <Dialog title="User with a password" onClose={onClose}>
-      <form onSubmit={submit}>
-        <p>The user can log in with SCRAM. A user that exists gets the new password.</p>
-        <label>Name<input required autofocus autocomplete="off" value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>
-        <label>Password<input required type="password" autocomplete="new-password" value={password} onInput={(event) => setPassword(event.currentTarget.value)} /></label>
-        {problem && <p class="trouble" role="alert">{problem}</p>}
-        <div class="buttons"><button type="submit" class="main" disabled={isBusy}>Save</button><button type="button" onClick={onClose}>Cancel</button></div>
-      </form>
-    </Dialog>
+    <FormDialog title={user ? `Change the password of ${user}` : "Create user"} verb="Save" action={() => send("PUT", userPath(name), { password })} success={`Saved user ${name}`} onClose={onClose} onDone={onDone}>
+      {!user && <label>Username<input required autofocus autocomplete="off" value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>}
+      <label>Password<input required type="password" autofocus={Boolean(user)} autocomplete="new-password" value={password} onInput={(event) => setPassword(event.currentTarget.value)} /></label>
+      <p class="quiet">The user can authenticate with SCRAM-SHA-256 and SCRAM-SHA-512.</p>
+      {!user && users.some((known) => known.name === name) && <Notice tone="warn">This user exists; saving replaces the password.</Notice>}
+    </FormDialog>
   );
 }
 
-const LIMITS: Record<string, string> = { producer_byte_rate: "writes", consumer_byte_rate: "reads", request_percentage: "takes", controller_mutation_rate: "changes" };
-
-function limit([name, value]: [string, number]): string {
-  const amount = name.endsWith("byte_rate") ? `${bytes(value)} a second` : name === "request_percentage" ? `${value} % of a thread` : `${value} a second`;
-  return `${LIMITS[name] ?? name} at most ${amount}`;
-}
-
-export function AccessPage({ part }: { part: string }) {
-  const { query } = useAddress();
-  const { data, error, reload } = useData<Access>("access");
-  const { run, problem } = useAction();
-  const title = <Title><Heading text="Access" /></Title>;
-  if (!data) return <>{title}<Waiting error={error} /></>;
-  const { rules, users, quotas } = data;
+function Users({ users, rules, reload }: Access & { reload: () => void }) {
+  const ask = useAddress().query.get("ask");
+  const shown = useFilter(users, ({ name }) => name);
   const close = () => setQuery({ ask: null });
-  const done = () => {
-    close();
-    reload();
-  };
-  const remove = async (rule: Rule) => {
-    await run(() => send("DELETE", "access/rules", rule));
-    reload();
-  };
-  const ask = query.get("ask");
-  const gone = ask?.startsWith("delete ") ? ask.slice(7) : undefined;
+  const handlers = { onClose: close, onDone: () => { close(); reload(); } };
+  const named = (action: string) => (ask?.startsWith(`${action} `) ? ask.slice(action.length + 1) : undefined);
+  const [gone, changed] = [named("delete"), named("password")];
+  const acls = ({ name }: User) => (rules ?? []).filter(({ principal }) => principal === `User:${name}`).length;
+  const aclsLink = ({ name }: User) => `/access?q=${encodeURIComponent(`User:${name}`)}`;
+  const columns: Column<User>[] = [
+    { id: "name", title: "User", by: ({ name }) => name, show: ({ name }) => <span class="name">{name}</span> },
+    { id: "mechanisms", title: "Mechanisms", wide: true, show: ({ mechanisms }) => <span class="chips">{mechanisms.map((name) => <span key={name} class="chip">{name}</span>)}</span> },
+    { id: "acls", title: "ACLs", number: true, by: acls, show: (user) => (rules ? <a href={aclsLink(user)}>{plural(acls(user), "ACL")}</a> : "–") },
+    {
+      id: "actions",
+      title: "Actions",
+      actions: true,
+      show: (user) => (
+        <Menu small label={`Actions for ${user.name}`} items={[
+          { label: "Show ACLs", icon: "shield", onSelect: () => go(aclsLink(user)) },
+          { label: "Change password", icon: "key", onSelect: () => setQuery({ ask: `password ${user.name}` }) },
+          { label: "Delete user", icon: "trash", danger: true, onSelect: () => setQuery({ ask: `delete ${user.name}` }) },
+        ]} />
+      ),
+    },
+  ];
+  const empty = users.length > 0 ? <EmptyState icon="search" title="No matching users" /> : <EmptyState icon="user" title="No SCRAM users">Users created here can authenticate on listeners that enable SASL/SCRAM.</EmptyState>;
   return (
     <>
-      {title}
-      <Trouble error={error} has />
-      {problem && <p class="trouble" role="alert">{problem}</p>}
-      <Tabs current={part} tabs={[{ name: "Rules", to: "/access", note: String(rules?.length ?? 0) }, { name: "Users", to: "/access/users", note: String(users.length) }, { name: "Quotas", to: "/access/quotas", note: String(quotas.length) }, { name: "Assistants", to: "/access/assistants" }]} />
-      {part === "Rules" && (rules === null ? (
-        <div class="empty"><p>There is no access control: everybody may do everything. A broker begins with it by this setting:</p><pre class="code">authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer</pre></div>
-      ) : (
+      <div class="tools">
+        <Filter what="users" shown={shown.length} all={users.length} />
+        <span class="spacer" />
+        <Button icon="plus" variant="main" onClick={() => setQuery({ ask: "user" })}>Create user</Button>
+      </div>
+      <Table name="Users" columns={columns} rows={shown} id={({ name }) => name} sort="name" empty={empty} />
+      {(ask === "user" || changed) && <NewUser user={changed} users={users} {...handlers} />}
+      {gone && <Destroy title="Delete user" name={gone} what="Deletes the user's SCRAM credentials. Its ACLs and quotas are kept." verb="Delete user" action={() => send("DELETE", userPath(gone))} success={`Deleted user ${gone}`} {...handlers} />}
+    </>
+  );
+}
+
+const TABS: Record<string, string | undefined> = { users: "Users", quotas: "Quotas", assistants: "AI agents" };
+
+export function AccessPage({ tab }: { tab: string | undefined }) {
+  const { data, error, reload } = useData<Access>("access", 10_000);
+  const current = TABS[tab ?? ""] ?? "ACLs";
+  const note = (list: unknown[] | null | undefined) => (list ? String(list.length) : undefined);
+  return (
+    <>
+      <Title><Heading text="Security" /></Title>
+      <Tabs
+        current={current}
+        tabs={[
+          { name: "ACLs", icon: "shield", to: "/access", note: note(data?.rules) },
+          { name: "Users", icon: "user", to: "/access/users", note: note(data?.users) },
+          { name: "Quotas", icon: "gauge", to: "/access/quotas", note: note(data?.quotas) },
+          { name: "AI agents", icon: "sparkles", to: "/access/assistants" },
+        ]}
+      />
+      {current === "AI agents" ? <Assistants /> : !data ? <Waiting error={error} /> : (
         <>
-          <div class="tools"><button type="button" class="main" onClick={() => setQuery({ ask: "rule" })}>New rule</button></div>
-          <Table name="Rules" columns={columns((rule) => void remove(rule))} rows={rules} id={key} sort="principal" empty="There are no rules: only super users may do anything." />
-        </>
-      ))}
-      {part === "Users" && (
-        <>
-          <div class="tools"><button type="button" class="main" onClick={() => setQuery({ ask: "user" })}>New user</button></div>
-          {users.length === 0 ? <p class="empty">Nobody logs in with a password that the cluster keeps.</p> : (
-            <table aria-label="Users">
-              <thead><tr><th scope="col">User</th><th scope="col">Logs in with</th><th scope="col"><span class="quiet">Action</span></th></tr></thead>
-              <tbody>{users.map(({ name, mechanisms }) => <tr key={name}><td class="name">{name}</td><td>{mechanisms.join(", ")}</td><td><button type="button" class="link" onClick={() => setQuery({ ask: `delete ${name}` })}>Delete</button></td></tr>)}</tbody>
-            </table>
-          )}
+          <Trouble error={error} has />
+          {current === "ACLs" && <Acls acls={data.rules} reload={reload} />}
+          {current === "Users" && <Users {...data} reload={reload} />}
+          {current === "Quotas" && <Quotas quotas={data.quotas} reload={reload} />}
         </>
       )}
-      {part === "Quotas" && (quotas.length === 0 ? <div class="empty"><p>Nobody is limited. To limit a user to 1 MB a second:</p><pre class="code">ottla kafka-configs --bootstrap-server localhost:9092 --alter --entity-type users --entity-name ann --add-config producer_byte_rate=1000000</pre></div> : (
-        <table aria-label="Quotas">
-          <thead><tr><th scope="col">Who</th><th scope="col">Limit</th></tr></thead>
-          <tbody>{quotas.map(({ entity, values }) => <tr key={JSON.stringify(entity)}><td>{Object.entries(entity).map(([kind, name]) => `${kind} ${name ?? "of anybody else"}`).join(", ")}</td><td>{Object.entries(values).map(limit).join("; ")}</td></tr>)}</tbody>
-        </table>
-      ))}
-      {part === "Assistants" && <Assistants />}
-      {ask === "rule" && <NewRule onClose={close} onDone={done} />}
-      {ask === "user" && <NewUser onClose={close} onDone={done} />}
-      {gone && <Destroy title="Delete the user" name={gone} what="The user can no longer log in with a password. Access rules stay." verb="Delete user" action={() => send("DELETE", `access/users/${encodeURIComponent(gone)}`)} onClose={close} onDone={done} />}
     </>
   );
 }

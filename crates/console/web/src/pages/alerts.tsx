@@ -1,8 +1,6 @@
 import { useState } from "preact/hooks";
-import { send, useData } from "../api";
-import { setQuery, useAddress } from "../address";
-import { plural } from "../format";
-import { Copy, Dialog, Heading, Title, Trouble, useAction, Waiting } from "../parts";
+import { Button, Card, type Column, Copy, EmptyState, FormDialog, Heading, Notice, type Problem, Segmented, send, setQuery, State, Table, Title, toast, Trouble, useAction, useAddress, useData, Waiting } from "../ui";
+import { ProblemList } from "./problems";
 
 type Channel = "webhook" | "slack" | "pagerduty";
 
@@ -28,14 +26,14 @@ interface Alerts {
   failures: { id: number; reason: string }[];
   may_change: boolean;
   is_lasting: boolean;
-  problems: { title: string; link: string }[];
+  problems: Problem[];
   rules: string;
 }
 
 const CHANNELS: Record<Channel, { name: string; address: string; about: string }> = {
-  slack: { name: "Slack", address: "https://hooks.slack.com/services/…", about: "The address of an incoming webhook." },
-  pagerduty: { name: "PagerDuty", address: "https://events.pagerduty.com/v2/enqueue", about: "The integration key of a service, with Events API v2." },
-  webhook: { name: "Webhook", address: "https://…", about: "It gets messages as Prometheus' Alertmanager sends them." },
+  slack: { name: "Slack", address: "https://hooks.slack.com/services/…", about: "Needs the URL of an incoming webhook." },
+  pagerduty: { name: "PagerDuty", address: "https://events.pagerduty.com/v2/enqueue", about: "Needs a service's Events API v2 integration key. Incidents resolve automatically." },
+  webhook: { name: "Webhook", address: "https://…", about: "Receives JSON in the format of Prometheus Alertmanager's webhooks." },
 };
 
 /** What the server is told; addresses and keys that it knows are left out. */
@@ -46,6 +44,8 @@ const save = (settings: Settings, more: NewReceiver[] = [], gone?: number) => {
   return send("PUT", "alerts", { ...settings, receivers: [...kept, ...more] });
 };
 
+const DELIVERED = "Test notification delivered.";
+
 function AddReceiver({ settings, onClose, onDone }: { settings: Settings; onClose: () => void; onDone: () => void }) {
   const [channel, setChannel] = useState<Channel>("slack");
   const [url, setUrl] = useState("");
@@ -53,78 +53,55 @@ function AddReceiver({ settings, onClose, onDone }: { settings: Settings; onClos
   const [told, setTold] = useState(false);
   const { run, isBusy, problem } = useAction();
   const receiver = { channel, url, key };
-  const test = () => run(async () => {
+  const test = async () => {
     setTold(false);
-    await send("POST", "alerts/test", receiver);
-    setTold(true);
-  });
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    if (await run(() => save(settings, [receiver]))) onDone();
+    setTold(await run(() => send("POST", "alerts/test", receiver)));
   };
   const { address, about } = CHANNELS[channel];
+  const options = (Object.keys(CHANNELS) as Channel[]).map((value) => [value, CHANNELS[value].name] as const);
+  const testButton = <Button icon="producer" disabled={isBusy} onClick={() => void test()}>Send test</Button>;
   return (
-    <Dialog title="Who is told" onClose={onClose}>
-      <form onSubmit={submit}>
-        <label>
-          By
-          <select value={channel} onChange={(event) => setChannel(event.currentTarget.value as Channel)}>
-            {Object.entries(CHANNELS).map(([value, { name }]) => <option key={value} value={value}>{name}</option>)}
-          </select>
-        </label>
-        <p class="quiet">{about}</p>
-        {channel === "pagerduty" && <label>Key<input required autocomplete="off" value={key} onInput={(event) => setKey(event.currentTarget.value)} /></label>}
-        <label>Address<input type="url" required={channel !== "pagerduty"} autocomplete="off" placeholder={address} value={url} onInput={(event) => setUrl(event.currentTarget.value)} /></label>
-        {told && <p class="told" role="status">The test was taken. See whether it has arrived.</p>}
-        {problem && <p class="trouble" role="alert">{problem}</p>}
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isBusy}>Add</button>
-          <button type="button" disabled={isBusy} onClick={() => void test()}>Test</button>
-          <button type="button" onClick={onClose}>Cancel</button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog title="Add receiver" verb="Add" action={() => save(settings, [receiver])} success="Added the receiver" buttons={testButton} onClose={onClose} onDone={onDone}>
+      <p><Segmented label="Type" options={options} value={channel} onChange={setChannel} /></p>
+      <p class="quiet">{about}</p>
+      {channel === "pagerduty" && <label>Integration key<input required autocomplete="off" value={key} onInput={(event) => setKey(event.currentTarget.value)} /></label>}
+      <label>URL<input type="url" autofocus required={channel !== "pagerduty"} autocomplete="off" placeholder={address} value={url} onInput={(event) => setUrl(event.currentTarget.value)} /></label>
+      {told && <Notice tone="good">{DELIVERED}</Notice>}
+      {problem && <Notice tone="bad">{problem}</Notice>}
+    </FormDialog>
   );
 }
 
 function Receivers({ alerts, reload }: { alerts: Alerts; reload: () => void }) {
-  const [told, setTold] = useState("");
-  const { run, isBusy, problem } = useAction();
+  const [deleting, setDeleting] = useState<Receiver>();
   const { settings, failures, may_change } = alerts;
-  const test = ({ id, channel }: Receiver) => run(async () => {
-    setTold("");
-    await send("POST", "alerts/test", { id, channel });
-    setTold("The test was taken. See whether it has arrived.");
-  });
-  const remove = async ({ id }: Receiver) => {
-    await run(() => save(settings, [], id));
-    reload();
-  };
+  const test = ({ id, channel }: Receiver) => send("POST", "alerts/test", { id, channel }).then(() => toast(DELIVERED), (error: Error) => toast(error.message, "bad"));
+  const columns: Column<Receiver>[] = [
+    { id: "type", title: "Type", show: ({ channel }) => <span class="name">{CHANNELS[channel].name}</span> },
+    { id: "to", title: "Destination", main: true, show: ({ to }) => <span class="mono">{to}</span> },
+    { id: "status", title: "Status", wide: true, show: (receiver) => (failures.some(({ id }) => id === receiver.id) ? <State tone="bad">Failing</State> : <State tone="good">Enabled</State>) },
+    {
+      id: "actions",
+      title: "Actions",
+      actions: true,
+      show: (receiver) => (
+        <span class="chips">
+          <Button small disabled={!may_change} onClick={() => void test(receiver)}>Send test</Button>
+          <Button small icon="trash" variant="plain" label={`Delete ${receiver.to}`} disabled={!may_change} onClick={() => setDeleting(receiver)} />
+        </span>
+      ),
+    },
+  ];
+  const close = () => setDeleting(undefined);
   return (
-    <>
-      {settings.receivers.length > 0 && (
-        <table aria-label="Receivers">
-          <thead><tr><th scope="col">By</th><th scope="col">To</th><th scope="col"><span class="quiet">Action</span></th></tr></thead>
-          <tbody>
-            {settings.receivers.map((receiver) => {
-              const failure = failures.find(({ id }) => id === receiver.id);
-              return (
-                <tr key={receiver.id}>
-                  <td class="name">{CHANNELS[receiver.channel].name}</td>
-                  <td>{receiver.to}{failure && <p class="trouble">The last alert did not arrive: {failure.reason}</p>}</td>
-                  <td class="actions">
-                    <button type="button" class="link" disabled={isBusy || !may_change} onClick={() => void test(receiver)}>Test</button>{" "}
-                    <button type="button" class="link" disabled={isBusy || !may_change} onClick={() => void remove(receiver)}>Delete</button>
-                  </td>
-                </tr>
-              );
-            })}
-          </tbody>
-        </table>
+    <Card title="Receivers" flush>
+      <Table name="Receivers" columns={columns} rows={settings.receivers} id={({ id }) => String(id)} localSort empty={<EmptyState icon="bell" title="No receivers">Add Slack, PagerDuty or a webhook to be notified when an alert fires and when it resolves.</EmptyState>} />
+      {deleting && (
+        <FormDialog title="Delete receiver" verb="Delete" danger action={() => save(settings, [], deleting.id)} success="Deleted the receiver" onClose={close} onDone={() => { close(); reload(); }}>
+          <p>{CHANNELS[deleting.channel].name} at {deleting.to} will no longer be notified.</p>
+        </FormDialog>
       )}
-      {told && <p class="told" role="status">{told}</p>}
-      {problem && <p class="trouble" role="alert">{problem}</p>}
-    </>
+    </Card>
   );
 }
 
@@ -137,16 +114,14 @@ function distance(): string {
 
 function Matters({ alerts, reload }: { alerts: Alerts; reload: () => void }) {
   const [settings, setSettings] = useState(alerts.settings);
-  const [isSaved, setSaved] = useState(false);
   const { run, isBusy, problem } = useAction();
-  const set = (changes: Partial<Settings>) => {
-    setSettings({ ...settings, ...changes });
-    setSaved(false);
-  };
+  const set = (changes: Partial<Settings>) => setSettings({ ...settings, ...changes });
+  const [excluded, setExcluded] = useState(settings.except_groups.join(", "));
   const submit = async (event: Event) => {
     event.preventDefault();
-    if (await run(() => save({ ...settings, receivers: alerts.settings.receivers }))) {
-      setSaved(true);
+    const except_groups = excluded.split(",").map((name) => name.trim()).filter((name) => name !== "");
+    if (await run(() => save({ ...settings, except_groups, receivers: alerts.settings.receivers }))) {
+      toast("Saved the alert rules");
       reload();
     }
   };
@@ -154,59 +129,51 @@ function Matters({ alerts, reload }: { alerts: Alerts; reload: () => void }) {
   const here = { from: "22:00", to: "07:00", zone: distance() };
   const number = (text: string) => Math.max(0, Math.round(Number(text)));
   return (
-    <form onSubmit={submit} class="matters">
+    <form onSubmit={submit}>
       <div class="pair">
-        <label>Groups may be late, in minutes<input type="number" min="0" max="43200" value={settings.lag_seconds / 60} onInput={(event) => set({ lag_seconds: number(event.currentTarget.value) * 60 })} /></label>
-        <label>Disks need free room, in %<input type="number" min="0" max="99" value={settings.disk_percent} onInput={(event) => set({ disk_percent: number(event.currentTarget.value) })} /></label>
+        <label>Maximum consumer lag (minutes)<input type="number" min="0" max="43200" step="any" value={settings.lag_seconds / 60} onInput={(event) => set({ lag_seconds: number(event.currentTarget.value) * 60 })} /><small>0 turns this alert off.</small></label>
+        <label>Minimum free disk space (%)<input type="number" min="0" max="99" value={settings.disk_percent} onInput={(event) => set({ disk_percent: number(event.currentTarget.value) })} /><small>0 turns this alert off.</small></label>
       </div>
-      <label>Groups that may always be late<input placeholder="test-*, old" value={settings.except_groups.join(", ")} onChange={(event) => set({ except_groups: event.currentTarget.value.split(",").map((name) => name.trim()).filter((name) => name !== "") })} /></label>
-      <label class="check"><input type="checkbox" checked={settings.connectors} onChange={(event) => set({ connectors: event.currentTarget.checked })} />Connectors that fail</label>
-      <label class="check"><input type="checkbox" checked={settings.partitions} onChange={(event) => set({ partitions: event.currentTarget.checked })} />Brokers that are down, partitions without a leader or with too few copies</label>
-      <label class="check"><input type="checkbox" checked={quiet !== null} onChange={(event) => set({ quiet: event.currentTarget.checked ? here : null })} />Quiet hours: what is wrong then is told afterwards, if it still is</label>
+      <label>Consumer groups to ignore<input placeholder="test-*, nightly-export" value={excluded} onInput={(event) => setExcluded(event.currentTarget.value)} /></label>
+      <label class="check"><input type="checkbox" checked={settings.connectors} onChange={(event) => set({ connectors: event.currentTarget.checked })} />Failed connectors and tasks</label>
+      <label class="check"><input type="checkbox" checked={settings.partitions} onChange={(event) => set({ partitions: event.currentTarget.checked })} />Brokers that are down; offline and under-replicated partitions</label>
+      <label class="check"><input type="checkbox" checked={quiet !== null} onChange={(event) => set({ quiet: event.currentTarget.checked ? here : null })} />Quiet hours: hold notifications until they end</label>
       {quiet && (
         <div class="pair">
           <label>From<input type="time" required value={quiet.from} onInput={(event) => set({ quiet: { ...quiet, from: event.currentTarget.value } })} /></label>
           <label>To<input type="time" required value={quiet.to} onInput={(event) => set({ quiet: { ...quiet, to: event.currentTarget.value } })} /></label>
-          <label>Time zone<input required value={quiet.zone} onInput={(event) => set({ quiet: { ...quiet, zone: event.currentTarget.value } })} /></label>
+          <label>UTC offset<input required value={quiet.zone} onInput={(event) => set({ quiet: { ...quiet, zone: event.currentTarget.value } })} /></label>
         </div>
       )}
-      {problem && <p class="trouble" role="alert">{problem}</p>}
-      <div class="buttons">
-        <button type="submit" disabled={isBusy || !alerts.may_change}>Save</button>
-        {isSaved && <p class="told" role="status">Saved.</p>}
-      </div>
+      {problem && <Notice tone="bad">{problem}</Notice>}
+      <div class="buttons"><Button submit disabled={isBusy || !alerts.may_change}>Save rules</Button></div>
     </form>
   );
 }
 
 export function AlertsPage() {
   const { query } = useAddress();
-  const { data, error, reload } = useData<Alerts>("alerts");
+  const { data, error, reload } = useData<Alerts>("alerts", 15_000);
   if (!data) return <><Title><Heading text="Alerts" /></Title><Waiting error={error} /></>;
-  const { settings, problems, rules } = data;
+  const { settings, problems, rules, failures } = data;
   const close = () => setQuery({ ask: null });
-  const nobody = settings.receivers.length === 0;
   return (
     <>
-      <Title>
+      <Title subtitle="The cluster is checked once a minute. Receivers are notified when an alert fires and when it resolves.">
         <Heading text="Alerts" />
-        <button type="button" class="main" disabled={!data.may_change} onClick={() => setQuery({ ask: "receiver" })}>Add receiver</button>
+        <Button icon="plus" variant="main" disabled={!data.may_change} onClick={() => setQuery({ ask: "receiver" })}>Add receiver</Button>
       </Title>
       <Trouble error={error} has />
-      <p class={`verdict ${nobody ? "" : "good"}`} role="status">
-        {nobody ? "Nobody is told when something goes wrong." : `${plural(settings.receivers.length, "receiver")} will hear of each problem once when it begins, and once when it is solved.`}
-      </p>
-      <Receivers alerts={data} reload={reload} />
-      {!data.is_lasting && !nobody && <p class="trouble">This console forgets alerts when it ends; start it with --data FOLDER.</p>}
-      <h2>What matters</h2>
-      <Matters alerts={data} reload={reload} />
-      <h2>Wrong at present</h2>
-      {problems.length === 0 ? <p class="quiet">Nothing of this.</p> : <ul class="plain-list">{problems.map(({ title, link }) => <li key={title}><a href={link}>{title}</a></li>)}</ul>}
-      <details>
-        <summary>The same as rules for Prometheus</summary>
-        <p>They ask the metrics of Ottla's nodes. <Copy text={rules} /></p>
-        <pre class="code" tabIndex={0}>{rules}</pre>
-      </details>
+      <div class="stack">
+        {!data.is_lasting && settings.receivers.length > 0 && <Notice tone="warn">Receivers and rules are lost when this console exits. Start it with <code>--data DIR</code> to keep them.</Notice>}
+        {failures.map(({ id, reason }) => <Notice key={id} tone="bad">The last notification to {settings.receivers.find((receiver) => receiver.id === id)?.to} failed: {reason}</Notice>)}
+        {problems.length === 0 ? <Notice tone="good">No alerts are firing.</Notice> : <Card title={`Firing (${problems.length})`} flush><ProblemList problems={problems} /></Card>}
+        <Receivers alerts={data} reload={reload} />
+        <div class="columns">
+          <Card title="Rules"><Matters alerts={data} reload={reload} /></Card>
+          <Card title="The same rules for Prometheus" actions={<Copy text={rules} />}><pre class="code prometheus-rules" tabIndex={0}>{rules}</pre></Card>
+        </div>
+      </div>
       {query.get("ask") === "receiver" && <AddReceiver settings={settings} onClose={close} onDone={() => { close(); reload(); }} />}
     </>
   );

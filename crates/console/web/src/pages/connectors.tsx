@@ -1,3 +1,4 @@
+import "./connectors.css";
 import { useState } from "preact/hooks";
 import { type Failure, send, useData } from "../api";
 import { go, setQuery, to, useAddress } from "../address";
@@ -5,8 +6,6 @@ import { plural } from "../format";
 import { Destroy, Facts, Filter, Heading, State, Title, type Tone, Trouble, useAction, useFilter, Waiting } from "../parts";
 import { Table, type Column } from "../table";
 import { cause, meaning } from "../trace";
-
-export { NewConnectorPage } from "./new-connector";
 
 interface Task {
   id: number;

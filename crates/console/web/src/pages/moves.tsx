@@ -1,7 +1,7 @@
-import { useEffect, useState } from "preact/hooks";
-import { send, useData } from "../api";
-import { bytes, count, duration, plural } from "../format";
-import { Dialog, useAction } from "../parts";
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { Button, bytes, Card, type Column, duration, FormDialog, Notice, plural, send, Share, Table, useData, useOverview } from "../ui";
+import { usePreview } from "./preview";
 
 interface Plan {
   partitions: number;
@@ -16,73 +16,58 @@ export type Aim = "spread" | { empty: number } | { copies: { topic: string; coun
 const MEGA = 1_000_000;
 
 /** Shows what would move, and starts it. */
-function Plan({ aim, onClose, onDone }: { aim: Aim | undefined; onClose: () => void; onDone: () => void }) {
+function Plan({ title, aim, children, onClose, onDone }: { title: string; aim: Aim | undefined; children: ComponentChildren; onClose: () => void; onDone: () => void }) {
   const [limit, setLimit] = useState("50");
-  const [plan, setPlan] = useState<Plan>();
-  const { run, isBusy, problem } = useAction();
+  const { preview: plan, problem } = usePreview<Plan>("moves", aim === undefined ? undefined : { aim });
   const rate = Number(limit) > 0 ? Math.round(Number(limit) * MEGA) : undefined;
-  const asked = JSON.stringify(aim);
-  useEffect(() => {
-    setPlan(undefined);
-    if (aim === undefined) return;
-    const timer = setTimeout(() => void run(async () => setPlan(await send("POST", "moves", { aim, preview: true }))), 150);
-    return () => clearTimeout(timer);
-  }, [asked]);
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    if (await run(() => send("POST", "moves", { aim, rate }))) onDone();
-  };
   return (
-    <form onSubmit={submit}>
-      <label>At most, in MB a second for each broker<input type="number" min="0" value={limit} placeholder="no limit" onInput={(event) => setLimit(event.currentTarget.value)} /></label>
+    <FormDialog title={title} verb="Start reassignment" disabled={!plan || plan.partitions === 0} action={() => send("POST", "moves", { aim, rate })} success="Reassignment started" onClose={onClose} onDone={onDone}>
+      <div class="pair">
+        {children}
+        <label>Throttle per broker (MB/s)<input type="number" min="0" step="any" value={limit} placeholder="Unlimited" onInput={(event) => setLimit(event.currentTarget.value)} /></label>
+      </div>
       {plan && (
-        <div class="preview">
+        <div class="preview" tabIndex={0} role="group" aria-label="Preview">
           <p role="status">
-            {plan.partitions === 0 ? "Nothing would move." : `${plural(plan.partitions, "partition")} would move; ${bytes(plan.bytes)} would be copied${rate && plan.bytes > 0 ? `, in ${duration((plan.bytes / rate) * 1000)} if one broker sends it all` : ""}.`}
-            {plan.has_more && " The rest can follow afterwards."}
+            {plan.partitions === 0 ? "No partition needs to move." : `${plural(plan.partitions, "partition")} will be reassigned, copying ${bytes(plan.bytes)}${rate && plan.bytes > 0 ? ` (about ${duration((plan.bytes / rate) * 1000)} from a single broker)` : ""}.`}
+            {plan.has_more && " Run it again afterwards for the remaining partitions."}
           </p>
           {plan.partitions > 0 && (
-            <table aria-label="What would move">
-              <thead><tr><th scope="col">Partition</th><th scope="col">On brokers</th><th scope="col">Then</th><th scope="col" class="number">Copied</th></tr></thead>
-              <tbody>{plan.moves.map((move) => <tr key={`${move.topic}-${move.partition}`}><td>{move.topic} {move.partition}</td><td>{move.before.join(", ")}</td><td>{move.after.join(", ")}</td><td class="number">{bytes(move.bytes)}</td></tr>)}</tbody>
+            <table aria-label="Reassignment plan">
+              <thead><tr><th scope="col">Partition</th><th scope="col">Replicas</th><th scope="col">New replicas</th><th scope="col" class="number">To copy</th></tr></thead>
+              <tbody>{plan.moves.map((move) => <tr key={`${move.topic}-${move.partition}`}><td>{move.topic}-{move.partition}</td><td>{move.before.join(", ")}</td><td class="name">{move.after.join(", ")}</td><td class="number">{bytes(move.bytes)}</td></tr>)}</tbody>
             </table>
           )}
         </div>
       )}
-      {problem && <p class="trouble" role="alert">{problem}</p>}
-      <div class="buttons">
-        <button type="submit" class="main" disabled={isBusy || !plan || plan.partitions === 0}>Start</button>
-        <button type="button" onClick={onClose}>Cancel</button>
-      </div>
-    </form>
+      {problem && <Notice tone="bad">{problem}</Notice>}
+    </FormDialog>
   );
 }
 
 export function MoveReplicas({ brokers, onClose, onDone }: { brokers: number[]; onClose: () => void; onDone: () => void }) {
   const [empty, setEmpty] = useState("");
   return (
-    <Dialog title="Move replicas" onClose={onClose}>
-      <label class="field">
-        What for
+    <Plan title="Reassign partitions" aim={empty === "" ? "spread" : { empty: Number(empty) }} onClose={onClose} onDone={onDone}>
+      <label>
+        Goal
         <select value={empty} onChange={(event) => setEmpty(event.currentTarget.value)}>
-          <option value="">All brokers get about as many</option>
-          {brokers.map((id) => <option key={id} value={String(id)}>Broker {id} can go: the others get what it has</option>)}
+          <option value="">Rebalance across all brokers</option>
+          {brokers.map((id) => <option key={id} value={String(id)}>Drain broker {id}</option>)}
         </select>
       </label>
-      <Plan aim={empty === "" ? "spread" : { empty: Number(empty) }} onClose={onClose} onDone={onDone} />
-    </Dialog>
+    </Plan>
   );
 }
 
 export function ChangeCopies({ topic, now, onClose, onDone }: { topic: string; now: number; onClose: () => void; onDone: () => void }) {
   const [wanted, setWanted] = useState(String(now));
+  const brokers = useOverview().data?.counts.brokers;
   const copies = Number(wanted);
   return (
-    <Dialog title={`Copies of ${topic}`} onClose={onClose}>
-      <p>With three copies, one broker can fail while another one is restarted.</p>
-      <label class="field">Copies<input type="number" min="1" value={wanted} onInput={(event) => setWanted(event.currentTarget.value)} /></label>
-      <Plan aim={copies > 0 ? { copies: { topic, count: copies } } : undefined} onClose={onClose} onDone={onDone} />
-    </Dialog>
+    <Plan title={`Replication factor of ${topic}`} aim={copies > 0 ? { copies: { topic, count: copies } } : undefined} onClose={onClose} onDone={onDone}>
+      <label>Replication factor<input type="number" min="1" max={brokers} autofocus value={wanted} onInput={(event) => setWanted(event.currentTarget.value)} /></label>
+    </Plan>
   );
 }
 
@@ -91,35 +76,27 @@ interface Moving {
   moves: { topic: string; partition: number; adding: number[]; removing: number[]; bytes: number | null; copied: number | null }[];
 }
 
+const MOVING: Column<Moving["moves"][number]>[] = [
+  { id: "partition", title: "Partition", show: ({ topic, partition }) => <span class="name">{topic}-{partition}</span> },
+  { id: "adding", title: "Adding replicas", show: ({ adding }) => adding.join(", ") || "–" },
+  { id: "removing", title: "Removing replicas", wide: true, show: ({ removing }) => removing.join(", ") || "–" },
+  { id: "progress", title: "Copied", number: true, show: (move) => <Share value={move.copied ?? 0} most={move.bytes ?? 0}>{bytes(move.copied)} of {bytes(move.bytes)}</Share> },
+];
+
 /** What moves at present, and how far it is. */
 export function Moves({ round }: { round: number }) {
   const { data, reload } = useData<Moving>(`moves?round=${round}`, 3000);
-  const { run, isBusy, problem } = useAction();
+  const [isCancelling, setCancelling] = useState(false);
   if (!data || data.partitions === 0) return null;
-  const cancel = async () => {
-    await run(() => send("DELETE", "moves"));
-    reload();
-  };
+  const close = () => setCancelling(false);
   return (
-    <section aria-label="Moves">
-      <div class="title-row">
-        <h2>{plural(data.partitions, "partition")} on the move</h2>
-        <button type="button" class="danger" disabled={isBusy} onClick={() => void cancel()}>Cancel all</button>
-      </div>
-      {problem && <p class="trouble" role="alert">{problem}</p>}
-      <table aria-label="Moves">
-        <thead><tr><th scope="col">Partition</th><th scope="col">To broker</th><th scope="col" class="wide">From broker</th><th scope="col">Copied</th></tr></thead>
-        <tbody>
-          {data.moves.map((move) => (
-            <tr key={`${move.topic}-${move.partition}`}>
-              <td>{move.topic} {move.partition}</td>
-              <td>{move.adding.join(", ") || "–"}</td>
-              <td class="wide">{move.removing.join(", ") || "–"}</td>
-              <td>{bytes(move.copied)} of {bytes(move.bytes)}{move.copied !== null && move.bytes ? ` (${count(Math.min(100, (move.copied / move.bytes) * 100))} %)` : ""}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </section>
+    <Card title={`Reassigning ${plural(data.partitions, "partition")}`} flush actions={<Button small variant="danger" onClick={() => setCancelling(true)}>Cancel all</Button>}>
+      <Table name="Reassignments" columns={MOVING} rows={data.moves} id={({ topic, partition }) => `${topic}-${partition}`} localSort empty="" />
+      {isCancelling && (
+        <FormDialog title="Cancel all reassignments" verb="Cancel reassignments" danger action={() => send("DELETE", "moves")} success="Reassignments canceled" onClose={close} onDone={() => { close(); reload(); }}>
+          <p>Partitions that are still moving return to their previous replicas.</p>
+        </FormDialog>
+      )}
+    </Card>
   );
 }

@@ -1,78 +1,97 @@
-import { useData } from "../api";
-import { WholeDay } from "../day";
-import { bytes, count, duration, plural, rate } from "../format";
-import { Facts, Heading, Spark, Title, Trouble, Waiting } from "../parts";
+import { Button, bytes, Card, Chart, type Column, Command, count, duration, type Fact, Facts, Heading, latest, Notice, type Overview, plural, rate, Sparkline, Table, Title, to, Trouble, useBootstrapServer, useMetrics, useOverview, type Values, Waiting } from "../ui";
+import { ProblemList } from "./problems";
+import { BytesChart, LatencyChart, linesOf, MetricsHeading, RecordsChart } from "./traffic";
 
-interface Problem {
-  level: "error" | "warning";
-  title: string;
-  advice: string;
-  link: string;
+const TOP = 5;
+
+function facts({ counts, problems }: Overview): Fact[] {
+  const down = problems.filter(({ kind, subject }) => kind === "broker" && /^\d+$/.test(subject)).length;
+  const internal = (number = 0) => (number > 0 ? `+ ${count(number)} internal` : "No internal");
+  const replicas = counts.offline ? <span class="bad">{count(counts.offline)} offline</span> : counts.under_replicated ? <span class="warn">{count(counts.under_replicated)} under-replicated</span> : internal(counts.internal_partitions);
+  return [
+    { name: "Brokers", value: <a href="/brokers">{count(counts.brokers)}</a>, note: down > 0 ? <span class="bad">{down} down</span> : "All online" },
+    { name: "Topics", value: <a href="/topics">{count(counts.topics)}</a>, note: internal(counts.internal_topics) },
+    { name: "Partitions", value: count(counts.partitions), note: replicas },
+    { name: "Consumer groups", value: <a href="/groups">{count(counts.groups)}</a>, note: `Total lag ${count(counts.lag)}` },
+    { name: "Connectors", value: <a href="/connectors">{count(counts.connectors)}</a>, note: counts.failed_connectors ? <span class="bad">{counts.failed_connectors} failed</span> : typeof counts.connectors === "number" ? "None failed" : "Connect is unreachable" },
+    { name: "Log size", value: bytes(counts.bytes), note: "Leader replicas" },
+  ];
 }
 
-interface Overview {
-  age_ms: number;
-  cluster_id: string;
-  verdict: string;
-  problems: Problem[];
-  missing: string[];
-  traffic: [number, number][];
-  counts: {
-    brokers: number;
-    topics: number;
-    internal_topics: number;
-    partitions: number;
-    groups: number | null;
-    bytes: number;
-    rate: number | null;
-  };
+function GettingStarted() {
+  const server = useBootstrapServer();
+  return (
+    <Card title="Get started">
+      <div class="steps">
+        <div><h3>1. Create a topic</h3><p>Topics hold your records.</p><Button icon="plus" variant="main" href="/topics?new=1">Create topic</Button></div>
+        <div><h3>2. Produce a record</h3><p>Any Kafka client works, too.</p><Command text={`ottla record write orders hello --server ${server}`} /></div>
+        <div><h3>Or explore a demo</h3><p>A temporary cluster with traffic, schemas and connectors.</p><Command text="ottla demo" /></div>
+      </div>
+    </Card>
+  );
+}
+
+type Trend = { name: string; values: Values | undefined; now: number };
+
+function Top({ title, section, column, trends, show, color, empty }: { title: string; section: string; column: [string, string]; trends: Trend[] | undefined; show: (value: number) => string; color: number; empty: string }) {
+  const columns: Column<Trend>[] = [
+    { id: "name", title: column[0], show: ({ name }) => <a class="name" href={to(section, name)}>{name}</a> },
+    { id: "now", title: column[1], number: true, show: ({ values, now }) => <span class="trend">{show(now)}<Sparkline values={values} color={color} /></span> },
+  ];
+  return (
+    <Card title={title} flush actions={<Button variant="plain" small href={to(section)}>View all</Button>}>
+      <Table name={title} columns={columns} rows={trends ?? []} id={({ name }) => name} localSort empty={trends ? empty : ""} />
+    </Card>
+  );
+}
+
+function top(series: Record<string, Values | undefined> | undefined): Trend[] | undefined {
+  const trends = series && Object.entries(series).map(([name, values]) => ({ name, values, now: latest(values) ?? 0 }));
+  return trends?.filter(({ now }) => now > 0).sort((a, b) => b.now - a.now).slice(0, TOP);
+}
+
+function Activity() {
+  const metrics = useMetrics();
+  const topics = useMetrics({ by: "topic", metric: "records_in" });
+  const lags = useMetrics({ by: "group", metric: "lag" });
+  const lagging = top(lags?.series);
+  return (
+    <>
+      <MetricsHeading />
+      <div class="columns">
+        <BytesChart metrics={metrics} />
+        <RecordsChart metrics={metrics} />
+        <LatencyChart metrics={metrics} />
+        <Chart title="Consumer lag" unit="count" metrics={lags} lines={linesOf(lagging?.map(({ name }) => name) ?? [], 3)} color={4} hideLatest unavailable="No consumer group is lagging." />
+        <Top title="Busiest topics" section="topics" column={["Topic", "Records in"]} trends={top(topics?.series)} show={rate} color={1} empty="No records are being produced." />
+        <Top title="Highest lag" section="groups" column={["Consumer group", "Lag at last sample"]} trends={lagging} show={count} color={4} empty="No consumer group is lagging." />
+      </div>
+    </>
+  );
 }
 
 export function OverviewPage() {
-  const { data, error } = useData<Overview>("overview", 2000);
+  const { data, error } = useOverview();
   if (!data) return <><Title><Heading text="Overview" /></Title><Waiting error={error} /></>;
   const { counts, problems } = data;
-  const tone = problems.some(({ level }) => level === "error") ? "bad" : problems.length > 0 ? "warn" : "good";
   return (
     <>
-      <Title><Heading text="Overview" /></Title>
+      <Title subtitle={<span class="verdict">{data.verdict}</span>}>
+        <Heading text="Overview" />
+        <Button icon="topology" href="/flow">View topology</Button>
+      </Title>
       <Trouble error={error} has />
-      <p class={`verdict ${tone}`} role="status">{data.verdict}</p>
-      {problems.length > 0 && (
-        <ul class="problems" aria-label="Problems">
-          {problems.map((problem) => (
-            <li key={problem.title} class={problem.level === "error" ? "bad" : "warn"}>
-              <a href={problem.link}>{problem.title}</a>
-              <p>{problem.advice}</p>
-            </li>
-          ))}
-        </ul>
-      )}
-      <Facts
-        facts={[
-          { name: "Brokers", value: <a href="/brokers">{count(counts.brokers)}</a> },
-          { name: "Topics", value: <a href="/topics">{count(counts.topics)}</a> },
-          { name: "Partitions", value: count(counts.partitions) },
-          { name: "Groups", value: <a href="/groups">{count(counts.groups)}</a> },
-          { name: "On disk", value: bytes(counts.bytes) },
-          { name: "Written", value: rate(counts.rate) },
-        ]}
-      />
-      <Spark points={data.traffic} name="Records written per second" tell={rate} />
-      <h2>The last day</h2>
-      <WholeDay />
-      {counts.topics === 0 && (
-        <div class="empty">
-          <p>There are no topics yet. <a href="/topics?new=1">Create one</a>, or let an application write to one:</p>
-          <pre class="code">ottla record write orders "hello"</pre>
-        </div>
-      )}
-      {data.missing.map((text) => <p key={text} class="quiet">Not known: {text}</p>)}
-      <p class="quiet">
-        Cluster {data.cluster_id}
-        {data.age_ms > 5000 && `, as it was ${duration(data.age_ms)} ago`}
-        {counts.internal_topics > 0 && ` · ${plural(counts.internal_topics, "internal topic")}`}
-      </p>
+      <div class="stack">
+        {data.missing.map((text) => <Notice key={text} tone="warn">Cannot read {text}</Notice>)}
+        <Facts facts={facts(data)} />
+        {problems.length > 0 && <Card flush><ProblemList problems={problems} /></Card>}
+        {counts.topics === 0 && <GettingStarted />}
+        <Activity />
+        <p class="quiet">
+          Cluster ID <span class="mono">{data.cluster_id}</span> · {plural(counts.brokers, "broker")}
+          {data.age_ms > 5000 && ` · updated ${duration(data.age_ms)} ago`}
+        </p>
+      </div>
     </>
   );
 }

@@ -1,3 +1,4 @@
+import "./records.css";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Failure, get, send, stream } from "../api";
 import { setQuery, to, useAddress } from "../address";

@@ -1,3 +1,4 @@
+import "./schemas.css";
 import { useState } from "preact/hooks";
 import { Failure, send, useData } from "../api";
 import { go, setQuery, to, useAddress } from "../address";

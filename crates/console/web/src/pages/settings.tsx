@@ -1,7 +1,7 @@
+import "./topics.css";
 import { useState } from "preact/hooks";
-import { send, useData } from "../api";
-import { useAddress } from "../address";
-import { Dialog, Filter, Trouble, useAction, useFilter, Waiting } from "../parts";
+import { Button, EmptyState, Filter, FormDialog, Notice, Prose, send, setQuery, Tag, toast, Trouble, useAction, useAddress, useData, useFilter, Waiting } from "../ui";
+import { COMMON_TOPIC_CONFIGS, meaning, SUGGESTIONS } from "./config-units";
 
 interface Setting {
   name: string;
@@ -14,76 +14,72 @@ interface Setting {
   about: string | null;
 }
 
-const UNITS: [number, string][] = [[86_400_000, "d"], [3_600_000, "h"], [60_000, "min"], [1_000, "s"]];
-const SIZES: [number, string][] = [[1 << 30, "GiB"], [1 << 20, "MiB"], [1 << 10, "KiB"]];
-
-/** What a number of milliseconds or bytes means. */
-function meaning({ name, value }: Setting): string {
-  const number = Number(value);
-  if (value === null || value === "" || !Number.isFinite(number) || number <= 0) return "";
-  const units = name.endsWith(".ms") ? UNITS : name.endsWith(".bytes") ? SIZES : [];
-  const unit = units.find(([size]) => number >= size);
-  if (!unit || number > Number.MAX_SAFE_INTEGER) return "";
-  const amount = number / unit[0];
-  return ` = ${Number.isInteger(amount) ? amount : amount.toFixed(1)} ${unit[1]}`;
-}
-
 function Change({ setting, path, own, onClose, onDone }: { setting: Setting; path: string; own: string; onClose: () => void; onDone: () => void }) {
+  const { name } = setting;
   const [value, setValue] = useState(setting.value ?? "");
   const { run, isBusy, problem } = useAction();
-  const save = async (value: string | null) => {
-    if (await run(() => send("PATCH", path, { [setting.name]: value }))) onDone();
+  const reset = async () => {
+    if (!(await run(() => send("PATCH", path, { [name]: null })))) return;
+    toast(`Reset ${name} to its default`);
+    onDone();
   };
+  const suggestions = SUGGESTIONS[name] ?? (/^(true|false)$/.test(setting.value ?? "") ? ["true", "false"] : []);
+  const hints = [meaning(name, value), setting.otherwise !== null && `Default: ${meaning(name, setting.otherwise) ?? (setting.otherwise || "empty")}`].filter(Boolean);
+  const buttons = setting.is_own && <Button icon="reset" disabled={isBusy} onClick={() => void reset()}>Reset to default</Button>;
   return (
-    <Dialog title={setting.name} onClose={onClose}>
-      <form onSubmit={(event) => { event.preventDefault(); void save(value); }}>
-        {setting.about && <p>{setting.about}</p>}
-        <label>
-          Value for {own}
-          <input value={value} autofocus type={setting.is_secret ? "password" : "text"} onInput={(event) => setValue(event.currentTarget.value)} />
-        </label>
-        {setting.otherwise !== null && <p class="quiet">Without it: {setting.otherwise === "" ? "empty" : setting.otherwise}</p>}
-        {problem && <p class="trouble" role="alert">{problem}</p>}
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isBusy}>Save</button>
-          {setting.is_own && <button type="button" disabled={isBusy} onClick={() => void save(null)}>Take back</button>}
-          <button type="button" onClick={onClose}>Cancel</button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog title={name} verb="Save" action={() => send("PATCH", path, { [name]: value })} success={`Saved ${name}`} buttons={buttons} onClose={onClose} onDone={onDone}>
+      {setting.about && <p class="quiet"><Prose text={setting.about} /></p>}
+      <label>
+        Value for {own}
+        <input class="mono" value={value} autofocus type={setting.is_secret ? "password" : "text"} onInput={(event) => setValue(event.currentTarget.value)} />
+        {hints.length > 0 && <small>{hints.join(" · ")}</small>}
+      </label>
+      {suggestions.length > 0 && <div class="suggestions">{suggestions.map((option) => <Button key={option} small onClick={() => setValue(option)}>{meaning(name, option) ?? option}</Button>)}</div>}
+      {problem && <Notice tone="bad">{problem}</Notice>}
+    </FormDialog>
   );
 }
 
+/** Overrides first, then the configs that people change most, then the rest by name. */
+function position({ name, is_own }: Setting): number {
+  const common = COMMON_TOPIC_CONFIGS.indexOf(name);
+  return (is_own ? 0 : 100) + (common < 0 ? 99 : common);
+}
+
 export function SettingsPart({ path, own }: { path: string; own: string }) {
-  const { query } = useAddress();
+  const onlyOwn = useAddress().query.get("overrides") === "1";
   const { data, error, reload } = useData<{ settings: Setting[] }>(path);
   const [changing, setChanging] = useState<Setting>();
   const all = data?.settings ?? [];
-  const shown = useFilter(all, ({ name, about }) => `${name} ${about ?? ""}`);
+  const shown = useFilter(all, ({ name, about }) => `${name} ${about ?? ""}`).filter(({ is_own }) => is_own || !onlyOwn).sort((a, b) => position(a) - position(b));
   if (!data) return <Waiting error={error} />;
-  const isFiltered = (query.get("q") ?? "") !== "";
-  const ordered = isFiltered ? shown : [...shown.filter(({ is_own }) => is_own), ...shown.filter(({ is_own }) => !is_own)];
   return (
     <>
       <Trouble error={error} has />
-      <div class="tools"><Filter what="settings" shown={shown.length} all={all.length} /></div>
-      <table class="settings" aria-label="Settings">
-        <thead>
-          <tr><th scope="col">Setting</th><th scope="col">Value</th><th scope="col" class="wide">From</th></tr>
-        </thead>
-        <tbody>
-          {ordered.map((setting) => (
-            <tr key={setting.name} class={setting.is_own ? "own" : ""}>
-              <td>
-                {setting.is_read_only ? <span class="name">{setting.name}</span> : <button type="button" class="link" onClick={() => setChanging(setting)}>{setting.name}</button>}
-                {setting.about && <p class="quiet">{setting.about}</p>}
-              </td>
-              <td class="value">{setting.is_secret ? "hidden" : setting.value || "–"}<span class="quiet">{meaning(setting)}</span></td>
-              <td class="wide">{setting.is_own ? <b>{own}</b> : setting.source}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+      <div class="tools">
+        <Filter what="configs" shown={shown.length} all={all.length} />
+        <span class="spacer wide" />
+        <label class="check"><input type="checkbox" checked={onlyOwn} onChange={(event) => setQuery({ overrides: event.currentTarget.checked ? "1" : null })} />Overrides only</label>
+      </div>
+      <div class="table-frame">
+        {shown.length === 0 ? <div class="empty"><EmptyState icon="search" title="No matching configs" /></div> : (
+          <table class="configs" aria-label="Configuration">
+            <thead><tr><th scope="col">Config</th><th scope="col">Value</th><th scope="col" class="wide">Source</th></tr></thead>
+            <tbody>
+              {shown.map((setting) => (
+                <tr key={setting.name}>
+                  <td>
+                    {setting.is_read_only ? <><span class="name">{setting.name}</span> <Tag>read-only</Tag></> : <button type="button" class="link" onClick={() => setChanging(setting)}>{setting.name}</button>}
+                    {setting.about && <p class="quiet wide" title={setting.about}><Prose text={setting.about} /></p>}
+                  </td>
+                  <td><span class="mono">{setting.is_secret ? "••••••" : setting.value || "–"}</span> <span class="quiet">{meaning(setting.name, setting.value)}</span></td>
+                  <td class="wide">{setting.is_own ? <span class="tag override">Override</span> : <span class="quiet">{setting.source}</span>}</td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        )}
+      </div>
       {changing && <Change setting={changing} path={path} own={own} onClose={() => setChanging(undefined)} onDone={() => { setChanging(undefined); reload(); }} />}
     </>
   );

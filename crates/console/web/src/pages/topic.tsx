@@ -1,14 +1,14 @@
-import { useState } from "preact/hooks";
-import { send, useData } from "../api";
-import { go, setQuery, to, useAddress } from "../address";
-import { DayOf } from "../day";
-import { bytes, count, plural, rate } from "../format";
-import { Destroy, Dialog, Facts, Heading, Share, State, Tabs, Title, Trouble, useAction, Waiting } from "../parts";
-import { Table, type Column } from "../table";
+import { Button, bytes, Chart, type Column, count, EmptyState, exact, go, Heading, type IconName, lazy, Menu, rate, setQuery, Share, State, Table, Tabs, Title, to, Trouble, useAddress, useBootstrapServer, useData, useMetrics, Waiting } from "../ui";
+import { GroupState, Lag } from "./lag";
 import { ChangeCopies } from "./moves";
-import { Records } from "./records";
 import { SettingsPart } from "./settings";
-import { TopicState, type TopicRow } from "./topics";
+import { AddPartitions, DestroyTopics, topicPath } from "./topic-dialogs";
+import { RecordCount, TopicBadges, type TopicRow } from "./topic-row";
+import { BytesChart, linesOf, MetricsHeading, RecordsChart, SizeChart } from "./traffic";
+
+const Records = lazy(async () => (await import("./records")).Records);
+const TopicSchema = lazy(async () => (await import("./topic-schema")).TopicSchema);
+const TopicAcls = lazy(async () => (await import("./acls")).TopicAcls);
 
 interface Partition {
   partition: number;
@@ -17,159 +17,121 @@ interface Partition {
   isr: number[];
   start: number | null;
   end: number | null;
+  bytes?: number | null;
 }
 
 interface Topic {
   topic: TopicRow;
   partitions: Partition[];
-  groups: { id: string; state: string; lag: number; rate: number | null; partitions: number }[];
+  groups: { id: string; state: string; lag: number; uncommitted?: number; rate: number | null; partitions: number }[];
 }
 
-function partitionColumns(most: number): Column<Partition>[] {
-  const size = ({ start, end }: Partition) => (start === null || end === null ? 0 : end - start);
+const size = ({ start, end }: Partition) => (start === null || end === null ? 0 : end - start);
+const offset = (value: number | null) => (value === null ? "–" : exact(value));
+
+function partitionColumns(topic: string, most: number): Column<Partition>[] {
   return [
-    { id: "partition", title: "Partition", number: true, by: ({ partition }) => partition, show: ({ partition }) => partition },
-    {
-      id: "leader",
-      title: "Leader",
-      by: ({ leader }) => leader,
-      show: ({ leader }) => (leader < 0 ? <State tone="bad">none</State> : `broker ${leader}`),
-    },
+    { id: "partition", title: "Partition", by: ({ partition }) => partition, show: ({ partition }) => <a class="name" href={`${to("topics", topic)}?partition=${partition}`}>Partition {partition}</a> },
+    { id: "leader", title: "Leader", by: ({ leader }) => leader, show: ({ leader }) => (leader < 0 ? <State tone="bad">Offline</State> : <a href={to("brokers", leader)}>Broker {leader}</a>) },
     {
       id: "replicas",
-      title: "Copies",
-      show: ({ replicas, isr }) =>
-        replicas.map((id) => (isr.includes(id) ? <span class="chip" key={id}>{id}</span> : <span class="chip warn" key={id} title="not in sync">{id} behind</span>)),
+      title: "Replicas",
+      wide: true,
+      show: ({ replicas, isr }) => <span class="chips">{replicas.map((id) => <span key={id} class={isr.includes(id) ? "chip" : "chip warn"}>{id}{!isr.includes(id) && " out of sync"}</span>)}</span>,
     },
-    { id: "start", title: "First offset", number: true, wide: true, by: ({ start }) => start ?? -1, show: ({ start }) => count(start) },
-    { id: "end", title: "Next offset", number: true, wide: true, by: ({ end }) => end ?? -1, show: ({ end }) => count(end) },
-    {
-      id: "records",
-      title: "Records",
-      number: true,
-      by: size,
-      show: (row) => <Share value={size(row)} most={most}>{count(size(row))}</Share>,
-    },
+    { id: "isr", title: "ISR", hint: "In-sync replicas", number: true, by: ({ isr, replicas }) => isr.length - replicas.length, show: ({ isr, replicas }) => <span class={isr.length < replicas.length ? "warn" : ""}>{isr.length} of {replicas.length}</span> },
+    { id: "start", title: "Start offset", number: true, wide: true, by: ({ start }) => start ?? -1, show: ({ start }) => offset(start) },
+    { id: "end", title: "End offset", number: true, wide: true, by: ({ end }) => end ?? -1, show: ({ end }) => offset(end) },
+    { id: "bytes", title: "Size", number: true, wide: true, by: (row) => row.bytes ?? -1, show: (row) => bytes(row.bytes) },
+    { id: "records", title: "Records", hint: "End offset minus start offset", number: true, by: size, show: (row) => <Share value={size(row)} most={most}>{size(row) > 0 && "~"}{count(size(row))}</Share> },
   ];
 }
 
 const GROUPS: Column<Topic["groups"][number]>[] = [
-  { id: "id", title: "Group", by: ({ id }) => id, show: ({ id }) => <a href={to("groups", id)}>{id}</a> },
-  { id: "state", title: "State", by: ({ state }) => state, show: ({ state }) => state },
-  { id: "lag", title: "Lag", number: true, by: ({ lag }) => lag, show: ({ lag }) => count(lag) },
-  { id: "rate", title: "Reads", number: true, wide: true, by: (group) => group.rate ?? -1, show: (group) => rate(group.rate) },
+  { id: "id", title: "Consumer group", by: ({ id }) => id, show: ({ id }) => <a class="name" href={to("groups", id)}>{id}</a> },
+  { id: "state", title: "State", by: ({ state }) => state, show: ({ state }) => <GroupState state={state} /> },
+  { id: "partitions", title: "Partitions", number: true, wide: true, by: ({ partitions }) => partitions, show: ({ partitions }) => count(partitions) },
+  { id: "rate", title: "Consumed", number: true, wide: true, by: (group) => group.rate ?? -1, show: (group) => rate(group.rate) },
+  { id: "lag", title: "Lag in this topic", number: true, by: ({ lag }) => lag, show: (group) => <Lag {...group} /> },
 ];
 
-function AddPartitions({ name, now, onClose, onDone }: { name: string; now: number; onClose: () => void; onDone: () => void }) {
-  const [wanted, setWanted] = useState(String(now + 1));
-  const { run, isBusy, problem } = useAction();
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    if (await run(() => send("PUT", `topics/${encodeURIComponent(name)}/partitions`, { count: Number(wanted) }))) onDone();
-  };
+function TopicMetrics({ topic, groups }: Topic) {
+  const metrics = useMetrics({ topic: topic.name });
+  const lags = useMetrics({ by: "group", metric: "lag" });
   return (
-    <Dialog title="Add partitions" onClose={onClose}>
-      <form onSubmit={submit}>
-        <p>More partitions let more members of a group read at a time. They cannot be taken back, and records with the same key may go to another partition than before.</p>
-        <label>
-          Partitions
-          <input type="number" min={now + 1} max="10000" value={wanted} onInput={(event) => setWanted(event.currentTarget.value)} />
-        </label>
-        {problem && <p class="trouble" role="alert">{problem}</p>}
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isBusy}>Add</button>
-          <button type="button" onClick={onClose}>Cancel</button>
-        </div>
-      </form>
-    </Dialog>
+    <div class="stack">
+      <MetricsHeading />
+      <div class="columns">
+        <BytesChart metrics={metrics} />
+        <RecordsChart metrics={metrics} hideLatest />
+        <Chart title="Total lag of its consumer groups" unit="count" color={3} metrics={lags} lines={linesOf(groups.map(({ id }) => id), 4)} hideLatest unavailable={groups.length > 0 ? "No lag in this time range." : "No consumer group reads this topic."} />
+        <SizeChart metrics={metrics} />
+      </div>
+    </div>
   );
 }
 
-export function TopicPage({ name, part }: { name: string; part: string }) {
+/** By the last segment of the URL. */
+const TABS: Record<string, [string, IconName]> = {
+  "": ["Records", "records"],
+  metrics: ["Metrics", "chart"],
+  partitions: ["Partitions", "partitions"],
+  groups: ["Consumer groups", "group"],
+  schema: ["Schema", "schema"],
+  settings: ["Configuration", "config"],
+  acls: ["ACLs", "shield"],
+};
+
+export function TopicPage({ name, tab = "" }: { name: string; tab: string | undefined }) {
   const { query } = useAddress();
-  const path = `topics/${encodeURIComponent(name)}`;
-  const { data, error, reload } = useData<Topic>(path, 3000);
+  const server = useBootstrapServer();
+  const { data, error, reload } = useData<Topic>(topicPath(name), 3000);
   const above = <a href="/topics">Topics</a>;
   if (!data) return <><Title above={above}><Heading text={name} /></Title><Waiting error={error} /></>;
   const { topic, partitions, groups } = data;
+  const current = Object.hasOwn(TABS, tab) ? tab : "";
   const ask = query.get("ask");
+  const open = (dialog: string) => () => setQuery({ ask: dialog });
   const close = () => setQuery({ ask: null });
   const done = () => {
     close();
     reload();
   };
-  const most = Math.max(0, ...partitions.map(({ start, end }) => (end ?? 0) - (start ?? 0)));
+  const notes: Record<string, string> = { partitions: String(partitions.length), groups: String(groups.length) };
   return (
     <>
       <Title above={above}>
         <Heading text={name} />
-        <TopicState topic={topic} />
+        <TopicBadges topic={topic} />
+        <span class="spacer" />
+        <span class="wide"><Button icon="topology" href={`/flow?q=${encodeURIComponent(name)}`}>Show in topology</Button></span>
+        <Menu label="Topic actions" text="Actions" items={[
+          { label: "Add partitions", icon: "plus", onSelect: open("partitions") },
+          { label: "Change replication factor", icon: "reassign", onSelect: open("copies") },
+          { label: "Purge records", icon: "erase", danger: true, onSelect: open("empty") },
+          { label: "Delete topic", icon: "trash", danger: true, onSelect: open("delete") },
+        ]} />
       </Title>
       <Trouble error={error} has />
-      <Facts
-        facts={[
-          { name: "Records", value: count(topic.records) },
-          { name: "Size", value: bytes(topic.bytes) },
-          { name: "Written", value: rate(topic.rate) },
-          { name: "Partitions", value: count(topic.partitions) },
-          { name: "Copies", value: topic.replicas },
-        ]}
-      />
-      <DayOf topic={name} />
-      <Tabs
-        current={part}
-        tabs={[
-          { name: "Records", to: to("topics", name) },
-          { name: "Groups", to: to("topics", name, "groups"), note: String(groups.length) },
-          { name: "Partitions", to: to("topics", name, "partitions"), note: String(partitions.length) },
-          { name: "Settings", to: to("topics", name, "settings") },
-        ]}
-      />
-      {part === "Records" && <Records topic={name} partitions={partitions.length} />}
-      {part === "Groups" && <Table name="Groups" columns={GROUPS} rows={groups} id={({ id }) => id} sort="-lag" empty="No group has read this topic." />}
-      {part === "Partitions" && (
-        <>
-          <div class="tools">
-            <button type="button" onClick={() => setQuery({ ask: "partitions" })}>Add partitions</button>
-            <button type="button" onClick={() => setQuery({ ask: "copies" })}>Change copies</button>
-          </div>
-          <Table name="Partitions" columns={partitionColumns(most)} rows={partitions} id={({ partition }) => String(partition)} sort="partition" empty="It has no partitions." />
-        </>
+      <dl class="summary">
+        {([["Records", <RecordCount topic={topic} />], ["Size", bytes(topic.bytes)], ["Records in", rate(topic.rate)], ["Partitions", count(topic.partitions)], ["Replication factor", topic.replicas]] as const).map(([label, value]) => <div key={label}><dt>{label}</dt><dd>{value}</dd></div>)}
+      </dl>
+      <Tabs current={TABS[current]?.[0] ?? ""} tabs={Object.entries(TABS).map(([segment, [label, icon]]) => ({ name: label, icon, note: notes[segment], to: segment ? to("topics", name, segment) : to("topics", name) }))} />
+      {current === "" && <Records topic={name} partitions={partitions.length} />}
+      {current === "metrics" && <TopicMetrics {...data} />}
+      {current === "partitions" && <Table name="Partitions" columns={partitionColumns(name, partitions.reduce((most, row) => Math.max(most, size(row)), 0))} rows={partitions} id={({ partition }) => String(partition)} sort="partition" empty="This topic has no partitions." />}
+      {current === "groups" && (
+        <Table name="Consumer groups" columns={GROUPS} rows={groups} id={({ id }) => id} sort="id" onRowClick={({ id }) => go(to("groups", id))} empty={
+          <EmptyState icon="group" title="No consumer groups" command={`ottla kafka-console-consumer --bootstrap-server ${server} --topic ${name} --group my-group`}>A group appears here once it consumes this topic.</EmptyState>
+        } />
       )}
-      {part === "Settings" && (
-        <>
-          <SettingsPart path={`${path}/settings`} own="this topic" />
-          <section class="danger-zone" aria-label="Delete">
-            <h2>Delete</h2>
-            <button type="button" class="danger" onClick={() => setQuery({ ask: "empty" })}>Delete all records</button>
-            <button type="button" class="danger" onClick={() => setQuery({ ask: "delete" })}>Delete topic</button>
-          </section>
-        </>
-      )}
-      {ask === "partitions" && <AddPartitions name={name} now={partitions.length} onClose={close} onDone={done} />}
+      {current === "schema" && <TopicSchema topic={name} />}
+      {current === "settings" && <SettingsPart path={`${topicPath(name)}/settings`} own="this topic" />}
+      {current === "acls" && <TopicAcls topic={name} />}
+      {ask === "partitions" && <AddPartitions topic={topic} onClose={close} onDone={done} />}
       {ask === "copies" && <ChangeCopies topic={name} now={topic.replicas} onClose={close} onDone={() => go("/brokers")} />}
-      {ask === "empty" && (
-        <Destroy
-          title="Delete all records"
-          name={name}
-          what={`${plural(topic.records ?? 0, "record")} will be gone for everybody. The topic and its settings stay.`}
-          verb="Delete records"
-          action={() => send("DELETE", `${path}/records`)}
-          onClose={close}
-          onDone={done}
-        />
-      )}
-      {ask === "delete" && (
-        <Destroy
-          title="Delete the topic"
-          name={name}
-          what={`The topic and its ${plural(topic.records ?? 0, "record")} will be gone. ${groups.length > 0 ? `${plural(groups.length, "group")} read it.` : "No group reads it."}`}
-          verb="Delete topic"
-          action={() => send("DELETE", path)}
-          onClose={close}
-          onDone={() => go("/topics")}
-        />
-      )}
+      {ask === "empty" && <DestroyTopics topics={[topic]} purge onClose={close} onDone={done} />}
+      {ask === "delete" && <DestroyTopics topics={[topic]} purge={false} onClose={close} onDone={() => go("/topics")} />}
     </>
   );
 }

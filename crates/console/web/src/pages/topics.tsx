@@ -1,121 +1,75 @@
+import "./topics.css";
 import { useMemo, useState } from "preact/hooks";
-import { send, useData } from "../api";
-import { go, setQuery, to, useAddress } from "../address";
-import { bytes, count, exact, rate } from "../format";
-import { Dialog, Filter, Heading, State, Title, Trouble, useAction, useFilter, Waiting } from "../parts";
-import { Table, type Column } from "../table";
+import { Button, bytes, type Column, count, EmptyState, exact, Filter, go, Heading, Menu, type Metrics, Notice, rate, setQuery, Sparkline, Table, Tag, Title, to, Trouble, useAddress, useBootstrapServer, useData, useFilter, useMetrics, Waiting } from "../ui";
+import { meaning } from "./config-units";
+import { ConfigureTopics, CreateTopic, DestroyTopics } from "./topic-dialogs";
+import { RecordCount, RECORDS_HINT, TopicBadges, type TopicRow } from "./topic-row";
 
-export interface TopicRow {
-  name: string;
-  internal?: boolean;
-  partitions: number;
-  replicas: number;
-  records?: number;
-  bytes?: number;
-  rate?: number;
-  under_replicated?: number;
-  without_leader?: number;
-  groups?: [string, number][];
-}
+type Policies = Record<string, { cleanup: string; retention_ms: string } | undefined>;
+type Ask = { action: "configure" | "purge" | "delete"; topics: TopicRow[]; clear?: () => void };
 
-const lag = (topic: TopicRow) => (topic.groups ?? []).reduce((most, [, lag]) => Math.max(most, lag), -1);
+const GROUPS_SHOWN = 2;
+const maxLag = (topic: TopicRow) => (topic.groups ?? []).reduce((most, [, lag]) => Math.max(most, lag), -1);
 
-export function TopicState({ topic }: { topic: TopicRow }) {
-  if (topic.without_leader) return <State tone="bad">{topic.without_leader} without leader</State>;
-  if (topic.under_replicated) return <State tone="warn">{topic.under_replicated} lack copies</State>;
-  return null;
-}
-
-function Groups({ groups = [] }: { groups?: [string, number][] }) {
+function Groups({ topic }: { topic: TopicRow }) {
+  const groups = topic.groups ?? [];
+  // The highest lag is always in sight; the rest keep their order while the numbers change.
+  const worst = groups.find(([, lag]) => lag === maxLag(topic) && lag >= 1000);
+  const shown = (worst ? [worst, ...groups.filter((group) => group !== worst)] : groups).slice(0, GROUPS_SHOWN);
   return (
     <span class="chips">
-      {groups.slice(0, 3).map(([group, lag]) => (
-        <a key={group} class="chip" href={to("groups", group)} title={`${group}: ${exact(lag)} behind`}>
-          {group} <b>{count(lag)}</b>
-        </a>
-      ))}
-      {groups.length > 3 && <span class="quiet">+{groups.length - 3}</span>}
+      {shown.map(([group, lag]) => <a key={group} class="chip" href={to("groups", group)} title={`${group}: lag ${exact(lag)}`}>{group} <b>{count(lag)}</b></a>)}
+      {groups.length > GROUPS_SHOWN && <a class="chip" href={to("topics", topic.name, "groups")}>+{groups.length - GROUPS_SHOWN}</a>}
     </span>
   );
 }
 
-const COLUMNS: Column<TopicRow>[] = [
-  {
-    id: "name",
-    title: "Topic",
-    by: ({ name }) => name.toLowerCase(),
-    show: (topic) => <><a href={to("topics", topic.name)} class="name">{topic.name}</a> <TopicState topic={topic} /></>,
-  },
-  { id: "partitions", title: "Partitions", number: true, wide: true, by: ({ partitions }) => partitions, show: ({ partitions }) => count(partitions) },
-  { id: "replicas", title: "Copies", number: true, wide: true, by: ({ replicas }) => replicas, show: ({ replicas }) => replicas },
-  { id: "records", title: "Records", number: true, by: ({ records }) => records ?? -1, show: ({ records }) => count(records) },
-  { id: "bytes", title: "Size", number: true, wide: true, by: (topic) => topic.bytes ?? -1, show: (topic) => bytes(topic.bytes) },
-  { id: "rate", title: "Written", number: true, wide: true, by: (topic) => topic.rate ?? -1, show: (topic) => rate(topic.rate) },
-  { id: "groups", title: "Read by, with lag", wide: true, by: (topic) => -lag(topic), show: ({ groups }) => <Groups groups={groups ?? []} /> },
-];
-
-const PRESETS: { name: string; about: string; settings: Record<string, string> }[] = [
-  { name: "Events", about: "Kept for a week, then deleted.", settings: {} },
-  { name: "Latest value of each key", about: "Older values of a key are removed; nothing expires.", settings: { "cleanup.policy": "compact" } },
-  { name: "Short-lived", about: "Kept for an hour.", settings: { "retention.ms": "3600000", "segment.ms": "600000" } },
-  { name: "For ever", about: "Nothing is deleted.", settings: { "retention.ms": "-1" } },
-];
-
-function NewTopic() {
-  const close = () => setQuery({ new: null });
-  const [name, setName] = useState("");
-  const [partitions, setPartitions] = useState("");
-  const [replicas, setReplicas] = useState("");
-  const [preset, setPreset] = useState(0);
-  const { run, isBusy, problem } = useAction();
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    const number = (text: string) => (text === "" ? undefined : Number(text));
-    const body = { name, partitions: number(partitions), replicas: number(replicas), settings: PRESETS[preset]?.settings };
-    if (await run(() => send("POST", "topics", body))) go(to("topics", name));
+function columns(policies: Policies, trends: Metrics | undefined, ask: (ask: Ask) => void): Column<TopicRow>[] {
+  const policy = (name: string) => (Object.hasOwn(policies, name) ? policies[name] : undefined);
+  const retention = ({ name }: TopicRow) => (policy(name)?.cleanup === "compact" || policy(name)?.retention_ms === "-1" ? Infinity : Number(policy(name)?.retention_ms ?? -1));
+  const showRetention = ({ name }: TopicRow) => {
+    const known = policy(name);
+    if (!known) return "–";
+    const time = meaning("retention.ms", known.retention_ms) ?? `${known.retention_ms} ms`;
+    return <>{known.cleanup.includes("delete") && `${time} `}{known.cleanup.includes("compact") && <Tag>compact</Tag>}</>;
   };
-  return (
-    <Dialog title="Create a topic" onClose={close}>
-      <form onSubmit={submit}>
-        <label>
-          Name
-          <input value={name} required autofocus pattern="[a-zA-Z0-9._\-]+" maxLength={249} title="Letters, digits, dots, hyphens and underscores" onInput={(event) => setName(event.currentTarget.value)} />
-        </label>
-        <fieldset>
-          <legend>What happens to old records</legend>
-          {PRESETS.map(({ name, about }, at) => (
-            <label key={name} class="choice">
-              <input type="radio" name="preset" checked={preset === at} onChange={() => setPreset(at)} />
-              <span><b>{name}</b> {about}</span>
-            </label>
-          ))}
-        </fieldset>
-        <div class="pair">
-          <label>
-            Partitions
-            <input type="number" min="1" max="10000" placeholder="as the brokers say" value={partitions} onInput={(event) => setPartitions(event.currentTarget.value)} />
-          </label>
-          <label>
-            Copies
-            <input type="number" min="1" max="100" placeholder="as the brokers say" value={replicas} onInput={(event) => setReplicas(event.currentTarget.value)} />
-          </label>
-        </div>
-        {problem && <p class="trouble" role="alert">{problem}</p>}
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isBusy}>Create</button>
-          <button type="button" onClick={close}>Cancel</button>
-        </div>
-      </form>
-    </Dialog>
-  );
+  const trend = (name: string) => (trends && Object.hasOwn(trends.series, name) ? trends.series[name] : undefined);
+  return [
+    { id: "name", title: "Topic", by: ({ name }) => name.toLowerCase(), show: (topic) => <><a href={to("topics", topic.name)} class="name" title={topic.name}>{topic.name}</a> <TopicBadges topic={topic} /></> },
+    { id: "partitions", title: "Partitions", number: true, wide: true, by: ({ partitions }) => partitions, show: ({ partitions }) => count(partitions) },
+    { id: "replicas", title: "RF", hint: "Replication factor", number: true, wide: true, by: ({ replicas }) => replicas, show: ({ replicas }) => replicas },
+    { id: "retention", title: "Retention", wide: true, by: retention, show: showRetention },
+    { id: "records", title: "Records", hint: `An estimate: ${RECORDS_HINT}`, number: true, by: ({ records }) => records ?? -1, show: (topic) => <RecordCount topic={topic} /> },
+    { id: "bytes", title: "Size", hint: "Leader replicas", number: true, wide: true, by: (topic) => topic.bytes ?? -1, show: (topic) => bytes(topic.bytes) },
+    { id: "rate", title: "Records in", number: true, by: (topic) => topic.rate ?? -1, show: (topic) => <span class={topic.rate ? "trend" : "trend quiet"}>{rate(topic.rate)}<Sparkline values={trend(topic.name)} /></span> },
+    { id: "groups", title: "Consumer groups and lag", extra: true, by: (topic) => -maxLag(topic), show: (topic) => <Groups topic={topic} /> },
+    {
+      id: "actions",
+      title: "Actions",
+      actions: true,
+      wide: true,
+      show: (topic) => (
+        <Menu small label={`Actions for ${topic.name}`} items={[
+          { label: "Show in topology", icon: "topology", onSelect: () => go(`/flow?q=${encodeURIComponent(topic.name)}`) },
+          { label: "Edit configuration", icon: "config", onSelect: () => go(to("topics", topic.name, "settings")) },
+          { label: "Purge records", icon: "erase", danger: true, onSelect: () => ask({ action: "purge", topics: [topic] }) },
+          { label: "Delete topic", icon: "trash", danger: true, onSelect: () => ask({ action: "delete", topics: [topic] }) },
+        ]} />
+      ),
+    },
+  ];
 }
 
 export function TopicsPage() {
   const { query } = useAddress();
-  const [every, setEvery] = useState(5000);
-  const { data, error } = useData<{ complete: boolean; failure: string | null; topics: TopicRow[] }>("topics", every);
+  const server = useBootstrapServer();
+  const [every, setEvery] = useState(3000);
+  const [ask, setAsk] = useState<Ask>();
+  const { data, error, reload } = useData<{ complete: boolean; failure: string | null; topics: TopicRow[] }>("topics", every);
+  const policies = useData<{ topics: Policies }>(data?.complete ? "topic-policies" : null, 60_000);
+  const trends = useMetrics({ by: "topic", metric: "records_in", range: 300 });
   // The first answer has only names; the rest follows at once.
-  const wanted = data && !data.complete ? 500 : 5000;
+  const wanted = data && !data.complete ? 500 : (data?.topics.length ?? 0) > 1000 ? 5000 : 3000;
   if (wanted !== every) setEvery(wanted);
   const showsInternal = query.get("internal") === "1";
   const onlyBad = query.get("state") === "bad";
@@ -124,38 +78,57 @@ export function TopicsPage() {
     return topics.filter((topic) => (onlyBad ? topic.under_replicated || topic.without_leader : showsInternal || !topic.internal));
   }, [data, showsInternal, onlyBad]);
   const shown = useFilter(rows, ({ name }) => name);
+  const shownColumns = useMemo(() => columns(policies.data?.topics ?? {}, trends, setAsk), [policies.data, trends]);
+  const create = <Button icon="plus" variant="main" onClick={() => setQuery({ new: "1" }, false)}>Create topic</Button>;
+  const empty =
+    rows.length > 0 ? <EmptyState icon="search" title="No matching topics">{!showsInternal && "Internal topics are hidden."}</EmptyState>
+    : onlyBad ? <EmptyState icon="ok" title="All partitions are online and fully replicated" />
+    : <EmptyState icon="topic" title="No topics yet" actions={create} command={`ottla topic create orders --server ${server}`}>A topic is a named log that producers write to and consumers read from.</EmptyState>;
+  const handlers = {
+    onClose: () => setAsk(undefined),
+    onDone: () => {
+      ask?.clear?.();
+      setAsk(undefined);
+      reload();
+      policies.reload();
+    },
+  };
   return (
     <>
-      <Title>
-        <Heading text="Topics" />
-        <button type="button" class="main" onClick={() => setQuery({ new: "1" }, false)}>Create topic</button>
-      </Title>
+      <Title><Heading text="Topics" />{create}</Title>
       {data ? (
         <>
           <Trouble error={error} has />
-          {data.failure && <p class="trouble" role="alert">The cluster does not answer; this is what was known last. {data.failure}</p>}
+          {data.failure && <Notice tone="bad">The cluster is unreachable; showing the last known state. {data.failure}</Notice>}
           <div class="tools">
             <Filter what="topics" shown={shown.length} all={rows.length} />
-            <label class="check">
-              <input type="checkbox" checked={showsInternal} onChange={(event) => setQuery({ internal: event.currentTarget.checked ? "1" : null })} /> Internal
-            </label>
-            <label class="check">
-              <input type="checkbox" checked={onlyBad} onChange={(event) => setQuery({ state: event.currentTarget.checked ? "bad" : null })} /> With problems
-            </label>
+            <span class="spacer wide" />
+            <label class="check"><input type="checkbox" checked={showsInternal} onChange={(event) => setQuery({ internal: event.currentTarget.checked ? "1" : null })} />Show internal</label>
+            <label class="check"><input type="checkbox" checked={onlyBad} onChange={(event) => setQuery({ state: event.currentTarget.checked ? "bad" : null })} />Unhealthy only</label>
           </div>
           <Table
             name="Topics"
-            columns={COLUMNS}
+            columns={shownColumns}
             rows={shown}
             id={({ name }) => name}
             sort="name"
-            empty={rows.length > 0 ? "No topic has such a name." : onlyBad ? "No topic has a problem." : "There are no topics yet. Create the first one."}
+            empty={empty}
+            onRowClick={({ name }) => go(to("topics", name))}
+            bulk={(topics, clear) => (
+              <>
+                <Button icon="config" onClick={() => setAsk({ action: "configure", topics, clear })}>Configure</Button>
+                <Button icon="erase" variant="danger" onClick={() => setAsk({ action: "purge", topics, clear })}>Purge</Button>
+                <Button icon="trash" variant="danger" onClick={() => setAsk({ action: "delete", topics, clear })}>Delete</Button>
+              </>
+            )}
           />
         </>
       ) : (
         <Waiting error={error} />
       )}
-      {query.get("new") === "1" && <NewTopic />}
+      {query.get("new") === "1" && <CreateTopic onClose={() => setQuery({ new: null })} />}
+      {ask?.action === "configure" && <ConfigureTopics topics={ask.topics} {...handlers} />}
+      {ask && ask.action !== "configure" && <DestroyTopics topics={ask.topics} purge={ask.action === "purge"} {...handlers} />}
     </>
   );
 }

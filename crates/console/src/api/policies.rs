@@ -1,0 +1,43 @@
+//! Lists the cleanup policy and retention of all topics, which the survey does not need.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use web::Response;
+use wire::Str;
+use wire::messages::DescribeConfigsRequest;
+use wire::messages::describe_configs_request::DescribeConfigsResource;
+
+use crate::call::{Call, json as answer};
+use crate::error::Error;
+
+const TOPIC_RESOURCE: i8 = 2;
+const CLEANUP: &str = "cleanup.policy";
+const RETENTION: &str = "retention.ms";
+/// Topics in one request.
+const TOPICS_MAX: usize = 1_000;
+
+/// Topics whose configs the user may not describe are left out.
+pub(crate) async fn list(call: Call) -> Result<Response, Error> {
+    let snapshot = call.console.survey().latest().await?.picture;
+    let mut policies = BTreeMap::new();
+    for topics in snapshot.topics.chunks(TOPICS_MAX) {
+        let resources = topics.iter().map(|topic| DescribeConfigsResource {
+            resource_type: TOPIC_RESOURCE,
+            resource_name: topic.name.clone(),
+            configuration_keys: Some([CLEANUP, RETENTION].map(Str::from_static).into()),
+            ..DescribeConfigsResource::default()
+        });
+        let request =
+            DescribeConfigsRequest { resources: resources.collect(), ..Default::default() };
+        for result in call.cluster().call(&request).await?.results {
+            let value =
+                |name: &str| result.configs.iter().find(|it| it.name == name)?.value.as_deref();
+            if let (Some(cleanup), Some(retention)) = (value(CLEANUP), value(RETENTION)) {
+                let policy = json!({"cleanup": cleanup, "retention_ms": retention});
+                policies.insert(result.resource_name.to_string(), policy);
+            }
+        }
+    }
+    answer(&json!({"topics": policies}))
+}

@@ -1,0 +1,118 @@
+//! Reads the byte counters and latency histograms that Ottla's brokers report.
+
+use std::collections::{BTreeMap, HashMap};
+
+use client::Cluster;
+use wire::Str;
+use wire::messages::DescribeConfigsRequest;
+use wire::messages::describe_configs_request::DescribeConfigsResource;
+
+const BROKER_RESOURCE: i8 = 4;
+/// `broker::traffic` describes the entries of this pseudo-config.
+const TRAFFIC: &str = "ottla.traffic";
+
+/// A broker's counters since its start.
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    pub(super) version: String,
+    pub(super) produce: Histogram,
+    pub(super) fetch: Histogram,
+    /// Bytes in and out by topic.
+    pub(super) topics: HashMap<Str, [i64; 2]>,
+}
+
+/// Counts of requests by their latency in microseconds.
+#[derive(Debug, Default)]
+pub(super) struct Histogram(BTreeMap<u64, u64>);
+
+/// Returns `None` if the broker is not Ottla, does not respond, or denies the request.
+pub(super) async fn report(cluster: &Cluster, broker: i32) -> Option<Report> {
+    let request = DescribeConfigsRequest {
+        resources: vec![DescribeConfigsResource {
+            resource_type: BROKER_RESOURCE,
+            resource_name: Str::from(broker.to_string()),
+            configuration_keys: Some(vec![Str::from_static(TRAFFIC)]),
+            ..DescribeConfigsResource::default()
+        }],
+        ..DescribeConfigsRequest::default()
+    };
+    let response = cluster.broker(broker).await.ok()?.call(&request).await.ok()?;
+    let entries = response.results.iter().flat_map(|result| &result.configs);
+    parse(entries.filter_map(|entry| Some((entry.name.as_str(), entry.value.as_deref()?))))
+}
+
+/// Unknown entries are those of a later version.
+fn parse<'a>(entries: impl Iterator<Item = (&'a str, &'a str)>) -> Option<Report> {
+    let mut report = Report::default();
+    for (name, value) in entries {
+        match (name, name.strip_prefix("topic.")) {
+            (TRAFFIC, _) => value.clone_into(&mut report.version),
+            ("produce", _) => report.produce = Histogram::parse(value)?,
+            ("fetch", _) => report.fetch = Histogram::parse(value)?,
+            (_, Some(topic)) => {
+                let mut numbers = value.split(' ').map(|number| number.parse().ok());
+                report.topics.insert(Str::copy_from(topic), [numbers.next()??, numbers.next()??]);
+            }
+            _ => {}
+        }
+    }
+    (!report.version.is_empty()).then_some(report)
+}
+
+impl Histogram {
+    fn parse(text: &str) -> Option<Self> {
+        let bucket = |bucket: &str| {
+            let (micros, count) = bucket.split_once(':')?;
+            Some((micros.parse().ok()?, count.parse().ok()?))
+        };
+        text.split_whitespace().map(bucket).collect::<Option<_>>().map(Self)
+    }
+
+    /// Adds the requests that `now` has counted since `before`.
+    pub(super) fn add_since(&mut self, now: &Self, before: &Self) {
+        for (micros, count) in &now.0 {
+            let new = count.saturating_sub(before.0.get(micros).copied().unwrap_or(0));
+            let total = self.0.entry(*micros).or_default();
+            *total = total.saturating_add(new);
+        }
+    }
+
+    /// In milliseconds; `None` without requests.
+    pub(super) fn quantile(&self, share: f64) -> Option<f64> {
+        let wanted = self.0.values().map(|count| *count as f64).sum::<f64>() * share;
+        let mut seen = 0.0;
+        let (micros, _) = self.0.iter().find(|(_, count)| {
+            seen += **count as f64;
+            seen > 0.0 && seen >= wanted
+        })?;
+        Some(*micros as f64 / 1_000.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantiles_cover_only_the_requests_between_two_reports() {
+        let of = |produce| parse([(TRAFFIC, "1.0"), ("produce", produce)].into_iter()).unwrap();
+        let (before, now) = (of("900000:50"), of("500:98 4000:2 900000:50"));
+        let mut between = Histogram::default();
+        assert_eq!(between.quantile(0.5), None);
+        between.add_since(&now.produce, &before.produce);
+        assert_eq!([0.5, 0.99].map(|share| between.quantile(share)), [Some(0.5), Some(4.0)]);
+    }
+
+    #[test]
+    fn a_malformed_report_is_rejected() {
+        let with = |name, value| parse([(TRAFFIC, "1.0"), (name, value)].into_iter());
+        assert_eq!(with("topic.a.b", "3 4 5").unwrap().topics["a.b"], [3, 4]);
+        assert!(with("later", "anything").is_some());
+        for (name, value) in
+            [("topic.a", "3"), ("topic.a", "x 4"), ("fetch", "1"), ("fetch", "1:-1")]
+        {
+            assert!(with(name, value).is_none(), "{name}={value}");
+        }
+        assert!(parse(std::iter::empty()).is_none(), "Apache Kafka returns no entries");
+    }
+}

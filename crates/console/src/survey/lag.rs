@@ -1,0 +1,97 @@
+//! The one definition of a group's lag, for lists and for the group's own page.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::TopicPartition;
+use wire::Str;
+
+use super::picture::Progress;
+
+/// Where a group is in a partition.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Position {
+    /// The committed offset, or a share group's start offset.
+    pub(crate) offset: Option<i64>,
+    /// The lag as the broker reports it. A share group may have finished records after its offset.
+    pub(crate) lag: Option<i64>,
+}
+
+/// The partitions in which a group has an offset, or that it is expected to consume.
+pub(crate) type Positions = BTreeMap<TopicPartition, Position>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PartitionLag {
+    pub(crate) at: TopicPartition,
+    pub(crate) committed: Option<i64>,
+    pub(crate) end: Option<i64>,
+    pub(crate) lag: Option<i64>,
+    /// It has records, but no committed offset.
+    is_uncommitted: bool,
+}
+
+/// Computes the lag in each partition from its start and end offsets, which `bounds` returns.
+///
+/// Without a committed offset, lag is estimated from the start offset. That is right for sink
+/// connectors, and likely for a group that has committed in other partitions of the topic. Other
+/// groups may never commit at all, so their lag is unknown.
+pub(crate) fn by_partition(
+    positions: &Positions,
+    is_sink: bool,
+    bounds: impl Fn(&TopicPartition) -> (Option<i64>, Option<i64>),
+) -> Vec<PartitionLag> {
+    let committed = positions.iter().filter(|(_, position)| position.offset.is_some());
+    let committing: BTreeSet<&Str> = committed.map(|((topic, _), _)| topic).collect();
+    let lags = positions.iter().map(|(at, position)| {
+        let (start, end) = bounds(at);
+        let from =
+            position.offset.or_else(|| start.filter(|_| is_sink || committing.contains(&at.0)));
+        let lag = position.lag.or_else(|| Some((end? - from?).max(0)));
+        let is_uncommitted = position.offset.is_none() && end > start;
+        PartitionLag { at: at.clone(), committed: position.offset, end, lag, is_uncommitted }
+    });
+    lags.collect()
+}
+
+pub(crate) fn by_topic(partitions: &[PartitionLag]) -> BTreeMap<Str, Progress> {
+    let mut topics: BTreeMap<Str, Progress> = BTreeMap::new();
+    for in_topic in partitions.chunk_by(|a, b| a.at.0 == b.at.0) {
+        // The snapshot outlives the response that the name is part of.
+        let progress = topics.entry(in_topic[0].at.0.detach()).or_default();
+        for partition in in_topic {
+            progress.partitions += 1;
+            progress.uncommitted += u32::from(partition.is_uncommitted);
+            progress.lag += partition.lag.unwrap_or(0);
+            progress.committed += partition.committed.unwrap_or(0);
+        }
+    }
+    topics
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The lag and the uncommitted partitions in a topic whose partitions hold offsets 10 to 100.
+    fn lag(positions: &[(Option<i64>, Option<i64>)], is_sink: bool) -> (i64, u32) {
+        let numbered = (0..).zip(positions);
+        let positions =
+            numbered.map(|(index, &(offset, lag))| (("t".into(), index), Position { offset, lag }));
+        let lags = by_partition(&positions.collect(), is_sink, |_| (Some(10), Some(100)));
+        let progress = by_topic(&lags).into_values().next().unwrap();
+        (progress.lag, progress.uncommitted)
+    }
+
+    #[test]
+    fn partitions_without_a_committed_offset_count_from_their_start() {
+        assert_eq!(lag(&[(Some(95), None), (Some(120), None)], false), (5, 0));
+        assert_eq!(lag(&[(Some(95), None), (None, None)], false), (95, 1));
+        assert_eq!(lag(&[(None, None), (None, None)], true), (180, 2));
+        assert_eq!(lag(&[(None, None), (None, None)], false), (0, 2), "it may never commit");
+    }
+
+    #[test]
+    fn a_share_group_has_the_lag_that_the_broker_reports() {
+        assert_eq!(lag(&[(Some(10), Some(3))], false), (3, 0));
+        assert_eq!(lag(&[(Some(10), None)], false), (90, 0));
+    }
+}

@@ -1,0 +1,48 @@
+// How consumer groups and their lag are shown, wherever they appear.
+
+import type { JSX } from "preact";
+import { count, Estimate, plural, rate, State, type Tone } from "../ui";
+
+export interface GroupRow {
+  id: string;
+  kind: string;
+  protocol: string;
+  state: string;
+  coordinator: number;
+  lag: number;
+  /** Partitions without a committed offset, whose lag is counted from the earliest one. */
+  uncommitted?: number;
+  growth: number | null;
+  rate: number | null;
+  topics: [string, number][];
+  members?: number | null;
+  internal?: boolean;
+}
+
+/** Records per second below which lag counts as stable. */
+const GROWTH_MIN = 0.5;
+
+export const hasMembers = ({ state }: { state: string }): boolean => state !== "Empty" && state !== "Dead";
+
+export function Lag({ lag, uncommitted }: { lag: number; uncommitted?: number | undefined }): JSX.Element {
+  if (!uncommitted) return <>{count(lag)}</>;
+  if (lag === 0) return <span title="Unknown: the group has not committed offsets">–</span>;
+  return <Estimate why={`${plural(uncommitted, "partition")} without a committed offset, counted from the earliest offset`}>{count(lag)}</Estimate>;
+}
+
+export function GroupState({ state }: { state: string }): JSX.Element {
+  const tone: Tone = state === "Stable" ? "good" : state === "Empty" || state === "Dead" ? "quiet" : "warn";
+  return <State tone={tone}>{state}</State>;
+}
+
+export function LagTrend({ group }: { group: GroupRow }): JSX.Element {
+  const growth = group.growth ?? 0;
+  if (group.topics.length === 0 || (group.lag === 0 && group.uncommitted)) return <span class="quiet">No committed offsets</span>;
+  if (group.lag === 0) return <span class="quiet">Up to date</span>;
+  if (!hasMembers(group)) return <span class="warn">No active members</span>;
+  if (growth > GROWTH_MIN) return <span class="warn">Growing {rate(growth)}</span>;
+  if (growth < -GROWTH_MIN) return <span class="good">Catching up {rate(-growth)}</span>;
+  return <span class="quiet">Stable</span>;
+}
+
+export const groupType = ({ kind, protocol }: GroupRow): string => (protocol && protocol !== "consumer" && kind === "classic" ? protocol : kind);

@@ -1,0 +1,42 @@
+// The bar above every page: the cluster's name, version and health, search, and the theme.
+
+import type { JSX } from "preact";
+import { Button, Icon, plural, State, Tag, toggleTheme, useOverview, useTheme } from "../ui";
+import { PALETTE_KEY } from "./keys";
+
+function Health(): JSX.Element | null {
+  const { data, error } = useOverview();
+  if (error) return <State tone="bad">{error.status === 0 ? "Disconnected" : "Unreachable"}</State>;
+  if (!data) return null;
+  const errors = data.problems.filter(({ level }) => level === "error").length;
+  const warnings = data.problems.length - errors;
+  return (
+    <a href="/" class="health" title={data.verdict}>
+      {errors > 0 && <State tone="bad">{plural(errors, "error")}</State>}
+      {warnings > 0 && <State tone="warn">{plural(warnings, "warning")}</State>}
+      {data.problems.length === 0 && <State tone="good">Healthy</State>}
+    </a>
+  );
+}
+
+export function Header({ onMenu, onSearch }: { onMenu: () => void; onSearch: () => void }): JSX.Element {
+  const { data } = useOverview();
+  const theme = useTheme();
+  return (
+    <header class="header">
+      <span class="menu-button"><Button icon="menu" variant="plain" label="Open navigation" onClick={onMenu} /></span>
+      {data && (
+        <span class="cluster" title={`Cluster ID ${data.cluster_id}`}>
+          <b>{data.name ?? data.bootstrap_servers ?? "Cluster"}</b>
+          <span class="wide"><Tag>{data.version ? `Ottla ${data.version}` : "Kafka"}</Tag></span>
+        </span>
+      )}
+      <Health />
+      <span class="spacer" />
+      <button type="button" class="search-button" aria-label="Search" onClick={onSearch}>
+        <Icon name="search" /><span>Search</span><kbd aria-hidden="true">{PALETTE_KEY}</kbd>
+      </button>
+      <Button icon={theme === "dark" ? "light" : "dark"} variant="plain" label={theme === "dark" ? "Switch to light theme" : "Switch to dark theme"} onClick={toggleTheme} />
+    </header>
+  );
+}

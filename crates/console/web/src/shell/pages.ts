@@ -1,0 +1,25 @@
+// The entries of the navigation, in its order.
+
+import type { IconName } from "../ui";
+
+export interface PageLink {
+  name: string;
+  to: string;
+  icon: IconName;
+  /** Pressed after `g`. */
+  key: string;
+  /** The heading above this entry and those that follow. */
+  section?: string;
+}
+
+export const PAGES: PageLink[] = [
+  { name: "Overview", to: "/", icon: "overview", key: "o" },
+  { name: "Topology", to: "/flow", icon: "topology", key: "f" },
+  { name: "Topics", to: "/topics", icon: "topic", key: "t", section: "Data" },
+  { name: "Consumer groups", to: "/groups", icon: "group", key: "g" },
+  { name: "Schemas", to: "/schemas", icon: "schema", key: "s" },
+  { name: "Connectors", to: "/connectors", icon: "connector", key: "c" },
+  { name: "Brokers", to: "/brokers", icon: "broker", key: "b", section: "Cluster" },
+  { name: "Security", to: "/access", icon: "shield", key: "a" },
+  { name: "Alerts", to: "/alerts", icon: "bell", key: "l" },
+];

@@ -1,0 +1,60 @@
+// Maps the URL to a page. Each page's code is loaded when it is first opened.
+
+import type { JSX } from "preact";
+import { Button, Card, EmptyState, Heading, lazy, Title, useAddress } from "../ui";
+
+const Overview = lazy(async () => (await import("../pages/overview")).OverviewPage);
+const Topology = lazy(async () => (await import("../pages/flow")).FlowPage);
+const Topics = lazy(async () => (await import("../pages/topics")).TopicsPage);
+const Topic = lazy(async () => (await import("../pages/topic")).TopicPage);
+const Groups = lazy(async () => (await import("../pages/groups")).GroupsPage);
+const Group = lazy(async () => (await import("../pages/group")).GroupPage);
+const Brokers = lazy(async () => (await import("../pages/brokers")).BrokersPage);
+const Broker = lazy(async () => (await import("../pages/brokers")).BrokerPage);
+const Access = lazy(async () => (await import("../pages/access")).AccessPage);
+const Alerts = lazy(async () => (await import("../pages/alerts")).AlertsPage);
+
+const Schemas = lazy(async () => (await import("../pages/schemas")).SchemasPage);
+const Schema = lazy(async () => (await import("../pages/schemas")).SchemaPage);
+const Connectors = lazy(async () => (await import("../pages/connectors")).ConnectorsPage);
+const Connector = lazy(async () => (await import("../pages/connectors")).ConnectorPage);
+const NewConnector = lazy(async () => (await import("../pages/new-connector")).NewConnectorPage);
+
+function NotFound(): JSX.Element {
+  return (
+    <>
+      <Title><Heading text="Page not found" /></Title>
+      <Card flush>
+        <EmptyState icon="search" title="This page does not exist" actions={<Button href="/">Go to the overview</Button>} />
+      </Card>
+    </>
+  );
+}
+
+export function Page(): JSX.Element {
+  const [section, name, tab] = useAddress().path;
+  switch (section) {
+    case undefined:
+      return <Overview />;
+    case "flow":
+    case "topology":
+      return <Topology />;
+    case "topics":
+      return name === undefined ? <Topics /> : <Topic key={name} name={name} tab={tab} />;
+    case "groups":
+      return name === undefined ? <Groups /> : <Group key={name} id={name} />;
+    case "brokers":
+      return name === undefined ? <Brokers /> : <Broker key={name} id={name} tab={tab} />;
+    case "access":
+      return <Access tab={name} />;
+    case "alerts":
+      return <Alerts />;
+    case "schemas":
+      return name === undefined ? <Schemas /> : <Schema key={name} subject={name} />;
+    case "connectors":
+      if (name === undefined) return <Connectors />;
+      return name === "new" ? <NewConnector kind={tab} /> : <Connector key={name} name={name} />;
+    default:
+      return <NotFound />;
+  }
+}

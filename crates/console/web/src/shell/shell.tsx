@@ -1,0 +1,64 @@
+// The frame around every page: navigation, header and overlays.
+
+import "./shell.css";
+import { Fragment, type JSX } from "preact";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { Icon, type Overview, OverviewContext, type Problem, Toasts, useAddress, useData, useOverview } from "../ui";
+import { Header } from "./header";
+import { Shortcuts, useKeys } from "./keys";
+import { PAGES } from "./pages";
+import { Palette } from "./palette";
+import { Page } from "./routes";
+
+const POLL_MS = 2000;
+
+/** The page on which each kind of problem is fixed. */
+const PROBLEM_PAGES: Record<Problem["kind"], string> = { broker: "/brokers", disk: "/brokers", leader: "/topics", replica: "/topics", connector: "/connectors", lag: "/groups" };
+
+function Sidebar({ isOpen, onClose, onShortcuts }: { isOpen: boolean; onClose: () => void; onShortcuts: () => void }): JSX.Element {
+  const [section = ""] = useAddress().path;
+  const current = section === "topology" ? "/flow" : `/${section}`;
+  const problems = useOverview().data?.problems ?? [];
+  return (
+    <>
+      <nav class={isOpen ? "sidebar open" : "sidebar"} aria-label="Pages" onClick={onClose} onKeyDown={(event) => event.key === "Escape" && onClose()}>
+        <a class="brand" href="/"><img src="/icon.svg" alt="" width="26" height="26" />Ottla</a>
+        {PAGES.map(({ name, to, icon, section }) => {
+          const own = problems.filter(({ kind }) => PROBLEM_PAGES[kind] === to);
+          return (
+            <Fragment key={to}>
+              {section && <span class="sidebar-section">{section}</span>}
+              <a href={to} aria-current={to === current ? "page" : undefined}>
+                <Icon name={icon} size={17} />{name}
+                {own.length > 0 && <i class={own.some(({ level }) => level === "error") ? "dot error" : "dot"} title={own.map(({ title }) => title).join("\n")} aria-hidden="true" />}
+              </a>
+            </Fragment>
+          );
+        })}
+        <button type="button" class="wide" onClick={onShortcuts}><Icon name="keyboard" size={17} />Shortcuts</button>
+      </nav>
+      {isOpen && <div class="scrim" onClick={onClose} />}
+    </>
+  );
+}
+
+export function Shell(): JSX.Element {
+  const overview = useData<Overview>("overview", POLL_MS);
+  const [overlay, setOverlay] = useState<"palette" | "shortcuts" | "navigation">();
+  const close = (): void => setOverlay(undefined);
+  useKeys(setOverlay);
+  useLayoutEffect(() => {
+    if (overlay === "navigation") document.querySelector<HTMLElement>(".sidebar [aria-current]")?.focus();
+  }, [overlay]);
+  return (
+    <OverviewContext.Provider value={overview}>
+      <a class="skip" href="#main" target="_self">Skip to content</a>
+      <Sidebar isOpen={overlay === "navigation"} onClose={() => overlay === "navigation" && close()} onShortcuts={() => setOverlay("shortcuts")} />
+      <Header onMenu={() => setOverlay("navigation")} onSearch={() => setOverlay("palette")} />
+      <main id="main" tabIndex={-1}><Page /></main>
+      {overlay === "palette" && <Palette onClose={close} />}
+      {overlay === "shortcuts" && <Shortcuts onClose={close} />}
+      <Toasts />
+    </OverviewContext.Provider>
+  );
+}

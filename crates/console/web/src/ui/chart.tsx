@@ -1,0 +1,81 @@
+// Time series charts. uPlot is loaded with the first chart that has data.
+
+import "./chart.css";
+import type { JSX } from "preact";
+import { bytes, count, millis, rate } from "../format";
+import { lazy } from "./lazy";
+import { latest, type Metrics, type Values } from "./metrics";
+
+export const UNITS = {
+  count,
+  rate,
+  bytes,
+  "bytes/s": (value: number): string => `${bytes(value)}/s`,
+  ms: millis,
+};
+export type Unit = keyof typeof UNITS;
+
+export interface Line {
+  label: string;
+  values: Values;
+  /** 1 to 6: `--series-N`. */
+  color: number;
+  estimated?: string | undefined;
+}
+
+const Plot = lazy(async () => (await import("./plot")).Plot, null);
+const COLORS = 6;
+
+interface ChartProps {
+  title: string;
+  unit: Unit;
+  metrics: Metrics | undefined;
+  /** The label of each series to draw, by its key in `metrics.series`. */
+  lines: Record<string, string>;
+  /** The color of the first line, 1 to 6. */
+  color?: number;
+  /** Leaves the latest values out of the legend, where the page shows fresher ones. */
+  hideLatest?: boolean;
+  /** Shown if the cluster reports none of the series. */
+  unavailable?: string;
+  height?: number;
+}
+
+export function Chart({ title, unit, metrics, lines, color = 1, hideLatest, unavailable = "No data for this time range.", height = 168 }: ChartProps): JSX.Element {
+  const drawn = Object.entries(lines).flatMap(([key, label], at): Line[] => {
+    const values = metrics?.series[key];
+    return values && latest(values) !== undefined ? [{ label, values, color: ((color - 1 + at) % COLORS) + 1, estimated: metrics?.estimated[key] }] : [];
+  });
+  const isYoung = !metrics || (metrics.times.length < 2 && Object.keys(metrics.series).length > 0);
+  return (
+    <figure class="card chart" aria-label={title}>
+      <figcaption>
+        <b>{title}</b>
+        {drawn.map((line) => (
+          <span key={line.label} class="chart-key" title={line.estimated && `Estimate: ${line.estimated}`}>
+            <i class={`series-${line.color}`} />
+            {line.label}
+            {line.estimated && " (estimate)"}
+            {!hideLatest && <b>{UNITS[unit](latest(line.values) ?? 0)}</b>}
+          </span>
+        ))}
+      </figcaption>
+      <div class="chart-area" style={{ height: `${height}px` }}>
+        {metrics && drawn.length > 0 && !isYoung ? <Plot times={metrics.times} lines={drawn} unit={unit} /> : <p>{!metrics ? "" : isYoung ? "Collecting the first samples…" : unavailable}</p>}
+      </div>
+    </figure>
+  );
+}
+
+/** A trend without axes, for a table cell. */
+export function Sparkline({ values, color = 1 }: { values: Values | undefined; color?: number }): JSX.Element {
+  const [width, height] = [64, 20];
+  const known = (values ?? []).filter((value) => value !== null);
+  const max = Math.max(0, ...known);
+  const points = known.map((value, at) => `${((at / (known.length - 1)) * width).toFixed(1)},${(height - 1 - (value / max) * (height - 3)).toFixed(1)}`).join(" ");
+  return (
+    <svg class={`sparkline series-${color}`} width={width} height={height} aria-hidden="true">
+      {known.length > 1 && max > 0 && <><polygon points={`0,${height} ${points} ${width},${height}`} /><polyline points={points} /></>}
+    </svg>
+  );
+}

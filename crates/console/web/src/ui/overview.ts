@@ -1,0 +1,53 @@
+// The cluster's identity and health. The shell polls it once for the header and all pages, so that
+// they never disagree.
+
+import { createContext } from "preact";
+import { useContext } from "preact/hooks";
+import type { Loaded } from "../api";
+
+export interface Problem {
+  kind: "broker" | "leader" | "replica" | "disk" | "connector" | "lag";
+  subject: string;
+  level: "error" | "warning";
+  title: string;
+  advice: string;
+  link: string;
+}
+
+export interface Overview {
+  age_ms: number;
+  cluster_id: string;
+  /** The configured name of the cluster. */
+  name?: string | null;
+  /** Ottla's version; null if the brokers are not Ottla. */
+  version?: string | null;
+  bootstrap_servers?: string;
+  verdict: string;
+  problems: Problem[];
+  missing: string[];
+  counts: {
+    brokers: number;
+    topics: number;
+    internal_topics: number;
+    partitions: number;
+    internal_partitions?: number;
+    under_replicated?: number;
+    offline?: number;
+    groups: number | null;
+    internal_groups?: number;
+    lag?: number | null;
+    connectors?: number | null;
+    failed_connectors?: number;
+    bytes: number;
+    rate: number | null;
+  };
+}
+
+export const OverviewContext = createContext<Loaded<Overview>>({ data: undefined, error: undefined, reload: () => undefined });
+
+export const useOverview = (): Loaded<Overview> => useContext(OverviewContext);
+
+/** The address for example commands. */
+export function useBootstrapServer(): string {
+  return useOverview().data?.bootstrap_servers?.split(",")[0] ?? "localhost:9092";
+}
