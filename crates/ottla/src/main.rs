@@ -11,6 +11,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use node::StartError;
 use ottla::commands::completions::{self, CompletionArguments};
 use ottla::commands::connector::{self, ConnectorArguments};
+use ottla::commands::demo::{self, DemoArguments};
 use ottla::commands::doctor::{self, DoctorArguments};
 use ottla::commands::install_tools::{self, InstallArguments};
 use ottla::commands::manual::{self, ManualArguments};
@@ -43,6 +44,7 @@ Ottla is the Apache Kafka platform in a single binary.
 Run a node
   ottla start                            listen on localhost:9092, with data in your home directory
   ottla start server.properties          use an Apache Kafka configuration
+  ottla demo                             explore a temporary cluster with example traffic
   ottla doctor                           diagnose problems and suggest fixes
 
 Use it
@@ -66,6 +68,7 @@ Run `ottla --help` for all commands, or `ottla COMMAND --help` for one.
 #[derive(Debug, Subcommand)]
 enum Command {
     Start(StartArguments),
+    Demo(DemoArguments),
     Doctor(DoctorArguments),
     RecoverQuorum(RecoverArguments),
     Registry(RegistryArguments),
@@ -130,6 +133,7 @@ fn main() -> ExitCode {
     };
     match command {
         Command::Start(arguments) => ended(start::run(&arguments)),
+        Command::Demo(arguments) => ended(demo::run(&arguments)),
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::RecoverQuorum(arguments) => ended(recover_quorum::run(&arguments)),
         Command::Registry(arguments) => ended(schema_registry::run(&arguments)),

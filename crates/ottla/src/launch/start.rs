@@ -148,6 +148,15 @@ pub fn run_container(called: &Path, words: &[String]) -> Result<(), StartError> 
 }
 
 fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
+    serve_with(beginning, greeting, |_| std::future::pending())
+}
+
+/// Runs a node, and `clients` once it is ready. If they fail, the node is stopped.
+pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
+    beginning: Beginning,
+    greeting: Greeting,
+    clients: impl FnOnce(Env) -> Clients,
+) -> Result<(), StartError> {
     let began = Instant::now();
     let Beginning { log, log_format, mut cluster_id, join, security, mut settings } = beginning;
     let loggers = logging::start(log.as_deref(), log_format)?;
@@ -191,12 +200,14 @@ fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
         systemd.ready("serves clients");
         let life = node.life();
         let giving_back = free_memory::give_back(&serving, node.threads.clone());
+        let mut outcome = Ok(());
         tokio::select! {
             signal = termination => match signal {
                 Ok(reason) => tracing::info!(?reason, "stopping"),
                 Err(error) => tracing::error!("signals cannot be waited for: {error}; stopping"),
             },
             reason = node.failed() => return Err(StartError::Failed(reason)),
+            error = clients(serving.clone()) => outcome = Err(error),
             () = tell_of(&life, &systemd) => {}
             never = giving_back => match never {},
         }
@@ -204,7 +215,7 @@ fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
         node.keep_replicas_in_memory();
         systemd.wait_for(&serving, services.stop()).await;
         systemd.wait_for(&serving, node.stop()).await;
-        Ok(())
+        outcome
     });
     env.shutdown(STOP_TIMEOUT);
     result

@@ -1,0 +1,162 @@
+//! `ottla demo`: a temporary node with the traffic of an online shop.
+
+mod records;
+mod setup;
+mod workload;
+
+use std::io::Write as _;
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use config::{Origin, StaticConfig};
+use env::{Env, Files, Random};
+use node::StartError;
+
+use crate::launch::greeting::Greeting;
+use crate::launch::start::{Beginning, LogFormat, serve_with};
+
+/// Starts a temporary cluster with example topics, schemas, traffic and connectors.
+///
+/// It listens only on localhost, on the default ports or, where those are taken, on free ones. Its
+/// data is in a temporary directory that is deleted on exit. No other cluster is touched.
+///
+/// Example: ottla demo
+#[derive(Debug, Args)]
+pub struct DemoArguments {
+    /// Uses free ports even if the default ones are available.
+    #[arg(long)]
+    pub random_ports: bool,
+    /// The log filter, such as `info`.
+    #[arg(long, value_name = "FILTER", default_value = "off")]
+    pub log: String,
+}
+
+/// Why the demo's own clients failed.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Kafka(#[from] client::Error),
+    #[error(transparent)]
+    Delivery(#[from] std::sync::Arc<client::Error>),
+    #[error(transparent)]
+    File(#[from] std::io::Error),
+    #[error("{target}: {reason}")]
+    Http { target: String, reason: String },
+}
+
+/// Where the demo's node listens and stores its data.
+struct Demo {
+    directory: PathBuf,
+    broker: u16,
+    controller: u16,
+    console: u16,
+    registry: u16,
+    rest: u16,
+    connect: u16,
+    metrics: u16,
+}
+
+/// Runs the demo until it is asked to stop.
+///
+/// # Errors
+/// The node did not start, or the demo's clients failed.
+pub fn run(arguments: &DemoArguments) -> Result<(), StartError> {
+    let failed = |error: std::io::Error| StartError::Unsupported(format!("demo: {error}"));
+    let directory = std::env::temp_dir().join(format!("ottla-demo-{:016x}", Random::os().u64()));
+    let [broker, controller, console, registry, rest, connect, metrics] =
+        ports([9092, 9093, 8080, 8081, 8082, 8083, 9404], arguments.random_ports)
+            .map_err(failed)?;
+    Files::os().create_dir_all(&directory).map_err(failed)?;
+    let demo = Demo { directory, broker, controller, console, registry, rest, connect, metrics };
+    let (directory, settings) = (demo.directory.clone(), demo.settings());
+    let beginning = Beginning {
+        log: Some(arguments.log.clone()),
+        log_format: LogFormat::Text,
+        cluster_id: None,
+        join: None,
+        security: None,
+        settings,
+    };
+    let result = serve_with(beginning, Greeting::for_stdout(), |env| async move {
+        let Err(error) = demo.play(&env).await;
+        StartError::Unsupported(format!("demo: {error}"))
+    });
+    let removed = Files::os().remove_dir_all(&directory).map_err(failed);
+    result.and(removed)
+}
+
+/// Returns each preferred port if it is free, and otherwise another one that is.
+fn ports<const N: usize>(preferred: [u16; N], is_random: bool) -> std::io::Result<[u16; N]> {
+    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+    let mut ports = preferred;
+    // Held until all are chosen, so that no port is chosen twice.
+    let mut listeners = Vec::new();
+    for port in &mut ports {
+        let listener = bind(if is_random { 0 } else { *port }).or_else(|_| bind(0))?;
+        *port = listener.local_addr()?.port();
+        listeners.push(listener);
+    }
+    Ok(ports)
+}
+
+impl Demo {
+    /// The environment's `KAFKA_*` variables are ignored: they may name a real node's data.
+    fn settings(&self) -> StaticConfig {
+        let mut settings = StaticConfig::without_file(&self.path("data").to_string_lossy());
+        let Self { broker, controller, .. } = self;
+        let url = |port: u16| format!("http://127.0.0.1:{port}");
+        let listeners =
+            format!("PLAINTEXT://127.0.0.1:{broker},CONTROLLER://127.0.0.1:{controller}");
+        for (name, value) in [
+            ("listeners", listeners),
+            ("controller.quorum.voters", format!("1@127.0.0.1:{controller}")),
+            ("console.listeners", url(self.console)),
+            ("console.cluster.name", "Demo shop".to_owned()),
+            ("schema.registry.listeners", url(self.registry)),
+            ("rest.proxy.listeners", url(self.rest)),
+            ("connect.listeners", url(self.connect)),
+            ("connect.offset.flush.interval.ms", "2000".to_owned()),
+            ("metrics.listeners", url(self.metrics)),
+        ] {
+            settings.set(name, value, Origin::CommandLine);
+        }
+        settings
+    }
+
+    fn path(&self, name: impl AsRef<Path>) -> PathBuf {
+        self.directory.join(name)
+    }
+
+    fn client(&self, env: &Env, client_id: &str) -> Result<client::Cluster, Error> {
+        let config = client::ClientConfig::new(&format!("127.0.0.1:{}", self.broker), client_id)?;
+        Ok(client::Cluster::new(env, config))
+    }
+
+    /// Fills the cluster, then keeps its traffic going.
+    async fn play(&self, env: &Env) -> Result<std::convert::Infallible, Error> {
+        let schemas = setup::prepare(self, env).await?;
+        // A closed stdout is no reason to stop.
+        let _ = writeln!(
+            std::io::stdout(),
+            "\nThe demo is running: open http://127.0.0.1:{}\n\
+             Two consumer groups lag and one connector fails on purpose. Ctrl+C stops it and deletes \
+             its data.",
+            self.console
+        );
+        workload::run(self, env, schemas).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_that_is_taken_is_replaced() {
+        let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let port = taken.local_addr().unwrap().port();
+        let [first, second] = ports([port, port], false).unwrap();
+        assert!(first != port && second != port && first != second);
+    }
+}
