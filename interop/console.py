@@ -1,6 +1,6 @@
 """The console in a browser, as people use it: against Ottla, and against Apache Kafka with `ottla console`.
 
-console.py [ottla|apache ...] [--keep] [--only=TEXT]
+console.py [ottla|apache|demo ...] [--keep] [--only=TEXT]
 
 Chromium comes from the system (package chromium-headless-shell), what drives it from npm. Each screen is checked for accessibility, and a
 picture of it lies in target/interop/console/shots. An assistant asks the same, with the official library of its protocol."""
@@ -161,7 +161,7 @@ def run(kind, browser):
     """Runs the tasks against one kind of broker."""
     console, connect = (f"http://127.0.0.1:{nodes.free_port()}" for _ in range(2))
     settings = {"console.listeners": console, "schema.registry.listeners": "http://127.0.0.1:0", "rest.proxy.listeners": "http://127.0.0.1:0",
-                "metrics.listeners": "http://127.0.0.1:0", "connect.listeners": connect, "console.connect.url": connect} if kind == "ottla" else {}
+                "metrics.listeners": "http://127.0.0.1:0", "connect.listeners": connect, "console.cluster.name": "staging"} if kind == "ottla" else {}
     node = (nodes.Ottla if kind == "ottla" else nodes.Apache)(nodes.fresh(FOLDER / kind), settings)
     logins = with_logins(node) if kind == "ottla" else None
     node.start().wait_ready()
@@ -176,8 +176,7 @@ def run(kind, browser):
         others += traffic(node)
         shots = nodes.fresh(FOLDER / "shots" / kind)
         shots.mkdir(parents=True)
-        for name in ["browser.mjs", "tasks.mjs"]:
-            shutil.copy(HERE / "console" / name, FOLDER)
+        shutil.copytree(HERE / "console", nodes.fresh(FOLDER / "scripts"))
         if "--keep" in sys.argv:
             print(f"{console} shows {node.bootstrap}; Enter ends it", flush=True)
             sys.stdin.readline()
@@ -188,7 +187,7 @@ def run(kind, browser):
         python, installing = assistant()
         lines = node.folder / "lines.txt"
         lines.write_text("the first line\nthe second line\n")
-        command = ["node", FOLDER / "tasks.mjs", console, kind, shots, *only]
+        command = ["node", FOLDER / "scripts" / "tasks.mjs", console, kind, shots, *only]
         variables = {**os.environ, "CHROMIUM": browser, "HAS_CONNECT": has_connect(kind), "YESTERDAY": YESTERDAY.date().isoformat(),
                      "LINES": str(lines), "RECEIVER": f"http://127.0.0.1:{receiver.server_port}/services/x"}
         is_good = subprocess.run(command, env=variables).returncode == 0
@@ -210,10 +209,46 @@ def run(kind, browser):
         node.stop()
 
 
+def demo_problems(console: str) -> list[str]:
+    """What `ottla demo` does not show yet."""
+    nodes_by_label = {node["label"]: node for node in call(console, "GET", "flow")["nodes"]}
+    expected = {"checkout": "good", "orders": "good", "billing": "good", "case-review": "good", "web-server-log": "good",
+                "log-archive": "good", "recommendations": "warn", "nightly-report": "warn", "crm-export": "bad"}
+    problems = [f"{label} is not {state}" for label, state in expected.items() if nodes_by_label.get(label, {}).get("state") != state]
+    for connector in ["web-server-log", "log-archive"]:
+        chart = call(console, "GET", f"metrics?connector={connector}")
+        if not any(chart["series"].get("records", [])) or chart["estimated"]:
+            problems.append(f"{connector} has no measured throughput")
+    for topic, text in [("orders", "placed_at"), ("payments", "amount"), ("customers", "loyalty")]:
+        with urllib.request.urlopen(f"{console}/api/topics/{topic}/records?from=earliest&limit=1", timeout=30) as answer:
+            if text not in answer.read().decode():
+                problems.append(f"{topic} is not decoded with its schema")
+    return problems
+
+
+def run_demo() -> bool:
+    """Checks that `ottla demo` becomes lively, and leaves nothing behind."""
+    temporary = nodes.fresh(FOLDER / "demo")
+    temporary.mkdir(parents=True)
+    command = [nodes.Ottla.binary(), "demo", "--random-ports"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env={**os.environ, "TMPDIR": str(temporary)}) as demo:
+        try:
+            console = next(line.split()[-1] for line in demo.stdout or [] if line.startswith("The demo is running"))
+            deadline = time.monotonic() + 90
+            while (problems := demo_problems(console)) and time.monotonic() < deadline:
+                time.sleep(1)
+        finally:
+            demo.terminate()
+    if demo.returncode != 0 or any(temporary.iterdir()):
+        problems.append(f"it exited with {demo.returncode} and left {list(temporary.iterdir())}")
+    print(f"FAILED  demo: {'; '.join(problems)}" if problems else "ok      demo", flush=True)
+    return not problems
+
+
 def main():
     browser = prepare()
-    kinds = [word for word in sys.argv[1:] if not word.startswith("-")] or ["ottla", "apache"]
-    failed = [kind for kind in kinds if not run(kind, browser)]
+    kinds = [word for word in sys.argv[1:] if not word.startswith("-")] or ["ottla", "apache", "demo"]
+    failed = [kind for kind in kinds if not (run_demo() if kind == "demo" else run(kind, browser))]
     if failed:
         sys.exit(f"console: {', '.join(failed)} failed")
 

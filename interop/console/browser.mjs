@@ -1,12 +1,13 @@
 // Chromium on the console, with what each task needs: counted clicks, pictures, accessibility.
 
 import { readFile } from "node:fs/promises";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
 
-const axe = await readFile(new URL("node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
+const axe = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 /** A busy machine may need long for what takes no time elsewhere; nothing here waits for longer than it must. */
-const PATIENCE_MS = 60_000;
+const PATIENCE_MS = Number(process.env.TIMEOUT_MS ?? 60_000);
 const QUIET = ["--in-process-gpu", "--disable-extensions", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
 
 export async function launch(url, shots) {
@@ -36,7 +37,7 @@ export async function launch(url, shots) {
     await page.screenshot({ path: join(shots, `${name}.png`), timeout: PATIENCE_MS });
     const session = await page.context().newCDPSession(page);
     // The page's own policy forbids foreign scripts; the browser's tools may still run one.
-    await session.send("Runtime.evaluate", { expression: axe });
+    if (!(await page.evaluate(() => "axe" in window))) await session.send("Runtime.evaluate", { expression: axe });
     const options = JSON.stringify({ resultTypes: ["violations"], ...(rules && { runOnly: rules }) });
     const ask = { expression: `axe.run(document, ${options}).then((r) => JSON.stringify(r.violations))`, awaitPromise: true, returnByValue: true };
     const told = await session.send("Runtime.evaluate", ask);
@@ -62,3 +63,10 @@ export class Hand {
     await within.getByRole(role, { name, exact: typeof name === "string" }).first().click();
   }
 }
+
+export function expect(is, what) {
+  if (!is) throw new Error(what);
+}
+
+/** Waits until a text is visible within a page or an element. */
+export const seen = (within, text) => within.getByText(text).filter({ visible: true }).first().waitFor();
