@@ -21,8 +21,9 @@ use crate::survey::ClusterSnapshot;
 /// that they cost a large cluster next to nothing.
 const PAUSE_FACTOR: u32 = 1_000;
 const PAUSE_MIN: Duration = Duration::from_mins(1);
-/// The shortest pause while the cluster has traffic.
+/// The pause while a cluster of up to so many partitions has traffic.
 const PAUSE_BUSY: Duration = Duration::from_secs(10);
+const BUSY_PARTITIONS_MAX: usize = 5_000;
 /// The pause while a chart is open, and its factor.
 const PAUSE_WATCHED: Duration = Duration::from_secs(5);
 const PAUSE_FACTOR_WATCHED: u32 = 30;
@@ -171,8 +172,11 @@ impl Keeper {
                 let (is_starting, has_traffic) = self.with_metrics(state).await;
                 let min = if is_starting { PAUSE_STARTING } else { PAUSE_WATCHED };
                 watched = (took * PAUSE_FACTOR_WATCHED).clamp(min, PAUSE_MIN);
-                let min = if has_traffic { PAUSE_BUSY } else { PAUSE_MIN };
-                unwatched = (took * PAUSE_FACTOR).clamp(min, PAUSE_MAX);
+                let partitions: usize = picture.topics.iter().map(|it| it.partitions.len()).sum();
+                unwatched = match has_traffic && partitions <= BUSY_PARTITIONS_MAX {
+                    true => PAUSE_BUSY,
+                    false => (took * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX),
+                };
             }
             if alerted.is_none_or(|at| began.saturating_duration_since(at) >= ALERTS_EVERY) {
                 alerted = Some(began);

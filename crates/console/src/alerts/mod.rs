@@ -359,7 +359,12 @@ mod tests {
     #[test]
     fn a_problem_is_told_once_and_solved_once() {
         let late = |group| Problem::late(group, 5, 60);
-        let failed = Problem::failed_tasks(("pg".to_owned(), 1));
+        let failed = Problem::failed_tasks(&crate::connectors::Connector {
+            name: "pg".to_owned(),
+            state: "FAILED".to_owned(),
+            ..Default::default()
+        })
+        .unwrap();
         let mut told = Vec::new();
         let first = news(1, &[late("a"), failed.clone()], &[], &told);
         assert_eq!(names(&first.new), ["lag/a", "connector/pg"]);

@@ -44,6 +44,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         "verdict": verdict(picture, &problems),
         "problems": problems,
         "counts": counts(picture, connectors.as_deref()),
+        "lagging": lagging(picture),
         "traffic": call.console.survey().traffic(),
         "missing": picture.missing,
     }))
@@ -51,6 +52,16 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
 
 fn own_groups(picture: &ClusterSnapshot) -> Option<Vec<&Group>> {
     Some(picture.groups.as_ref()?.iter().filter(|group| !group.is_internal()).collect())
+}
+
+/// The groups with the highest lag, with the same numbers as the problems that name them.
+fn lagging(picture: &ClusterSnapshot) -> Vec<Value> {
+    const SHOWN: usize = 5;
+    let mut groups = own_groups(picture).unwrap_or_default();
+    groups.retain(|group| group.lag() > 0);
+    groups.sort_by_cached_key(|group| std::cmp::Reverse(group.lag()));
+    let row = |group: &Group| json!({"id": &*group.id, "lag": group.lag(), "uncommitted": group.uncommitted()});
+    groups.into_iter().take(SHOWN).map(row).collect()
 }
 
 fn verdict(picture: &ClusterSnapshot, problems: &[Problem]) -> String {
@@ -89,6 +100,7 @@ fn counts(picture: &ClusterSnapshot, connectors: Option<&[Connector]>) -> Value 
         "under_replicated": picture.topics.iter().map(Topic::under_replicated).sum::<usize>(),
         "offline": picture.topics.iter().map(Topic::without_leader).sum::<usize>(),
         "groups": groups.as_ref().map(Vec::len),
+        "lag_is_estimate": groups.iter().flatten().any(|it| it.uncommitted() > 0 && it.lag() > 0),
         "lag": groups.map(|groups| groups.into_iter().map(Group::lag).sum::<i64>()),
         "connectors": connectors.map(<[Connector]>::len),
         "failed_connectors": failed.count(),

@@ -10,7 +10,7 @@ use wire::Str;
 
 use crate::call::{Call, json as answer};
 use crate::error::Error;
-use crate::survey::{Partition, Topic, View};
+use crate::survey::{ClusterSnapshot, Partition, Topic, View};
 
 /// A row of the list. What is not known yet is left out.
 #[derive(Serialize)]
@@ -33,6 +33,9 @@ struct Row<'a> {
     /// Groups that read it, with their lag.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     groups: Vec<(&'a str, i64)>,
+    /// Those of them that have partitions without a committed offset.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    uncommitted: Vec<&'a str>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
@@ -40,7 +43,11 @@ fn is_zero(count: &usize) -> bool {
     *count == 0
 }
 
-fn row(topic: &Topic) -> Row<'_> {
+fn row<'a>(topic: &'a Topic, picture: &ClusterSnapshot) -> Row<'a> {
+    let is_uncommitted = |id: &&str| {
+        let progress = picture.group(id).and_then(|group| group.topics.get(&topic.name));
+        progress.is_some_and(|progress| progress.uncommitted > 0)
+    };
     Row {
         name: &topic.name,
         internal: topic.is_internal,
@@ -52,6 +59,12 @@ fn row(topic: &Topic) -> Row<'_> {
         under_replicated: topic.under_replicated(),
         without_leader: topic.without_leader(),
         groups: topic.groups.iter().map(|(group, lag)| (group.as_str(), *lag)).collect(),
+        uncommitted: topic
+            .groups
+            .iter()
+            .map(|(id, _)| id.as_str())
+            .filter(is_uncommitted)
+            .collect(),
     }
 }
 
@@ -69,7 +82,7 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
         time_ms: picture.time_ms,
         complete: picture.groups.is_some() || !picture.missing.is_empty(),
         failure,
-        topics: picture.topics.iter().map(row).collect(),
+        topics: picture.topics.iter().map(|topic| row(topic, &picture)).collect(),
     })
 }
 
@@ -114,7 +127,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     });
     answer(&json!({
         "time_ms": picture.time_ms,
-        "topic": row(topic),
+        "topic": row(topic, &picture),
         "partitions": topic.partitions.iter().map(partition).collect::<Vec<_>>(),
         "groups": groups.collect::<Vec<_>>(),
     }))

@@ -11,6 +11,8 @@ use super::rate::{Counter, growth};
 const SAMPLES_MAX: usize = 600;
 /// Groups whose lag is kept.
 const GROUPS_MAX: usize = 500;
+/// Lag that a group consumes in this time may only be waiting for its next commit.
+const COMMIT_SECONDS: f64 = 10.0;
 
 #[derive(Default)]
 pub(super) struct History {
@@ -53,7 +55,9 @@ impl History {
             }
             let samples = self.lags.entry(group.id.clone()).or_default();
             push(samples, (time, group.lag()));
-            group.growth = growth(samples.make_contiguous());
+            let is_keeping_up = group.lag() as f64 <= group.rate().unwrap_or(0.0) * COMMIT_SECONDS;
+            let growth = growth(samples.make_contiguous());
+            group.growth = growth.map(|growth| if is_keeping_up { 0.0 } else { growth });
         }
         if let Some(groups) = &groups {
             let is_there = |id: &Str| groups.binary_search_by(|group| group.id.cmp(id)).is_ok();
