@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use connector::{Setting, SettingError};
 use env::Env;
-use web::Credentials;
 use web::client::{Client, Target};
 use web::oauth::{ClientCredentials, NoToken};
+use web::{Credentials, Proxy};
 
 use crate::{Error, TlsSettings};
 
@@ -52,6 +52,15 @@ impl Authenticator {
             Auth::None | Auth::Header(_) => None,
         };
         Authenticator { auth, provider, token: None }
+    }
+
+    /// Requests tokens through a proxy, if there is one.
+    #[must_use]
+    pub fn with_proxy(mut self, proxy: Option<&Proxy>) -> Self {
+        if let Some(proxy) = proxy {
+            self.provider = self.provider.map(|client| client.with_proxy(proxy.clone()));
+        }
+        self
     }
 
     /// Returns the value of the header `Authorization`, if one is sent.

@@ -36,9 +36,12 @@ impl Error {
                 response.header("location").unwrap_or("another URL")
             ))),
             401 | 403 | 407 => Some(Error::Auth(text())),
-            // Request Timeout, Too Early, Too Many Requests
-            408 | 425 | 429 | 500.. => Some(Error::Retriable(text())),
-            _ => Some(Error::Rejected(text())),
+            // Request Timeout, Locked, Too Early, Too Many Requests
+            408 | 423 | 425 | 429 | 500.. => Some(Error::Retriable(text())),
+            // Bad Request, Conflict, Content Too Large, Unprocessable Content: the others are about
+            // the URL, method or headers, and would reject every record.
+            400 | 409 | 413 | 422 => Some(Error::Rejected(text())),
+            _ => Some(Error::Fatal(text())),
         }
     }
 }

@@ -7,7 +7,7 @@ use env::Env;
 use tls::{Connector, TlsError};
 use web::client::{Client, ClientRequest, ClientResponse, Unreachable};
 use web::header::{HeaderName, HeaderValue};
-use web::{HeaderMap, Method};
+use web::{HeaderMap, Method, Proxy};
 
 /// A request. The body is shared, not copied, when it is sent again.
 #[derive(Clone, Debug)]
@@ -41,6 +41,15 @@ impl Http {
         let tls = tls.map(|settings| Connector::checked(env.files(), settings.clone()));
         let client = Client::new(env.clone(), host, port, tls.transpose()?, timeout);
         Ok(Http { client, host: host.to_owned() })
+    }
+
+    /// Sends requests through a proxy, if there is one.
+    #[must_use]
+    pub fn with_proxy(self, proxy: Option<&Proxy>) -> Self {
+        match proxy {
+            Some(proxy) => Http { client: self.client.with_proxy(proxy.clone()), ..self },
+            None => self,
+        }
     }
 
     /// Connects, if there is no connection.

@@ -1,10 +1,12 @@
-//! What connectors share to reach external systems: URLs, TLS, HTTP, authentication, errors and
-//! retries.
+//! What connectors share to reach external systems: URLs, TLS, HTTP, authentication, errors,
+//! retries and logical types.
 
 mod auth;
 mod endpoint;
 mod error;
 mod http;
+pub mod logical;
+mod proxy;
 mod retries;
 mod stream;
 mod trust;
@@ -14,11 +16,12 @@ pub use auth::{Auth, Authenticator, token_target};
 pub use endpoint::Endpoint;
 pub use error::Error;
 pub use http::{Http, Request};
+pub use proxy::read_proxy;
 pub use retries::{Retries, RetryPolicy};
 pub use stream::{Stream, connect};
 pub use tls::Settings as TlsSettings;
 pub use trust::{TRUSTSTORE, TRUSTSTORE_PASSWORD, Trust, tls_settings};
 pub use url::{Url, UrlError};
-pub use web::Method;
 pub use web::client::{ClientResponse as Response, Unreachable};
 pub use web::url::encode_but as encode;
+pub use web::{Method, Proxy};

@@ -63,8 +63,12 @@ impl Stream {
         let name = ServerName::try_from(bare).map_err(|error| failed(error.to_string()))?;
         let connector = TlsConnector::from(std::sync::Arc::clone(&trust.0));
         let secured = tokio::time::timeout(timeout, connector.connect(name, plain)).await;
-        let late = || failed(format!("no response within {} s", timeout.as_secs()));
-        let secured = secured.map_err(|_| late())?.map_err(|error| failed(error.to_string()))?;
+        let late = |_| Unreachable::Silent { host: host.to_owned(), limit: timeout };
+        let secured = secured.map_err(late)?.map_err(|error| match error.kind() {
+            // How rustls reports its own errors. Any other means that the connection broke.
+            io::ErrorKind::InvalidData => failed(error.to_string()),
+            _ => Unreachable::Broken { host: host.to_owned(), reason: error.to_string() },
+        })?;
         Ok(Stream::Secure(Box::new(secured)))
     }
 }
