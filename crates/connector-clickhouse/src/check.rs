@@ -6,6 +6,7 @@ use env::Env;
 
 use crate::server::Server;
 use crate::settings::Config;
+use crate::table::Table;
 
 /// Looks whether a task could write with these settings. It changes nothing.
 pub(crate) async fn check(env: &Env, config: &Config, settings: &Settings) -> Report {
@@ -24,11 +25,8 @@ pub(crate) async fn check(env: &Env, config: &Config, settings: &Settings) -> Re
         return report;
     }
     report.good("address", format!("connected to {}:{}", config.host, config.port));
-    match server.rows("SELECT version() AS version", &[]).await {
-        Ok(rows) => {
-            let version = rows.first().and_then(|row| row.get("version")?.as_str());
-            report.good("login", format!("ClickHouse {}", version.unwrap_or_default()));
-        }
+    match server.value("version()", "").await {
+        Ok(version) => report.good("login", format!("ClickHouse {version}")),
         Err(error) => {
             report.bad("login", error.to_string());
             report.skipped(&["tables"]);
@@ -43,20 +41,13 @@ pub(crate) async fn check(env: &Env, config: &Config, settings: &Settings) -> Re
 }
 
 async fn check_keeper(server: &mut Server, report: &mut Report) {
-    let query = "SELECT value FROM system.server_settings WHERE name = 'keeper_map_path_prefix'";
-    match server.rows(query, &[]).await {
-        Ok(rows) => {
-            let prefix = rows.first().and_then(|row| row.get("value")?.as_str());
-            match prefix.unwrap_or_default() {
-                "" => report.warning(
-                    "Keeper",
-                    "exactlyOnce requires keeper_map_path_prefix in the server configuration",
-                ),
-                prefix => {
-                    report.good("Keeper", format!("KeeperMap tables are stored under {prefix}"))
-                }
-            }
-        }
+    let from = "FROM system.server_settings WHERE name = 'keeper_map_path_prefix'";
+    match server.value("value", from).await.as_deref() {
+        Ok("") => report.warning(
+            "Keeper",
+            "exactlyOnce requires keeper_map_path_prefix in the server configuration",
+        ),
+        Ok(prefix) => report.good("Keeper", format!("KeeperMap tables are stored under {prefix}")),
         Err(error) => report.warning("Keeper", error.to_string()),
     }
 }
@@ -72,16 +63,24 @@ async fn check_tables(
     let mut count = 0;
     for topic in topics.take(20) {
         count += 1;
-        let (database, table) = config.table(topic);
-        match server.columns(&database, &table).await {
-            Ok(columns) if columns.is_empty() => report.bad(
-                "tables",
-                format!("table {database}.{table} for topic {topic} does not exist; create it"),
-            ),
-            Ok(columns) => {
-                report.good("tables", format!("{database}.{table} has {} columns", columns.len()));
-            }
-            Err(error) => report.bad("tables", error.to_string()),
+        let name = config.table(topic);
+        let table = match Table::read(server, &name).await {
+            Ok(table) => table,
+            Err(error) => return report.bad("tables", error.to_string()),
+        };
+        if table.columns.is_empty() {
+            report
+                .bad("tables", format!("table {name} for topic {topic} does not exist; create it"));
+            continue;
+        }
+        report.good("tables", format!("{name} has {} columns", table.columns.len()));
+        if let Some(reason) = table.unfit_for_changes(true).filter(|_| config.changes) {
+            report.warning("tables", format!("{name} {reason}"));
+        }
+        if config.exactly_once && server.deduplicates(&name).await == Ok(false) {
+            let advice =
+                "exactlyOnce needs a replicated engine or non_replicated_deduplication_window";
+            report.warning("tables", format!("{name} does not deduplicate inserts; {advice}"));
         }
     }
     if count == 0 {

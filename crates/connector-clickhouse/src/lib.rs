@@ -4,30 +4,37 @@
 //! the same KeeperMap table.
 
 mod check;
-mod json;
+mod column_type;
+mod error;
+mod number;
 mod row;
 mod server;
 mod settings;
 mod state;
+mod table;
 mod task;
+mod temporal;
+mod value;
+mod version;
+mod writer;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
+    Sink, SinkTask,
 };
 use env::Env;
 
-use crate::settings::{ALL, Config};
+use crate::settings::{ALL, COMPAT, Config};
 use crate::task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "com.clickhouse.kafka.connect.ClickHouseSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "ClickHouse",
+    title: "ClickHouse sink",
     summary: "Writes records to ClickHouse tables, exactly once if exactlyOnce is true.",
     example: &[
         ("topics", "orders"),
@@ -39,7 +46,8 @@ const DESCRIPTION: Description = Description {
         ("password", "secret"),
         ("exactlyOnce", "true"),
     ],
-    tested_with: "ClickHouse 26",
+    tested_with: "ClickHouse server 18.16; the engine of ClickHouse 26 (chDB) behind a stand-in \
+                  for its HTTP server",
 };
 
 #[derive(Debug)]
@@ -60,6 +68,10 @@ impl Connector for ClickHouse {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -1,110 +1,156 @@
-//! Rows of records.
-
-use std::sync::Arc;
+//! Turns records into rows, and rows into lines of JSONEachRow.
 
 use connector::debezium::{Envelope, Operation};
 use connector::{Data, Refused, Schema, SinkRecord, Value};
+use convert::JsonCodec;
 
-use crate::json;
 use crate::settings::Config;
+use crate::table::Table;
+use crate::temporal::DateRules;
+use crate::value;
+use crate::version::Versions;
 
-/// Columns of a table: names and types.
-pub(crate) type Columns = Arc<[(String, String)]>;
+pub(crate) const VERSION: &str = "_version";
+pub(crate) const IS_DELETED: &str = "is_deleted";
 
-/// A row, with the version and the mark of deletion of its last change.
-type Row = (Data, Option<(i64, bool)>);
-
-/// Finds the row of a record, with Debezium's version and mark of deletion. `None` if there is
-/// nothing to write.
-pub(crate) fn row(config: &Config, record: &SinkRecord) -> Result<Option<Row>, Refused> {
-    let value = &record.record.value;
-    if value.value.is_null() {
-        return Ok(None);
-    }
-    let Some(event) = Envelope::by_fields(value).filter(|_| config.changes) else {
-        return Ok(Some((value.clone(), None)));
-    };
-    let (name, row, deleted) = match event.operation() {
-        Some(Operation::Delete) => ("before", event.before(), true),
-        Some(Operation::Truncate | Operation::Message) | None => return Ok(None),
-        Some(_) => ("after", event.after(), false),
-    };
-    let row = row.ok_or_else(|| Refused(format!("the change event has no row in `{name}`")))?;
-    let version = event.source().map_or(0, |source| version(&source));
-    Ok(Some((row, Some((version, deleted)))))
+/// The fields of a record that are written.
+pub(crate) struct Row {
+    data: Data,
+    /// Set if the record is a change event.
+    pub(crate) change: Option<Change>,
 }
 
-/// How far the source was: what comes later has a greater one.
-fn version(source: &Data) -> i64 {
-    let number = |name: &str| source.field(name)?.0.as_integer();
-    let gtid = || {
-        let (_, sequence) = source.field("gtid")?.0.as_text()?.rsplit_once([':', '-'])?;
-        sequence.parse().ok()
-    };
-    number("lsn").or_else(gtid).or_else(|| number("pos")).unwrap_or(0)
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Change {
+    version: i64,
+    pub(crate) is_deleted: bool,
 }
 
-/// Appends the row as a line of JSONEachRow, with the fields that have a column.
-pub(crate) fn write(
-    out: &mut Vec<u8>,
-    row: &Data,
-    change: Option<(i64, bool)>,
-    columns: &[(String, String)],
-) -> Result<(), Refused> {
-    let start = out.len();
-    let written = fields(out, row, change, columns);
-    if written.is_err() {
-        out.truncate(start);
-    }
-    written
-}
-
-fn fields(
-    out: &mut Vec<u8>,
-    row: &Data,
-    change: Option<(i64, bool)>,
-    columns: &[(String, String)],
-) -> Result<(), Refused> {
-    out.push(b'{');
-    let mut count = 0;
-    let mut field = |name: &str, value: &Value, schema: Option<&Schema>| {
-        let Some((_, type_name)) = columns.iter().find(|(known, _)| known == name) else {
-            return Ok(());
+impl Row {
+    /// Finds the row of a record; `None` if there is nothing to write.
+    pub(crate) fn of(
+        config: &Config,
+        record: &SinkRecord,
+        versions: &mut Versions,
+    ) -> Result<Option<Self>, Refused> {
+        let parsed;
+        let value = match &record.record.value.value {
+            Value::Null => return Ok(None),
+            Value::String(text) if config.parses_json => {
+                parsed = JsonCodec::new(false).read(&text.to_string().into()).map_err(Refused)?;
+                &parsed
+            }
+            _ => &record.record.value,
         };
-        out.extend_from_slice(if count > 0 { b"," } else { b"" });
-        count += 1;
-        json::text(out, name.as_bytes());
-        out.push(b':');
-        json::value(out, value, schema, type_name)
-            .map_err(|reason| Refused(format!("field {name} is {reason}")))
-    };
-    match &row.value {
-        Value::Struct(values) => {
-            let fields = row.schema.as_ref().map_or(&[][..], |schema| schema.fields());
-            for (known, value) in fields.iter().zip(values) {
-                field(&known.name, value, Some(&known.schema))?;
+        let Some(event) = Envelope::by_fields(value).filter(|_| config.changes) else {
+            return Row::new(value.clone(), None);
+        };
+        let (name, data, is_deleted) = match event.operation() {
+            Some(Operation::Delete) => ("before", event.before(), true),
+            Some(Operation::Create | Operation::Read | Operation::Update) => {
+                ("after", event.after(), false)
             }
-        }
-        Value::Map(pairs) => {
-            for (name, value) in pairs {
-                field(name.as_text().unwrap_or_default(), value, None)?;
+            Some(Operation::Message) => return Ok(None),
+            Some(Operation::Truncate) => {
+                tracing::warn!(topic = &*record.record.topic, "ignoring a truncate event");
+                return Ok(None);
             }
-        }
-        _ => {
-            return Err(Refused(
+            Some(Operation::Unknown) | None => {
+                return Err(Refused("the change event has an unknown `op`".to_owned()));
+            }
+        };
+        let data =
+            data.ok_or_else(|| Refused(format!("the change event has no row in `{name}`")))?;
+        Row::new(data, Some(Change { version: versions.of(record), is_deleted }))
+    }
+
+    fn new(data: Data, change: Option<Change>) -> Result<Option<Self>, Refused> {
+        match data.value {
+            Value::Struct(_) | Value::Map(_) => Ok(Some(Row { data, change })),
+            _ => Err(Refused(
                 "the record value has no fields to map to columns; it must be a struct".to_owned(),
-            ));
+            )),
         }
     }
-    if let Some((version, deleted)) = change {
-        field("_version", &Value::Int64(version), None)?;
-        field("is_deleted", &Value::Int8(deleted.into()), None)?;
+
+    /// Names, values and schemas of the fields.
+    pub(crate) fn fields(&self) -> impl Iterator<Item = (&str, &Value, Option<&Schema>)> {
+        let (values, pairs) = match &self.data.value {
+            Value::Struct(values) => (&values[..], &[][..]),
+            Value::Map(pairs) => (&[][..], &pairs[..]),
+            _ => (&[][..], &[][..]),
+        };
+        let fields = self.data.schema.as_ref().map_or(&[][..], |schema| schema.fields());
+        let fields = fields.iter().zip(values);
+        let fields = fields.map(|(field, value)| (&*field.name, value, Some(&*field.schema)));
+        fields.chain(
+            pairs.iter().map(|(key, value)| (key.as_text().unwrap_or_default(), value, None)),
+        )
     }
-    if count == 0 {
-        return Err(Refused(
-            "no field of the record value matches a column of the table".to_owned(),
-        ));
+
+    /// Finds the column of a field: the one with its name, or else one that differs only in case and
+    /// has no field of its own.
+    pub(crate) fn column(&self, table: &Table, field: &str) -> Option<usize> {
+        table.position(field).or_else(|| {
+            let is_free = |name: &str| self.data.field(name).is_none();
+            table.similar(field).find(|at| is_free(&table.columns[*at].name))
+        })
     }
-    out.extend_from_slice(b"}\n");
-    Ok(())
+
+    /// Returns the line for the fields that have a column.
+    pub(crate) fn line(
+        &self,
+        table: &Table,
+        config: &Config,
+        dates: DateRules,
+    ) -> Result<Vec<u8>, Refused> {
+        let mut members = Vec::with_capacity(table.columns.len());
+        let mut is_taken = vec![false; table.columns.len()];
+        let metadata = self.change.map(|change| {
+            [
+                (VERSION, Value::Int64(change.version)),
+                (IS_DELETED, Value::Int8(change.is_deleted.into())),
+            ]
+        });
+        for (name, value, schema) in self.fields() {
+            let Some(at) = self.column(table, name) else { continue };
+            let column = &table.columns[at];
+            if self.change.is_some() && [VERSION, IS_DELETED].contains(&column.name.as_str()) {
+                continue;
+            }
+            if std::mem::replace(&mut is_taken[at], true) {
+                return Err(Refused(format!("several fields map to column {}", column.name)));
+            }
+            members.push((column, value, schema));
+        }
+        if members.is_empty() {
+            let reason = "no field of the record value matches a column of the table";
+            return Err(Refused(reason.to_owned()));
+        }
+        for (name, value) in metadata.iter().flatten() {
+            members.extend(table.position(name).map(|at| (&table.columns[at], value, None)));
+        }
+        // A delete event may have only the key.
+        let is_deleted = self.change.is_some_and(|change| change.is_deleted);
+        let mut out = vec![b'{'];
+        for (column, value, schema) in members {
+            let has_default = column.has_default || is_deleted || config.null_as_default;
+            if value.is_null() && has_default && !column.column_type.accepts_null() {
+                continue;
+            }
+            out.extend_from_slice(if out.len() > 1 { b"," } else { b"" });
+            value::string(&mut out, column.name.as_bytes());
+            out.push(b':');
+            value::write(&mut out, value, schema, &column.column_type, dates).map_err(
+                |reason| {
+                    Refused(format!(
+                        "the value for column {} {} is {reason}",
+                        column.name, column.type_name
+                    ))
+                },
+            )?;
+        }
+        out.extend_from_slice(b"}\n");
+        Ok(out)
+    }
 }

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use connector::{Importance, Setting, SettingError, Settings};
-use connector_io::{TRUSTSTORE, TRUSTSTORE_PASSWORD, TlsSettings, tls_settings};
+use connector::{Compat, Importance, Setting, SettingError, Settings};
+use connector_io::{Proxy, TRUSTSTORE, TRUSTSTORE_PASSWORD, TlsSettings, read_proxy};
+
+use crate::table::TableName;
 
 /// What a task does.
 #[derive(Clone)]
@@ -12,6 +14,7 @@ pub(crate) struct Config {
     pub(crate) port: u16,
     /// Of connections with TLS, if the port speaks it.
     pub(crate) tls: Option<TlsSettings>,
+    pub(crate) proxy: Option<Proxy>,
     pub(crate) database: String,
     pub(crate) user: String,
     pub(crate) password: String,
@@ -19,7 +22,7 @@ pub(crate) struct Config {
     pub(crate) exactly_once: bool,
     /// The path in ClickHouse Keeper, and the table that shows it.
     pub(crate) keeper_path: String,
-    pub(crate) keeper_table: String,
+    pub(crate) keeper_table: TableName,
     pub(crate) keeper_cluster: String,
     /// Settings of ClickHouse for each insert.
     pub(crate) settings: Vec<(String, String)>,
@@ -27,6 +30,16 @@ pub(crate) struct Config {
     /// Splits a topic into database and table.
     pub(crate) split: Option<String>,
     pub(crate) evolve: bool,
+    pub(crate) structs_as_json: bool,
+    /// The cluster on which columns are added.
+    pub(crate) cluster: String,
+    /// How long the columns of a table are cached.
+    pub(crate) refresh: Duration,
+    pub(crate) skips_missing_tables: bool,
+    /// Whether a string value is a JSON object.
+    pub(crate) parses_json: bool,
+    pub(crate) null_as_default: bool,
+    pub(crate) saturates_dates: bool,
     pub(crate) changes: bool,
 }
 
@@ -108,6 +121,80 @@ const CHANGES: Setting = Setting::boolean(
 )
 .default("false")
 .group("Tables");
+const STRUCTS_AS_JSON: Setting = Setting::boolean(
+    "auto.evolve.struct.to.json",
+    "Whether auto.evolve adds a JSON column for a struct.",
+)
+.default("false")
+.group("Tables");
+const CLUSTER: Setting =
+    Setting::string("clusterName", "Cluster on which auto.evolve adds columns (ON CLUSTER).")
+        .default("")
+        .group("Tables");
+const REFRESH: Setting = Setting::long(
+    "tableRefreshInterval",
+    "How often the columns of a table are read again, in seconds. 0 means every minute. A new field \
+     always causes a refresh.",
+)
+.default("0")
+.between(0, 600)
+.group("Tables");
+const SKIP_MISSING: Setting = Setting::boolean(
+    "suppressTableExistenceException",
+    "Whether to skip the records of a topic that has no table, instead of failing.",
+)
+.default("false")
+.group("Tables");
+const FORMAT: Setting = Setting::string(
+    "insertFormat",
+    "Format of string values: json, or none. CSV and TSV are not supported.",
+)
+.default("none")
+.one_of(&["none", "json"])
+.group("Tables");
+const PROPERTIES: Setting = Setting::string(
+    "jdbcConnectionProperties",
+    "Connection properties, such as ?ssl=true&sslmode=strict&sslrootcert=FILE.",
+)
+.default("")
+.importance(Importance::Low)
+.group("Connection");
+const PROXY_TYPE: Setting = Setting::string(
+    "proxyType",
+    "HTTP uses proxyHost and proxyPort. Otherwise the worker's proxy environment variables apply. \
+     SOCKS is not supported.",
+)
+.default("IGNORE")
+.one_of(&["IGNORE", "DIRECT", "HTTP", ""])
+.importance(Importance::Low)
+.group("Connection");
+const PROXY_HOST: Setting = Setting::string("proxyHost", "Host name of the HTTP proxy.")
+    .default("")
+    .importance(Importance::Low)
+    .group("Connection");
+const PROXY_PORT: Setting = Setting::int("proxyPort", "Port of the HTTP proxy.")
+    .default("-1")
+    .importance(Importance::Low)
+    .group("Connection");
+
+pub(crate) const COMPAT: &[Compat] = &[
+    Compat::family("ssl.*"),
+    Compat::rejected("dateTimeFormats", "use ISO 8601, or the TimestampConverter transform"),
+    Compat::rejected("ssl_socket_sni", "the server name is always the hostname setting"),
+    Compat::harmless("auto.evolve.ddl.refresh.retries"),
+    Compat::harmless("bufferCount"),
+    Compat::harmless("bufferFlushTime"),
+    Compat::harmless("bypassFieldCleanup"),
+    Compat::harmless("bypassRowBinary"),
+    Compat::harmless("bypassSchemaValidation"),
+    Compat::harmless("clickhouseClientInsertTimeoutMs"),
+    Compat::harmless("client_version"),
+    Compat::harmless("customInsertFormat"),
+    Compat::harmless("ignorePartitionsWhenBatching"),
+    Compat::harmless("reportInsertedOffsets"),
+    Compat::harmless("retryCount"),
+    Compat::harmless("tolerateStateMismatch"),
+];
 
 pub(crate) const ALL: &[Setting] = &[
     HOST,
@@ -119,6 +206,10 @@ pub(crate) const ALL: &[Setting] = &[
     USER,
     PASSWORD,
     TIMEOUT,
+    PROPERTIES,
+    PROXY_TYPE,
+    PROXY_HOST,
+    PROXY_PORT,
     EXACTLY_ONCE,
     KEEPER_PATH,
     KEEPER_TABLE,
@@ -128,6 +219,11 @@ pub(crate) const ALL: &[Setting] = &[
     BY_TOPIC,
     SPLIT,
     EVOLVE,
+    STRUCTS_AS_JSON,
+    CLUSTER,
+    REFRESH,
+    SKIP_MISSING,
+    FORMAT,
     CHANGES,
 ];
 
@@ -146,35 +242,85 @@ impl Config {
             ));
         }
         let seconds = settings.integer(&TIMEOUT)?;
+        let database = settings.required(&DATABASE)?.to_owned();
+        let keeper_table = settings.required(&KEEPER_TABLE)?.to_owned();
+        let server_settings = pairs(settings, &SERVER_SETTINGS)?;
+        let has = |name: &str, values: &[&str]| {
+            let mut all = server_settings.iter();
+            all.any(|(it, value)| it == name && values.contains(&value.trim_matches('\'')))
+        };
+        let refresh = settings.integer(&REFRESH)?.unsigned_abs();
         Ok(Config {
             host: settings.required(&HOST)?.trim().to_owned(),
             port: u16::try_from(settings.integer(&PORT)?).unwrap_or(8443),
-            tls: settings.boolean(&SSL)?.then(|| tls_settings(settings, "")),
-            database: settings.required(&DATABASE)?.to_owned(),
+            tls: tls(settings)?,
+            proxy: proxy(settings)?,
+            keeper_table: TableName { database: database.clone(), name: keeper_table },
+            database,
             user: settings.required(&USER)?.to_owned(),
             password: settings.required(&PASSWORD)?.to_owned(),
             timeout: Duration::from_secs(u64::try_from(seconds).unwrap_or(30)),
             exactly_once: settings.boolean(&EXACTLY_ONCE)?,
             keeper_path: settings.required(&KEEPER_PATH)?.to_owned(),
-            keeper_table: settings.required(&KEEPER_TABLE)?.to_owned(),
             keeper_cluster: settings.required(&KEEPER_CLUSTER)?.to_owned(),
-            settings: pairs(settings, &SERVER_SETTINGS)?,
+            null_as_default: has("input_format_null_as_default", &["1", "true"]),
+            saturates_dates: has("date_time_overflow_behavior", &["saturate"]),
+            settings: server_settings,
             tables: pairs(settings, &TABLES)?,
             split,
             evolve: settings.boolean(&EVOLVE)?,
+            structs_as_json: settings.boolean(&STRUCTS_AS_JSON)?,
+            cluster: settings.required(&CLUSTER)?.to_owned(),
+            refresh: Duration::from_secs(if refresh == 0 { 60 } else { refresh }),
+            skips_missing_tables: settings.boolean(&SKIP_MISSING)?,
+            parses_json: settings.required(&FORMAT)?.eq_ignore_ascii_case("json"),
             changes: settings.boolean(&CHANGES)?,
         })
     }
 
     /// Returns database and table for a topic.
-    pub(crate) fn table(&self, topic: &str) -> (String, String) {
+    pub(crate) fn table(&self, topic: &str) -> TableName {
         let (database, topic) = match self.split.as_deref().and_then(|by| topic.split_once(by)) {
             Some((database, rest)) => (database, rest),
             None => (self.database.as_str(), topic),
         };
         let mapped = self.tables.iter().find(|(known, _)| known == topic);
-        (database.to_owned(), mapped.map_or(topic, |(_, table)| table).to_owned())
+        let name = mapped.map_or(topic, |(_, table)| table).to_owned();
+        TableName { database: database.to_owned(), name }
     }
+}
+
+fn proxy(settings: &Settings) -> Result<Option<Proxy>, SettingError> {
+    if !settings.required(&PROXY_TYPE)?.eq_ignore_ascii_case("http") {
+        return Ok(None);
+    }
+    let missing = || SettingError::new(PROXY_HOST.name, "is required when proxyType is HTTP");
+    read_proxy(settings, (&PROXY_HOST, &PROXY_PORT), None)?.ok_or_else(missing).map(Some)
+}
+
+/// Reads whether to use TLS, which the connection properties can also ask for.
+fn tls(settings: &Settings) -> Result<Option<TlsSettings>, SettingError> {
+    let (mut is_secure, mut authority) = (settings.boolean(&SSL)?, None);
+    let properties = settings.required(&PROPERTIES)?.trim().trim_start_matches('?').split('&');
+    for property in properties.filter(|property| !property.is_empty()) {
+        let (name, value) = property.split_once('=').unwrap_or((property, ""));
+        match (name, value.to_ascii_lowercase().as_str()) {
+            ("ssl", "true") => is_secure = true,
+            ("sslrootcert", _) => authority = Some(value),
+            ("ssl", "false") | ("sslmode", "strict") | ("client_name", _) => {}
+            _ if name.ends_with("_timeout") || name.contains("compress") => {}
+            _ => {
+                let reason = format!(
+                    "has the unsupported property {name}; only ssl, sslmode=strict and sslrootcert \
+                     are supported"
+                );
+                return Err(SettingError::new(PROPERTIES.name, reason));
+            }
+        }
+    }
+    let get =
+        |name: &str| settings.given(name).or_else(|| authority.filter(|_| name == TRUSTSTORE.name));
+    Ok(is_secure.then(|| TlsSettings::new(|name| get(name).map(str::to_owned))))
 }
 
 fn pairs(settings: &Settings, setting: &Setting) -> Result<Vec<(String, String)>, SettingError> {

@@ -1,0 +1,101 @@
+//! JSON literals for integer, floating-point and decimal columns.
+
+use connector::{Decimal, Value};
+use connector_io::logical::Logical;
+
+/// The literal for an integer column of so many bits.
+pub(crate) fn integer(
+    value: &Value,
+    logical: Option<&Logical>,
+    bits: u32,
+    signed: bool,
+) -> Result<String, String> {
+    let (text, fits) = match value.as_integer() {
+        Some(number) => {
+            let least = if signed { -1_i128 << (bits.min(64) - 1) } else { 0 };
+            (number.to_string(), (least..least + (1 << bits.min(64))).contains(&number.into()))
+        }
+        None => {
+            let number = exact(value, logical)?;
+            let whole = number.with_scale(0).ok_or_else(|| format!("{number}, not an integer"))?;
+            let bytes = whole.to_bytes();
+            // Two's complement has a zero byte before a large positive number.
+            let magnitude = bytes.strip_prefix(&[0]).unwrap_or(&bytes);
+            let text = whole.plain();
+            let length = if signed { bytes.len() } else { magnitude.len() };
+            let fits = length * 8 <= bits as usize && (signed || !text.starts_with('-'));
+            (text, fits)
+        }
+    };
+    if fits { Ok(text) } else { Err(out_of_range(&text)) }
+}
+
+/// The literal for a decimal column. Floating-point numbers are rounded; exact ones must fit.
+pub(crate) fn decimal(
+    value: &Value,
+    logical: Option<&Logical>,
+    precision: u32,
+    scale: u32,
+) -> Result<String, String> {
+    let number = match floating(value) {
+        Some(float) => {
+            let shortest = exact(value, logical)?.with_scale(scale.cast_signed());
+            let rounded = || format!("{float:.*}", scale as usize).parse().ok();
+            shortest.or_else(rounded).ok_or_else(|| out_of_range(&float.to_string()))?
+        }
+        None => {
+            let number = exact(value, logical)?;
+            let scaled = number.with_scale(scale.cast_signed());
+            scaled.ok_or_else(|| format!("{number}, which has more than {scale} decimal places"))?
+        }
+    };
+    let text = number.plain();
+    let digits = text.bytes().filter(u8::is_ascii_digit).skip_while(|digit| *digit == b'0');
+    if digits.count() <= precision as usize { Ok(text) } else { Err(out_of_range(&text)) }
+}
+
+/// The literal for a floating-point column.
+pub(crate) fn float(value: &Value, logical: Option<&Logical>, bits: u32) -> Result<String, String> {
+    let special = value.as_text().and_then(|text| text.parse().ok());
+    let number = match floating(value).or(special) {
+        Some(number) => number,
+        None => {
+            let text = exact(value, logical)?.to_string();
+            let number = text.parse().ok().filter(|number: &f64| number.is_finite());
+            number.ok_or_else(|| out_of_range(&text))?
+        }
+    };
+    Ok(match number {
+        _ if number.is_nan() => "\"nan\"".to_owned(),
+        f64::INFINITY => "\"inf\"".to_owned(),
+        f64::NEG_INFINITY => "\"-inf\"".to_owned(),
+        _ if bits == 64 => format!("{number:?}"),
+        _ if (number as f32).is_finite() => format!("{:?}", number as f32),
+        _ => return Err(out_of_range(&format!("{number:?}"))),
+    })
+}
+
+fn floating(value: &Value) -> Option<f64> {
+    match value {
+        Value::Float32(number) => Some((*number).into()),
+        Value::Float64(number) => Some(*number),
+        _ => None,
+    }
+}
+
+fn exact(value: &Value, logical: Option<&Logical>) -> Result<Decimal, String> {
+    let text = match (value, logical) {
+        (_, Some(Logical::Decimal(number))) => return Ok(number.clone()),
+        (_, Some(Logical::Bits(bits))) => bits.number().map(|number| number.to_string()),
+        (Value::Boolean(value), _) => Some(u8::from(*value).to_string()),
+        (Value::Float32(number), _) => Some(format!("{number:?}")),
+        (Value::Float64(number), _) => Some(format!("{number:?}")),
+        (Value::String(text), _) => Some(text.trim().to_owned()),
+        _ => value.as_integer().map(|number| number.to_string()),
+    };
+    text.and_then(|text| text.parse().ok()).ok_or_else(|| "not a finite number".to_owned())
+}
+
+fn out_of_range(number: &str) -> String {
+    format!("{number:.100}, which is out of range")
+}

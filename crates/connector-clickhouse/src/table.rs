@@ -1,0 +1,187 @@
+//! Tables and their columns: reads them, caches them and adds columns.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use connector_io::Error as RemoteError;
+use env::{Env, Instant};
+
+use crate::column_type::{ColumnType, for_field};
+use crate::row::{IS_DELETED, Row, VERSION};
+use crate::server::{Server, literal, on_cluster, quote, text};
+use crate::settings::Config;
+
+/// Further fields without a column are ignored without a new look at the table, and without a
+/// warning.
+const IGNORED_MAX: usize = 1_000;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct TableName {
+    pub(crate) database: String,
+    pub(crate) name: String,
+}
+
+impl TableName {
+    pub(crate) fn quoted(&self) -> String {
+        format!("{}.{}", quote(&self.database), quote(&self.name))
+    }
+}
+
+impl std::fmt::Display for TableName {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}.{}", self.database, self.name)
+    }
+}
+
+pub(crate) struct Column {
+    pub(crate) name: String,
+    pub(crate) type_name: String,
+    pub(crate) column_type: ColumnType,
+    pub(crate) has_default: bool,
+    lowercase: String,
+}
+
+/// The columns that can be written; none if the table does not exist.
+pub(crate) struct Table {
+    pub(crate) columns: Vec<Column>,
+    positions: HashMap<String, usize>,
+}
+
+impl Table {
+    pub(crate) async fn read(server: &mut Server, name: &TableName) -> Result<Self, RemoteError> {
+        let query = format!(
+            "SELECT name, type, default_kind FROM system.columns WHERE database = {} AND table = {} \
+             AND default_kind NOT IN ('MATERIALIZED', 'ALIAS')",
+            literal(&name.database),
+            literal(&name.name)
+        );
+        let rows = server.rows(&query).await?;
+        let columns = rows.iter().map(|row| Column {
+            name: text(row, "name").to_owned(),
+            lowercase: text(row, "name").to_lowercase(),
+            type_name: text(row, "type").to_owned(),
+            column_type: ColumnType::parse(text(row, "type")),
+            has_default: !text(row, "default_kind").is_empty(),
+        });
+        let columns: Vec<Column> = columns.collect();
+        let positions = columns.iter().map(|column| column.name.clone()).zip(0..).collect();
+        Ok(Table { columns, positions })
+    }
+
+    pub(crate) fn position(&self, name: &str) -> Option<usize> {
+        self.positions.get(name).copied()
+    }
+
+    /// The positions of the columns with this name in any case.
+    pub(crate) fn similar(&self, name: &str) -> impl Iterator<Item = usize> {
+        let name = name.to_lowercase();
+        (0..self.columns.len()).filter(move |at| self.columns[*at].lowercase == name)
+    }
+
+    /// Explains why change events, or delete events, cannot be written to this table.
+    pub(crate) fn unfit_for_changes(&self, has_deletes: bool) -> Option<String> {
+        let version = self.position(VERSION).map(|at| &self.columns[at]);
+        match version.map(|column| (&column.column_type, &column.type_name)) {
+            Some((ColumnType::Integer { bits: 64.., .. }, _)) | None => {}
+            Some((_, name)) => return Some(format!("has {VERSION} {name}, but needs UInt64")),
+        }
+        (has_deletes && self.position(IS_DELETED).is_none())
+            .then(|| format!("needs a column {IS_DELETED} UInt8 to mark deleted rows"))
+    }
+}
+
+struct Cached {
+    table: Arc<Table>,
+    expires: Instant,
+    /// Fields that are known to have no column.
+    ignored: HashSet<String>,
+}
+
+/// The tables that a task writes to.
+pub(crate) struct Tables {
+    env: Env,
+    config: Arc<Config>,
+    cached: HashMap<TableName, Cached>,
+}
+
+impl Tables {
+    pub(crate) fn new(env: &Env, config: Arc<Config>) -> Self {
+        Tables { env: env.clone(), config, cached: HashMap::new() }
+    }
+
+    /// Reads all tables again on their next use.
+    pub(crate) fn invalidate(&mut self) {
+        let now = self.env.now();
+        self.cached.values_mut().for_each(|cached| cached.expires = now);
+    }
+
+    /// Returns a table, with the columns that a row needs if they may be added.
+    pub(crate) async fn get(
+        &mut self,
+        server: &mut Server,
+        name: &TableName,
+        row: &Row,
+    ) -> Result<Arc<Table>, RemoteError> {
+        if let Some(Cached { table, expires, ignored }) = self.cached.get(name) {
+            let is_known = |field| ignored.contains(field) || row.column(table, field).is_some();
+            if self.env.now() < *expires
+                && (ignored.len() >= IGNORED_MAX || row.fields().all(|(field, ..)| is_known(field)))
+            {
+                return Ok(Arc::clone(table));
+            }
+        }
+        let mut table = Table::read(server, name).await?;
+        if table.columns.is_empty() && !self.config.skips_missing_tables {
+            return Err(RemoteError::Fatal(format!(
+                "table {name} does not exist; create it, or map the topic with topic2TableMap"
+            )));
+        }
+        if self.config.evolve && !table.columns.is_empty() {
+            self.add_columns(server, name, &table, row).await?;
+            table = Table::read(server, name).await?;
+        }
+        let mut ignored = self.cached.remove(name).map(|old| old.ignored).unwrap_or_default();
+        for (field, ..) in row.fields().filter(|(field, ..)| row.column(&table, field).is_none()) {
+            if ignored.len() < IGNORED_MAX && ignored.insert(field.to_owned()) {
+                tracing::warn!(table = %name, field, "ignoring a field that has no column");
+            }
+        }
+        let (table, expires) = (Arc::new(table), self.env.now() + self.config.refresh);
+        self.cached.insert(name.clone(), Cached { table: Arc::clone(&table), expires, ignored });
+        Ok(table)
+    }
+
+    async fn add_columns(
+        &self,
+        server: &mut Server,
+        name: &TableName,
+        table: &Table,
+        row: &Row,
+    ) -> Result<(), RemoteError> {
+        let mut missing = Vec::new();
+        for (field, _, schema) in row.fields() {
+            let Some(schema) = schema.filter(|_| row.column(table, field).is_none()) else {
+                continue;
+            };
+            let type_name = for_field(schema, self.config.structs_as_json).ok_or_else(|| {
+                RemoteError::Fatal(format!(
+                    "cannot add a column to {name} for the struct {field}; add it yourself, or set \
+                     auto.evolve.struct.to.json=true"
+                ))
+            })?;
+            missing.push((field, type_name));
+        }
+        for (field, type_name) in missing {
+            let statement = format!(
+                "ALTER TABLE {}{} ADD COLUMN IF NOT EXISTS {} {type_name}",
+                name.quoted(),
+                on_cluster(&self.config.cluster),
+                quote(field)
+            );
+            server.run(&statement, &[], Bytes::new()).await?;
+            tracing::info!(table = %name, column = field, "added a column");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,102 @@
+//! What values become in columns of each type.
+
+use connector::logical;
+
+use super::*;
+
+fn json(value: &Value, schema: &Schema, column: &str, dates: DateRules) -> Result<String, String> {
+    let mut out = Vec::new();
+    write(&mut out, value, Some(schema), &ColumnType::parse(column), dates)?;
+    Ok(String::from_utf8_lossy(&out).into_owned())
+}
+
+fn named(name: &str, value: Value, column: &str) -> Result<String, String> {
+    json(&value, &Schema::new(Kind::Bytes).named(name), column, DateRules::default())
+}
+
+#[test]
+fn numbers_fit_their_column_or_are_rejected() {
+    for (value, column, expected) in [
+        (Value::Int32(70_000), "Int16", None),
+        (Value::Int32(-32_768), "Int16", Some("-32768")),
+        (Value::Int32(-1), "Nullable(UInt64)", None),
+        (Value::Int64(i64::MAX), "UInt256", Some("9223372036854775807")),
+        (Value::text("255"), "UInt8", Some("255")),
+        (Value::text("128"), "Int8", None),
+        (Value::text("18446744073709551616"), "UInt64", None),
+        (Value::Float64(1.5), "Int32", None),
+        (Value::Boolean(true), "UInt8", Some("1")),
+        (Value::Float64(1e300), "Float32", None),
+        (Value::Float32(f32::NAN), "Float32", Some("\"nan\"")),
+        (Value::text("12.345"), "Decimal(9, 2)", None),
+        (Value::text("100"), "Decimal(4, 2)", None),
+        (Value::text("-0.5"), "Decimal(2, 2)", Some("-0.50")),
+        (Value::Float64(0.1 + 0.2), "Decimal(9, 2)", Some("0.30")),
+        (Value::Array(vec![Value::Int32(256)]), "Array(UInt8)", None),
+        (Value::Map(vec![(Value::Int32(1), Value::Int32(256))]), "Map(Int8, UInt8)", None),
+        (Value::Map(vec![(Value::text("A"), Value::Int32(1))]), "Tuple(a Int8)", Some("{\"a\":1}")),
+        (Value::Array(vec![Value::Int32(1)]), "String", Some("\"[1]\"")),
+        (Value::Null, "String", None),
+    ] {
+        assert_eq!(
+            named("", value.clone(), column).ok().as_deref(),
+            expected,
+            "{value:?} {column}"
+        );
+    }
+}
+
+#[test]
+fn a_decimal_of_variable_scale_is_a_number() {
+    let fields = [("scale", Schema::new(Kind::Int32)), ("value", Schema::new(Kind::Bytes))];
+    let schema = Schema::of_fields(fields).named("io.debezium.data.VariableScaleDecimal");
+    let value = Value::Struct(vec![Value::Int32(3), Value::Bytes(vec![0x30, 0x39].into())]);
+    for (column, expected) in
+        [("Decimal(9, 4)", "12.3450"), ("String", "\"12.345\""), ("Float64", "12.345")]
+    {
+        assert_eq!(json(&value, &schema, column, DateRules::default()).as_deref(), Ok(expected));
+    }
+}
+
+#[test]
+fn timestamps_follow_the_column() {
+    for (column, expected) in [
+        ("DateTime64(3)", "\"2020-01-01T00:00:00.123000Z\""),
+        ("Nullable(DateTime)", "\"2020-01-01T00:00:00Z\""),
+        ("Date", "\"2020-01-01\""),
+        ("String", "\"2020-01-01 00:00:00.123000\""),
+        ("Int64", "1577836800123"),
+    ] {
+        let written = named(logical::TIMESTAMP, Value::Int64(1_577_836_800_123), column);
+        assert_eq!(written.as_deref(), Ok(expected), "{column}");
+    }
+}
+
+#[test]
+fn dates_out_of_range_are_rejected_unless_they_saturate() {
+    let schema = Schema::new(Kind::Int32).named("io.debezium.time.Date");
+    let last = |is_wide, saturates| {
+        json(&Value::Int32(2_932_896), &schema, "Date32", DateRules { is_wide, saturates })
+    };
+    assert_eq!(last(true, false).as_deref(), Ok("\"9999-12-31\""));
+    assert_eq!(last(false, true).as_deref(), Ok("\"2299-12-31\""));
+    let error = last(false, false).expect_err("out of range");
+    assert!(error.starts_with("9999-12-31, which is outside the range 1900-01-01 to 2299-12-31"));
+    for (text, column) in
+        [("1950-03-04", "Date"), ("2026-02-31", "Date32"), ("2107-01-01", "DateTime")]
+    {
+        assert!(named("", Value::text(text), column).is_err(), "{text}");
+    }
+    let zoned = "io.debezium.time.ZonedTimestamp";
+    assert!(named(zoned, Value::text("infinity"), "DateTime64(6)").is_err());
+    assert!(named(zoned, Value::text("2263-01-01T00:00:00Z"), "DateTime64(9)").is_err());
+}
+
+#[test]
+fn bytes_are_escaped_and_a_json_text_cannot_end_its_row() {
+    let mut out = Vec::new();
+    string(&mut out, &[b'"', 0, 0xff]);
+    assert_eq!(out, b"\"\\\"\\u0000\xff\"");
+    assert_eq!(named("", Value::text("{\"a\":1}"), "JSON").as_deref(), Ok("{\"a\":1}"));
+    assert!(named("", Value::text("{}}\n{\"id\":{}"), "JSON").is_err());
+}

@@ -1,0 +1,221 @@
+//! Inserts a batch of records, as one block for each table.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use connector::{Error, Errors, Refused, SinkRecord, TopicPartition};
+use connector_io::Error as RemoteError;
+use env::Env;
+
+use crate::error::IN_VIEW;
+use crate::row::Row;
+use crate::server::Server;
+use crate::settings::Config;
+use crate::table::{TableName, Tables};
+use crate::temporal::DateRules;
+use crate::version::Versions;
+
+pub(crate) struct Writer {
+    env: Env,
+    config: Arc<Config>,
+    errors: Arc<dyn Errors>,
+    pub(crate) server: Server,
+    tables: Tables,
+    versions: Versions,
+    /// What is left of a batch that failed. A retry sends exactly these blocks, so that it repeats
+    /// no finished insert, and ClickHouse recognizes one whose response was lost.
+    unfinished: Option<Batch>,
+    /// Records of the current batch that were reported, so that a retry does not report them again.
+    reported: HashSet<(TopicPartition, i64)>,
+}
+
+struct Batch {
+    /// The records that it was made of.
+    records: Vec<(TopicPartition, i64)>,
+    token: String,
+    /// The next one is the last.
+    blocks: Vec<Block>,
+}
+
+/// The rows of one insert.
+struct Block {
+    table: TableName,
+    /// Each with the position of its record in the batch.
+    lines: Vec<(usize, Vec<u8>)>,
+    /// Where it starts among its table's lines, if it is part of a rejected block.
+    start: Option<usize>,
+}
+
+impl Writer {
+    pub(crate) fn new(
+        env: &Env,
+        config: Arc<Config>,
+        errors: Arc<dyn Errors>,
+    ) -> Result<Self, Error> {
+        Ok(Writer {
+            env: env.clone(),
+            server: Server::new(env, &config).map_err(Error::Failed)?,
+            tables: Tables::new(env, Arc::clone(&config)),
+            config,
+            errors,
+            versions: Versions::default(),
+            unfinished: None,
+            reported: HashSet::new(),
+        })
+    }
+
+    /// Inserts records. `token` identifies them to ClickHouse across restarts; without one, a random
+    /// token identifies them across retries.
+    pub(crate) async fn insert(
+        &mut self,
+        records: &[SinkRecord],
+        token: Option<String>,
+    ) -> Result<(), Error> {
+        if records.is_empty() {
+            return Ok(());
+        }
+        let ids: Vec<_> = records.iter().map(|it| (it.origin.clone(), it.offset)).collect();
+        let mut batch = match self.unfinished.take().filter(|batch| batch.records == ids) {
+            Some(batch) => batch,
+            None => Batch {
+                blocks: self.blocks(records).await?,
+                token: token.unwrap_or_else(|| format!("{:016x}", self.env.random().u64())),
+                records: ids,
+            },
+        };
+        let sent = self.send(records, &mut batch).await;
+        match sent {
+            Ok(()) => self.reported.clear(),
+            Err(_) => self.unfinished = Some(batch),
+        }
+        sent
+    }
+
+    async fn blocks(&mut self, records: &[SinkRecord]) -> Result<Vec<Block>, Error> {
+        let is_wide = self.server.features().await?.has_wide_dates;
+        let dates = DateRules { is_wide, saturates: self.config.saturates_dates };
+        let mut tables: BTreeMap<TableName, Vec<_>> = BTreeMap::new();
+        let mut is_refreshed = false;
+        for (at, record) in records.iter().enumerate() {
+            let row = match Row::of(&self.config, record, &mut self.versions) {
+                Ok(Some(row)) => row,
+                Ok(None) => continue,
+                Err(reason) => {
+                    self.report(record, reason).await?;
+                    continue;
+                }
+            };
+            let name = self.config.table(&record.record.topic);
+            let mut line = self.line(&name, &row, dates).await?;
+            // A column may have been widened since the table was read.
+            if matches!(line, Some(Err(_))) && !std::mem::replace(&mut is_refreshed, true) {
+                self.tables.invalidate();
+                line = self.line(&name, &row, dates).await?;
+            }
+            match line {
+                Some(Ok(line)) => tables.entry(name).or_default().push((at, line)),
+                Some(Err(reason)) => self.report(record, reason).await?,
+                None => {}
+            }
+        }
+        Ok(tables
+            .into_iter()
+            .rev()
+            .map(|(table, lines)| Block { table, lines, start: None })
+            .collect())
+    }
+
+    /// `None` if the table does not exist, and the settings say to skip its records.
+    async fn line(
+        &mut self,
+        name: &TableName,
+        row: &Row,
+        dates: DateRules,
+    ) -> Result<Option<Result<Vec<u8>, Refused>>, Error> {
+        let table = self.tables.get(&mut self.server, name, row).await?;
+        if table.columns.is_empty() {
+            return Ok(None);
+        }
+        if let Some(reason) = row.change.and_then(|it| table.unfit_for_changes(it.is_deleted)) {
+            return Err(Error::Failed(format!("table {name} {reason}")));
+        }
+        Ok(Some(row.line(&table, &self.config, dates)))
+    }
+
+    /// Inserts the blocks. One that the server cannot parse is halved until the bad row is alone.
+    /// The halves are always the same, and so are their tokens.
+    async fn send(&mut self, records: &[SinkRecord], batch: &mut Batch) -> Result<(), Error> {
+        while let Some(block) = batch.blocks.last() {
+            let rejection = match self.insert_block(block, &batch.token).await {
+                Ok(()) => None,
+                Err(RemoteError::Rejected(reason)) => Some(reason),
+                Err(error) => return Err(self.failure(&block.table, error).await),
+            };
+            if let (Some(reason), [(at, _)]) = (&rejection, &block.lines[..]) {
+                self.report(&records[*at], Refused(reason.clone())).await?;
+            }
+            let block = batch.blocks.pop().filter(|it| rejection.is_some() && it.lines.len() > 1);
+            if let Some(Block { table, mut lines, start }) = block {
+                let (start, second) = (start.unwrap_or(0), lines.split_off(lines.len() / 2));
+                let middle = Some(start + lines.len());
+                batch.blocks.push(Block { table: table.clone(), lines: second, start: middle });
+                batch.blocks.push(Block { table, lines, start: Some(start) });
+            }
+        }
+        Ok(())
+    }
+
+    async fn insert_block(&mut self, block: &Block, token: &str) -> Result<(), RemoteError> {
+        let token = match block.start {
+            None => token.to_owned(),
+            Some(start) => format!("{token}-{start}-{}", start + block.lines.len()),
+        };
+        let mut settings = vec![("date_time_input_format", "best_effort")];
+        if self.server.features().await?.has_tokens {
+            settings.extend([
+                ("insert_deduplication_token", token.as_str()),
+                ("insert_deduplicate", "1"),
+                ("async_insert", "0"),
+                ("wait_for_async_insert", "1"),
+            ]);
+        }
+        let given = &self.config.settings;
+        settings.retain(|(name, _)| !given.iter().any(|(own, _)| own == name));
+        settings.extend(given.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        let statement = format!("INSERT INTO {} FORMAT JSONEachRow", block.table.quoted());
+        let lines: Vec<&[u8]> = block.lines.iter().map(|(_, line)| line.as_slice()).collect();
+        self.server.run(&statement, &settings, Bytes::from(lines.concat())).await.map(drop)
+    }
+
+    /// When a materialized view fails, its table has the rows: each retry would add them again,
+    /// unless the table deduplicates inserts.
+    async fn failure(&mut self, table: &TableName, error: RemoteError) -> Error {
+        self.tables.invalidate();
+        match error {
+            RemoteError::Retriable(reason)
+                if reason.contains(IN_VIEW)
+                    && self.server.deduplicates(table).await == Ok(false) =>
+            {
+                Error::Failed(format!(
+                    "{reason}; a retry would duplicate rows, because table {table} does not \
+                     deduplicate inserts (see non_replicated_deduplication_window)"
+                ))
+            }
+            error => error.into(),
+        }
+    }
+
+    async fn report(&mut self, record: &SinkRecord, reason: Refused) -> Result<(), Error> {
+        let id = (record.origin.clone(), record.offset);
+        if !self.reported.contains(&id) {
+            self.errors.report(record, reason).await?;
+            self.reported.insert(id);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+#[path = "writer_tests.rs"]
+mod tests;

@@ -1,0 +1,98 @@
+//! Inserts against a simulated server, whose errors are those of real ones.
+
+use connector_testkit::{Reported, Seen, Server as Mock, record, settings};
+
+use super::*;
+
+const COLUMNS: &str = r#"{"name":"id","type":"Int16"}
+{"name":"total","type":"Int64"}
+{"name":"_version","type":"UInt64"}"#;
+
+fn server(mut insert: impl FnMut(&Seen) -> Option<&'static str> + Send + 'static) -> Mock {
+    Mock::new(move |seen| match &seen.line {
+        line if line.contains("system.columns") => (200, COLUMNS.to_owned()),
+        line if line.contains("query=SELECT") => (200, r#"{"result":"MergeTree"}"#.to_owned()),
+        _ => insert(seen).map_or((200, String::new()), |error| (500, error.to_owned())),
+    })
+}
+
+fn writer(env: &Env, errors: &Arc<Reported>) -> Writer {
+    let given =
+        [("hostname", "server"), ("port", "80"), ("ssl", "false"), ("debeziumCDCEnabled", "true")];
+    let config = Config::read(&settings(&given)).expect("valid settings");
+    Writer::new(env, config.into(), Arc::<Reported>::clone(errors)).expect("a writer")
+}
+
+fn rows(count: i64) -> Vec<SinkRecord> {
+    (0..count).map(|id| record("t", id, &format!(r#"{{"id": {id}}}"#))).collect()
+}
+
+fn inserts(server: &Mock) -> Vec<Seen> {
+    server.seen().into_iter().filter(|seen| seen.line.contains("query=INSERT")).collect()
+}
+
+#[test]
+fn errors_that_are_not_a_rows_fault_neither_split_nor_blame() {
+    for (error, is_retried) in [
+        ("Code: 285. DB::Exception: Number of alive replicas (1) is less than requested", true),
+        ("Code: 243, e.displayText() = DB::Exception: Cannot reserve 1.00 MiB", true),
+        ("Code: 115. DB::Exception: Unknown setting x", false),
+        ("Code: 6. DB::Exception: Cannot parse (at row 1): while pushing to view default.v", false),
+        ("Code: 252. DB::Exception: Too many parts: while pushing to view default.v", false),
+    ] {
+        let server = server(move |_| Some(error));
+        server.run(async |env| {
+            let errors = Arc::default();
+            let failed = writer(&env, &errors).insert(&rows(8), None).await.expect_err(error);
+            assert_eq!(matches!(failed, Error::Retry(_)), is_retried, "{failed}");
+            assert_eq!((inserts(&server).len(), errors.take()), (1, vec![]));
+        });
+    }
+}
+
+#[test]
+fn a_retry_repeats_only_the_failed_block_with_its_token() {
+    let mut is_full = true;
+    let server = server(move |seen| match seen.body.as_str() {
+        body if body.contains(":2}") => Some("Code: 27. Cannot parse input: (at row 1)"),
+        "{\"id\":3}\n" if std::mem::take(&mut is_full) => Some("Code: 243. Cannot reserve"),
+        _ => None,
+    });
+    server.run(async |env| {
+        let errors = Arc::default();
+        let mut writer = writer(&env, &errors);
+        assert!(matches!(writer.insert(&rows(4), None).await, Err(Error::Retry(_))));
+        let failed = inserts(&server).pop().expect("an insert");
+        assert!(failed.line.contains("insert_deduplication_token="), "{}", failed.line);
+        writer.insert(&rows(4), None).await.expect("written");
+        assert_eq!(inserts(&server), [failed]);
+        assert_eq!(errors.take().iter().map(|(offset, _)| *offset).collect::<Vec<_>>(), [2]);
+    });
+}
+
+#[test]
+fn a_field_fills_the_column_that_differs_only_in_case() {
+    let server = server(|_| None);
+    server.run(async |env| {
+        let errors = Arc::default();
+        let values =
+            [r#"{"Total": 1}"#, r#"{"Total": 2, "total": 3}"#, r#"{"Total": 4, "TOTAL": 5}"#];
+        let records: Vec<_> = (0..).zip(values).map(|(at, value)| record("t", at, value)).collect();
+        writer(&env, &errors).insert(&records, None).await.expect("written");
+        assert_eq!(inserts(&server)[0].body, "{\"total\":1}\n{\"total\":3}\n");
+        assert_eq!(errors.take(), [(2, "several fields map to column total".to_owned())]);
+    });
+}
+
+#[test]
+fn a_delete_is_not_written_as_a_live_row() {
+    let server = server(|_| None);
+    server.run(async |env| {
+        let event = r#"{"op": "d", "source": {}, "before": {"id": 1}}"#;
+        let mut delete = record("t", 0, "{}");
+        delete.record.value = convert::JsonCodec::new(false).read(&event.into()).expect("JSON");
+        let failed = writer(&env, &Arc::default()).insert(&[delete], None).await;
+        let reason = "table default.t needs a column is_deleted UInt8 to mark deleted rows";
+        assert_eq!(failed.expect_err("no such column").to_string(), reason);
+    });
+}
