@@ -1,7 +1,15 @@
 //! Which database a `jdbc:` URL means.
 
+use std::time::Duration;
+
 use connector::{Setting, SettingError, Settings};
 use connector_io::Url;
+
+use crate::properties::{self, mysql_tls, postgres_tls};
+
+/// How long a sink waits for a statement: less than `max.poll.interval.ms`, after which its consumer
+/// would leave the group.
+const SINK_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// A database and how to get in.
 #[derive(Clone)]
@@ -32,8 +40,22 @@ pub(crate) struct Server {
     pub(crate) user: String,
     pub(crate) password: Option<String>,
     pub(crate) tls: Tls,
+    pub(crate) role: Role,
+    /// The URL's `socketTimeout`; zero means no limit.
+    timeout: Option<Duration>,
+    pub(crate) is_sink: bool,
     /// Other parameters of the URL.
     parameters: Vec<(String, String)>,
+}
+
+/// Which of several hosts is used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Any,
+    Primary,
+    Standby,
+    PreferPrimary,
+    PreferStandby,
 }
 
 /// How much TLS is asked for.
@@ -57,6 +79,13 @@ impl Server {
         hosts.collect::<Vec<_>>().join(", ")
     }
 
+    /// How long to wait for a response.
+    pub(crate) fn timeout(&self) -> Option<Duration> {
+        self.timeout
+            .or_else(|| self.is_sink.then_some(SINK_TIMEOUT))
+            .filter(|limit| !limit.is_zero())
+    }
+
     /// A parameter of the URL.
     pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
         let found = self.parameters.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
@@ -65,6 +94,25 @@ impl Server {
 }
 
 impl Address {
+    /// Makes this the address of a sink, which looks for a host that is writable.
+    pub(crate) fn for_sink(mut self) -> Self {
+        if let Address::Postgres(server) | Address::Mysql(server) = &mut self {
+            server.is_sink = true;
+            if server.role != Role::Primary && server.hosts.len() > 1 {
+                server.role = Role::PreferPrimary;
+            }
+        }
+        self
+    }
+
+    /// How long to wait for a response.
+    pub(crate) fn timeout(&self) -> Option<Duration> {
+        match self {
+            Address::Postgres(server) | Address::Mysql(server) => server.timeout(),
+            Address::Sqlite(_) => None,
+        }
+    }
+
     /// Reads the URL; user and password of their own settings win over those in it.
     ///
     /// # Errors
@@ -97,14 +145,14 @@ impl Address {
                 return Err(wrong(reason.to_owned()));
             }
         };
-        // `jdbc:postgresql:db` means this machine.
-        let place = match rest.strip_prefix("//") {
-            Some(place) => place.to_owned(),
-            None => format!("localhost/{rest}"),
-        };
+        let place = place(rest).map_err(wrong)?;
         let read = Url::read(&format!("{kind}://{place}"));
         let read = read.map_err(|error| wrong(error.to_string()))?;
         let is_postgres = port == 5432;
+        properties::check(&read).map_err(wrong)?;
+        let tls =
+            if is_postgres { postgres_tls(&read) } else { mysql_tls(&read, kind == "mariadb") };
+        let unit = Duration::from_millis(if is_postgres { 1_000 } else { 1 });
         let server = Server {
             hosts: hosts(&read, port).map_err(wrong)?,
             database: Some(read.path.trim_matches('/').to_owned()).filter(|name| !name.is_empty()),
@@ -121,10 +169,26 @@ impl Address {
                 let own = settings.text(password)?.or_else(|| read.parameter("password"));
                 own.or(read.password.as_deref()).map(str::to_owned)
             },
-            tls: if is_postgres { postgres_tls(&read) } else { mysql_tls(&read) }.map_err(wrong)?,
+            tls: tls.map_err(wrong)?,
+            role: properties::role(&read).map_err(wrong)?,
+            timeout: properties::socket_timeout(&read, unit).map_err(wrong)?,
+            is_sink: false,
             parameters: read.query,
         };
         Ok(if is_postgres { Address::Postgres(server) } else { Address::Mysql(server) })
+    }
+}
+
+/// Returns the hosts, database and properties from what follows the driver's name.
+fn place(rest: &str) -> Result<String, String> {
+    const MODES: [&str; 6] =
+        ["aurora:", "failover:", "load-balance:", "loadbalance:", "replication:", "sequential:"];
+    let path = rest.split('?').next().unwrap_or_default();
+    match path.split_once("//").map(|(mode, _)| (mode, &rest[mode.len() + 2..])) {
+        // `jdbc:postgresql:db` means this machine.
+        None => Ok(format!("localhost/{rest}")),
+        Some((mode, place)) if mode.is_empty() || MODES.contains(&mode) => Ok(place.to_owned()),
+        Some(_) => Err("has a connection mode that is not supported".to_owned()),
     }
 }
 
@@ -140,41 +204,6 @@ fn hosts(url: &Url, port: u16) -> Result<Vec<(String, u16)>, String> {
         _ => Ok((host.to_owned(), port)),
     });
     each.collect()
-}
-
-fn postgres_tls(url: &Url) -> Result<Tls, String> {
-    let root = url.parameter("sslrootcert").map(str::to_owned);
-    let asked = url.parameter("ssl").is_some_and(|value| value.is_empty() || value == "true");
-    match url.parameter("sslmode").unwrap_or(if asked { "verify-full" } else { "prefer" }) {
-        "disable" => Ok(Tls::Never),
-        "allow" | "prefer" => Ok(Tls::Prefer),
-        "require" if root.is_some() => Ok(Tls::Authority(root)),
-        "require" => Ok(Tls::Require),
-        "verify-ca" => Ok(Tls::Authority(root)),
-        "verify-full" => Ok(Tls::Full(root)),
-        other => Err(format!("has sslmode={other}, which is not a valid PostgreSQL mode")),
-    }
-}
-
-fn mysql_tls(url: &Url) -> Result<Tls, String> {
-    let root = url.parameter("serverSslCert");
-    let root = root.or_else(|| url.parameter("trustCertificateKeyStoreUrl"));
-    let root = root.map(|path| path.trim_start_matches("file:").to_owned());
-    let is = |name: &str| url.parameter(name).is_some_and(|value| value == "true");
-    let old = match (is("useSSL"), is("verifyServerCertificate")) {
-        (true, true) => "VERIFY_CA",
-        (true, false) => "REQUIRED",
-        _ => "DISABLED",
-    };
-    let mode = url.parameter("sslMode").unwrap_or(old).to_ascii_uppercase().replace('-', "_");
-    match mode.as_str() {
-        "DISABLED" | "DISABLE" => Ok(Tls::Never),
-        "PREFERRED" => Ok(Tls::Prefer),
-        "REQUIRED" | "TRUST" => Ok(Tls::Require),
-        "VERIFY_CA" => Ok(Tls::Authority(root)),
-        "VERIFY_IDENTITY" | "VERIFY_FULL" => Ok(Tls::Full(root)),
-        other => Err(format!("has sslMode={other}, which is not a valid MySQL mode")),
-    }
 }
 
 #[cfg(test)]
@@ -210,6 +239,42 @@ mod tests {
         assert_eq!((mariadb.place().as_str(), mariadb.tls), ("db:3306", Tls::Authority(None)));
         let file = read("jdbc:sqlite:/var/lib/shop.db").expect("a file");
         assert_eq!(format!("{file:?}"), "the file /var/lib/shop.db");
+    }
+
+    #[test]
+    fn tls_is_what_the_java_driver_would_use() {
+        for (url, tls) in [
+            ("mysql://db/shop", Tls::Prefer),
+            ("mysql://db/shop?useSSL=false", Tls::Never),
+            ("mysql://db/shop?requireSSL=TRUE", Tls::Require),
+            ("mysql://db/shop?verifyServerCertificate=true", Tls::Authority(None)),
+            ("mariadb://db/shop", Tls::Never),
+            ("mariadb://db/shop?useSsl=true", Tls::Full(None)),
+            ("mariadb://db/shop?useSsl=true&trustServerCertificate=true", Tls::Require),
+            (
+                "postgresql://db/shop?ssl=true&sslfactory=org.postgresql.ssl.NonValidatingFactory",
+                Tls::Require,
+            ),
+        ] {
+            assert_eq!(server(&format!("jdbc:{url}")).tls, tls, "{url}");
+        }
+        assert!(read("jdbc:postgresql://db/shop?sslkey=/key.pk8").is_err());
+    }
+
+    #[test]
+    fn hosts_roles_and_time_limits_are_read() {
+        assert_eq!(server("jdbc:mariadb:sequential://a,b/shop").place(), "a:3306, b:3306");
+        assert!(read("jdbc:mysql:aws://a/shop").is_err());
+        let postgres =
+            server("jdbc:postgresql://a,b/shop?targetServerType=primary&socketTimeout=5");
+        assert_eq!(
+            (postgres.role, postgres.timeout()),
+            (Role::Primary, Some(Duration::from_secs(5)))
+        );
+        let limit = |url| read(url).expect("valid").for_sink().timeout();
+        assert_eq!(limit("jdbc:mysql://a/shop?socketTimeout=5"), Some(Duration::from_millis(5)));
+        assert_eq!(limit("jdbc:mysql://a/shop?socketTimeout=0"), None);
+        assert_eq!(limit("jdbc:mysql://a/shop"), Some(SINK_TIMEOUT));
     }
 
     #[test]

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use connector::debezium::{Envelope, Operation};
 use connector::{Data, Field, Kind, Refused, Schema, SinkRecord, Value};
 
-use crate::logical_type::{Cell, LogicalType, cell};
-use crate::settings::{Config, InsertMode, KeyMode};
+use crate::column_type::is_storable;
+use crate::settings::{Config, Flavor, InsertMode, KeyMode};
 use crate::table::{Column, TableName};
 
 /// What a value asks for, the row, and Debezium's block about the source.
@@ -19,12 +19,12 @@ pub(crate) struct Change {
     pub(crate) shape: Arc<Shape>,
     pub(crate) action: Action,
     /// Values of the shape's columns; those of the key alone for a deletion.
-    pub(crate) cells: Vec<Cell>,
+    pub(crate) values: Vec<Value>,
     /// The record's place among those that were put together.
     pub(crate) record: usize,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Action {
     Write,
     Delete,
@@ -33,7 +33,7 @@ pub(crate) enum Action {
 }
 
 /// A table and the columns of it that a kind of record has.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq)]
 pub(crate) struct Shape {
     pub(crate) table: TableName,
     pub(crate) columns: Vec<Column>,
@@ -58,11 +58,13 @@ enum Origin {
 #[derive(Debug)]
 pub(crate) struct Reader {
     config: Arc<Config>,
-    shapes: HashMap<ShapeKey, Result<Arc<Shape>, Refused>>,
+    shapes: HashMap<ShapeKey, Arc<Shape>>,
+    /// Makes a row of a string value.
+    string_row: Option<Arc<Schema>>,
 }
 
-/// Schemas by their address; the shape keeps them alive through `held`.
-type ShapeKey = (Arc<str>, Option<SchemaRef>, Option<SchemaRef>, bool);
+/// The topic, the table if it depends on the record, and the schemas of key and row.
+type ShapeKey = (Arc<str>, Option<TableName>, Option<SchemaRef>, Option<SchemaRef>, Action);
 
 /// A schema that is compared by where it lies in memory.
 #[derive(Clone, Debug)]
@@ -87,7 +89,11 @@ const SHAPES_MAX: usize = 1000;
 
 impl Reader {
     pub(crate) fn new(config: Arc<Config>) -> Self {
-        Reader { config, shapes: HashMap::new() }
+        let field =
+            |name: &String| [(name.as_str().to_owned(), Schema::new(Kind::String).optional())];
+        let string_row =
+            config.string_column.as_ref().map(|name| Schema::of_fields(field(name)).into());
+        Reader { config, shapes: HashMap::new(), string_row }
     }
 
     /// Reads one record; `None` if it asks for nothing.
@@ -107,6 +113,10 @@ impl Reader {
         {
             return Ok(None);
         }
+        // A tombstone does not name its table, but follows a delete event that does.
+        if record.record.value.value.is_null() && self.config.table.contains("${source") {
+            return Ok(None);
+        }
         let shape = self.shape(record, action, row.as_ref(), source.as_ref())?;
         let count = match action {
             Action::Write => shape.columns.len(),
@@ -114,21 +124,20 @@ impl Reader {
             Action::Truncate => 0,
         };
         let columns = shape.columns.iter().zip(&shape.origins).take(count);
-        let cells = columns.map(|(column, origin)| {
-            let value = origin.value(record, row.as_ref());
-            let value = match (&value, &column.default) {
-                (Value::Null, Some(default)) if !column.optional => default,
-                _ => &value,
-            };
-            cell(value, &column.logical_type, &self.config.zone)
-                .map_err(|reason| Refused(format!("field {} has {reason}", column.name)))
+        let values = columns.map(|(Column { schema, .. }, origin)| {
+            match (origin.value(record, row.as_ref()), &schema.default) {
+                (Value::Null, Some(default)) if !schema.optional || self.config.null_as_default => {
+                    default.clone()
+                }
+                (value, _) => value,
+            }
         });
-        let cells = cells.collect::<Result<Vec<_>, _>>()?;
-        if let Some(at) = cells.iter().take(shape.keys).position(|cell| *cell == Cell::Null) {
+        let values: Vec<Value> = values.collect();
+        if let Some(at) = values.iter().take(shape.keys).position(Value::is_null) {
             let name = &shape.columns[at].name;
             return Err(Refused(format!("primary key field {name} is null")));
         }
-        Ok(Some(Change { shape, action, cells, record: at }))
+        Ok(Some(Change { shape, action, values, record: at }))
     }
 
     /// Finds out what a value asks for.
@@ -141,6 +150,10 @@ impl Reader {
                           converter with schemas, such as Avro, or JSON with schemas.enable=true";
             return Err(Refused(reason.to_owned()));
         };
+        if let (Kind::String, Some(row)) = (&schema.kind, &self.string_row) {
+            let row = Data::new(Arc::clone(row), Value::Struct(vec![value.value.clone()]));
+            return Ok(Some((Action::Write, Some(row), None)));
+        }
         if !matches!(schema.kind, Kind::Struct(_)) {
             return Err(Refused(
                 "the record value has no fields to map to columns; it must be a struct".to_owned(),
@@ -154,6 +167,9 @@ impl Reader {
             Some(Operation::Delete) => Ok(Some((Action::Delete, None, source))),
             Some(Operation::Truncate) => Ok(Some((Action::Truncate, None, source))),
             Some(Operation::Message) => Ok(None),
+            Some(Operation::Unknown) | None => {
+                Err(Refused("the change event has an unknown `op`".to_owned()))
+            }
             _ => match event.after() {
                 Some(after) => Ok(Some((Action::Write, Some(after), source))),
                 None => Err(Refused("the change event has no row in `after`".to_owned())),
@@ -170,23 +186,29 @@ impl Reader {
     ) -> Result<Arc<Shape>, Refused> {
         let by_source = self.config.table.contains("${source");
         let reference = |data: &Data| data.schema.clone().map(SchemaRef);
+        let table = by_source.then(|| TableName::of(&self.config, &record.record.topic, source));
         let key = (
             Arc::clone(&record.record.topic),
+            table.transpose()?,
             reference(&record.record.key),
             row.and_then(reference),
-            action == Action::Write,
+            action,
         );
-        if !by_source && let Some(known) = self.shapes.get(&key) {
-            return known.clone();
+        let known = self.shapes.get(&key);
+        // Headers differ from record to record.
+        if let Some(known) = known.filter(|_| self.config.key != KeyMode::RecordHeader) {
+            return Ok(Arc::clone(known));
         }
-        let made = self.make_shape(record, action, row, source).map(Arc::new);
-        if !by_source {
-            if self.shapes.len() >= SHAPES_MAX {
-                self.shapes.clear();
-            }
-            self.shapes.insert(key, made.clone());
+        let made = self.make_shape(record, action, row, source)?;
+        if let Some(known) = known.filter(|known| ***known == made) {
+            return Ok(Arc::clone(known));
         }
-        made
+        if self.shapes.len() >= SHAPES_MAX {
+            self.shapes.clear();
+        }
+        let made = Arc::new(made);
+        self.shapes.insert(key, Arc::clone(&made));
+        Ok(made)
     }
 
     fn make_shape(
@@ -204,17 +226,26 @@ impl Reader {
         let row = row.and_then(|row| row.schema.as_ref()).map_or(&[][..], |schema| schema.fields());
         self.add_keys(&mut made, record, row)?;
         made.keys = made.columns.len();
+        let mut written: HashMap<String, &str> = HashMap::new();
         for (at, field) in row.iter().enumerate() {
-            if self.is_written(&field.name, &record.record.topic)
-                && !made.columns.iter().any(|column| column.name == self.column(&field.name))
-            {
+            if !self.is_written(&field.name, &record.record.topic) {
+                continue;
+            }
+            let name = self.column(&field.name, &field.schema);
+            if let Some(other) = written.insert(name.clone(), &field.name) {
+                let reason = format!("fields {other} and {} both map to column {name}", field.name);
+                return Err(Refused(format!("{reason}; quote identifiers to keep their case")));
+            }
+            if !made.columns[..made.keys].iter().any(|column| column.name == name) {
                 self.add(&mut made, &field.name, &field.schema, Origin::Value(at))?;
             }
         }
         if action == Action::Write && made.columns.is_empty() {
             return Err(Refused("no fields are left to write; check the field filters".to_owned()));
         }
-        if self.config.insert == InsertMode::Update && made.columns.len() == made.keys {
+        if (action, self.config.insert) == (Action::Write, InsertMode::Update)
+            && made.columns.len() == made.keys
+        {
             return Err(Refused("there are no non-key fields to update".to_owned()));
         }
         Ok(made)
@@ -301,21 +332,21 @@ impl Reader {
         schema: &Arc<Schema>,
         origin: Origin,
     ) -> Result<(), Refused> {
-        let logical_type = LogicalType::of(schema).map_err(|what| {
-            Refused(format!("field {name} is {what}, which no column type can store"))
-        })?;
-        made.columns.push(Column {
-            name: self.column(name),
-            logical_type,
-            optional: schema.optional,
-            default: schema.default.clone(),
-        });
+        if !is_storable(schema) {
+            let reason =
+                "has nested fields, which no column type can store; use the Flatten transform";
+            return Err(Refused(format!("field {name} {reason}")));
+        }
+        made.columns.push(Column { name: self.column(name, schema), schema: Arc::clone(schema) });
         made.origins.push(origin);
         Ok(())
     }
 
-    fn column(&self, field: &str) -> String {
-        self.config.fold(field)
+    /// Debezium's sink prefers the source column's name, which the field's may only resemble.
+    fn column(&self, field: &str, schema: &Schema) -> String {
+        let original = schema.parameters.get("__debezium.source.column.name");
+        let original = original.filter(|_| self.config.flavor == Flavor::Debezium);
+        self.config.fold(original.map_or(field, String::as_str))
     }
 
     fn is_written(&self, field: &str, topic: &str) -> bool {
@@ -336,9 +367,7 @@ impl Shape {
     pub(crate) fn for_tests(table: &str, columns: &[&str], keys: usize) -> Self {
         let column = |name: &&str| Column {
             name: (*name).to_owned(),
-            logical_type: LogicalType::Int64,
-            optional: false,
-            default: None,
+            schema: Schema::new(Kind::Int64).into(),
         };
         Shape {
             table: TableName { schema: None, name: table.to_owned() },

@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::time::Duration;
 
-use connector::{Report, Settings};
+use connector::{Report, SettingError, Settings};
 use connector_io::Error as RemoteError;
 use env::Env;
 
 use crate::address::{Address, Server, Tls};
 use crate::database::{Database, connect};
-use crate::settings::Config;
+use crate::settings::{Config, URL};
 use crate::table::TableName;
 use crate::zone::Zone;
 
@@ -31,6 +31,30 @@ pub(crate) async fn check(env: &Env, config: &Config, settings: &Settings) -> Re
     check_tables(database.as_mut(), config, settings, &mut report).await;
     database.close().await;
     report
+}
+
+/// Logs in, as the validation of Confluent's connectors does. That of Aiven's does not.
+pub(crate) async fn validate_connection(
+    env: &Env,
+    settings: &Settings,
+    address: &Address,
+    zone: &Zone,
+) -> Vec<SettingError> {
+    let is_aiven = settings.given("connector.class").is_some_and(|class| class.contains(".aiven."));
+    // Opening a SQLite file would create it.
+    if is_aiven || matches!(address, Address::Sqlite(_)) {
+        return Vec::new();
+    }
+    let reason =
+        match tokio::time::timeout(Duration::from_secs(8), connect(env, address, zone)).await {
+            Ok(Ok(mut database)) => {
+                database.close().await;
+                return Vec::new();
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => format!("cannot connect to {address:?} within 8 s"),
+        };
+    vec![SettingError::new(URL.name, reason)]
 }
 
 /// Looks whether a database can be read. Returns whether there is more to try.

@@ -1,20 +1,25 @@
 //! What every database has to do for a task.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use async_trait::async_trait;
+use connector::Value;
 use connector_io::Error as RemoteError;
 use env::Env;
 
-use crate::address::Address;
+use crate::address::{Address, Role, Server};
+use crate::cell::Cell;
 use crate::dialect::Dialect;
-use crate::logical_type::Cell;
 use crate::mysql::Mysql;
 use crate::postgres::Postgres;
 use crate::source::{PartSender, Query};
 use crate::sqlite::Sqlite;
 use crate::table::{ExistingColumn, TableName};
 use crate::zone::Zone;
+
+/// For each host, including TLS and authentication.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What happens to rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -33,7 +38,7 @@ pub(crate) struct Rows<'a> {
     pub(crate) columns: &'a [&'a ExistingColumn],
     /// The first columns are the primary key.
     pub(crate) keys: usize,
-    pub(crate) cells: &'a [&'a [Cell]],
+    pub(crate) cells: &'a [Vec<Cell>],
 }
 
 /// A connection to a database.
@@ -50,6 +55,9 @@ pub(crate) trait Database: Send {
 
     /// Sends the columns of a query's result, and then its rows.
     async fn read(&mut self, query: &Query, result: PartSender) -> Result<(), RemoteError>;
+
+    /// Returns whether this is a standby or replica.
+    async fn is_read_only(&mut self) -> Result<bool, RemoteError>;
 
     /// The version, for people.
     async fn version(&mut self) -> Result<String, RemoteError>;
@@ -71,9 +79,93 @@ pub(crate) async fn connect(
     zone: &Zone,
 ) -> Result<Box<dyn Database>, RemoteError> {
     Ok(match address {
-        Address::Postgres(server) => Box::new(Postgres::connect(env, server, zone).await?),
-        Address::Mysql(server) => Box::new(Mysql::connect(server, zone).await?),
+        Address::Postgres(server) | Address::Mysql(server) => {
+            connect_by_role(env, address, server, zone).await?
+        }
         Address::Sqlite(path) => Box::new(Sqlite::open(env, path).await?),
+    })
+}
+
+/// Tries the hosts in order, until one has the wanted role.
+async fn connect_by_role(
+    env: &Env,
+    address: &Address,
+    server: &Server,
+    zone: &Zone,
+) -> Result<Box<dyn Database>, RemoteError> {
+    let (mut second_choice, mut failures) = (None, Vec::new());
+    for (host, port) in &server.hosts {
+        let connecting = async {
+            let mut database: Box<dyn Database> = match address {
+                Address::Postgres(_) => {
+                    Box::new(Postgres::connect(env, server, host, *port, zone).await?)
+                }
+                _ => Box::new(Mysql::connect(server, host, *port).await?),
+            };
+            let is_wanted = match server.role {
+                Role::Any => true,
+                Role::Primary | Role::PreferPrimary => !database.is_read_only().await?,
+                Role::Standby | Role::PreferStandby => database.is_read_only().await?,
+            };
+            Ok((database, is_wanted))
+        };
+        let late =
+            |_| RemoteError::Retriable(format!("cannot connect to {host}:{port} within 10 s"));
+        match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await.map_err(late).flatten() {
+            Ok((database, true)) => return Ok(database),
+            Ok((database, false))
+                if matches!(server.role, Role::PreferPrimary | Role::PreferStandby) =>
+            {
+                second_choice.get_or_insert(database);
+            }
+            Ok(_) => failures.push(RemoteError::Retriable(format!(
+                "{host}:{port} is not of the targetServerType"
+            ))),
+            Err(error) => failures.push(error),
+        }
+    }
+    second_choice.ok_or_else(|| {
+        // A host that is down may be the one that works.
+        let all = failures.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+        let is_transient = failures.iter().any(|error| matches!(error, RemoteError::Retriable(_)));
+        failures.pop().filter(|_| !is_transient).unwrap_or(RemoteError::Retriable(all))
+    })
+}
+
+/// A sink's connection, on which every statement has a time limit.
+pub(crate) struct Session {
+    pub(crate) database: Box<dyn Database>,
+    pub(crate) limit: Option<Duration>,
+}
+
+impl Session {
+    pub(crate) async fn columns(
+        &mut self,
+        table: &TableName,
+    ) -> Result<Vec<ExistingColumn>, RemoteError> {
+        within(self.limit, self.database.columns(table)).await?
+    }
+
+    pub(crate) async fn execute(&mut self, statement: &str) -> Result<(), RemoteError> {
+        within(self.limit, self.database.execute(statement)).await?
+    }
+
+    pub(crate) async fn write(&mut self, rows: &Rows<'_>) -> Result<(), RemoteError> {
+        within(self.limit, self.database.write(rows)).await?
+    }
+}
+
+/// Waits for a response. After a timeout, the connection must not be used again.
+pub(crate) async fn within<T>(
+    limit: Option<Duration>,
+    response: impl Future<Output = T>,
+) -> Result<T, RemoteError> {
+    let Some(limit) = limit else { return Ok(response.await) };
+    tokio::time::timeout(limit, response).await.map_err(|_| {
+        let seconds = limit.as_secs_f64();
+        RemoteError::Retriable(format!(
+            "the database did not respond within {seconds} s; socketTimeout in connection.url sets this limit"
+        ))
     })
 }
 
@@ -87,21 +179,8 @@ impl Address {
     }
 }
 
-impl Cell {
-    /// About how many bytes it takes in a statement.
-    pub(crate) fn size(&self) -> usize {
-        match self {
-            Cell::Text(text) => text.len(),
-            Cell::Bytes(bytes) => bytes.len(),
-            Cell::Decimal(text) => text.len(),
-            Cell::Array(cells) => cells.iter().map(Cell::size).sum::<usize>() + 8,
-            _ => 8,
-        }
-    }
-}
-
 /// Of rows with the same key keeps the last, in the order of the last ones.
-pub(crate) fn last_of_each_key(rows: Vec<&[Cell]>, keys: usize) -> Vec<&[Cell]> {
+pub(crate) fn last_of_each_key(rows: Vec<&[Value]>, keys: usize) -> Vec<&[Value]> {
     if keys == 0 || rows.len() < 2 {
         return rows;
     }
@@ -113,9 +192,9 @@ pub(crate) fn last_of_each_key(rows: Vec<&[Cell]>, keys: usize) -> Vec<&[Cell]> 
 }
 
 /// A text that is the same for the same key alone.
-pub(crate) fn key(cells: &[Cell]) -> String {
-    match cells {
-        [Cell::Integer(number)] => number.to_string(),
-        _ => format!("{cells:?}"),
+pub(crate) fn key(values: &[Value]) -> String {
+    match (values, values.first().and_then(Value::as_integer)) {
+        ([_], Some(number)) => number.to_string(),
+        _ => format!("{values:?}"),
     }
 }

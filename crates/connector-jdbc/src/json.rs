@@ -1,6 +1,6 @@
 //! Arrays as text, for databases without them.
 
-use crate::logical_type::Cell;
+use crate::cell::Cell;
 use crate::written::{date, time, timestamp};
 
 /// Writes a cell as JSON.
@@ -11,10 +11,12 @@ pub(crate) fn text(cell: &Cell) -> String {
         Cell::Integer(value) => value.to_string(),
         Cell::Float32(value) if value.is_finite() => format!("{value:?}"),
         Cell::Float64(value) if value.is_finite() => format!("{value:?}"),
-        Cell::Float32(_) | Cell::Float64(_) => "null".to_owned(),
+        Cell::Float32(value) => quoted(&value.to_string()),
+        Cell::Float64(value) => quoted(&value.to_string()),
+        Cell::Unsigned(value) => value.to_string(),
         Cell::Decimal(text) => text.clone(),
         Cell::Text(text) => quoted(text),
-        Cell::Bytes(bytes) => quoted(&String::from_utf8_lossy(bytes)),
+        Cell::Bytes(bytes) => quoted(&format!("\\x{}", connector_io::logical::hex(bytes))),
         Cell::Date(days) => quoted(&date(*days)),
         Cell::Time(micros) => quoted(&time(*micros)),
         Cell::Timestamp(micros) | Cell::Instant(micros) => quoted(&timestamp(*micros)),
@@ -24,6 +26,6 @@ pub(crate) fn text(cell: &Cell) -> String {
     }
 }
 
-fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }

@@ -5,14 +5,19 @@
 //! of the sink is one transaction; names are always quoted and values always bound.
 
 mod address;
+mod catalog;
+mod cell;
 mod change;
 mod check;
+mod column_class;
+mod column_type;
+mod compat;
 mod database;
 mod dialect;
 mod json;
-mod logical_type;
 mod mysql;
 mod postgres;
+mod properties;
 mod settings;
 mod source;
 mod sqlite;
@@ -26,21 +31,21 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
+    Sink, SinkTask,
 };
 use env::Env;
 
 use crate::settings::{CONFLUENT, Config, DEBEZIUM, Flavor};
 use crate::task::Task;
 
-const TESTED_WITH: &str = "PostgreSQL 15, MariaDB 10.11, SQLite 3";
+const TESTED_WITH: &str = "PostgreSQL 15, MySQL 9.6, MariaDB 10.11, SQLite 3";
 
 const OF_DEBEZIUM: Description = Description {
     class: "io.debezium.connector.jdbc.JdbcSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "JDBC sink (Debezium settings)",
+    title: "JDBC sink (Debezium)",
     summary: "Writes change events and flat records to PostgreSQL, MySQL, MariaDB or SQLite.",
     example: &[
         ("topics", "shop.public.orders"),
@@ -59,7 +64,7 @@ const OF_CONFLUENT: Description = Description {
     class: "io.confluent.connect.jdbc.JdbcSinkConnector",
     aliases: &["io.aiven.connect.jdbc.JdbcSinkConnector"],
     version: env!("CARGO_PKG_VERSION"),
-    title: "JDBC sink (Confluent and Aiven settings)",
+    title: "JDBC sink (Confluent, Aiven)",
     summary: "Writes records to PostgreSQL, MySQL, MariaDB or SQLite tables.",
     example: &[
         ("topics", "orders"),
@@ -107,8 +112,24 @@ impl Connector for Jdbc {
         }
     }
 
+    fn compat(&self) -> &'static [Compat] {
+        match self.flavor {
+            Flavor::Debezium => compat::DEBEZIUM_SINK,
+            Flavor::Confluent => compat::CONFLUENT_SINK,
+        }
+    }
+
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
         Config::read(self.flavor, settings).err().into_iter().collect()
+    }
+
+    async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {
+        match Config::read(self.flavor, settings) {
+            Ok(config) if self.flavor == Flavor::Confluent => {
+                check::validate_connection(&self.env, settings, &config.address, &config.zone).await
+            }
+            _ => Vec::new(),
+        }
     }
 
     async fn test(&self, settings: &Settings) -> Report {
@@ -131,6 +152,6 @@ impl Sink for Jdbc {
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
         let config = Config::read(self.flavor, &settings)?;
-        Ok(Box::new(Task::new(self.env.clone(), config, errors)))
+        Ok(Box::new(Task::new(&self.env, config, errors)))
     }
 }

@@ -9,15 +9,15 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Column, Conn, DriverError, Error, IoError, OptsBuilder, Params, SslOpts, Value};
 
 use crate::address::{Server, Tls};
+use crate::cell::Cell;
+use crate::column_class::ColumnClass;
 use crate::database::{Database, Operation, Rows};
 use crate::dialect::Dialect;
-use crate::logical_type::Cell;
 use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
 use crate::table::{ExistingColumn, TableName};
 use crate::written::{clock, date, days_and_rest};
-use crate::zone::Zone;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const KEEPALIVE: Duration = Duration::from_secs(60);
 const SQL: Dialect = Dialect::Mysql;
 /// Placeholders in one statement.
 const VALUES_MAX: usize = 65_535;
@@ -26,31 +26,44 @@ const ROWS: [usize; 6] = [1024, 256, 64, 16, 4, 1];
 
 pub(crate) struct Mysql {
     connection: Option<Conn>,
+    keeps_zeros: bool,
 }
 
 impl Mysql {
-    pub(crate) async fn connect(server: &Server, zone: &Zone) -> Result<Self, RemoteError> {
-        let mut failed = RemoteError::Retriable("the URL has no host".to_owned());
-        for (host, port) in &server.hosts {
-            let mut opened = open(server, host, *port, &server.tls).await;
-            if server.tls == Tls::Prefer && matches!(opened, Err(RemoteError::Tls(_))) {
-                opened = open(server, host, *port, &Tls::Never).await;
+    pub(crate) async fn connect(
+        server: &Server,
+        host: &str,
+        port: u16,
+    ) -> Result<Self, RemoteError> {
+        let opened = match open(server, host, port, &server.tls).await {
+            Err(Error::Driver(DriverError::NoClientSslFlagFromServer))
+                if server.tls == Tls::Prefer =>
+            {
+                open(server, host, port, &Tls::Never).await
             }
-            match opened {
-                Ok(connection) => return Self::prepared(connection, zone).await,
-                Err(error) => failed = error,
-            }
+            opened => opened,
+        };
+        let mut connection = opened.map_err(|error| classify_login(error, host, port))?;
+        if let Some(variables) = server.parameter("sessionVariables") {
+            connection.query_drop(format!("SET SESSION {variables}")).await.map_err(classify)?;
         }
-        Err(failed)
-    }
-
-    async fn prepared(mut connection: Conn, zone: &Zone) -> Result<Self, RemoteError> {
-        // Without this mode, MySQL cuts what is too long and says nothing.
-        let strict = "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_TRANS_TABLES')";
-        connection.query_drop(strict).await.map_err(classify)?;
-        let name = if zone.is_utc() { "+00:00" } else { zone.name.as_str() };
-        connection.exec_drop("SET time_zone = ?", (name,)).await.map_err(classify)?;
-        Ok(Mysql { connection: Some(connection) })
+        // TIMESTAMP values travel in UTC, where no hour repeats and no time zone tables are needed.
+        connection.query_drop("SET time_zone = '+00:00'").await.map_err(classify)?;
+        if server.is_sink {
+            // Without a strict mode, MySQL truncates and clamps values silently.
+            let mode: Option<String> =
+                connection.query_first("SELECT @@sql_mode").await.map_err(classify)?;
+            let mode = mode.unwrap_or_default();
+            let kept = mode
+                .split(',')
+                .filter(|it| !["", "NO_BACKSLASH_ESCAPES", "EMPTY_STRING_IS_NULL"].contains(it));
+            let mode = kept.chain(["STRICT_ALL_TABLES"]).collect::<Vec<_>>().join(",");
+            connection
+                .query_drop(format!("SET sql_mode = {}", SQL.literal(&mode)))
+                .await
+                .map_err(classify)?;
+        }
+        Ok(Mysql { connection: Some(connection), keeps_zeros: false })
     }
 
     fn connection(&mut self) -> Result<&mut Conn, RemoteError> {
@@ -59,7 +72,7 @@ impl Mysql {
     }
 }
 
-async fn open(server: &Server, host: &str, port: u16, tls: &Tls) -> Result<Conn, RemoteError> {
+async fn open(server: &Server, host: &str, port: u16, tls: &Tls) -> Result<Conn, Error> {
     let options = OptsBuilder::default()
         .ip_or_hostname(host)
         .tcp_port(port)
@@ -67,11 +80,14 @@ async fn open(server: &Server, host: &str, port: u16, tls: &Tls) -> Result<Conn,
         .pass(server.password.as_deref())
         .db_name(server.database.as_deref())
         .prefer_socket(false)
+        .tcp_keepalive(Some(KEEPALIVE))
         .stmt_cache_size(64)
         .ssl_opts(ssl(tls));
-    let connecting = tokio::time::timeout(CONNECT_TIMEOUT, Conn::new(options)).await;
-    let late = || RemoteError::Retriable(format!("cannot connect to {host}:{port} within 10 s"));
-    connecting.map_err(|_| late())?.map_err(|error| match error {
+    Conn::new(options).await
+}
+
+fn classify_login(error: Error, host: &str, port: u16) -> RemoteError {
+    match error {
         Error::Io(IoError::Tls(error)) => {
             RemoteError::Tls(format!("TLS handshake with {host} failed: {error}"))
         }
@@ -82,7 +98,7 @@ async fn open(server: &Server, host: &str, port: u16, tls: &Tls) -> Result<Conn,
             RemoteError::Tls(format!("{host} does not support TLS"))
         }
         other => classify(other),
-    })
+    }
 }
 
 fn ssl(tls: &Tls) -> Option<SslOpts> {
@@ -110,9 +126,7 @@ fn classify(error: Error) -> RemoteError {
     let response = match error {
         Error::Server(response) => response,
         Error::Driver(error @ DriverError::PacketTooLarge) => {
-            return RemoteError::Rejected(format!(
-                "{error}; raise max_allowed_packet on the server"
-            ));
+            return RemoteError::Fatal(format!("{error}; raise max_allowed_packet on the server"));
         }
         Error::Driver(
             error @ (DriverError::UnknownAuthPlugin { .. } | DriverError::MysqlOldPasswordDisabled),
@@ -121,15 +135,34 @@ fn classify(error: Error) -> RemoteError {
     };
     let text = format!("MySQL error: {}", response.message);
     match response.code {
-        // Too many connections, shutdown, network, lock wait, deadlock, interrupted, read-only.
-        1040 | 1053 | 1158..=1161 | 1203 | 1205 | 1213 | 1290 | 1317 | 1836 | 1927 => {
-            RemoteError::Retriable(text)
+        // Too many connections, shutdown, network, lock wait, deadlock, interrupted, timeout, idle.
+        1040
+        | 1053
+        | 1152
+        | 1158..=1161
+        | 1203
+        | 1205
+        | 1213
+        | 1226
+        | 1317
+        | 1927
+        | 1969
+        | 3024
+        | 4031 => RemoteError::Retriable(text),
+        // Read-only after a failover; a Galera or Group Replication node that is not ready.
+        1290 | 1792 | 1836 | 1047 | 1180 | 3032 | 3100 | 3101 => RemoteError::Retriable(text),
+        // Out of disk space or memory; the table is full; a prepared statement's table changed.
+        1021 | 1037 | 1038 | 1041 | 1114 | 1412 | 1615 => RemoteError::Retriable(text),
+        // The server requires TLS.
+        3159 => RemoteError::Tls(text),
+        // Data and integrity errors.
+        _ if response.state.starts_with("22") || response.state.starts_with("23") => {
+            RemoteError::Rejected(text)
         }
-        // Disk full; the table is full.
-        1021 | 1114 => RemoteError::Retriable(text),
-        // Login and rights; unknown database.
-        1044 | 1045 | 1049 | 1142 | 1143 | 1227 | 1298 | 1370 | 1698 => RemoteError::Fatal(text),
-        _ => RemoteError::Rejected(text),
+        // The same without such a SQLSTATE: truncated, bad characters, bad value, wrong SRID, CHECK,
+        // conversion between character sets, not a vector.
+        1265 | 1300 | 1366 | 3643 | 3819 | 3854 | 3988 | 6138 => RemoteError::Rejected(text),
+        _ => RemoteError::Fatal(text),
     }
 }
 
@@ -156,10 +189,12 @@ fn form(column: &Column) -> ColumnFormat {
         }
         ColumnType::MYSQL_TYPE_DATE | ColumnType::MYSQL_TYPE_NEWDATE => ColumnFormat::Date,
         ColumnType::MYSQL_TYPE_TIME | ColumnType::MYSQL_TYPE_TIME2 => ColumnFormat::Time,
-        ColumnType::MYSQL_TYPE_DATETIME
-        | ColumnType::MYSQL_TYPE_DATETIME2
-        | ColumnType::MYSQL_TYPE_TIMESTAMP
-        | ColumnType::MYSQL_TYPE_TIMESTAMP2 => ColumnFormat::Timestamp,
+        ColumnType::MYSQL_TYPE_DATETIME | ColumnType::MYSQL_TYPE_DATETIME2 => {
+            ColumnFormat::Timestamp
+        }
+        ColumnType::MYSQL_TYPE_TIMESTAMP | ColumnType::MYSQL_TYPE_TIMESTAMP2 => {
+            ColumnFormat::UtcTimestamp
+        }
         ColumnType::MYSQL_TYPE_BIT | ColumnType::MYSQL_TYPE_GEOMETRY => ColumnFormat::Bytes,
         ColumnType::MYSQL_TYPE_JSON => ColumnFormat::Text,
         _ if column.character_set() == BINARY => ColumnFormat::Bytes,
@@ -202,16 +237,17 @@ fn value(cell: &Cell) -> Value {
         Cell::Null => Value::NULL,
         Cell::Boolean(value) => Value::Int((*value).into()),
         Cell::Integer(value) => Value::Int(*value),
+        Cell::Unsigned(value) => Value::UInt(*value),
         Cell::Float32(value) => Value::Float(*value),
         Cell::Float64(value) => Value::Double(*value),
         Cell::Text(text) => Value::Bytes(text.as_bytes().to_vec()),
         Cell::Bytes(bytes) => Value::Bytes(bytes.to_vec()),
         Cell::Decimal(text) => Value::Bytes(text.clone().into_bytes()),
         Cell::Date(days) => moment(*days, 0),
-        Cell::Time(micros) => {
-            let (hours, minute, second, micros) = clock(*micros);
+        Cell::Time(total) => {
+            let (hours, minute, second, micros) = clock(total.saturating_abs());
             let days = u32::try_from(hours / 24).unwrap_or(u32::MAX);
-            Value::Time(hours < 0, days, (hours % 24).unsigned_abs() as u8, minute, second, micros)
+            Value::Time(*total < 0, days, (hours % 24) as u8, minute, second, micros)
         }
         Cell::Timestamp(micros) | Cell::Instant(micros) => {
             let (days, rest) = days_and_rest(*micros);
@@ -226,22 +262,29 @@ fn moment(days: i64, micros: i64) -> Value {
     let (month, day) = (month as u8, day as u8);
     let (hour, minute, second, micros) = clock(micros);
     match u16::try_from(year) {
-        Ok(year) => Value::Date(year, month, day, hour as u8, minute, second, micros),
+        Ok(year @ ..=9999) => Value::Date(year, month, day, hour as u8, minute, second, micros),
         // The server refuses the text, and says so.
-        Err(_) => Value::Bytes(date(days).into_bytes()),
+        _ => Value::Bytes(date(days).into_bytes()),
     }
 }
 
 #[async_trait]
 impl Database for Mysql {
     async fn columns(&mut self, table: &TableName) -> Result<Vec<ExistingColumn>, RemoteError> {
-        let query = "SELECT COLUMN_NAME, COLUMN_TYPE FROM information_schema.COLUMNS
+        let query = "SELECT COLUMN_NAME, COLUMN_TYPE, COLUMN_KEY FROM information_schema.COLUMNS
              WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?
              ORDER BY ORDINAL_POSITION";
         let values = (table.schema.as_deref(), table.name.as_str());
-        let rows: Vec<(String, String)> =
+        let rows: Vec<(String, String, String)> =
             self.connection()?.exec(query, values).await.map_err(classify)?;
-        Ok(rows.into_iter().map(|(name, type_name)| ExistingColumn { name, type_name }).collect())
+        let columns = rows.into_iter().map(|(name, type_name, key)| ExistingColumn {
+            name,
+            class: ColumnClass::of(SQL, &type_name),
+            type_name,
+            // MUL also marks the first column of a composite unique key.
+            may_conflict: key == "UNI" || key == "MUL",
+        });
+        Ok(columns.collect())
     }
 
     async fn execute(&mut self, statement: &str) -> Result<(), RemoteError> {
@@ -255,6 +298,11 @@ impl Database for Mysql {
             _ => VALUES_MAX / width.max(1),
         };
         let mut rest = rows.cells;
+        // Otherwise a key of 0 would be replaced by the next AUTO_INCREMENT value.
+        if rows.verb == Operation::Upsert && !self.keeps_zeros {
+            self.execute("SET sql_mode = CONCAT(@@sql_mode, ',NO_AUTO_VALUE_ON_ZERO')").await?;
+            self.keeps_zeros = true;
+        }
         while !rest.is_empty() {
             let count = ROWS.into_iter().find(|count| *count <= rest.len().min(most)).unwrap_or(1);
             let (now, later) = rest.split_at(count);
@@ -290,6 +338,15 @@ impl Database for Mysql {
         }
         rows.drop_result().await.map_err(classify)?;
         result.end().await
+    }
+
+    async fn is_read_only(&mut self) -> Result<bool, RemoteError> {
+        // Aurora's replicas set only the second.
+        let query =
+            "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('read_only', 'innodb_read_only')";
+        let flags: Vec<(String, String)> =
+            self.connection()?.query(query).await.map_err(classify)?;
+        Ok(flags.iter().any(|(_, value)| value != "OFF"))
     }
 
     async fn version(&mut self) -> Result<String, RemoteError> {
@@ -331,8 +388,7 @@ mod tests {
     #[test]
     fn names_and_values_stay_what_they_are() {
         let table = TableName { schema: None, name: "a`b".to_owned() };
-        let existing =
-            |name: &str| ExistingColumn { name: name.to_owned(), type_name: String::new() };
+        let existing = |name| ExistingColumn::for_tests(name, "");
         let columns = [existing("id"), existing("x`")];
         let columns: Vec<&ExistingColumn> = columns.iter().collect();
         let rows = |verb| Rows { verb, table: &table, columns: &columns, keys: 1, cells: &[] };
@@ -347,5 +403,6 @@ mod tests {
         );
         let at = value(&Cell::Timestamp(1_577_836_800_000_001));
         assert_eq!(at, Value::Date(2020, 1, 1, 0, 0, 0, 1));
+        assert_eq!(value(&Cell::Time(-1_250_000)), Value::Time(true, 0, 0, 0, 1, 250_000));
     }
 }

@@ -7,7 +7,6 @@
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use connector_io::{Error as RemoteError, Stream, Trust, Unreachable};
@@ -20,15 +19,15 @@ use tokio_postgres::{
 };
 
 use crate::address::{Server, Tls};
-use crate::database::{Database, Operation, Rows};
+use crate::cell::Cell;
+use crate::column_class::ColumnClass;
+use crate::database::{CONNECT_TIMEOUT, Database, Operation, Rows};
 use crate::dialect::Dialect;
-use crate::logical_type::Cell;
 use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
 use crate::table::{ExistingColumn, TableName};
 use crate::written::{date, time, timestamp};
 use crate::zone::Zone;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Prepared statements are forgotten when there are more.
 const STATEMENTS_MAX: usize = 200;
 const SQL: Dialect = Dialect::Postgres;
@@ -36,25 +35,18 @@ const SQL: Dialect = Dialect::Postgres;
 pub(crate) struct Postgres {
     client: Client,
     statements: HashMap<String, Statement>,
+    connection: env::Task<()>,
+}
+
+/// The connection would otherwise stay open, with its locks, until a pending response arrives.
+impl Drop for Postgres {
+    fn drop(&mut self) {
+        self.connection.abort();
+    }
 }
 
 impl Postgres {
     pub(crate) async fn connect(
-        env: &Env,
-        server: &Server,
-        zone: &Zone,
-    ) -> Result<Self, RemoteError> {
-        let mut failed = RemoteError::Retriable("the URL has no host".to_owned());
-        for (host, port) in &server.hosts {
-            match Self::connect_to(env, server, host, *port, zone).await {
-                Ok(connected) => return Ok(connected),
-                Err(error) => failed = error,
-            }
-        }
-        Err(failed)
-    }
-
-    async fn connect_to(
         env: &Env,
         server: &Server,
         host: &str,
@@ -65,22 +57,37 @@ impl Postgres {
             connector_io::connect(env, host, port, CONNECT_TIMEOUT).await.map_err(unavailable)?;
         let stream = secure(env, stream, &server.tls, host).await?;
         let mut config = PgConfig::new();
-        config.user(&server.user).application_name("ottla");
+        config
+            .user(&server.user)
+            .application_name(server.parameter("ApplicationName").unwrap_or("ottla"));
+        if let Some(options) = server.parameter("options") {
+            config.options(options);
+        }
         if let Some(password) = &server.password {
             config.password(password);
         }
         if let Some(database) = &server.database {
             config.dbname(database);
         }
-        let login = tokio::time::timeout(CONNECT_TIMEOUT, config.connect_raw(stream, NoTls)).await;
-        let late =
-            || RemoteError::Retriable(format!("authentication with {host}:{port} timed out"));
-        let (client, connection) = login.map_err(|_| late())?.map_err(|error| classify(&error))?;
-        // It ends with the client. Failures reach whoever waits for an answer.
-        drop(env.spawn("postgres connection", async { drop(connection.await) }));
-        let mut connected = Postgres { client, statements: HashMap::new() };
-        let quoted = zone.name.replace('\'', "''");
-        connected.execute(&format!("SET TimeZone = '{quoted}'")).await?;
+        let login = config.connect_raw(stream, NoTls).await;
+        let (client, connection) = login.map_err(|error| classify(&error))?;
+        // Failures reach whoever waits for a response.
+        let connection = env.spawn("postgres connection", async { drop(connection.await) });
+        let mut connected = Postgres { client, statements: HashMap::new(), connection };
+        // Values travel as text, so their format must not depend on the server's configuration.
+        let mut setup = format!(
+            "SET TimeZone = {}; SET DateStyle = ISO; SET bytea_output = hex; SET extra_float_digits = 3; \
+             SET standard_conforming_strings = on",
+            SQL.literal(&zone.name)
+        );
+        if let Some(limit) = server.timeout().filter(|_| server.is_sink) {
+            // A backend that waits for a lock does not notice that its client has given up.
+            setup.push_str(&format!(
+                "; SELECT set_config('statement_timeout', '{}', false) WHERE current_setting('statement_timeout') = '0'",
+                limit.as_millis().min(i32::MAX as u128)
+            ));
+        }
+        connected.execute(&setup).await?;
         if let Some(schema) = server.parameter("currentSchema") {
             let schemas = SQL.list(schema.split(',').map(str::trim));
             connected.execute(&format!("SET search_path = {schemas}")).await?;
@@ -179,10 +186,10 @@ async fn secure(
         _ => return Err(RemoteError::Fatal(format!("{host} is not a PostgreSQL server"))),
     }
     let trust = trust(env, tls).map_err(RemoteError::Tls)?;
-    stream
-        .secure(&trust, host, CONNECT_TIMEOUT)
-        .await
-        .map_err(|error| RemoteError::Tls(error.to_string()))
+    stream.secure(&trust, host, CONNECT_TIMEOUT).await.map_err(|error| match error {
+        Unreachable::Tls { .. } => RemoteError::Tls(error.to_string()),
+        _ => unavailable(error),
+    })
 }
 
 fn trust(env: &Env, tls: &Tls) -> Result<Trust, String> {
@@ -211,11 +218,19 @@ fn classify(error: &Error) -> RemoteError {
     let detail = response.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
     let text = format!("PostgreSQL error: {}{detail}", response.message());
     let code = response.code().code();
-    match &code[..2] {
-        // Connections, rolled back, resources, intervention, system; and a replica that took over.
-        "08" | "40" | "53" | "55" | "57" | "58" | "XX" => RemoteError::Retriable(text),
+    match code.get(..2).unwrap_or_default() {
+        // Connections, rolled back, resources, intervention, system; and a primary that was demoted.
+        "08" | "40" | "53" | "55" | "57" | "58" => RemoteError::Retriable(text),
         _ if code == "25006" => RemoteError::Retriable(text),
-        "21" | "22" | "23" | "42" if code != "42501" => RemoteError::Rejected(text),
+        // Cardinality, data and integrity; a value that is too large for its index or page.
+        "21" | "22" | "23" => RemoteError::Rejected(text),
+        _ if code == "54000" => RemoteError::Rejected(text),
+        // What the input functions of tsvector, ltree and hstore report for a bad value.
+        _ if code == "42601"
+            && ["tsvector", "ltree", "hstore"].iter().any(|name| text.contains(name)) =>
+        {
+            RemoteError::Rejected(text)
+        }
         _ => RemoteError::Fatal(text),
     }
 }
@@ -258,15 +273,16 @@ fn statement(rows: &Rows<'_>) -> String {
 }
 
 /// Writes a value as PostgreSQL reads it.
-fn text(cell: &Cell) -> Option<String> {
+pub(crate) fn text(cell: &Cell) -> Option<String> {
     Some(match cell {
         Cell::Null => return None,
         Cell::Boolean(value) => value.to_string(),
         Cell::Integer(value) => value.to_string(),
+        Cell::Unsigned(value) => value.to_string(),
         Cell::Float32(value) => format!("{value:?}"),
         Cell::Float64(value) => format!("{value:?}"),
         Cell::Text(text) => text.to_string(),
-        Cell::Bytes(bytes) => hex(bytes),
+        Cell::Bytes(bytes) => format!("\\x{}", connector_io::logical::hex(bytes)),
         Cell::Decimal(text) => text.clone(),
         Cell::Date(days) => date(*days),
         Cell::Time(micros) => time(*micros),
@@ -288,23 +304,15 @@ fn text(cell: &Cell) -> Option<String> {
     })
 }
 
-fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let mut text = String::with_capacity(2 + bytes.len() * 2);
-    text.push_str("\\x");
-    for byte in bytes {
-        text.push(char::from(DIGITS[usize::from(byte >> 4)]));
-        text.push(char::from(DIGITS[usize::from(byte & 15)]));
-    }
-    text
-}
-
 #[async_trait]
 impl Database for Postgres {
     async fn columns(&mut self, table: &TableName) -> Result<Vec<ExistingColumn>, RemoteError> {
         let query =
-            "SELECT a.attname::text, quote_ident(n.nspname) || '.' || quote_ident(t.typname)
+            "SELECT a.attname::text, quote_ident(n.nspname) || '.' || quote_ident(t.typname),
+                 coalesce(e.typname || '[]', b.typname::text)
              FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+             JOIN pg_type b ON b.oid = coalesce(nullif(t.typbasetype, 0), t.oid)
+             LEFT JOIN pg_type e ON e.oid = b.typelem AND b.typcategory = 'A'
              JOIN pg_namespace n ON n.oid = t.typnamespace
              WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped
              ORDER BY a.attnum";
@@ -312,7 +320,12 @@ impl Database for Postgres {
         let rows = self.client.query(&statement, &[&SQL.table(table)]).await;
         let rows = rows.map_err(|error| classify(&error))?;
         let read = |row: &tokio_postgres::Row| {
-            Ok(ExistingColumn { name: row.try_get(0)?, type_name: row.try_get(1)? })
+            Ok(ExistingColumn {
+                name: row.try_get(0)?,
+                type_name: row.try_get(1)?,
+                class: ColumnClass::of(SQL, row.try_get(2)?),
+                may_conflict: false,
+            })
         };
         let columns: Result<_, Error> = rows.iter().map(read).collect();
         columns.map_err(|error| classify(&error))
@@ -348,6 +361,14 @@ impl Database for Postgres {
             }
         }
         result.end().await
+    }
+
+    async fn is_read_only(&mut self) -> Result<bool, RemoteError> {
+        let row = self
+            .client
+            .query_one("SELECT current_setting('transaction_read_only')::bool", &[])
+            .await;
+        row.and_then(|row| row.try_get(0)).map_err(|error| classify(&error))
     }
 
     async fn version(&mut self) -> Result<String, RemoteError> {
@@ -398,10 +419,7 @@ mod tests {
     #[test]
     fn names_and_values_stay_what_they_are() {
         let table = TableName { schema: Some("s".to_owned()), name: "a\"; DROP".to_owned() };
-        let existing = |name: &str, type_name: &str| ExistingColumn {
-            name: name.to_owned(),
-            type_name: type_name.to_owned(),
-        };
+        let existing = ExistingColumn::for_tests;
         let columns = [existing("id", "pg_catalog.int4"), existing("x\"y", "pg_catalog.text")];
         let columns: Vec<&ExistingColumn> = columns.iter().collect();
         let rows = |verb| Rows { verb, table: &table, columns: &columns, keys: 1, cells: &[] };

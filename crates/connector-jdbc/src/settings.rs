@@ -1,6 +1,7 @@
 //! The settings of both families of JDBC sinks, and what they mean here.
 
 use connector::{Importance, Setting, SettingError, Settings};
+use connector_io::RetryPolicy;
 
 use crate::address::Address;
 use crate::zone::Zone;
@@ -55,8 +56,14 @@ pub(crate) struct Config {
     /// Whether names keep their case where the database folds what is not quoted.
     pub(crate) keep_case: bool,
     pub(crate) zone: Zone,
-    /// How often a batch is tried while the database is away; `None` has no end.
-    pub(crate) tries: Option<u32>,
+    pub(crate) retries: RetryPolicy,
+    pub(crate) postgis_schema: String,
+    /// Whether all but letters and digits in a table's name become underscores.
+    pub(crate) normalizes_tables: bool,
+    /// Whether a null of an optional field becomes the field's default.
+    pub(crate) null_as_default: bool,
+    /// The column for a record value that is a string.
+    pub(crate) string_column: Option<String>,
 }
 
 pub(crate) const URL: Setting = Setting::string(
@@ -90,6 +97,7 @@ const INSERT_MODE: Setting = Setting::string(
 .one_of(&["insert", "upsert", "update"])
 .importance(Importance::High)
 .group("Writes");
+const AIVEN_INSERT_MODE: Setting = INSERT_MODE.one_of(&["insert", "multi", "upsert", "update"]);
 const DELETE: Setting = Setting::boolean(
     "delete.enabled",
     "Whether a tombstone or delete event deletes the row with its key. Requires the primary key \
@@ -241,6 +249,46 @@ const MAX_RETRIES: Setting = Setting::int(
 .or_nothing()
 .between(0, i32::MAX as i64)
 .group("Writes");
+const BACKOFF: Setting =
+    Setting::long("retry.backoff.ms", "Minimum delay before a retry, in milliseconds.")
+        .default("3000")
+        .between(0, 86_400_000)
+        .group("Writes");
+const DBZ_BACKOFF: Setting = Setting { name: "flush.retry.delay.ms", ..BACKOFF.default("1000") };
+const OLD_ZONE: Setting = Setting::string("database.time_zone", "Former name of use.time.zone.")
+    .or_nothing()
+    .importance(Importance::Low)
+    .group("Writes");
+const POSTGIS: Setting =
+    Setting::string("dialect.postgres.postgis.schema", "Schema in which PostGIS is installed.")
+        .default("public")
+        .importance(Importance::Low)
+        .group("Table");
+const NORMALIZE: Setting = Setting::boolean(
+    "table.name.normalize",
+    "Whether to replace all but letters and digits in table names with underscores.",
+)
+.default("false")
+.group("Table");
+pub(crate) const AIVEN_QUOTE: Setting =
+    Setting::boolean("sql.quote.identifiers", "If false, the same as quote.sql.identifiers=never.")
+        .default("true")
+        .importance(Importance::Low)
+        .group("Table");
+const NULL_AS_DEFAULT: Setting = Setting::boolean(
+    "replace.null.with.default",
+    "Whether a null in an optional field is written as the field's default value.",
+)
+.default("false")
+.importance(Importance::Low)
+.group("Writes");
+const STRING_COLUMN: Setting = Setting::string(
+    "string.output.value.column.name",
+    "Column for record values that are strings.",
+)
+.default("record_value")
+.importance(Importance::Low)
+.group("Table");
 
 /// The settings under Debezium's names.
 pub(crate) const DEBEZIUM: &[Setting] = &[
@@ -252,7 +300,9 @@ pub(crate) const DEBEZIUM: &[Setting] = &[
     TRUNCATE,
     DBZ_BATCH,
     DBZ_MAX_RETRIES,
+    DBZ_BACKOFF,
     DBZ_ZONE,
+    OLD_ZONE,
     DBZ_KEY_MODE,
     DBZ_KEY_FIELDS,
     EVOLUTION,
@@ -261,6 +311,7 @@ pub(crate) const DEBEZIUM: &[Setting] = &[
     INCLUDE,
     EXCLUDE,
     DBZ_QUOTE,
+    POSTGIS,
 ];
 
 /// The settings under the names of Confluent and Aiven.
@@ -268,10 +319,12 @@ pub(crate) const CONFLUENT: &[Setting] = &[
     URL,
     USER,
     PASSWORD,
-    INSERT_MODE,
+    AIVEN_INSERT_MODE,
     DELETE,
     BATCH,
     MAX_RETRIES,
+    BACKOFF,
+    NULL_AS_DEFAULT,
     ZONE,
     KEY_MODE,
     KEY_FIELDS,
@@ -281,15 +334,9 @@ pub(crate) const CONFLUENT: &[Setting] = &[
     MAPPING,
     WHITELIST,
     QUOTE,
-];
-
-/// Settings that would change what is written, and that this connector does not have.
-const UNKNOWN: &[(&str, &str)] = &[
-    ("collection.naming.strategy", "io.debezium.sink.naming.DefaultCollectionNamingStrategy"),
-    ("table.naming.strategy", "io.debezium.connector.jdbc.naming.DefaultTableNamingStrategy"),
-    ("column.naming.strategy", "io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy"),
-    ("table.types", "TABLE"),
-    ("pk.where", ""),
+    AIVEN_QUOTE,
+    NORMALIZE,
+    STRING_COLUMN,
 ];
 
 impl Config {
@@ -298,13 +345,6 @@ impl Config {
     /// # Errors
     /// The first that is wrong, alone or beside others.
     pub(crate) fn read(flavor: Flavor, settings: &Settings) -> Result<Self, SettingError> {
-        for (name, only) in UNKNOWN {
-            if settings.given(name).is_some_and(|value| !value.trim().is_empty() && value != *only)
-            {
-                let reason = format!("supports only the value {only}");
-                return Err(SettingError::new(*name, reason));
-            }
-        }
         let config = match flavor {
             Flavor::Debezium => Self::debezium(settings)?,
             Flavor::Confluent => Self::confluent(settings)?,
@@ -319,10 +359,12 @@ impl Config {
             Some(old) if settings.given(COLLECTION.name).is_none() => old,
             _ => settings.required(&COLLECTION)?,
         };
+        let has_old_zone =
+            settings.given(DBZ_ZONE.name).is_none() && settings.given(OLD_ZONE.name).is_some();
         Ok(Config {
             flavor: Flavor::Debezium,
-            address: Address::read(settings, &URL, &DBZ_USER, &PASSWORD)?,
-            insert: insert(settings)?,
+            address: Address::read(settings, &URL, &DBZ_USER, &PASSWORD)?.for_sink(),
+            insert: insert(settings, &INSERT_MODE)?,
             delete: settings.boolean(&DELETE)?,
             truncate: settings.boolean(&TRUNCATE)?,
             key: key_mode(settings, &DBZ_KEY_MODE)?,
@@ -335,8 +377,12 @@ impl Config {
             exclude: owned(settings.list(&EXCLUDE)?),
             batch: size(settings, &DBZ_BATCH)?,
             keep_case: settings.boolean(&DBZ_QUOTE)?,
-            zone: Zone::read(settings, &DBZ_ZONE)?,
-            tries: tries(settings, &DBZ_MAX_RETRIES)?,
+            zone: Zone::read(settings, if has_old_zone { &OLD_ZONE } else { &DBZ_ZONE })?,
+            retries: RetryPolicy::read(settings, &DBZ_MAX_RETRIES, &DBZ_BACKOFF)?,
+            postgis_schema: settings.required(&POSTGIS)?.to_owned(),
+            normalizes_tables: false,
+            null_as_default: false,
+            string_column: None,
         })
     }
 
@@ -352,8 +398,8 @@ impl Config {
         });
         Ok(Config {
             flavor: Flavor::Confluent,
-            address: Address::read(settings, &URL, &USER, &PASSWORD)?,
-            insert: insert(settings)?,
+            address: Address::read(settings, &URL, &USER, &PASSWORD)?.for_sink(),
+            insert: insert(settings, &AIVEN_INSERT_MODE)?,
             delete: settings.boolean(&DELETE)?,
             truncate: false,
             key: key_mode(settings, &KEY_MODE)?,
@@ -365,10 +411,22 @@ impl Config {
             include: owned(settings.list(&WHITELIST)?),
             exclude: Vec::new(),
             batch: size(settings, &BATCH)?,
-            keep_case: settings.required(&QUOTE)?.eq_ignore_ascii_case("always"),
+            keep_case: settings.required(&QUOTE)?.eq_ignore_ascii_case("always")
+                && settings.boolean(&AIVEN_QUOTE)?,
             zone: Zone::read(settings, &ZONE)?,
-            tries: tries(settings, &MAX_RETRIES)?,
+            retries: RetryPolicy::read(settings, &MAX_RETRIES, &BACKOFF)?,
+            postgis_schema: "public".to_owned(),
+            normalizes_tables: settings.boolean(&NORMALIZE)?,
+            null_as_default: settings.boolean(&NULL_AS_DEFAULT)?,
+            string_column: Some(settings.required(&STRING_COLUMN)?.to_owned()),
         })
+    }
+
+    /// Debezium's defaults for a database.
+    #[cfg(test)]
+    pub(crate) fn for_tests(url: &str) -> Self {
+        let values = std::collections::BTreeMap::from([(URL.name.to_owned(), url.to_owned())]);
+        Self::debezium(&values.into()).expect("a valid URL")
     }
 
     fn check(&self) -> Result<(), SettingError> {
@@ -393,8 +451,8 @@ impl Config {
     }
 }
 
-fn insert(settings: &Settings) -> Result<InsertMode, SettingError> {
-    Ok(match settings.required(&INSERT_MODE)?.to_ascii_lowercase().as_str() {
+fn insert(settings: &Settings, setting: &Setting) -> Result<InsertMode, SettingError> {
+    Ok(match settings.required(setting)?.to_ascii_lowercase().as_str() {
         "upsert" => InsertMode::Upsert,
         "update" => InsertMode::Update,
         _ => InsertMode::Insert,
@@ -413,13 +471,6 @@ fn key_mode(settings: &Settings, setting: &Setting) -> Result<KeyMode, SettingEr
 
 fn size(settings: &Settings, setting: &Setting) -> Result<usize, SettingError> {
     Ok(usize::try_from(settings.integer(setting)?).unwrap_or(1))
-}
-
-fn tries(settings: &Settings, setting: &Setting) -> Result<Option<u32>, SettingError> {
-    match settings.text(setting)? {
-        Some(_) => Ok(u32::try_from(settings.integer(setting)?).ok()),
-        None => Ok(None),
-    }
 }
 
 fn owned(texts: Vec<&str>) -> Vec<String> {

@@ -9,9 +9,10 @@ use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Error, ErrorCode, OpenFlags, Statement, params_from_iter};
 use tokio::runtime::Handle;
 
+use crate::cell::Cell;
+use crate::column_class::ColumnClass;
 use crate::database::{Database, Operation, Rows};
 use crate::dialect::Dialect;
-use crate::logical_type::Cell;
 use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
 use crate::table::{ExistingColumn, TableName};
 use crate::written::{days_and_rest, time, timestamp};
@@ -68,12 +69,9 @@ fn classify(error: Error) -> RemoteError {
             | ErrorCode::SystemIoFailure
             | ErrorCode::OutOfMemory,
         ) => RemoteError::Retriable(text),
-        Some(
-            ErrorCode::ConstraintViolation
-            | ErrorCode::TypeMismatch
-            | ErrorCode::TooBig
-            | ErrorCode::Unknown,
-        ) => RemoteError::Rejected(text),
+        Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch | ErrorCode::TooBig) => {
+            RemoteError::Rejected(text)
+        }
         _ => RemoteError::Fatal(text),
     }
 }
@@ -181,6 +179,16 @@ fn statement(rows: &Rows<'_>) -> String {
 }
 
 /// Dates and times are milliseconds since 1970, as the driver for Java stores them.
+pub(crate) fn milliseconds(cell: &Cell) -> Option<i64> {
+    match cell {
+        Cell::Date(days) => Some(days.saturating_mul(86_400_000)),
+        Cell::Time(micros) | Cell::Timestamp(micros) | Cell::Instant(micros) => {
+            Some(micros.div_euclid(1000))
+        }
+        _ => None,
+    }
+}
+
 fn value(cell: &Cell) -> Value {
     match cell {
         Cell::Null => Value::Null,
@@ -191,9 +199,9 @@ fn value(cell: &Cell) -> Value {
         Cell::Text(text) => Value::Text(text.to_string()),
         Cell::Bytes(bytes) => Value::Blob(bytes.to_vec()),
         Cell::Decimal(text) => Value::Text(text.clone()),
-        Cell::Date(days) => Value::Integer(days.saturating_mul(86_400_000)),
-        Cell::Time(micros) | Cell::Timestamp(micros) | Cell::Instant(micros) => {
-            Value::Integer(micros.div_euclid(1000))
+        Cell::Unsigned(value) => Value::Text(value.to_string()),
+        Cell::Date(_) | Cell::Time(_) | Cell::Timestamp(_) | Cell::Instant(_) => {
+            milliseconds(cell).into()
         }
         Cell::Array(_) => Value::Text(crate::json::text(cell)),
     }
@@ -206,7 +214,9 @@ impl Database for Sqlite {
         self.run(move |connection| {
             let mut query = connection.prepare("SELECT name, type FROM pragma_table_info(?1)")?;
             let rows = query.query_map([name], |row| {
-                Ok(ExistingColumn { name: row.get(0)?, type_name: row.get(1)? })
+                let type_name: String = row.get(1)?;
+                let class = ColumnClass::of(SQL, &type_name);
+                Ok(ExistingColumn { name: row.get(0)?, type_name, class, may_conflict: false })
             })?;
             rows.collect()
         })
@@ -255,6 +265,10 @@ impl Database for Sqlite {
         reading.await
     }
 
+    async fn is_read_only(&mut self) -> Result<bool, RemoteError> {
+        self.run(|connection| connection.is_readonly("main")).await
+    }
+
     async fn version(&mut self) -> Result<String, RemoteError> {
         Ok(format!("SQLite {}", rusqlite::version()))
     }
@@ -264,8 +278,7 @@ impl Database for Sqlite {
         _: &TableName,
         _: bool,
     ) -> Result<Option<String>, RemoteError> {
-        let read_only = self.run(|connection| connection.is_readonly("main")).await?;
-        Ok(read_only.then(|| "the database file is read-only".to_owned()))
+        Ok(self.is_read_only().await?.then(|| "the database file is read-only".to_owned()))
     }
 
     async fn close(&mut self) {

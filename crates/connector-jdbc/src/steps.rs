@@ -3,9 +3,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use connector::Value;
+
 use crate::change::{Action, Change, Shape};
 use crate::database::{Operation, key, last_of_each_key};
-use crate::logical_type::Cell;
 use crate::settings::InsertMode;
 use crate::table::TableName;
 
@@ -15,15 +16,22 @@ pub(crate) struct Step<'a> {
     pub(crate) shape: &'a Shape,
     /// `None` empties the table.
     pub(crate) verb: Option<Operation>,
-    pub(crate) rows: Vec<&'a [Cell]>,
+    pub(crate) rows: Vec<&'a [Value]>,
 }
 
 /// Puts changes together. The tables look afterwards as if every change had been made alone and in
 /// order; the order between tables is that of their first changes.
-pub(crate) fn steps(changes: &[Change], insert: InsertMode) -> Vec<Step<'_>> {
+///
+/// Upserts keep only the last change of each key, unless `needs_all` says so of their table: MySQL
+/// would update the wrong row if a skipped change had freed a unique value.
+pub(crate) fn steps<'a>(
+    changes: &[&'a Change],
+    insert: InsertMode,
+    needs_all: impl Fn(&TableName) -> bool,
+) -> Vec<Step<'a>> {
     let mut places: HashMap<&TableName, usize> = HashMap::new();
     let mut tables: Vec<Vec<&Change>> = Vec::new();
-    for change in changes {
+    for &change in changes {
         let place = *places.entry(&change.shape.table).or_insert_with(|| {
             tables.push(Vec::new());
             tables.len() - 1
@@ -32,10 +40,11 @@ pub(crate) fn steps(changes: &[Change], insert: InsertMode) -> Vec<Step<'_>> {
     }
     let mut steps = Vec::new();
     for table in tables {
-        for stage in table.chunk_by(|before, after| in_one_stage(before, after, insert)) {
-            match insert {
-                InsertMode::Upsert => reduced(stage, &mut steps),
-                _ => as_it_came(stage, insert, &mut steps),
+        let reduces = insert == InsertMode::Upsert && !needs_all(&table[0].shape.table);
+        for stage in table.chunk_by(|before, after| in_one_stage(before, after, reduces)) {
+            match reduces {
+                true => reduced(stage, &mut steps),
+                false => as_it_came(stage, insert, &mut steps),
             }
         }
     }
@@ -43,12 +52,14 @@ pub(crate) fn steps(changes: &[Change], insert: InsertMode) -> Vec<Step<'_>> {
 }
 
 /// With upserts, deletions and rows mix as long as the rows have the same columns.
-fn in_one_stage(before: &Change, after: &Change, insert: InsertMode) -> bool {
+fn in_one_stage(before: &Change, after: &Change, reduces: bool) -> bool {
     let same_shape = Arc::ptr_eq(&before.shape, &after.shape);
     match (before.action, after.action) {
         (Action::Truncate, _) | (_, Action::Truncate) => false,
         (Action::Delete, Action::Write) | (Action::Write, Action::Delete) => {
-            insert == InsertMode::Upsert
+            reduces
+                && before.shape.columns[..before.shape.keys]
+                    == after.shape.columns[..after.shape.keys]
         }
         _ => same_shape,
     }
@@ -81,7 +92,7 @@ fn reduced<'a>(stage: &[&'a Change], steps: &mut Vec<Step<'a>>) {
                 steps.push(Step { shape: &change.shape, verb: None, rows: Vec::new() });
                 continue;
             }
-            let key = key(&change.cells[..change.shape.keys]);
+            let key = key(&change.values[..change.shape.keys]);
             if last.insert(key.clone(), change).is_none() {
                 order.push(key);
             }
@@ -94,7 +105,7 @@ fn reduced<'a>(stage: &[&'a Change], steps: &mut Vec<Step<'a>>) {
                 final_ones().filter(|change| change.action == action).collect();
             if let Some(first) = rows.first() {
                 let shape = &*first.shape;
-                let rows = rows.iter().map(|change| change.cells.as_slice()).collect();
+                let rows = rows.iter().map(|change| change.values.as_slice()).collect();
                 steps.push(Step { shape, verb: Some(verb), rows });
             }
         }
@@ -107,9 +118,10 @@ fn as_it_came<'a>(stage: &[&'a Change], insert: InsertMode, steps: &mut Vec<Step
         (Action::Truncate, _) => None,
         (Action::Delete, _) => Some(Operation::Delete),
         (Action::Write, InsertMode::Update) => Some(Operation::Update),
-        (Action::Write, _) => Some(Operation::Insert),
+        (Action::Write, InsertMode::Upsert) => Some(Operation::Upsert),
+        (Action::Write, InsertMode::Insert) => Some(Operation::Insert),
     };
-    let rows: Vec<&[Cell]> = stage.iter().map(|change| change.cells.as_slice()).collect();
+    let rows: Vec<&[Value]> = stage.iter().map(|change| change.values.as_slice()).collect();
     let rows = match verb {
         Some(Operation::Update | Operation::Delete) => last_of_each_key(rows, first.shape.keys),
         Some(_) => rows,
@@ -127,18 +139,18 @@ mod tests {
     }
 
     fn change(shape: &Arc<Shape>, action: Action, id: i64, x: i64) -> Change {
-        let cells = match action {
-            Action::Write => vec![Cell::Integer(id), Cell::Integer(x)],
-            Action::Delete => vec![Cell::Integer(id)],
+        let values = match action {
+            Action::Write => vec![Value::Int64(id), Value::Int64(x)],
+            Action::Delete => vec![Value::Int64(id)],
             Action::Truncate => Vec::new(),
         };
-        Change { shape: Arc::clone(shape), action, cells, record: 0 }
+        Change { shape: Arc::clone(shape), action, values, record: 0 }
     }
 
     fn shown(changes: &[Change], insert: InsertMode) -> Vec<String> {
-        let numbers = |row: &&[Cell]| {
+        let numbers = |row: &&[Value]| {
             let each = row.iter().map(|cell| match cell {
-                Cell::Integer(number) => number.to_string(),
+                Value::Int64(number) => number.to_string(),
                 other => format!("{other:?}"),
             });
             each.collect::<Vec<_>>().join("=")
@@ -148,7 +160,10 @@ mod tests {
             let verb = step.verb.map_or_else(|| "Truncate".to_owned(), |verb| format!("{verb:?}"));
             format!("{} {verb} {rows}", step.shape.table)
         };
-        steps(changes, insert).iter().map(shown).collect()
+        steps(&changes.iter().collect::<Vec<_>>(), insert, |table| table.name == "unique")
+            .iter()
+            .map(shown)
+            .collect()
     }
 
     #[test]
@@ -165,6 +180,13 @@ mod tests {
         ];
         let expected = ["a Delete 1", "a Upsert 2=2 3=3", "b Upsert 1=1"];
         assert_eq!(shown(&changes, InsertMode::Upsert), expected);
+    }
+
+    #[test]
+    fn a_table_with_unique_columns_gets_every_change() {
+        let table = shape("unique");
+        let changes = [(1, 2), (2, 1), (1, 3)].map(|(id, x)| change(&table, Action::Write, id, x));
+        assert_eq!(shown(&changes, InsertMode::Upsert), ["unique Upsert 1=2 2=1 1=3"]);
     }
 
     #[test]

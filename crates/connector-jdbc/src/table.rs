@@ -1,9 +1,11 @@
 //! Tables and columns, as records name them and as the database has them.
 
-use connector::{Data, Refused, Value};
+use std::sync::Arc;
+
+use connector::{Data, Refused, Schema};
 
 use crate::address::Address;
-use crate::logical_type::LogicalType;
+use crate::column_class::ColumnClass;
 use crate::settings::{Config, Flavor};
 
 /// A table's name, unquoted.
@@ -15,22 +17,11 @@ pub(crate) struct TableName {
 }
 
 /// A column that records need.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Column {
     pub(crate) name: String,
-    pub(crate) logical_type: LogicalType,
-    pub(crate) optional: bool,
-    pub(crate) default: Option<Value>,
+    pub(crate) schema: Arc<Schema>,
 }
-
-impl PartialEq for Column {
-    fn eq(&self, other: &Self) -> bool {
-        (&self.name, &self.logical_type, self.optional)
-            == (&other.name, &other.logical_type, other.optional)
-    }
-}
-
-impl Eq for Column {}
 
 /// A column that the database has.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +29,17 @@ pub(crate) struct ExistingColumn {
     pub(crate) name: String,
     /// The type, quoted where it needs it, so that it can stand in a statement.
     pub(crate) type_name: String,
+    pub(crate) class: ColumnClass,
+    /// Whether it may be part of a secondary unique key that an upsert would also match.
+    pub(crate) may_conflict: bool,
+}
+
+#[cfg(test)]
+impl ExistingColumn {
+    pub(crate) fn for_tests(name: &str, type_name: &str) -> Self {
+        let (name, type_name) = (name.to_owned(), type_name.to_owned());
+        ExistingColumn { name, type_name, class: ColumnClass::Other, may_conflict: false }
+    }
 }
 
 impl std::fmt::Display for TableName {
@@ -74,6 +76,9 @@ impl TableName {
             let filled = fill(piece, topic, source)?;
             match config.flavor {
                 Flavor::Debezium => parts.push(filled.replace('.', "_")),
+                Flavor::Confluent if config.normalizes_tables && mapped.is_none() => {
+                    parts.push(filled.replace(|it: char| !it.is_ascii_alphanumeric(), "_"));
+                }
                 Flavor::Confluent => parts.extend(filled.split('.').map(str::to_owned)),
             }
         }

@@ -20,11 +20,7 @@ pub(crate) fn clock(micros: i64) -> (i64, u8, u8, u32) {
 
 /// A time of day.
 pub(crate) fn time(micros: i64) -> String {
-    let (hour, minute, second, micros) = clock(micros);
-    match micros {
-        0 => format!("{hour:02}:{minute:02}:{second:02}"),
-        _ => format!("{hour:02}:{minute:02}:{second:02}.{micros:06}"),
-    }
+    connector_io::logical::time::format_time(i128::from(micros) * 1_000)
 }
 
 /// A date with a time.

@@ -2,8 +2,7 @@
 
 use connector::{Setting, SettingError, Settings};
 use jiff::Timestamp;
-use jiff::civil::DateTime;
-use jiff::tz::TimeZone;
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
 /// A time zone by its name.
 #[derive(Clone, Debug)]
@@ -30,9 +29,28 @@ impl Zone {
         Zone { name: "UTC".to_owned(), zone: TimeZone::UTC }
     }
 
-    /// Returns the microseconds since 1970 at which a clock in the zone shows a time.
-    pub(crate) fn instant(&self, at: DateTime) -> Option<i64> {
-        self.zone.to_timestamp(at).ok().map(Timestamp::as_microsecond)
+    /// Returns the instant at which a clock in the zone shows a time; the first if there are two.
+    pub(crate) fn instant(&self, local: i64) -> i64 {
+        let offset = match self
+            .zone
+            .to_ambiguous_timestamp(Offset::UTC.to_datetime(nearest(local)))
+            .offset()
+        {
+            AmbiguousOffset::Unambiguous { offset } => offset,
+            AmbiguousOffset::Gap { before, .. } | AmbiguousOffset::Fold { before, .. } => before,
+        };
+        local.saturating_sub(i64::from(offset.seconds()) * 1_000_000)
+    }
+
+    /// The offset from UTC at an instant, in seconds.
+    pub(crate) fn offset(&self, micros: i64) -> i64 {
+        self.zone.to_offset(nearest(micros)).seconds().into()
+    }
+
+    /// What clocks show after their next change, such as the end of daylight saving time.
+    pub(crate) fn after_next_transition(&self, micros: i64) -> Option<i64> {
+        let transition = self.zone.following(nearest(micros)).next()?;
+        Some(self.local(transition.timestamp().as_microsecond()))
     }
 
     pub(crate) fn is_utc(&self) -> bool {
@@ -41,13 +59,21 @@ impl Zone {
 
     /// Moves microseconds since 1970 to what a clock in the zone shows.
     pub(crate) fn local(&self, micros: i64) -> i64 {
-        if self.is_utc() {
-            return micros;
-        }
-        let offset = Timestamp::from_microsecond(micros).map(|at| self.zone.to_offset(at));
-        let seconds = offset.map_or(0, |offset| i64::from(offset.seconds()));
-        micros.saturating_add(seconds * 1_000_000)
+        micros.saturating_add(self.offset(micros) * 1_000_000)
     }
+
+    /// Central European time, without the host's time zone database.
+    #[cfg(test)]
+    pub(crate) fn berlin() -> Self {
+        let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").expect("a valid rule");
+        Zone { name: "Europe/Berlin".to_owned(), zone }
+    }
+}
+
+/// Databases have years that jiff does not.
+fn nearest(micros: i64) -> Timestamp {
+    let limit = if micros < 0 { Timestamp::MIN } else { Timestamp::MAX };
+    Timestamp::from_microsecond(micros).unwrap_or(limit)
 }
 
 #[cfg(test)]

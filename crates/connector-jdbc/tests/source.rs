@@ -172,3 +172,28 @@ fn the_test_of_a_connection_shows_rows() {
         assert_eq!(report.steps[0].outcome, Outcome::Bad);
     });
 }
+
+#[test]
+fn patterns_choose_tables_and_their_columns() {
+    let shop = Shop::new(
+        "CREATE TABLE a1 (x INTEGER NOT NULL); CREATE TABLE a2 (x); CREATE TABLE b (x);
+         CREATE VIEW v AS SELECT 'seen' AS x;
+         INSERT INTO a1 VALUES (1), (2); INSERT INTO a2 VALUES (3); INSERT INTO b VALUES (4)",
+    );
+    let patterns = vec![
+        ("mode", "incrementing"),
+        ("table.include.list", "a\\d"),
+        ("table.exclude.list", ".*2"),
+        ("incrementing.column.mapping", "a.*:x"),
+        ("incrementing.initial", "1"),
+    ];
+    let views = vec![("mode", "bulk"), ("table.types", "VIEW")];
+    shop.env.block_on(async {
+        let mut task = shop.start(&patterns, SourceOffsets::default()).await;
+        assert_eq!(told(&task.poll().await.expect("a row")).0, ["shop-a1 Struct{x=2}"]);
+        shop.database.execute_batch("INSERT INTO a1 VALUES (5)").expect("a row");
+        assert_eq!(told(&task.poll().await.expect("a row")).0, ["shop-a1 Struct{x=5}"]);
+        let mut task = shop.start(&views, SourceOffsets::default()).await;
+        assert_eq!(told(&task.poll().await.expect("a row")).0, ["shop-v Struct{x=seen}"]);
+    });
+}

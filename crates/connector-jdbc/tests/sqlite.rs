@@ -179,3 +179,49 @@ fn the_test_of_a_connection_changes_nothing() {
     drop(Connection::open(&file.0).expect("a database").execute("CREATE TABLE x (y)", []));
     assert_eq!(outcomes(&missing).last(), Some(&("tables", Outcome::Bad)));
 }
+
+#[test]
+fn a_missing_table_or_column_stops_the_task_and_blames_no_record() {
+    let (file, env) = (File::new("missing"), Env::os(&OsOptions::default()).expect("threads"));
+    let connection = Connection::open(&file.0).expect("a database");
+    let sink = sink(&env, "io.confluent.connect.jdbc.JdbcSinkConnector");
+    let reported = Arc::new(Reported::default());
+    env.block_on(async {
+        let task = sink.start(settings(&file.0, &[]), Arc::clone(&reported) as _).await;
+        let (mut task, batch) = (task.expect("a task"), [record(0, Data::NULL, key(1))]);
+        for (expected, repair) in [
+            ("table orders does not exist", "CREATE TABLE orders (x)"),
+            ("table orders has no column id", "ALTER TABLE orders ADD COLUMN ID"),
+        ] {
+            let error = task.put(&batch).await.expect_err(expected);
+            assert!(matches!(&error, Error::Failed(text) if text.starts_with(expected)), "{error}");
+            connection.execute(repair, []).expect("repaired");
+        }
+        task.put(&batch).await.expect("written");
+    });
+    assert_eq!(*reported.0.lock().expect("no panic"), []);
+}
+
+#[test]
+fn a_record_without_a_key_does_not_affect_later_updates_and_deletes() {
+    let (file, env) = (File::new("update"), Env::os(&OsOptions::default()).expect("threads"));
+    let table =
+        "CREATE TABLE orders (id, record_value); INSERT INTO orders VALUES (1, ''), (2, '')";
+    Connection::open(&file.0).expect("a database").execute_batch(table).expect("a table");
+    let sink = sink(&env, "io.confluent.connect.jdbc.JdbcSinkConnector");
+    let text = Data::new(Schema::new(Kind::String).into(), Value::text("new"));
+    let (first, reported) = (key(1), Arc::new(Reported::default()));
+    let batch = [
+        record(0, Data { value: Value::Null, ..first.clone() }, text.clone()),
+        record(1, first, text),
+        record(2, key(2), Data::NULL),
+    ];
+    env.block_on(async {
+        let more =
+            [("insert.mode", "update"), ("pk.mode", "record_key"), ("delete.enabled", "true")];
+        let task = sink.start(settings(&file.0, &more), Arc::clone(&reported) as _).await;
+        task.expect("a task").put(&batch).await.expect("written");
+    });
+    assert_eq!(file.rows("SELECT id || record_value FROM orders"), ["1new"]);
+    assert_eq!(reported.0.lock().expect("no panic").len(), 1);
+}

@@ -1,7 +1,7 @@
 //! What the columns of a result hold, and how their texts become values.
 
 use connector::{Decimal, Kind, Schema, Value, logical};
-use jiff::civil::{DateTime, Time};
+use connector_io::logical::time::{self, MICROSECOND, MILLISECOND};
 
 use crate::zone::Zone;
 
@@ -24,6 +24,8 @@ pub(crate) enum ColumnFormat {
     Time,
     /// Without a zone, or with the difference to UTC behind it.
     Timestamp,
+    /// MySQL's `TIMESTAMP`, which sessions read in UTC.
+    UtcTimestamp,
     Text,
     Bytes,
     /// Bytes as PostgreSQL writes them: `\x` and hexadecimal digits.
@@ -84,7 +86,7 @@ impl ColumnFormat {
             }
             ColumnFormat::Date => return Schema::new(Kind::Int32).named(logical::DATE).version(1),
             ColumnFormat::Time => return Schema::new(Kind::Int32).named(logical::TIME).version(1),
-            ColumnFormat::Timestamp => {
+            ColumnFormat::Timestamp | ColumnFormat::UtcTimestamp => {
                 return Schema::new(Kind::Int64).named(logical::TIMESTAMP).version(1);
             }
             // A schema has one scale for all numbers, and none may lose digits.
@@ -116,63 +118,40 @@ impl ColumnFormat {
                 Value::Bytes(number.to_bytes().into())
             }
             ColumnFormat::Date => {
-                let days = micros(text.get(..10)?, &Zone::utc())?.div_euclid(86_400_000_000);
-                Value::Int32(i32::try_from(days).ok()?)
+                Value::Int32(time::days(time::parse_timestamp(text)?.0).try_into().ok()?)
             }
-            ColumnFormat::Time => Value::Int32(time(text)?),
-            ColumnFormat::Timestamp => Value::Int64(micros(text, zone)?.div_euclid(1_000)),
+            // Kafka Connect has 32 bits for it, which are 596 hours; MySQL's times may be longer.
+            ColumnFormat::Time => {
+                Value::Int32((time::parse_time(text)?.0 / MILLISECOND).try_into().ok()?)
+            }
+            ColumnFormat::Timestamp | ColumnFormat::UtcTimestamp => {
+                Value::Int64(self.micros(text, zone)?.div_euclid(1_000))
+            }
             ColumnFormat::Number { scale: None, .. } | ColumnFormat::Text => Value::text(text),
             ColumnFormat::Hex => Value::Bytes(hex(text.strip_prefix("\\x")?)?.into()),
             ColumnFormat::Bytes => return None,
         })
     }
-}
 
-/// Microseconds since 1970 of `2020-01-02 03:04:05.678901`, of a date alone, or of either with a
-/// difference to UTC such as `+05:30` behind it.
-pub(crate) fn micros(text: &str, zone: &Zone) -> Option<i64> {
-    // What databases write for the first and the last moment, as their drivers for Java read it.
-    match text {
-        "infinity" => return Some(9_223_372_036_825_200_000),
-        "-infinity" => return Some(-9_223_372_036_832_400_000),
-        _ if text.starts_with("0000-00-00") => return Some(0),
-        _ => {}
+    /// Reads a timestamp or a date as microseconds since 1970.
+    pub(crate) fn micros(self, text: &str, zone: &Zone) -> Option<i64> {
+        // What PostgreSQL's driver for Java returns for these.
+        match text {
+            "infinity" => return Some(9_223_372_036_825_200_000),
+            "-infinity" => return Some(-9_223_372_036_832_400_000),
+            _ => {}
+        }
+        let (nanos, offset) = time::parse_timestamp(text)?;
+        let micros = (nanos - offset.unwrap_or(0)).div_euclid(MICROSECOND).try_into().ok()?;
+        let is_utc = offset.is_some() || self == ColumnFormat::UtcTimestamp;
+        Some(if is_utc { micros } else { zone.instant(micros) })
     }
-    let text = text.trim_end_matches('Z');
-    let sign = text.get(10..)?.rfind(['+', '-']).map(|at| at + 10);
-    let (local, offset) = text.split_at(sign.unwrap_or(text.len()));
-    let at: DateTime = match local.len() {
-        10 => local.parse::<jiff::civil::Date>().ok()?.to_datetime(Time::midnight()),
-        _ => local.parse().ok()?,
-    };
-    if offset.is_empty() {
-        return zone.instant(at);
-    }
-    let mut parts = offset[1..].split(':').map(|part| part.parse::<i64>().ok());
-    let mut next = || parts.next().unwrap_or(Some(0));
-    let seconds = next()? * 3_600 + next()? * 60 + next()?;
-    let seconds = if offset.starts_with('-') { -seconds } else { seconds };
-    Some(Zone::utc().instant(at)? - seconds * 1_000_000)
-}
 
-/// Milliseconds since midnight. MySQL's times may be longer than a day, or negative.
-fn time(text: &str) -> Option<i32> {
-    let (sign, text) = text.strip_prefix('-').map_or((1_i64, text), |rest| (-1, rest));
-    let mut parts = text.splitn(3, ':');
-    let hours: i64 = parts.next()?.parse().ok()?;
-    let minutes: i64 = parts.next()?.parse().ok()?;
-    let seconds: f64 = parts.next().unwrap_or("0").parse().ok()?;
-    if !(0..=838).contains(&hours)
-        || !(0..60).contains(&minutes)
-        || !(0.0..=60.0).contains(&seconds)
-    {
-        return None;
+    /// Returns whether a value is MySQL's `0000-00-00`, which is no date.
+    pub(crate) fn is_zero_date(self, bytes: &[u8]) -> bool {
+        use ColumnFormat::{Date, Timestamp, UtcTimestamp};
+        matches!(self, Date | Timestamp | UtcTimestamp) && bytes.starts_with(b"0000-00-00")
     }
-    // Less than a minute.
-    #[allow(clippy::cast_possible_truncation)]
-    let ms = hours * 3_600_000 + minutes * 60_000 + (seconds * 1_000.0).round() as i64;
-    // Kafka Connect has 32 bits for it, which are 596 hours.
-    i32::try_from(sign * ms).ok()
 }
 
 fn hex(digits: &str) -> Option<Vec<u8>> {
@@ -221,6 +200,9 @@ mod tests {
             Some(Value::Int64(1_000))
         );
         assert_eq!(read(ColumnFormat::Timestamp, "soon"), None);
+        assert_eq!(read(ColumnFormat::Date, "9999-12-31"), Some(Value::Int32(2_932_896)));
+        assert_eq!(read(ColumnFormat::Date, "0001-12-31 BC"), Some(Value::Int32(-719_163)));
+        assert_eq!(read(ColumnFormat::Time, "23:59:59.9999"), Some(Value::Int32(86_399_999)));
         assert_eq!(read(ColumnFormat::Hex, "\\x00ff"), Some(Value::Bytes(vec![0, 255].into())));
         assert_eq!(read(ColumnFormat::Int32, "x"), None);
     }

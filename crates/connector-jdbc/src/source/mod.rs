@@ -3,25 +3,28 @@
 mod form;
 mod position;
 mod reading;
+mod selection;
 mod settings;
+mod tables;
 mod task;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Report, Setting, SettingError, Settings, Source, SourceOffsets,
-    SourceTask,
+    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
+    SourceOffsets, SourceTask,
 };
 use env::Env;
 
 pub(crate) use form::{ColumnFormat, ResultColumn};
 pub(crate) use reading::{PartSender, Query};
 
-use crate::check::check_server;
+use crate::check::{check_server, validate_connection};
 use reading::Reader;
 use settings::{ALL, INCLUDE, SourceConfig};
-use task::{Task, tables};
+use tables::tables;
+use task::Task;
 
 /// How long a test waits for rows to show.
 const SAMPLES_TIME: Duration = Duration::from_secs(3);
@@ -31,7 +34,7 @@ const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.jdbc.JdbcSourceConnector",
     aliases: &["io.aiven.connect.jdbc.JdbcSourceConnector"],
     version: env!("CARGO_PKG_VERSION"),
-    title: "JDBC source",
+    title: "JDBC source (Confluent, Aiven)",
     summary: "Polls PostgreSQL, MySQL, MariaDB or SQLite for new rows, and writes them to one \
               topic per table.",
     example: &[
@@ -61,8 +64,21 @@ impl Connector for JdbcSource {
         ALL
     }
 
+    fn compat(&self) -> &'static [Compat] {
+        crate::compat::SOURCE
+    }
+
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
         SourceConfig::read(settings).err().into_iter().collect()
+    }
+
+    async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {
+        match SourceConfig::read(settings) {
+            Ok(config) => {
+                validate_connection(&self.env, settings, &config.address, &config.zone).await
+            }
+            Err(_) => Vec::new(),
+        }
     }
 
     /// Shares out the tables that are named. One task reads all others, since it finds them itself.

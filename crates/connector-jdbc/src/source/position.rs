@@ -6,6 +6,7 @@ use super::settings::{Mode, SourceConfig};
 use crate::dialect::Dialect;
 use crate::table::TableName;
 use crate::written::timestamp;
+use crate::zone::Zone;
 
 /// The values of the last row that was read, in the columns that the task follows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,26 +44,45 @@ impl Position {
     }
 }
 
-/// The query for the rows of a table, or of the query of the settings, after a position. `counter`
-/// is the column that counts up.
+/// The columns that tell which rows of a table are new.
+#[derive(Clone, Debug)]
+pub(crate) struct Followed {
+    pub(crate) counter: String,
+    pub(crate) timestamps: Vec<String>,
+    /// Whether the timestamps are MySQL's `TIMESTAMP`, which sessions see in UTC.
+    pub(crate) is_utc: bool,
+}
+
+impl SourceConfig {
+    /// A table, or else the query of the settings, as it stands after `FROM`.
+    pub(crate) fn relation(&self, table: Option<&TableName>) -> String {
+        match table {
+            Some(table) => self.address.dialect().table(table),
+            None => format!("({}) AS read_rows", self.query.as_deref().unwrap_or_default()),
+        }
+    }
+}
+
+/// The query for the rows of a table, or of the query of the settings, after a position. `now` is
+/// in microseconds since 1970.
 pub(crate) fn query(
     config: &SourceConfig,
     table: Option<&TableName>,
     position: Position,
-    counter: &str,
+    followed: &Followed,
+    now: i64,
 ) -> String {
     let sql = config.address.dialect();
-    let mut text = match (table, &config.query) {
-        (Some(table), _) => format!("SELECT * FROM {}", sql.table(table)),
-        (None, Some(query)) if config.mode == Mode::Bulk => query.clone(),
-        (None, query) => {
-            format!("SELECT * FROM ({}) AS read_rows", query.as_deref().unwrap_or_default())
-        }
+    let mut text = match &config.query {
+        Some(query) if config.mode == Mode::Bulk => query.clone(),
+        _ => format!("SELECT * FROM {}", config.relation(table)),
     };
-    let counter = sql.quote(counter);
-    let time = time(sql, &config.timestamps);
-    let known = position.time.map(|micros| sql.moment(config.zone.local(micros)));
-    let before_now = format!("{time} < {}", sql.now(config.delay_ms));
+    let counter = sql.quote(&followed.counter);
+    let time = time(sql, &followed.timestamps);
+    let utc = Zone::utc();
+    let zone = if followed.is_utc { &utc } else { &config.zone };
+    let known = position.time.map(|micros| sql.moment(micros, zone));
+    let before_now = format!("{time} < {}", sql.now(config.delay_ms, zone, now));
     let after = position.counter.map(|number| format!("{counter} > {number}"));
     let (conditions, order) = match config.mode {
         Mode::Bulk => (vec![], None),
@@ -115,22 +135,37 @@ fn time(sql: Dialect, columns: &[String]) -> String {
 }
 
 impl Dialect {
-    /// A moment, in microseconds since 1970 on the clock of the connection's zone.
-    fn moment(self, micros: i64) -> String {
-        let text = timestamp(micros);
-        match self {
-            Dialect::Sqlite => format!("'{}'", milliseconds(&text)),
+    /// The literal for an instant, to compare with a column whose clock is in `zone`.
+    fn moment(self, micros: i64, zone: &Zone) -> String {
+        let text = timestamp(zone.local(micros));
+        match (self, zone.offset(micros)) {
+            (Dialect::Sqlite, _) => format!("'{}'", milliseconds(&text)),
+            // The offset tells a timestamptz which of a repeated hour is meant; a timestamp ignores it.
+            (Dialect::Postgres, offset) if !zone.is_utc() => {
+                let sign = if offset < 0 { "" } else { "+" };
+                format!("'{text}{sign}{}'", crate::written::time(offset * 1_000_000))
+            }
             _ => format!("'{text}'"),
         }
     }
 
-    /// The time so many milliseconds ago.
-    fn now(self, delay_ms: i64) -> String {
+    /// The time so many milliseconds ago. When clocks are about to go back, it stays before the hour
+    /// that will repeat, since rows with those times are still to come.
+    fn now(self, delay_ms: i64, zone: &Zone, now: i64) -> String {
         match self {
+            // PostgreSQL takes a timestamp in a repeated hour for the later one.
             Dialect::Postgres => {
                 format!("CURRENT_TIMESTAMP - INTERVAL '{delay_ms} milliseconds'")
             }
-            Dialect::Mysql => format!("NOW(6) - INTERVAL {delay_ms}000 MICROSECOND"),
+            Dialect::Mysql => {
+                let then = now - delay_ms * 1_000;
+                let shift = zone.offset(then) * 1_000 - delay_ms;
+                let local = format!("UTC_TIMESTAMP(6) + INTERVAL {} MICROSECOND", shift * 1_000);
+                match zone.after_next_transition(then) {
+                    Some(limit) => format!("LEAST({local}, TIMESTAMP '{}')", timestamp(limit)),
+                    None => local,
+                }
+            }
             Dialect::Sqlite => {
                 let (seconds, rest) = (delay_ms / 1_000, delay_ms % 1_000);
                 format!("strftime('%Y-%m-%d %H:%M:%f', 'now', '-{seconds}.{rest:03} seconds')")
@@ -139,25 +174,29 @@ impl Dialect {
     }
 
     /// The query for the schemas and names of all tables.
-    pub(crate) fn tables(self, has_views: bool) -> String {
+    pub(crate) fn tables(self, has_tables: bool, has_views: bool) -> String {
+        let kinds = |tables, views| {
+            let kinds = [has_tables.then_some(tables), has_views.then_some(views)];
+            kinds.into_iter().flatten().collect::<Vec<&str>>().join(", ")
+        };
         match self {
             Dialect::Postgres => format!(
                 "SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n
-                 ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p'{}) AND NOT c.relispartition
+                 ON n.oid = c.relnamespace WHERE c.relkind IN ({}) AND NOT c.relispartition
                  AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema' ORDER BY 1, 2",
-                if has_views { ", 'v', 'm'" } else { "" }
+                kinds("'r', 'p'", "'v', 'm'")
             ),
             Dialect::Mysql => format!(
                 "SELECT table_schema, table_name FROM information_schema.tables
-                 WHERE table_type IN ('BASE TABLE'{}) AND table_schema = IFNULL(DATABASE(), table_schema)
+                 WHERE table_type IN ({}) AND table_schema = IFNULL(DATABASE(), table_schema)
                  AND table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')
                  ORDER BY 1, 2",
-                if has_views { ", 'VIEW'" } else { "" }
+                kinds("'BASE TABLE', 'SYSTEM VERSIONED'", "'VIEW'")
             ),
             Dialect::Sqlite => format!(
-                "SELECT NULL, name FROM sqlite_schema WHERE type IN ('table'{})
+                "SELECT NULL, name FROM sqlite_schema WHERE type IN ({})
                  AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY 2",
-                if has_views { ", 'view'" } else { "" }
+                kinds("'table'", "'view'")
             ),
         }
     }
@@ -186,6 +225,35 @@ mod tests {
         SourceConfig::read(&Settings::from(values.collect::<BTreeMap<_, _>>())).expect("good ones")
     }
 
+    fn text(
+        config: &SourceConfig,
+        table: Option<&TableName>,
+        position: Position,
+        now: i64,
+    ) -> String {
+        let (counter, timestamps) = (config.counter.clone(), config.timestamps.clone());
+        query(config, table, position, &Followed { counter, timestamps, is_utc: false }, now)
+    }
+
+    #[test]
+    fn no_row_is_skipped_when_clocks_go_back() {
+        // 2025-10-26 00:30 UTC, the first 02:30 of that night in Berlin.
+        const NOW: i64 = 1_761_438_600_000_000;
+        let text = |url| {
+            let given = [
+                ("connection.url", url),
+                ("mode", "timestamp"),
+                ("timestamp.column.name", "at"),
+                ("query", "q"),
+            ];
+            let config = SourceConfig { zone: Zone::berlin(), ..config(&given) };
+            text(&config, None, Position { counter: None, time: Some(NOW) }, NOW)
+        };
+        assert!(text("jdbc:postgresql:shop").contains("\"at\" > '2025-10-26 02:30:00+02:00:00'"));
+        let limit = "LEAST(UTC_TIMESTAMP(6) + INTERVAL 7200000000 MICROSECOND, TIMESTAMP '2025-10-26 02:00:00')";
+        assert!(text("jdbc:mysql://db/shop").contains(limit));
+    }
+
     #[test]
     fn offsets_are_those_of_java() {
         let position = Position { counter: Some(7), time: Some(1_500_000_123_456_789) };
@@ -200,10 +268,14 @@ mod tests {
     #[test]
     fn queries_go_on_after_a_position() {
         let table = TableName { schema: Some("s".to_owned()), name: "a\"b".to_owned() };
-        let both = [("mode", "timestamp+incrementing"), ("timestamp.column.name", "changed,made")];
+        let both = [
+            ("mode", "timestamp+incrementing"),
+            ("incrementing.column.name", "id"),
+            ("timestamp.column.name", "changed,made"),
+        ];
         let position = Position { counter: Some(7), time: Some(1_000_000) };
         assert_eq!(
-            query(&config(&both), Some(&table), position, "id"),
+            text(&config(&both), Some(&table), position, 0),
             "SELECT * FROM \"s\".\"a\"\"b\" WHERE (COALESCE(\"changed\", \"made\") > \
              '1970-01-01 00:00:01' OR (COALESCE(\"changed\", \"made\") = '1970-01-01 00:00:01' AND \
              \"id\" > 7)) AND COALESCE(\"changed\", \"made\") < CURRENT_TIMESTAMP - INTERVAL '0 \
@@ -217,7 +289,7 @@ mod tests {
         ];
         let config = config(&of_query);
         assert_eq!(
-            query(&config, None, Position::default(), &config.counter),
+            text(&config, None, Position::default(), 0),
             "SELECT * FROM (SELECT * FROM a WHERE b = 1) AS read_rows ORDER BY \"id\""
         );
     }

@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 
 use super::form::ResultColumn;
 use crate::address::Address;
-use crate::database::connect;
+use crate::database::{connect, within};
 use crate::table::TableName;
 use crate::zone::Zone;
 
@@ -49,6 +49,14 @@ struct Connection {
     parts: mpsc::Receiver<Part>,
     /// Whether there are more parts of the last query.
     is_reading: bool,
+    task: env::Task<()>,
+}
+
+/// Its task may wait for a database that never responds.
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
 }
 
 impl Reader {
@@ -61,7 +69,7 @@ impl Reader {
         let (queries, mut asked) = mpsc::channel::<Query>(1);
         let (sender, parts) = mpsc::channel(PARTS_MAX);
         let (own, address, zone) = (self.env.clone(), self.address.clone(), self.zone.clone());
-        drop(self.env.spawn("jdbc reader", async move {
+        let task = self.env.spawn("jdbc reader", async move {
             let mut database = None;
             while let Some(query) = asked.recv().await {
                 let reading = async {
@@ -79,8 +87,8 @@ impl Reader {
                     return;
                 }
             }
-        }));
-        Connection { queries, parts, is_reading: false }
+        });
+        Connection { queries, parts, is_reading: false, task }
     }
 
     /// Starts a query. What was left of the one before is given up with its connection.
@@ -97,7 +105,13 @@ impl Reader {
     pub(crate) async fn part(&mut self) -> Part {
         let ended = || Part::End(Err(RemoteError::Retriable("the connection ended".to_owned())));
         let Some(connection) = &mut self.connection else { return ended() };
-        let part = connection.parts.recv().await;
+        let part = match within(self.address.timeout(), connection.parts.recv()).await {
+            Ok(part) => part,
+            Err(error) => {
+                self.connection = None;
+                return Part::End(Err(error));
+            }
+        };
         if part.is_none() {
             self.connection = None;
         } else if let Some(Part::End(_)) = part {
@@ -106,13 +120,14 @@ impl Reader {
         part.unwrap_or_else(ended)
     }
 
-    /// Returns the columns of a table.
+    /// Returns the columns of a table or subquery.
     pub(crate) async fn columns(
         &mut self,
-        table: TableName,
+        relation: &str,
+        table: Option<TableName>,
     ) -> Result<Vec<ResultColumn>, RemoteError> {
-        let text = format!("SELECT * FROM {} WHERE 1 = 0", self.address.dialect().table(&table));
-        self.ask(Query { text, table: Some(table), rows: 1 });
+        let text = format!("SELECT * FROM {relation} WHERE 1 = 0");
+        self.ask(Query { text, table, rows: 1 });
         let mut found = Vec::new();
         loop {
             match self.part().await {

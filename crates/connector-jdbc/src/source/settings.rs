@@ -3,8 +3,9 @@
 use connector::{Importance, Setting, SettingError, Settings};
 
 use super::form::Numbers;
+use super::selection::{ColumnMapping, LikePattern, TablePattern};
 use crate::address::Address;
-use crate::settings::{PASSWORD, URL};
+use crate::settings::{AIVEN_QUOTE, PASSWORD, URL};
 use crate::zone::Zone;
 
 /// How new rows are found.
@@ -29,7 +30,14 @@ pub(crate) struct SourceConfig {
     /// The only tables to read; all if it is empty.
     pub(crate) include: Vec<String>,
     pub(crate) exclude: Vec<String>,
-    pub(crate) schema: Option<String>,
+    pub(crate) include_patterns: Vec<TablePattern>,
+    pub(crate) exclude_patterns: Vec<TablePattern>,
+    /// Take precedence over `counter` and `timestamps`.
+    pub(crate) counters: ColumnMapping,
+    pub(crate) timestamp_columns: ColumnMapping,
+    pub(crate) schema: Option<LikePattern>,
+    pub(crate) catalog: Option<LikePattern>,
+    pub(crate) has_tables: bool,
     pub(crate) has_views: bool,
     pub(crate) query: Option<String>,
     pub(crate) suffix: String,
@@ -41,6 +49,7 @@ pub(crate) struct SourceConfig {
     pub(crate) delay_ms: i64,
     /// Where to begin, in microseconds since 1970; `None` is with the first row.
     pub(crate) begin: Option<i64>,
+    pub(crate) first_counter: Option<i64>,
     pub(crate) refuses_null: bool,
 }
 
@@ -64,7 +73,9 @@ const EXCLUDE: Setting =
         .or_nothing()
         .group("Tables");
 const SCHEMA: Setting =
-    Setting::string("schema.pattern", "Schema to read tables from.").or_nothing().group("Tables");
+    Setting::string("schema.pattern", "Schemas to read tables from, as a LIKE pattern.")
+        .or_nothing()
+        .group("Tables");
 const TYPES: Setting = Setting::list("table.types", "Table types to read: TABLE, VIEW or both.")
     .default("TABLE")
     .importance(Importance::Low)
@@ -163,6 +174,43 @@ const ROWS: Setting = Setting::int("batch.max.rows", "Maximum number of rows in 
     .default("100")
     .between(1, 100_000)
     .group("Rows");
+const CATALOG: Setting =
+    Setting::string("catalog.pattern", "Databases to read tables from, as a LIKE pattern.")
+        .or_nothing()
+        .group("Tables");
+const INCLUDE_PATTERNS: Setting =
+    Setting::list("table.include.list", "Tables to read, as regular expressions for schema.table.")
+        .or_nothing()
+        .group("Tables");
+const EXCLUDE_PATTERNS: Setting = Setting::list(
+    "table.exclude.list",
+    "Tables to exclude, as regular expressions for schema.table.",
+)
+.or_nothing()
+.group("Tables");
+const COUNTERS: Setting = Setting::list(
+    "incrementing.column.mapping",
+    "The incrementing column of each table, as regex:column pairs.",
+)
+.or_nothing()
+.group("Rows");
+const TIMESTAMP_COLUMNS: Setting = Setting::list(
+    "timestamp.columns.mapping",
+    "The timestamp columns of each table, as regex:[first|second] pairs.",
+)
+.or_nothing()
+.group("Rows");
+const MASKED_QUERY: Setting =
+    Setting::password("query.masked", "The same as query, but never shown.")
+        .or_nothing()
+        .group("Tables");
+const AIVEN_BEGIN: Setting = Setting { name: "timestamp.initial.ms", ..BEGIN };
+const FIRST_COUNTER: Setting = Setting::long(
+    "incrementing.initial",
+    "Only rows whose incrementing column is greater are read at the first start.",
+)
+.or_nothing()
+.group("Rows");
 
 pub(crate) const ALL: &[Setting] = &[
     URL,
@@ -171,9 +219,13 @@ pub(crate) const ALL: &[Setting] = &[
     ZONE,
     INCLUDE,
     EXCLUDE,
+    INCLUDE_PATTERNS,
+    EXCLUDE_PATTERNS,
     SCHEMA,
+    CATALOG,
     TYPES,
     QUERY,
+    MASKED_QUERY,
     SUFFIX,
     TABLES_INTERVAL,
     MODE,
@@ -181,20 +233,18 @@ pub(crate) const ALL: &[Setting] = &[
     TIMESTAMPS,
     DELAY,
     BEGIN,
+    AIVEN_BEGIN,
+    FIRST_COUNTER,
+    COUNTERS,
+    TIMESTAMP_COLUMNS,
     REFUSES_NULL,
     QUOTE,
+    AIVEN_QUOTE,
     INTERVAL,
     ROWS,
     PREFIX,
     NUMBERS,
     OLD_NUMBERS,
-];
-
-/// Settings that would change records, and that this connector has with one value alone.
-const FIXED: &[(&str, &str)] = &[
-    ("timestamp.granularity", "connect_logical"),
-    ("incrementing.relaxed.monotonic", "false"),
-    ("table.monitoring.startup.polling.limit.ms", "10000"),
 ];
 
 impl SourceConfig {
@@ -203,13 +253,9 @@ impl SourceConfig {
     /// # Errors
     /// The first that is wrong, alone or beside others.
     pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
-        for (name, only) in FIXED {
-            if settings.given(name).is_some_and(|value| !value.eq_ignore_ascii_case(only)) {
-                return Err(SettingError::new(*name, format!("supports only the value {only}")));
-            }
-        }
         let address = Address::read(settings, &URL, &USER, &PASSWORD)?;
-        let quotes = settings.required(&QUOTE)?.eq_ignore_ascii_case("always");
+        let quotes = settings.required(&QUOTE)?.eq_ignore_ascii_case("always")
+            && settings.boolean(&AIVEN_QUOTE)?;
         let column = |name: &str| match &address {
             _ if quotes => name.to_owned(),
             Address::Postgres(_) => below(name).to_lowercase(),
@@ -217,7 +263,11 @@ impl SourceConfig {
         };
         let owned = |texts: Vec<&str>| texts.into_iter().map(str::to_owned).collect::<Vec<_>>();
         let number = |setting| settings.integer(setting).map(|number: i64| number.unsigned_abs());
-        let types = settings.list(&TYPES)?;
+        let optional =
+            |setting| settings.text(setting)?.map(|_| settings.integer(setting)).transpose();
+        let (has_tables, has_views) = types(settings)?;
+        let queries = [settings.text(&QUERY)?, settings.text(&MASKED_QUERY)?].into_iter().flatten();
+        let mut queries = queries.map(|query| query.trim().trim_end_matches(';'));
         let config = SourceConfig {
             zone: Zone::read(settings, &ZONE)?,
             mode: mode(settings)?,
@@ -225,12 +275,15 @@ impl SourceConfig {
             timestamps: settings.list(&TIMESTAMPS)?.into_iter().map(column).collect(),
             include: owned(settings.list(&INCLUDE)?),
             exclude: owned(settings.list(&EXCLUDE)?),
-            schema: settings.text(&SCHEMA)?.map(str::to_owned).filter(|name| !name.is_empty()),
-            has_views: types.iter().any(|kind| kind.eq_ignore_ascii_case("view")),
-            query: settings
-                .text(&QUERY)?
-                .map(|query| query.trim().trim_end_matches(';').to_owned())
-                .filter(|query| !query.is_empty()),
+            include_patterns: TablePattern::list(settings, &INCLUDE_PATTERNS)?,
+            exclude_patterns: TablePattern::list(settings, &EXCLUDE_PATTERNS)?,
+            counters: ColumnMapping::read(settings, &COUNTERS)?,
+            timestamp_columns: ColumnMapping::read(settings, &TIMESTAMP_COLUMNS)?,
+            schema: LikePattern::read(settings, &SCHEMA)?,
+            catalog: LikePattern::read(settings, &CATALOG)?,
+            has_tables,
+            has_views,
+            query: queries.find(|query| !query.is_empty()).map(str::to_owned),
             suffix: settings.required(&SUFFIX)?.to_owned(),
             topic_prefix: settings.required(&PREFIX)?.to_owned(),
             interval_ms: number(&INTERVAL)?,
@@ -238,10 +291,8 @@ impl SourceConfig {
             rows: usize::try_from(number(&ROWS)?).unwrap_or(1),
             numbers: numbers(settings)?,
             delay_ms: settings.integer(&DELAY)?,
-            begin: match settings.text(&BEGIN)? {
-                Some(_) => Some(settings.integer(&BEGIN)?.saturating_mul(1_000)),
-                None => None,
-            },
+            begin: optional(&BEGIN)?.or(optional(&AIVEN_BEGIN)?).map(|ms| ms.saturating_mul(1_000)),
+            first_counter: optional(&FIRST_COUNTER)?,
             refuses_null: settings.boolean(&REFUSES_NULL)?,
             address,
         };
@@ -251,16 +302,19 @@ impl SourceConfig {
 
     fn check(&self) -> Result<(), SettingError> {
         let wrong = |setting: &Setting, reason: &str| Err(SettingError::new(setting.name, reason));
-        if self.query.is_some() && !(self.include.is_empty() && self.exclude.is_empty()) {
-            return wrong(
-                &QUERY,
-                "cannot be used together with table.whitelist or table.blacklist",
-            );
+        let has_patterns = !(self.include_patterns.is_empty() && self.exclude_patterns.is_empty());
+        if self.query.is_some()
+            && (has_patterns || !self.include.is_empty() || !self.exclude.is_empty())
+        {
+            return wrong(&QUERY, "cannot be used together with a list of tables");
         }
         if !self.include.is_empty() && !self.exclude.is_empty() {
             return wrong(&EXCLUDE, "cannot be used together with table.whitelist");
         }
-        if self.follows_time() && self.timestamps.is_empty() {
+        if self.follows_time()
+            && self.timestamps.is_empty()
+            && (self.query.is_some() || self.timestamp_columns.is_empty())
+        {
             return wrong(&TIMESTAMPS, "is required in this mode");
         }
         if self.query.is_some() && self.follows_counter() && self.counter.is_empty() {
@@ -284,6 +338,24 @@ impl SourceConfig {
 /// The name of a column without that of its table.
 fn below(name: &str) -> &str {
     name.rsplit('.').next().unwrap_or(name)
+}
+
+/// Reads whether tables and views are read.
+fn types(settings: &Settings) -> Result<(bool, bool), SettingError> {
+    let (mut has_tables, mut has_views) = (false, false);
+    for kind in settings.list(&TYPES)? {
+        match kind.to_ascii_uppercase().as_str() {
+            "TABLE" | "PARTITIONED TABLE" => has_tables = true,
+            "VIEW" | "MATERIALIZED VIEW" => has_views = true,
+            _ => {
+                return Err(SettingError::new(
+                    TYPES.name,
+                    format!("contains {kind}, which is not supported"),
+                ));
+            }
+        }
+    }
+    Ok((has_tables || !has_views, has_views))
 }
 
 fn mode(settings: &Settings) -> Result<Mode, SettingError> {

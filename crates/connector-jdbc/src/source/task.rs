@@ -8,13 +8,13 @@ use async_trait::async_trait;
 use connector::{
     Data, Error, JsonObject, Record, Schema, SourceOffsets, SourceRecord, SourceTask, Value,
 };
-use connector_io::Error as RemoteError;
 use env::{Env, Instant};
 
-use super::form::{ResultColumn, micros};
-use super::position::{Position, query};
+use super::form::ResultColumn;
+use super::position::{Followed, Position, query};
 use super::reading::{Part, Query, Reader, Row};
 use super::settings::{Mode, SourceConfig};
+use super::tables::{followed, tables};
 use crate::table::TableName;
 
 pub(super) struct Task {
@@ -34,8 +34,8 @@ struct PolledTable {
     partition: Arc<JsonObject>,
     topic: Arc<str>,
     position: Position,
-    /// The column that counts up; known once the table was looked at.
-    counter: Option<String>,
+    /// Known once the table was looked at.
+    followed: Option<Followed>,
     /// The last result's columns and their schema, which most often is the next one's, too.
     shape: Option<Shape>,
     next_at: Instant,
@@ -88,13 +88,16 @@ impl Task {
         let pairs = partition.iter().map(|(name, value)| ((*name).to_owned(), (*value).into()));
         let partition = JsonObject::from_iter(pairs);
         let known = self.offsets.get(&partition).or_else(|| self.older_offset(table.as_ref()?));
-        let begin = || Position { counter: None, time: self.config.begin.map(|at| self.begin(at)) };
+        let begin = || Position {
+            counter: self.config.first_counter,
+            time: self.config.begin.map(|at| self.begin(at)),
+        };
         PolledTable {
             position: known.map_or_else(begin, Position::read),
             partition: Arc::new(partition),
             topic: topic.into(),
             table,
-            counter: None,
+            followed: None,
             shape: None,
             next_at: self.env.now(),
         }
@@ -154,60 +157,16 @@ impl Task {
             return Ok(());
         };
         self.env.sleep_until(next_at).await;
-        if self.tables_to_poll[at].counter.is_none() {
-            let counter = self.counter(at).await?;
-            self.tables_to_poll[at].counter = Some(counter);
-        }
-        let PolledTable { table, position, counter, .. } = &self.tables_to_poll[at];
-        let counter = counter.as_deref().unwrap_or_default();
-        let text = query(&self.config, table.as_ref(), *position, counter);
-        tracing::debug!("{text}");
+        let PolledTable { table, position, followed: known, .. } = &mut self.tables_to_poll[at];
+        let followed = match known {
+            Some(followed) => followed,
+            None => known.insert(followed(&mut self.reader, &self.config, table.as_ref()).await?),
+        };
+        let now = self.env.clock().wall_ms().saturating_mul(1_000);
+        let text = query(&self.config, table.as_ref(), *position, followed, now);
         self.reader.ask(Query { text, table: table.clone(), rows: self.config.rows });
         self.current = Some(Current { polled: at, held: None });
         Ok(())
-    }
-
-    /// Finds the column that counts up, and checks that no row of the table can be missed.
-    async fn counter(&mut self, at: usize) -> Result<String, Error> {
-        let given = self.config.counter.clone();
-        let Some(table) = self.tables_to_poll[at].table.clone() else { return Ok(given) };
-        if self.config.mode == Mode::Bulk {
-            return Ok(given);
-        }
-        let columns = self.reader.columns(table.clone()).await?;
-        let find = |name: &str| {
-            let found = columns.iter().find(|column| column.name.eq_ignore_ascii_case(name));
-            found.ok_or_else(|| Error::Failed(format!("table {table} has no column {name}")))
-        };
-        let unsafe_column = |name: &str| {
-            Error::Failed(format!(
-                "column {name} of table {table} is nullable, and rows with null would be missed; \
-                 make it NOT NULL, or set validate.non.null=false"
-            ))
-        };
-        let mut counter = given;
-        if self.config.follows_counter() {
-            let column = match counter.is_empty() {
-                false => find(&counter)?,
-                true => columns.iter().find(|column| column.counts).ok_or_else(|| {
-                    Error::Failed(format!(
-                        "table {table} has no auto-increment column; set incrementing.column.name"
-                    ))
-                })?,
-            };
-            if self.config.refuses_null && column.optional {
-                return Err(unsafe_column(&column.name));
-            }
-            counter.clone_from(&column.name);
-        }
-        if self.config.follows_time() {
-            let columns = self.config.timestamps.iter().map(|name| find(name));
-            let columns = columns.collect::<Result<Vec<_>, _>>()?;
-            if self.config.refuses_null && columns.iter().all(|column| column.optional) {
-                return Err(unsafe_column(&self.config.timestamps.join(", ")));
-            }
-        }
-        Ok(counter)
     }
 
     fn shape(&mut self, at: usize, columns: Vec<ResultColumn>) -> Result<(), Error> {
@@ -216,17 +175,19 @@ impl Task {
             return Ok(());
         }
         let find = |name: &str| {
-            let at = columns.iter().position(|column| column.name.eq_ignore_ascii_case(name));
+            let at = columns.iter().position(|column| column.name == name);
+            let at = at.or_else(|| {
+                columns.iter().position(|column| column.name.eq_ignore_ascii_case(name))
+            });
             at.ok_or_else(|| Error::Failed(format!("the query result has no column {name}")))
         };
+        let Some(followed) = &polled.followed else { return Ok(()) };
         let counter = match self.config.follows_counter() {
-            true => Some(find(polled.counter.as_deref().unwrap_or_default())?),
+            true => Some(find(&followed.counter)?),
             false => None,
         };
         let times = match self.config.follows_time() {
-            true => {
-                self.config.timestamps.iter().map(|name| find(name)).collect::<Result<_, _>>()?
-            }
+            true => followed.timestamps.iter().map(|name| find(name)).collect::<Result<_, _>>()?,
             false => Vec::new(),
         };
         let fields = columns.iter().map(|column| {
@@ -306,7 +267,11 @@ impl SourceConfig {
         let time = match shape.times.iter().find(|at| row[**at].is_some()) {
             None => None,
             Some(at) => {
-                let time = text(*at).and_then(|text| micros(text, &self.zone));
+                let form = shape.columns[*at].form;
+                let time = text(*at).and_then(|text| match form.is_zero_date(text.as_bytes()) {
+                    true => Some(0),
+                    false => form.micros(text, &self.zone),
+                });
                 Some(time.ok_or_else(|| wrong(*at, "time"))?)
             }
         };
@@ -315,6 +280,7 @@ impl SourceConfig {
 
     fn value(&self, polled: &PolledTable, shape: &Shape, row: Row) -> Result<Value, Error> {
         let values = shape.columns.iter().zip(row).map(|(column, bytes)| {
+            let bytes = bytes.filter(|bytes| !(column.optional && column.form.is_zero_date(bytes)));
             let Some(bytes) = bytes else { return Ok(Value::Null) };
             column.form.fitting(self.numbers).value(&bytes, &self.zone).ok_or_else(|| {
                 let text: String = String::from_utf8_lossy(&bytes).chars().take(100).collect();
@@ -342,35 +308,6 @@ impl PolledTable {
             happened_at: time.map(|micros| micros.div_euclid(1_000)),
         }
     }
-}
-
-/// Returns the tables that the settings name and the database has.
-pub(super) async fn tables(
-    reader: &mut Reader,
-    config: &SourceConfig,
-) -> Result<Vec<TableName>, RemoteError> {
-    let rows = reader.all(config.address.dialect().tables(config.has_views)).await?;
-    let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-    let tables = rows.into_iter().filter_map(|row| {
-        let mut names = row.into_iter();
-        let (schema, name) = (names.next()?.map(text), text(names.next()??));
-        Some(TableName { schema, name })
-    });
-    // Names in settings may have quotes, and the database before the schema.
-    let is_named = |table: &TableName, names: &[String]| {
-        names.iter().any(|name| {
-            let name = name.replace(['"', '`'], "");
-            name == table.name
-                || name == table.to_string()
-                || name.ends_with(&format!(".{table}")) && table.schema.is_some()
-        })
-    };
-    let is_wanted = |table: &TableName| {
-        (config.include.is_empty() || is_named(table, &config.include))
-            && !is_named(table, &config.exclude)
-            && (config.schema.is_none() || config.schema == table.schema || table.schema.is_none())
-    };
-    Ok(tables.filter(is_wanted).collect())
 }
 
 #[async_trait]

@@ -1,0 +1,141 @@
+//! The target tables of a sink task: reads their columns, and creates what the settings allow.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use connector_io::Error as RemoteError;
+use env::{Env, Instant};
+
+use crate::change::{Action, Change, Shape};
+use crate::database::Session;
+use crate::settings::Config;
+use crate::table::{Column, ExistingColumn, TableName};
+
+/// How long it may go unnoticed that somebody changed the type of a column.
+const REFRESH: Duration = Duration::from_secs(30);
+
+pub(crate) struct Catalog {
+    env: Env,
+    config: Arc<Config>,
+    tables: HashMap<TableName, Known>,
+}
+
+struct Known {
+    columns: Vec<ExistingColumn>,
+    /// The shapes that were checked against these columns. A new one often follows a change of the
+    /// source table, which somebody may have made here too.
+    shapes: Vec<Arc<Shape>>,
+    expires: Instant,
+}
+
+impl Catalog {
+    pub(crate) fn new(env: &Env, config: Arc<Config>) -> Self {
+        Catalog { env: env.clone(), config, tables: HashMap::new() }
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.tables.clear();
+    }
+
+    pub(crate) fn columns(&self, table: &TableName) -> &[ExistingColumn] {
+        self.tables.get(table).map_or(&[], |known| &known.columns)
+    }
+
+    /// Makes sure that the table of a change has its columns. Returns `false` if there is no table,
+    /// and the change needs none.
+    pub(crate) async fn prepare(
+        &mut self,
+        session: &mut Session,
+        change: &Change,
+    ) -> Result<bool, RemoteError> {
+        let shape = &change.shape;
+        let fresh = self.tables.get(&shape.table).filter(|known| self.env.now() < known.expires);
+        if fresh.is_some_and(|known| known.shapes.iter().any(|it| Arc::ptr_eq(it, shape))) {
+            return Ok(true);
+        }
+        let mut columns = session.columns(&shape.table).await?;
+        if columns.is_empty() {
+            if !self.config.create {
+                return Err(RemoteError::Fatal(format!(
+                    "table {} does not exist; create it, or set auto.create=true or schema.evolution=basic",
+                    shape.table
+                )));
+            }
+            if change.action != Action::Write {
+                return Ok(false);
+            }
+            let dialect = self.config.address.dialect();
+            let create = dialect.create(&self.config, &shape.table, &shape.columns, shape.keys);
+            let created = session.execute(&create).await;
+            // Another task may have been faster.
+            columns = session.columns(&shape.table).await?;
+            if columns.is_empty() {
+                created?;
+            }
+            tracing::info!(table = %shape.table, "created a table");
+        }
+        for column in &shape.columns {
+            if find(&columns, shape, column).is_none() {
+                columns = self.add_column(session, shape, column).await?;
+            }
+        }
+        let expires = self.env.now() + REFRESH;
+        let known = self.tables.remove(&shape.table);
+        let known =
+            known.filter(|known| known.columns == columns && self.env.now() < known.expires);
+        let mut known = known.unwrap_or(Known { columns, shapes: Vec::new(), expires });
+        known.shapes.push(Arc::clone(shape));
+        self.tables.insert(shape.table.clone(), known);
+        Ok(true)
+    }
+
+    /// Adds a column, and returns all columns.
+    async fn add_column(
+        &self,
+        session: &mut Session,
+        shape: &Shape,
+        column: &Column,
+    ) -> Result<Vec<ExistingColumn>, RemoteError> {
+        let Column { name, schema } = column;
+        if !self.config.evolve {
+            return Err(RemoteError::Fatal(format!(
+                "table {} has no column {name}; add it, or set auto.evolve=true or schema.evolution=basic",
+                shape.table
+            )));
+        }
+        if !schema.optional && schema.default.is_none() {
+            return Err(RemoteError::Fatal(format!(
+                "cannot add column {name} to {}: the field is required and has no default value for existing rows",
+                shape.table
+            )));
+        }
+        let statement = self.config.address.dialect().add(&self.config, &shape.table, column);
+        let added = session.execute(&statement).await;
+        let columns = session.columns(&shape.table).await?;
+        if find(&columns, shape, column).is_none() {
+            added?;
+            return Err(RemoteError::Fatal(format!(
+                "the database shortened the column name {name}"
+            )));
+        }
+        tracing::info!(table = %shape.table, column = name, "added a column");
+        Ok(columns)
+    }
+}
+
+/// Finds the column with this name, or else the only one that differs from it just in case and is
+/// not another field's.
+pub(crate) fn find<'a>(
+    existing: &'a [ExistingColumn],
+    shape: &Shape,
+    column: &Column,
+) -> Option<&'a ExistingColumn> {
+    existing.iter().find(|it| it.name == column.name).or_else(|| {
+        let lowercase = column.name.to_lowercase();
+        let is_free = |name: &str| !shape.columns.iter().any(|other| other.name == name);
+        let mut similar =
+            existing.iter().filter(|it| it.name.to_lowercase() == lowercase && is_free(&it.name));
+        similar.next().filter(|_| similar.next().is_none())
+    })
+}
