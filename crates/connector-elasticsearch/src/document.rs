@@ -7,7 +7,7 @@ use convert::JsonCodec;
 use convert::java_text;
 use serde_json::{Value as Json, json};
 
-use super::settings::{Config, Ids, Nulls, Stream};
+use super::config::{Config, Ids, Nulls, Stream};
 
 /// Appends the lines for a record. Returns false if there is nothing to write.
 pub(crate) fn append(
@@ -28,6 +28,8 @@ pub(crate) fn append(
     }
     let is_keyless = config.keyless.iter().any(|known| **known == **topic);
     let ids = if is_keyless && config.ids == Ids::Key { Ids::Place } else { config.ids };
+    // Generated IDs are unknown; a tombstone can only mean the document with its key.
+    let ids = if is_gone && ids == Ids::None { Ids::Key } else { ids };
     let mut target = json!({ "_index": index });
     match ids {
         Ids::Key => target["_id"] = id(&record.record.key)?.into(),
@@ -43,7 +45,8 @@ pub(crate) fn append(
         (None, true) => "update",
         (None, false) => "index",
     };
-    if ids == Ids::Key && ["delete", "index"].contains(&action) && config.stream.is_none() {
+    // Updates count versions themselves, so a delete with an offset as its version could lose.
+    if ids == Ids::Key && !config.upsert && config.stream.is_none() {
         target["version"] = version(config, record)?.into();
         target["version_type"] = "external".into();
     }

@@ -1,6 +1,8 @@
 //! Sink connectors for Elasticsearch and OpenSearch, with the class names and settings of
 //! Confluent's Elasticsearch sink and Aiven's OpenSearch sink.
 
+mod compat;
+mod config;
 mod document;
 mod mapping;
 mod server;
@@ -8,24 +10,25 @@ mod settings;
 mod task;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
+    Sink, SinkTask,
 };
-use connector_io::{Method, Unreachable};
+use connector_io::{Error as RemoteError, Method, Unreachable};
 use env::Env;
 
+use crate::config::Config;
 use crate::server::Server;
-use crate::settings::Config;
 use crate::task::Task;
 
 const ELASTICSEARCH: Description = Description {
     class: "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "Elasticsearch",
+    title: "Elasticsearch sink (Confluent)",
     summary: "Writes records as documents to Elasticsearch indices or data streams.",
     example: &[
         ("topics", "orders"),
@@ -39,7 +42,8 @@ const ELASTICSEARCH: Description = Description {
 
 const OPENSEARCH: Description = Description {
     class: "io.aiven.kafka.connect.opensearch.OpensearchSinkConnector",
-    title: "OpenSearch",
+    aliases: &["io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector"],
+    title: "OpenSearch sink (Aiven)",
     summary: "Writes records as documents to OpenSearch indices.",
     example: &[
         ("topics", "orders"),
@@ -57,17 +61,23 @@ struct SearchSink {
     env: Env,
     description: &'static Description,
     settings: &'static [Setting],
+    compat: &'static [Compat],
     read: fn(&Settings) -> Result<Config, SettingError>,
 }
 
 /// Returns the connectors of this crate.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
-    let sink = |description, settings, read| {
-        Plugin::Sink(Box::new(SearchSink { env: env.clone(), description, settings, read }))
+    let sink = |description, settings, compat, read| {
+        Plugin::Sink(Box::new(SearchSink { env: env.clone(), description, settings, compat, read }))
     };
     vec![
-        sink(&ELASTICSEARCH, settings::ELASTICSEARCH, settings::elasticsearch),
-        sink(&OPENSEARCH, settings::OPENSEARCH, settings::opensearch),
+        sink(
+            &ELASTICSEARCH,
+            settings::ELASTICSEARCH,
+            compat::ELASTICSEARCH,
+            settings::elasticsearch,
+        ),
+        sink(&OPENSEARCH, settings::OPENSEARCH, compat::OPENSEARCH, settings::opensearch),
     ]
 }
 
@@ -81,8 +91,26 @@ impl Connector for SearchSink {
         self.settings
     }
 
+    fn compat(&self) -> &'static [Compat] {
+        self.compat
+    }
+
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
         (self.read)(settings).err().into_iter().collect()
+    }
+
+    /// Only Confluent's validation connects.
+    async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {
+        match (self.read)(settings) {
+            Ok(config) if self.description.class == ELASTICSEARCH.class => {
+                let failure = ping(&self.env, config).await.err();
+                failure
+                    .map(|reason| SettingError::new("connection.url", reason))
+                    .into_iter()
+                    .collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     async fn test(&self, settings: &Settings) -> Report {
@@ -104,6 +132,23 @@ impl Sink for SearchSink {
     ) -> Result<Box<dyn SinkTask>, Error> {
         Ok(Box::new(Task::new(&self.env, (self.read)(&settings)?, errors)?))
     }
+}
+
+/// Asks the nodes in turn until one answers, for at most eight seconds in all.
+async fn ping(env: &Env, config: Config) -> Result<(), String> {
+    let timeout = Duration::from_secs(8) / config.nodes.len() as u32;
+    let (mut server, mut result) = (Server::new(env, &config)?, Ok(()));
+    for node in 0..config.nodes.len() {
+        let asking = server.about(node);
+        result = match tokio::time::timeout(timeout, asking).await {
+            // A user who may write need not have the right to monitor the cluster.
+            Ok(Err(RemoteError::Auth(reason))) if reason.contains("HTTP 403") => return Ok(()),
+            Ok(Ok(_)) => return Ok(()),
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(_) => Err(format!("no response within {} ms", timeout.as_millis())),
+        };
+    }
+    result
 }
 
 /// Looks whether a task could write with these settings. It changes nothing.

@@ -4,38 +4,65 @@ use std::io::Write as _;
 
 use bytes::Bytes;
 use connector_io::{
-    Authenticator, Error as RemoteError, Http, Method, Request, Unreachable, encode,
+    Authenticator, Error as RemoteError, Http, Method, Request, Response, Unreachable, encode,
 };
 use env::Env;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::Value as Json;
 
-use super::settings::Config;
+use super::config::Config;
 
 pub(crate) struct Server {
-    /// One connection for each node.
-    nodes: Vec<(String, Http)>,
+    nodes: Vec<Node>,
     /// The node that answered last.
     at: usize,
     authenticator: Authenticator,
     compress: bool,
 }
 
+struct Node {
+    address: String,
+    /// The path of its URL, without a slash at the end.
+    prefix: String,
+    http: Http,
+}
+
+/// The errors that are a document's own fault.
+const MALFORMED: [&str; 5] = [
+    "action_request_validation_exception",
+    "document_parsing_exception",
+    "illegal_argument_exception",
+    "mapper_parsing_exception",
+    "strict_dynamic_mapping_exception",
+];
+/// An `illegal_argument_exception` with one of these reasons rejects every document.
+const MISCONFIGURED: [&str; 3] =
+    ["no write index is defined", "only write ops with", "pipeline with id"];
+/// Errors that end when an operator or the cluster lifts a block, or opens the index.
+const BLOCKED: [&str; 2] = ["cluster_block_exception", "index_closed_exception"];
+
 /// What became of a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Done,
-    /// The server has too much to do.
+    /// The server is busy, or the index is blocked.
     Later(String),
-    Refused(String),
+    /// The same or a later version is there.
+    Conflict(String),
+    Malformed(String),
+    Fatal(String),
 }
 
 impl Server {
     pub(crate) fn new(env: &Env, config: &Config) -> Result<Self, String> {
         let nodes = config.nodes.iter().map(|node| {
             let http = node.client(env, &config.tls, config.timeout)?;
-            Ok((format!("{}:{}", node.host, node.port), http))
+            Ok(Node {
+                address: format!("{}:{}", node.host, node.port),
+                prefix: encode(node.target.trim_end_matches('/'), b"/%"),
+                http: http.with_proxy(config.proxy.as_ref()),
+            })
         });
         Ok(Server {
             nodes: nodes.collect::<Result<_, String>>()?,
@@ -54,9 +81,9 @@ impl Server {
     pub(crate) async fn connect(&mut self) -> Result<String, Unreachable> {
         let count = self.nodes.len();
         loop {
-            let (server, http) = &mut self.nodes[self.at];
+            let Node { address, http, .. } = &mut self.nodes[self.at];
             match http.connect().await {
-                Ok(()) => return Ok(server.clone()),
+                Ok(()) => return Ok(address.clone()),
                 Err(error) if self.at + 1 == count => {
                     self.at = 0;
                     return Err(error);
@@ -87,18 +114,15 @@ impl Server {
             headers.push(("authorization".to_owned(), value));
         }
         let count = self.nodes.len();
-        let (server, http) = &mut self.nodes[self.at];
-        let response = http.send(&Request { method, target, headers, body: content }).await;
-        let response = match response {
-            Ok(response) => response,
-            Err(error) => {
-                self.at = (self.at + 1) % count;
-                return Err(error.into());
-            }
-        };
-        if let Some(error) = RemoteError::from_status(server, &response) {
-            return Err(error);
+        let Node { address: server, prefix, http } = &mut self.nodes[self.at];
+        let request =
+            Request { method, target: format!("{prefix}{target}"), headers, body: content };
+        let response = http.send(&request).await.map_err(RemoteError::from);
+        let response = response.and_then(|it| classify(server, &it).map_or(Ok(it), Err));
+        if matches!(response, Err(RemoteError::Retriable(_))) {
+            self.at = (self.at + 1) % count;
         }
+        let response = response?;
         if response.body.is_empty() {
             return Ok(Json::Null);
         }
@@ -106,6 +130,12 @@ impl Server {
         json.map_err(|_| {
             RemoteError::Fatal(format!("the response from {server} is not valid JSON"))
         })
+    }
+
+    /// Asks one node for its name and version.
+    pub(crate) async fn about(&mut self, node: usize) -> Result<Json, RemoteError> {
+        self.at = node;
+        self.call(Method::GET, "/".to_owned(), None).await
     }
 
     /// Returns the types of an index's fields; `None` if there is no such index.
@@ -126,6 +156,27 @@ impl Server {
     }
 }
 
+/// Classifies the failure of a whole request. Only some of its documents can be the cause of
+/// [`RemoteError::Rejected`].
+fn classify(server: &str, response: &Response) -> Option<RemoteError> {
+    let error = RemoteError::from_status(server, response)?;
+    let body: Json = serde_json::from_slice(&response.body).unwrap_or_default();
+    let kind = body["error"]["type"].as_str().unwrap_or_default();
+    Some(match error {
+        _ if BLOCKED.contains(&kind) => RemoteError::Retriable(error.to_string()),
+        RemoteError::Rejected(text) if response.status != 413 && !is_malformed(&body["error"]) => {
+            RemoteError::Fatal(text)
+        }
+        error => error,
+    })
+}
+
+fn is_malformed(error: &Json) -> bool {
+    let text = |name: &str| error[name].as_str().unwrap_or_default();
+    MALFORMED.contains(&text("type"))
+        && !MISCONFIGURED.iter().any(|it| text("reason").starts_with(it))
+}
+
 fn outcome(item: &Json) -> Outcome {
     let Some((action, item)) = item.as_object().and_then(|item| item.iter().next()) else {
         return Outcome::Later("the bulk response has an empty item".to_owned());
@@ -136,14 +187,16 @@ fn outcome(item: &Json) -> Outcome {
         let cause = cause.map(|cause| format!(" ({cause})")).unwrap_or_default();
         format!("{}: {}{cause}", part("type"), part("reason"))
     };
+    let kind = item["error"]["type"].as_str().unwrap_or_default();
     match item["status"].as_u64().unwrap_or_default() {
         200..=299 => Outcome::Done,
         // It is gone already.
         404 if action == "delete" => Outcome::Done,
-        // A later version is there, or the same one after a failure.
-        409 if action != "update" => Outcome::Done,
+        409 if action != "update" => Outcome::Conflict(text()),
         409 | 429 | 500.. => Outcome::Later(text()),
-        _ => Outcome::Refused(text()),
+        _ if BLOCKED.contains(&kind) => Outcome::Later(text()),
+        _ if is_malformed(&item["error"]) => Outcome::Malformed(text()),
+        _ => Outcome::Fatal(text()),
     }
 }
 

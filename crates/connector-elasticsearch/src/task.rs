@@ -11,10 +11,10 @@ use convert::JsonCodec;
 use env::Env;
 use serde_json::json;
 
+use super::config::{Config, Handling};
 use super::document;
 use super::mapping::mapping;
 use super::server::{Outcome, Server};
-use super::settings::{Config, Malformed};
 
 pub(crate) struct Task {
     config: Arc<Config>,
@@ -74,6 +74,9 @@ impl Task {
         let types = schema.and_then(|schema| mapping(schema, config.compact_maps));
         let path = encode(index, b"");
         let made = match (self.server.mapping(index).await?, types) {
+            (None, _) if config.is_external => {
+                return Err(RemoteError::Fatal(format!("{index} does not exist; create it")));
+            }
             (None, _) if config.stream.is_some() => {
                 self.server.call(Method::PUT, format!("/_data_stream/{path}"), None).await
             }
@@ -90,7 +93,7 @@ impl Task {
         };
         match made {
             // Another task was faster.
-            Err(RemoteError::Rejected(text)) if text.contains("already_exists") => {}
+            Err(RemoteError::Fatal(text)) if text.contains("already_exists") => {}
             made => drop(made?),
         }
         self.known.insert(index.to_owned());
@@ -102,15 +105,20 @@ impl Task {
         self.done.insert((record.origin.clone(), record.offset));
     }
 
-    async fn refuse(&mut self, record: &SinkRecord, reason: String) -> Result<(), Failed> {
+    async fn refuse(
+        &mut self,
+        record: &SinkRecord,
+        handling: Handling,
+        reason: String,
+    ) -> Result<(), Failed> {
         let TopicPartition { topic, partition } = &record.origin;
-        match self.config.malformed {
-            Malformed::Ignore => {}
-            Malformed::Warn => {
+        match handling {
+            Handling::Ignore => {}
+            Handling::Warn => {
                 let offset = record.offset;
                 tracing::warn!(%topic, partition, offset, "skipping rejected document: {reason}");
             }
-            Malformed::Report => {
+            Handling::Report => {
                 self.errors.report(record, Refused(reason)).await.map_err(Failed::Reported)?;
             }
         }
@@ -131,17 +139,11 @@ impl Task {
                 Ok(true) => {}
                 Ok(false) => continue,
                 Err(Refused(reason)) => {
-                    self.refuse(record, reason).await?;
+                    self.refuse(record, config.invalid, reason).await?;
                     continue;
                 }
             }
-            match self.prepare(&index, record).await {
-                Err(RemoteError::Rejected(reason)) => {
-                    self.refuse(record, reason).await?;
-                    continue;
-                }
-                prepared => prepared?,
-            }
+            self.prepare(&index, record).await?;
             let is_full = bulk.records.len() >= config.batch_records
                 || bulk.bytes.saturating_add(lines.len()) > config.batch_bytes;
             if is_full && !bulk.records.is_empty() {
@@ -161,12 +163,11 @@ impl Task {
     /// taken or has a single document.
     async fn send(&mut self, bulk: Bulk<'_>) -> Result<(), Failed> {
         let mut waiting = vec![(0, bulk.records.len())];
-        let mut later = None;
         while let Some((from, to)) = waiting.pop() {
             let body = Bytes::from(bulk.lines[from..to].concat());
             let outcomes = match self.server.bulk(body).await {
                 Err(RemoteError::Rejected(reason)) if to - from == 1 => {
-                    vec![Outcome::Refused(reason)]
+                    vec![Outcome::Malformed(reason)]
                 }
                 Err(RemoteError::Rejected(_)) => {
                     let middle = from + (to - from) / 2;
@@ -175,18 +176,40 @@ impl Task {
                 }
                 outcomes => outcomes?,
             };
-            for (record, outcome) in bulk.records[from..to].iter().zip(outcomes) {
-                match outcome {
-                    Outcome::Done => self.finish(record),
-                    Outcome::Later(reason) => later = Some(reason),
-                    Outcome::Refused(reason) => self.refuse(record, reason).await?,
+            self.settle(&bulk.records[from..to], outcomes).await?;
+        }
+        Ok(())
+    }
+
+    /// Acts on the outcome of each document of a request.
+    async fn settle(
+        &mut self,
+        records: &[&SinkRecord],
+        outcomes: Vec<Outcome>,
+    ) -> Result<(), Failed> {
+        if outcomes.len() != records.len() {
+            let (items, documents) = (outcomes.len(), records.len());
+            let reason = format!("the bulk response has {items} items for {documents} documents");
+            return Err(RemoteError::Fatal(reason).into());
+        }
+        let mut later = None;
+        for (record, outcome) in records.iter().zip(outcomes) {
+            match outcome {
+                // Updates have no version: one that is retried would undo later ones, unless they
+                // are repeated after it.
+                Outcome::Done if later.is_some() && self.config.upsert => {}
+                Outcome::Done => self.finish(record),
+                Outcome::Later(reason) => later = Some(reason),
+                Outcome::Conflict(reason) => {
+                    self.refuse(record, self.config.conflicts, reason).await?
                 }
+                Outcome::Malformed(reason) => {
+                    self.refuse(record, self.config.malformed, reason).await?
+                }
+                Outcome::Fatal(reason) => return Err(RemoteError::Fatal(reason).into()),
             }
         }
-        match later {
-            Some(reason) => Err(RemoteError::Retriable(reason).into()),
-            None => Ok(()),
-        }
+        later.map_or(Ok(()), |reason| Err(RemoteError::Retriable(reason).into()))
     }
 }
 

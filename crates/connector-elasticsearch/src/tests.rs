@@ -14,7 +14,7 @@ fn number(offset: i64) -> SinkRecord {
 
 fn items(statuses: &[(u16, &str)]) -> (u16, String) {
     let items = statuses.iter().map(|(status, reason)| {
-        json!({"index": {"status": status, "error": {"type": "mapper", "reason": reason}}})
+        json!({"index": {"status": status, "error": {"type": "mapper_parsing_exception", "reason": reason}}})
     });
     (200, json!({ "items": items.collect::<Vec<_>>() }).to_string())
 }
@@ -80,9 +80,12 @@ fn each_document_is_taken_refused_or_tried_again_by_itself() {
         let mut task = Task::new(&env, config, Arc::<Reported>::clone(&errors)).expect("a task");
         let records: Vec<SinkRecord> = (1..=4).map(number).collect();
         let error = task.put(&records).await.expect_err("one is left");
-        assert!(matches!(&error, Error::Retry(text) if text == "mapper: full"), "{error}");
+        assert!(
+            matches!(&error, Error::Retry(text) if text == "mapper_parsing_exception: full"),
+            "{error}"
+        );
         task.put(&records).await.expect("written");
-        assert_eq!(errors.take(), [(2, "mapper: no date".to_owned())]);
+        assert_eq!(errors.take(), [(2, "mapper_parsing_exception: no date".to_owned())]);
         let mut bulks = server.seen().into_iter().filter(|seen| seen.line == "POST /_bulk");
         let last = bulks.next_back().expect("a request").body;
         let lines = [r#"{"index":{"_id":"Orders+0+3","_index":"orders"}}"#, r#"{"n":3}"#];
@@ -165,9 +168,73 @@ fn maps_become_objects_or_lists() {
 }
 
 #[test]
-fn what_is_not_there_is_refused_by_name() {
-    let error = elasticsearch(&settings(&[URL, ("proxy.host", "p")])).err().expect("refused");
-    assert_eq!(error.to_string(), "proxy.host: proxies are not supported");
+fn only_a_documents_own_error_lets_it_be_ignored() {
+    for (status, kind, reason, is_retried) in [
+        (403, "cluster_block_exception", "index [orders] blocked", true),
+        (400, "index_closed_exception", "closed", true),
+        (403, "security_exception", "no permissions", false),
+        (404, "index_not_found_exception", "no such index", false),
+        (400, "illegal_argument_exception", "no write index is defined for alias [orders]", false),
+    ] {
+        let item = json!({"index": {"status": status, "error": {"type": kind, "reason": reason}}});
+        let server = Mock::new(move |seen| match seen.line.as_str() {
+            "POST /proxied/_bulk" => (200, json!({ "items": [item] }).to_string()),
+            _ => (200, r#"{"orders": {"mappings": {}}}"#.to_owned()),
+        });
+        server.run(async |env| {
+            let url = ("connection.url", "http://server:80/proxied/");
+            let config =
+                elasticsearch(&settings(&[url, ("behavior.on.malformed.documents", "ignore")]));
+            let task = Task::new(&env, config.expect("valid"), Arc::<Reported>::default());
+            let error = task.expect("a task").put(&[number(1)]).await.expect_err(kind);
+            assert_eq!(error.to_string(), format!("{kind}: {reason}"));
+            assert_eq!(matches!(error, Error::Retry(_)), is_retried, "{kind}");
+        });
+    }
+}
+
+#[test]
+fn a_retried_update_does_not_undo_later_changes() {
+    let mut statuses = [429, 200].into_iter();
+    let server = Mock::new(move |seen| match seen.line.as_str() {
+        "POST /_bulk" => items(&[(statuses.next().expect("two tries"), ""), (200, "")]),
+        _ => (200, r#"{"orders": {"mappings": {}}}"#.to_owned()),
+    });
+    server.run(async |env| {
+        let given = [URL, ("write.method", "upsert"), ("behavior.on.null.values", "delete")];
+        let config = elasticsearch(&settings(&given)).expect("valid");
+        let mut task = Task::new(&env, config, Arc::<Reported>::default()).expect("a task");
+        let mut records = [number(0), number(1)];
+        records[1].record.value = Data::NULL;
+        assert!(matches!(task.put(&records).await, Err(Error::Retry(_))));
+        task.put(&records).await.expect("written");
+        let last = server.seen().pop().expect("a request").body;
+        assert_eq!(last.lines().last(), Some(r#"{"delete":{"_id":"k","_index":"orders"}}"#));
+    });
+}
+
+#[test]
+fn requests_go_through_the_proxy() {
+    let server = Mock::new(|_| (500, String::new()));
+    server.run(async |env| {
+        let given =
+            [("connection.url", "search:9200"), ("proxy.host", "server"), ("proxy.port", "80")];
+        let config = elasticsearch(&settings(&given)).expect("valid");
+        let mut task = Task::new(&env, config, Arc::<Reported>::default()).expect("a task");
+        task.put(&[number(1)]).await.expect_err("the proxy fails");
+        assert!(server.seen()[0].line.contains("search:9200"));
+    });
+}
+
+#[test]
+fn settings_route_topics_and_demand_tls() {
+    let error = elasticsearch(&settings(&[URL, ("elastic.security.protocol", "SSL")])).err();
+    assert_eq!(error.expect("the URL is plain").name, "connection.url");
+    let index = |given: &[_]| elasticsearch(&settings(given)).expect("valid").index("a");
+    let external = ("topic.to.external.resource.mapping", "a:b");
+    assert_eq!(index(&[URL, external, ("external.resource.usage", "alias_index")]), "b");
+    let (kind, dataset) = (("data.stream.type", "logs"), ("data.stream.dataset", "shop"));
+    assert_eq!(index(&[URL, kind, dataset, ("data.stream.namespace", "eu")]), "logs-shop-eu");
     let config = opensearch(&settings(&[URL, ("topic.index.map", "a:b")])).expect("a plan");
     let names = ["a", "_X", "..", "T"].map(|topic| config.index(topic));
     assert_eq!(names, ["b", "x", "dotdot", "t"]);
