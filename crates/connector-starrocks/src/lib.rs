@@ -1,6 +1,7 @@
 //! Sink connector for StarRocks, with the class name and settings of StarRocks' own connector.
 
 mod batch;
+mod logical;
 mod server;
 mod settings;
 mod task;
@@ -9,20 +10,20 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
+    Sink, SinkTask,
 };
 use env::Env;
 
 use server::Server;
-use settings::{ALL, Config};
+use settings::{ALL, COMPAT, Config};
 use task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "com.starrocks.connector.kafka.StarRocksSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "StarRocks",
+    title: "StarRocks sink",
     summary: "Loads records into StarRocks tables with Stream Load.",
     example: &[
         ("topics", "orders"),
@@ -31,7 +32,7 @@ const DESCRIPTION: Description = Description {
         ("starrocks.username", "root"),
         ("starrocks.password", "secret"),
     ],
-    tested_with: "a mock based on StarRocks' documentation, not with a real server",
+    tested_with: "not tested against a server",
 };
 
 struct StarRocks {
@@ -51,6 +52,10 @@ impl Connector for StarRocks {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
@@ -97,8 +102,8 @@ async fn check(env: &Env, config: &Config, settings: &Settings, report: &mut Rep
     for topic in topics.take(20) {
         count += 1;
         let table = config.table(topic);
-        match server.check_table(table).await {
-            Ok(()) => report.good("tables", format!("{table} exists")),
+        match server.date_columns(table).await {
+            Ok(_) => report.good("tables", format!("{table} exists")),
             Err(error) => return report.bad("tables", error.to_string()),
         }
     }

@@ -65,16 +65,29 @@ impl Server {
         }
     }
 
-    /// Looks whether a table is there.
-    pub(crate) async fn check_table(&mut self, table: &str) -> Result<(), RemoteError> {
+    /// Returns the names of a table's `DATE` and `DATETIME` columns.
+    pub(crate) async fn date_columns(&mut self, table: &str) -> Result<Vec<String>, RemoteError> {
         let target = format!("/api/{}/{}/_schema", self.database, encode(table, b""));
         let headers = vec![("authorization".to_owned(), self.authorization.clone())];
         let request = Request { method: Method::GET, target, headers, body: Bytes::new() };
         let (place, http) = &mut self.frontends[self.at];
-        let response = http.send(&request).await?;
-        match RemoteError::from_status(place, &response) {
-            Some(error) => Err(error),
-            None => Ok(()),
+        let response = http.send(&request).await.map_err(RemoteError::from);
+        let response =
+            response.and_then(|it| RemoteError::from_status(place, &it).map_or(Ok(it), Err));
+        let response = response.map_err(|error| self.failed(error))?;
+        let schema: Json = serde_json::from_slice(&response.body).unwrap_or_default();
+        let columns = schema["properties"].as_array().into_iter().flatten();
+        let dates =
+            columns.filter(|it| it["type"].as_str().is_some_and(|it| it.starts_with("DATE")));
+        Ok(dates.filter_map(|column| column["name"].as_str()).map(str::to_owned).collect())
+    }
+
+    /// Moves on to the next frontend. Its errors are never the fault of rows, which it does not get.
+    fn failed(&mut self, error: RemoteError) -> RemoteError {
+        self.at = (self.at + 1) % self.frontends.len();
+        match error {
+            RemoteError::Rejected(reason) => RemoteError::Fatal(reason),
+            error => error,
         }
     }
 
@@ -96,24 +109,18 @@ impl Server {
         let mut request = Request { method: Method::PUT, target, headers, body };
         // A frontend only tells where to send the rows, so it gets none.
         let empty = Request { body: Bytes::new(), ..request.clone() };
-        let count = self.frontends.len();
         let (place, http) = &mut self.frontends[self.at];
-        let response = match http.send(&empty).await {
-            Ok(response) => response,
-            Err(error) => {
-                self.at = (self.at + 1) % count;
-                return Err(error.into());
+        let response = http.send(&empty).await.map_err(RemoteError::from).and_then(|response| {
+            if response.status == 307 {
+                return Ok(response);
             }
-        };
-        let place = place.clone();
-        if response.status != 307 {
-            let error = RemoteError::from_status(&place, &response);
-            return Err(error.unwrap_or_else(|| {
-                let text =
-                    "did not redirect to a backend; check that this is the HTTP port of a frontend";
-                RemoteError::Fatal(format!("{place} {text}"))
-            }));
-        }
+            // A frontend reports "No backend alive" and the like as the result of a load.
+            check_load_response(place, &response)?;
+            let text =
+                "did not redirect to a backend; check that this is the HTTP port of a frontend";
+            Err(RemoteError::Fatal(format!("{place} {text}")))
+        });
+        let response = response.map_err(|error| self.failed(error))?;
         request.target = self.backend(response.header("location").unwrap_or_default())?;
         let Some((place, http)) = &mut self.backend else { return Ok(()) };
         let response = http.send(&request).await;
@@ -150,16 +157,24 @@ impl Server {
 
 /// What became of a load: the status is 200 for most failures, too.
 fn check_load_response(place: &str, response: &Response) -> Result<(), RemoteError> {
-    if let Some(error) = RemoteError::from_status(place, response) {
-        return Err(error);
+    match RemoteError::from_status(place, response) {
+        Some(RemoteError::Rejected(reason)) if response.status != 413 => {
+            return Err(RemoteError::Fatal(reason));
+        }
+        Some(error) => return Err(error),
+        None => {}
     }
     let json: Json = serde_json::from_slice(&response.body).unwrap_or_default();
     let text = |name: &str| json[name].as_str().unwrap_or_default();
+    // Some versions of the frontend use the second names.
+    let either =
+        |name, other| Some(text(name)).filter(|it| !it.is_empty()).unwrap_or_else(|| text(other));
+    let status = either("Status", "status");
     let message =
-        format!("StarRocks error: {}: {} {}", text("Status"), text("Message"), text("ErrorURL"));
+        format!("StarRocks error: {status}: {} {}", either("Message", "msg"), text("ErrorURL"));
     let lower = message.to_ascii_lowercase();
     let says = |parts: &[&str]| parts.iter().any(|part| lower.contains(part));
-    match text("Status") {
+    match status {
         "Success" | "Publish Timeout" | "OK" => Ok(()),
         // An earlier try got through, and only its answer was lost.
         "Label Already Exists" if text("ExistingJobStatus") == "FINISHED" => Ok(()),
@@ -168,7 +183,13 @@ fn check_load_response(place: &str, response: &Response) -> Result<(), RemoteErr
             "{place} did not return a Stream Load result: {}",
             response.summary()
         ))),
-        _ if says(&["filtered rows", "quality", "parse", "json", "utf-8"]) => {
+        _ if says(&[
+            "filtered rows",
+            "data quality",
+            "quality not good",
+            "exceed the max size",
+        ]) =>
+        {
             Err(RemoteError::Rejected(message.trim_end().to_owned()))
         }
         _ if says(&[
@@ -177,6 +198,8 @@ fn check_load_response(place: &str, response: &Response) -> Result<(), RemoteErr
             "denied",
             "not exist",
             "unknown column",
+            "parse",
+            "syntax",
         ]) =>
         {
             Err(RemoteError::Fatal(message.trim_end().to_owned()))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use connector::{Importance, Setting, SettingError, Settings};
+use connector::{Compat, Importance, Setting, SettingError, Settings};
 use connector_io::{
     Endpoint, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, TlsSettings, tls_settings,
 };
@@ -75,6 +75,12 @@ pub(crate) const ALL: &[Setting] = &[
     TRUSTSTORE_PASSWORD,
 ];
 
+pub(crate) const COMPAT: &[Compat] = &[
+    Compat::family("sink.properties.*"),
+    Compat::family("ssl.*"),
+    Compat::harmless("connect.timeoutms"),
+];
+
 /// What a task does.
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
@@ -100,13 +106,24 @@ impl Config {
     /// # Errors
     /// The first that is wrong.
     pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
-        let servers = settings.list(&URL)?.into_iter().map(|text| {
+        // StarRocks' own connector separates addresses with semicolons.
+        let servers = settings.list(&URL)?.into_iter().flat_map(|text| text.split(';'));
+        let servers = servers.map(str::trim).filter(|text| !text.is_empty()).map(|text| {
             let text =
                 if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
-            let has_port = text.rsplit(':').next().is_some_and(|port| port.parse::<u16>().is_ok());
-            let text = if has_port { text } else { format!("{text}:8030") };
-            Endpoint::parse(&URL, &text).map(|(address, _)| address)
+            let (mut address, _) = Endpoint::parse(&URL, &text)?;
+            if address.target != "/" {
+                return Err(SettingError::new(URL.name, "must not have a path"));
+            }
+            if !text.trim_end_matches('/').ends_with(&format!(":{}", address.port)) {
+                address.port = 8030;
+            }
+            Ok(address)
         });
+        let servers = servers.collect::<Result<Vec<_>, _>>()?;
+        if servers.is_empty() {
+            return Err(SettingError::new(URL.name, "must list at least one address"));
+        }
         let tables = settings.list(&TABLES)?.into_iter().map(|pair| {
             let wrong = || {
                 SettingError::new(
@@ -130,9 +147,13 @@ impl Config {
             let json = [("format", "json"), ("strip_outer_array", "true")];
             properties.extend(json.map(|(name, value)| (name.to_owned(), value.to_owned())));
         }
+        // Otherwise StarRocks stores NULL for a value that does not fit its column.
+        if !properties.iter().any(|(name, _)| name == "strict_mode") {
+            properties.push(("strict_mode".to_owned(), "true".to_owned()));
+        }
         let tries = settings.integer(&MAX_RETRIES)?;
         Ok(Config {
-            servers: servers.collect::<Result<_, _>>()?,
+            servers,
             tls: tls_settings(settings, ""),
             database: settings.required(&DATABASE)?.to_owned(),
             user: settings.required(&USER)?.to_owned(),

@@ -11,6 +11,7 @@ use convert::JsonCodec;
 use env::{Env, Instant};
 
 use super::batch::{Batch, Row};
+use super::logical;
 use super::server::Server;
 use super::settings::Config;
 
@@ -23,6 +24,8 @@ pub(crate) struct Task {
     retries: Retries,
     /// What is not loaded, by table.
     waiting: BTreeMap<String, VecDeque<Batch>>,
+    /// The `DATE` and `DATETIME` columns by table, read again after each load.
+    date_columns: BTreeMap<String, Vec<String>>,
     /// When the first row of it came.
     since: Option<Instant>,
 }
@@ -36,6 +39,7 @@ impl Task {
             errors,
             retries: Retries::new(env, config.retries),
             waiting: BTreeMap::new(),
+            date_columns: BTreeMap::new(),
             since: None,
             config,
         })
@@ -46,6 +50,11 @@ impl Task {
         let value = &record.record.value;
         match (&self.config.delimiter, &value.value) {
             (_, Value::Null) => Ok(None),
+            (None, _) if logical::has_any(value) => {
+                let columns = self.date_columns.get(self.config.table(&record.record.topic));
+                let row = logical::as_text(value, columns.map_or(&[], Vec::as_slice))?;
+                self.json.write(&row).map(Some)
+            }
             (None, Value::Map(_) | Value::Struct(_)) => self.json.write(value).map(Some),
             (None, _) => Err("the record value must be a struct or a map".to_owned()),
             (Some(_), Value::String(line)) => Ok(Some(Bytes::copy_from_slice(line.as_bytes()))),
@@ -53,6 +62,25 @@ impl Task {
                 Err("the csv format requires the record value to be a string".to_owned())
             }
         }
+    }
+
+    /// Reads the date columns of the tables that these records have logical types for.
+    async fn read_date_columns(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
+        for SinkRecord { record, .. } in records {
+            let table = self.config.table(&record.topic);
+            if self.date_columns.contains_key(table) || !logical::has_any(&record.value) {
+                continue;
+            }
+            let columns = match self.server.date_columns(table).await {
+                Err(RemoteError::Retriable(reason)) => return Err(self.retries.failed(reason)),
+                // Reading the schema needs SELECT, which loading does not. Strict mode then rejects
+                // a number for a date column.
+                Err(RemoteError::Auth(_)) => Vec::new(),
+                columns => columns?,
+            };
+            self.date_columns.insert(table.to_owned(), columns);
+        }
+        Ok(())
     }
 
     fn is_due(&self) -> bool {
@@ -93,6 +121,7 @@ impl Task {
             self.retries.reset();
         }
         self.since = None;
+        self.date_columns.clear();
         Ok(())
     }
 }
@@ -104,6 +133,7 @@ impl SinkTask for Task {
         if self.is_due() {
             self.load().await?;
         }
+        self.read_date_columns(records).await?;
         for record in records {
             match self.row(record) {
                 Ok(None) => {}

@@ -1,6 +1,6 @@
 //! Loads into a simulated cluster.
 
-use connector::Data;
+use connector::{Data, Kind, Schema};
 use connector_testkit::{Reported, Seen, Server as Mock, record, settings};
 
 use super::*;
@@ -113,5 +113,56 @@ fn lines_of_csv_are_joined_as_the_settings_say() {
         task.flush(&BTreeMap::new()).await.expect("loaded");
         assert_eq!(server.seen()[1].body, "a,b\u{2}c");
         assert_eq!(errors.take()[0].0, 2);
+    });
+}
+
+#[test]
+fn a_frontend_without_backends_is_asked_again() {
+    let server =
+        Mock::new(|_| (200, r#"{"Status": "FAILED", "Message": "No backend alive."}"#.to_owned()));
+    server.run(async |env| {
+        let mut task = task(&env, &Arc::default(), &[]);
+        task.put(&[order(1)]).await.expect("taken");
+        let error = task.flush(&BTreeMap::new()).await.expect_err("no backend");
+        assert!(
+            matches!(&error, Error::Retry(text) if text.contains("No backend alive")),
+            "{error}"
+        );
+    });
+}
+
+#[test]
+fn a_wrong_load_property_blames_no_row() {
+    let server = cluster(|_| r#"{"Status": "Fail", "Message": "Failed to parse jsonpaths"}"#);
+    server.run(async |env| {
+        let errors = Arc::<Reported>::default();
+        let mut task = task(&env, &errors, &[]);
+        task.put(&[order(1)]).await.expect("taken");
+        assert!(matches!(task.flush(&BTreeMap::new()).await, Err(Error::Failed(_))));
+        assert_eq!(errors.take(), []);
+    });
+}
+
+#[test]
+fn dates_are_text_for_date_columns() {
+    let server = Mock::new(|seen| match seen.line.as_str() {
+        "GET /api/shop/orders/_schema" => {
+            let columns = r#"[{"name": "day", "type": "DATE"}, {"name": "days", "type": "INT"}]"#;
+            (200, format!(r#"{{"properties": {columns}}}"#))
+        }
+        "PUT /be/load" => (200, r#"{"Status": "Success"}"#.to_owned()),
+        _ => (307, BACKEND.to_owned()),
+    });
+    server.run(async |env| {
+        let mut task = task(&env, &Arc::default(), &[]);
+        let date = || Schema::new(Kind::Int32).named("io.debezium.time.Date");
+        let (schema, mut record) =
+            (Schema::of_fields([("day", date()), ("days", date())]), order(1));
+        record.record.value = Data::new(schema.into(), Value::Struct(vec![Value::Int32(1); 2]));
+        task.put(&[record]).await.expect("taken");
+        task.flush(&BTreeMap::new()).await.expect("loaded");
+        let load = server.seen().pop().expect("a load");
+        assert_eq!(load.body, r#"[{"day":"1970-01-02","days":1}]"#);
+        assert_eq!(load.headers["strict_mode"], "true");
     });
 }
