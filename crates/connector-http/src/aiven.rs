@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use connector::{Importance, Setting, SettingError, Settings};
+use connector::{Compat, Importance, Setting, SettingError, Settings};
 use connector_io::{
-    Auth, Method, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, tls_settings, token_target,
+    Auth, Method, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, read_proxy, tls_settings,
+    token_target,
 };
 use web::Credentials;
 use web::oauth::ClientCredentials;
 
-use super::config::{Batch, Config, Format, Nulls, OnRejection, headers};
+use super::config::{Batch, Config, Format, Nulls, OnRejection, PROXY_HOST, PROXY_PORT, headers};
 use crate::template::UrlTemplate;
 
 const URL: Setting = Setting::string("http.url", "URL to send records to.")
@@ -121,6 +122,26 @@ pub(super) const ALL: &[Setting] = &[
     RETRIES,
     BACKOFF,
     TIMEOUT,
+    PROXY_HOST,
+    PROXY_PORT,
+];
+
+const STANDARD_OAUTH: &str = "only the standard client credentials grant is implemented";
+
+pub(super) const COMPAT: &[Compat] = &[
+    Compat::rejected("http.ssl.trust.all.certs", "name the CA in http.ssl.truststore.location")
+        .unless(&["false"]),
+    Compat::family("http.ssl.truststore.*"),
+    Compat::family("ssl.*"),
+    Compat::rejected("decimal.format", "decimals are always JSON numbers").unless(&["NUMERIC"]),
+    Compat::rejected("oauth2.grant.type", STANDARD_OAUTH).unless(&["client_credentials"]),
+    Compat::rejected("oauth2.request.grant.type.property", STANDARD_OAUTH).unless(&["grant_type"]),
+    Compat::rejected("oauth2.request.client.id.property", STANDARD_OAUTH).unless(&["client_id"]),
+    Compat::rejected("oauth2.request.client.secret.property", STANDARD_OAUTH)
+        .unless(&["client_secret"]),
+    Compat::rejected("oauth2.token.renew.on.status.codes", "a token is renewed after status 401")
+        .unless(&["401"]),
+    Compat::harmless("kafka.retry.backoff.ms"),
 ];
 
 pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
@@ -144,9 +165,12 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
             suffix: settings.required(&SUFFIX)?.to_owned(),
         },
     };
+    let has_own_tls = settings.given("http.ssl.truststore.location").is_some();
     Ok(Config {
         address,
-        tls: tls_settings(settings, ""),
+        tls: tls_settings(settings, if has_own_tls { "http." } else { "" }),
+        proxy: read_proxy(settings, (&PROXY_HOST, &PROXY_PORT), None)?,
+        retried: Vec::new(),
         method: Method::POST,
         headers,
         auth,

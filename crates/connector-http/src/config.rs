@@ -1,20 +1,25 @@
 //! What a task does, whichever family of settings says so.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use connector::{Setting, SettingError};
-use connector_io::{Auth, Method, RetryPolicy, TlsSettings};
+use connector_io::{Auth, Authenticator, Http, Method, Proxy, RetryPolicy, TlsSettings};
+use env::Env;
 
 use crate::template::UrlTemplate;
 
 pub(crate) struct Config {
     pub(crate) address: UrlTemplate,
     pub(crate) tls: TlsSettings,
+    pub(crate) proxy: Option<Proxy>,
     pub(crate) method: Method,
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) auth: Auth,
     pub(crate) timeout: Duration,
     pub(crate) retries: RetryPolicy,
+    /// Statuses that are retried in addition to the transient ones.
+    pub(crate) retried: Vec<RangeInclusive<u16>>,
     pub(crate) format: Format,
     pub(crate) batch: Batch,
     pub(crate) nulls: Nulls,
@@ -59,6 +64,21 @@ pub(crate) enum OnRejection {
     Log,
     Ignore,
 }
+
+impl Config {
+    /// Creates the clients for the endpoint and for its token endpoint.
+    pub(crate) fn clients(&self, env: &Env) -> Result<(Http, Authenticator), String> {
+        let http = self.address.endpoint.client(env, &self.tls, self.timeout)?;
+        let authenticator = Authenticator::new(env, self.auth.clone(), &self.tls, self.timeout);
+        Ok((http.with_proxy(self.proxy.as_ref()), authenticator.with_proxy(self.proxy.as_ref())))
+    }
+}
+
+/// The proxy settings that both families have.
+pub(crate) const PROXY_HOST: Setting =
+    Setting::string("http.proxy.host", "Host name of an HTTP proxy.").or_nothing().group("Proxy");
+pub(crate) const PROXY_PORT: Setting =
+    Setting::int("http.proxy.port", "Port of the proxy.").or_nothing().group("Proxy");
 
 impl Batch {
     /// Each record has a request of its own, without anything around it.

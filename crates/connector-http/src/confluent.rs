@@ -1,16 +1,18 @@
 //! The settings of Confluent's sink.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use connector::{Importance, Setting, SettingError, Settings};
+use connector::{Compat, Importance, Setting, SettingError, Settings};
 use connector_io::{
-    Auth, Method, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, tls_settings, token_target,
+    Auth, Method, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, read_proxy, tls_settings,
+    token_target,
 };
 use web::Credentials;
 use web::oauth::ClientCredentials;
 
 use super::aiven::needed;
-use super::config::{Batch, Config, Format, Nulls, OnRejection, headers};
+use super::config::{Batch, Config, Format, Nulls, OnRejection, PROXY_HOST, PROXY_PORT, headers};
 use crate::template::UrlTemplate;
 
 const URL: Setting = Setting::string(
@@ -137,6 +139,48 @@ const BACKOFF: Setting =
         .default("3000")
         .between(0, 86_400_000)
         .group("Retries");
+const RETRIED: Setting = Setting::list(
+    "retry.on.status.codes",
+    "Statuses to retry in addition to 408, 423, 425, 429 and 5xx, such as 404,409-410 or 400-.",
+)
+.or_nothing()
+.group("Retries");
+const PROXY_USER: Setting =
+    Setting::string("http.proxy.user", "User name for the proxy.").or_nothing().group("Proxy");
+const PROXY_PASSWORD: Setting =
+    Setting::password("http.proxy.password", "Password for the proxy.").or_nothing().group("Proxy");
+
+const NO_REPORTER: &str = "responses are not written to topics; for rejected records, use \
+                           errors.deadletterqueue.topic.name";
+
+pub(super) const COMPAT: &[Compat] = &[
+    Compat::family("https.ssl.*"),
+    Compat::rejected(
+        "https.host.verifier.enabled",
+        "set https.ssl.endpoint.identification.algorithm to an empty value instead",
+    )
+    .unless(&["true"]),
+    Compat::rejected("regex.patterns", "change values with a transform, such as MaskField"),
+    Compat::rejected("batch.key.pattern", "consecutive records with the same URL form a batch"),
+    Compat::rejected(
+        "sensitive.headers",
+        "put them in headers, with a config provider for secrets",
+    ),
+    Compat::rejected("oauth2.client.headers", "token requests have no custom headers"),
+    Compat::rejected("oauth2.jwt.enabled", "JWT assertions are not implemented").unless(&["false"]),
+    Compat::rejected("reporter.result.topic.name", NO_REPORTER),
+    Compat::rejected("reporter.error.topic.name", NO_REPORTER),
+    // These have an effect only together with one of the settings above.
+    Compat::harmless("regex.*"),
+    Compat::harmless("oauth2.client.header.separator"),
+    Compat::harmless("oauth2.jwt.*"),
+    Compat::harmless("reporter.*"),
+    Compat::harmless("report.errors.as"),
+    Compat::harmless("confluent.license"),
+    Compat::harmless("confluent.topic*"),
+    Compat::harmless("http.connect.timeout.ms"),
+    Compat::harmless("retry.backoff.policy"),
+];
 
 pub(super) const ALL: &[Setting] = &[
     URL,
@@ -165,6 +209,11 @@ pub(super) const ALL: &[Setting] = &[
     ARRAY,
     RETRIES,
     BACKOFF,
+    RETRIED,
+    PROXY_HOST,
+    PROXY_PORT,
+    PROXY_USER,
+    PROXY_PASSWORD,
 ];
 
 pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
@@ -187,6 +236,12 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
     Ok(Config {
         address,
         tls: tls_settings(settings, "https."),
+        proxy: read_proxy(
+            settings,
+            (&PROXY_HOST, &PROXY_PORT),
+            Some((&PROXY_USER, &PROXY_PASSWORD)),
+        )?,
+        retried: retried(settings)?,
         method: match word(&METHOD)?.as_str() {
             "put" => Method::PUT,
             "patch" => Method::PATCH,
@@ -209,6 +264,17 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
             "ignore" => OnRejection::Ignore,
             _ => OnRejection::Report,
         },
+    })
+}
+
+fn retried(settings: &Settings) -> Result<Vec<RangeInclusive<u16>>, SettingError> {
+    let range = |text: &str| {
+        let (first, last) = text.split_once('-').unwrap_or((text, text));
+        Some(first.parse().ok()?..=if last.is_empty() { 599 } else { last.parse().ok()? })
+    };
+    let ranges: Option<_> = settings.list(&RETRIED)?.into_iter().map(range).collect();
+    ranges.ok_or_else(|| {
+        SettingError::new(RETRIED.name, "must list statuses or ranges, such as 404,500-")
     })
 }
 

@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
+    Sink, SinkTask,
 };
-use connector_io::{Authenticator, Unreachable};
+use connector_io::Unreachable;
 use env::Env;
 
 use crate::config::Config;
@@ -24,7 +24,7 @@ const AIVEN: Description = Description {
     class: "io.aiven.kafka.connect.http.HttpSinkConnector",
     aliases: &[],
     version: env!("CARGO_PKG_VERSION"),
-    title: "HTTP",
+    title: "HTTP sink (Aiven)",
     summary: "Posts records to an HTTP endpoint, singly or in batches.",
     example: &[
         ("topics", "orders"),
@@ -37,7 +37,7 @@ const AIVEN: Description = Description {
 
 const CONFLUENT: Description = Description {
     class: "io.confluent.connect.http.HttpSinkConnector",
-    title: "HTTP with URL templates",
+    title: "HTTP sink (Confluent)",
     summary: "Sends records to an HTTP endpoint whose URL may contain the record's topic, key and \
               fields.",
     example: &[
@@ -54,15 +54,19 @@ struct HttpSink {
     env: Env,
     description: &'static Description,
     settings: &'static [Setting],
+    compat: &'static [Compat],
     read: fn(&Settings) -> Result<Config, SettingError>,
 }
 
 /// Returns the connectors of this crate.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
-    let sink = |description, settings, read| {
-        Plugin::Sink(Box::new(HttpSink { env: env.clone(), description, settings, read }))
+    let sink = |description, settings, compat, read| {
+        Plugin::Sink(Box::new(HttpSink { env: env.clone(), description, settings, compat, read }))
     };
-    vec![sink(&AIVEN, aiven::ALL, aiven::read), sink(&CONFLUENT, confluent::ALL, confluent::read)]
+    vec![
+        sink(&AIVEN, aiven::ALL, aiven::COMPAT, aiven::read),
+        sink(&CONFLUENT, confluent::ALL, confluent::COMPAT, confluent::read),
+    ]
 }
 
 #[async_trait]
@@ -73,6 +77,10 @@ impl Connector for HttpSink {
 
     fn settings(&self) -> &'static [Setting] {
         self.settings
+    }
+
+    fn compat(&self) -> &'static [Compat] {
+        self.compat
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
@@ -104,8 +112,8 @@ impl Sink for HttpSink {
 /// something.
 async fn check(env: &Env, config: Config, report: &mut Report) {
     let (host, port) = (config.address.endpoint.host.clone(), config.address.endpoint.port);
-    let mut http = match config.address.endpoint.client(env, &config.tls, config.timeout) {
-        Ok(http) => http,
+    let (mut http, mut authenticator) = match config.clients(env) {
+        Ok(clients) => clients,
         Err(error) => return report.bad("TLS", error),
     };
     match http.connect().await {
@@ -117,7 +125,7 @@ async fn check(env: &Env, config: Config, report: &mut Report) {
             return;
         }
     }
-    match Authenticator::new(env, config.auth, &config.tls, config.timeout).header().await {
+    match authenticator.header().await {
         Ok(Some(_)) => {
             report.good("login", "an Authorization header is available; no record was sent")
         }

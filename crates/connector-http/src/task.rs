@@ -26,6 +26,8 @@ pub(crate) struct Task {
     errors: Arc<dyn Errors>,
     progress: Progress,
     retries: Retries,
+    /// How many of the next records are sent alone, because their batch was rejected.
+    suspects: usize,
 }
 
 /// What a record asks for.
@@ -38,13 +40,7 @@ enum Action {
 
 impl Task {
     pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Result<Self, Error> {
-        let http = config
-            .address
-            .endpoint
-            .client(env, &config.tls, config.timeout)
-            .map_err(Error::Failed)?;
-        let authenticator =
-            Authenticator::new(env, config.auth.clone(), &config.tls, config.timeout);
+        let (http, authenticator) = config.clients(env).map_err(Error::Failed)?;
         let (json, retries) = (JsonCodec::new(false), Retries::new(env, config.retries));
         Ok(Task {
             config,
@@ -54,6 +50,7 @@ impl Task {
             errors,
             progress: Progress::default(),
             retries,
+            suspects: 0,
         })
     }
 
@@ -103,7 +100,20 @@ impl Task {
         if response.status == 401 && self.authenticator.invalidate() {
             response = self.send(&mut request).await?;
         }
-        RemoteError::from_status(&self.config.address.endpoint.host, &response).map_or(Ok(()), Err)
+        let Some(error) = RemoteError::from_status(&self.config.address.endpoint.host, &response)
+        else {
+            return Ok(());
+        };
+        let names_record = self.config.address.depends_on_record();
+        match response.status {
+            // It is gone already, as when a deletion is repeated after a restart.
+            404 | 410 if names_record && request.method == Method::DELETE => Ok(()),
+            status if self.config.retried.iter().any(|range| range.contains(&status)) => {
+                Err(RemoteError::Retriable(error.to_string()))
+            }
+            404 | 410 | 414 if names_record => Err(RemoteError::Rejected(error.to_string())),
+            _ => Err(error),
+        }
     }
 
     async fn send(&mut self, request: &mut Request) -> Result<Response, RemoteError> {
@@ -114,36 +124,37 @@ impl Task {
         Ok(self.http.send(request).await?)
     }
 
-    /// Sends a request for some records, and says what the runtime should know.
+    /// Sends a request for some records, and returns how many of them are done.
     async fn deliver(
         &mut self,
         method: Method,
         target: String,
         body: Bytes,
         records: &[SinkRecord],
-    ) -> Result<(), Error> {
+    ) -> Result<usize, Error> {
         let reason = match self.request(method, target, body).await {
             Ok(()) => {
                 self.retries.reset();
-                return Ok(());
+                return Ok(records.len());
             }
             Err(RemoteError::Retriable(reason)) => return Err(self.retries.failed(reason)),
             Err(RemoteError::Rejected(reason)) => reason,
             Err(error) => return Err(error.into()),
         };
         self.retries.reset();
+        let [record] = records else {
+            self.suspects = records.len();
+            return Ok(0);
+        };
         match self.config.refusals {
             OnRejection::Ignore => {}
             OnRejection::Log => {
-                tracing::warn!(records = records.len(), "skipping a rejected document: {reason}")
+                let (TopicPartition { topic, partition }, offset) = (&record.origin, record.offset);
+                tracing::warn!(%topic, partition, offset, "skipping a rejected record: {reason}");
             }
-            OnRejection::Report => {
-                for record in records {
-                    self.errors.report(record, Refused(reason.clone())).await?;
-                }
-            }
+            OnRejection::Report => self.errors.report(record, Refused(reason)).await?,
         }
-        Ok(())
+        Ok(1)
     }
 
     /// Does what the first of these records asks for, with as many others as fit into the same
@@ -159,6 +170,7 @@ impl Task {
             Action::Request { target, value } => {
                 let mut values = vec![value];
                 while values.len() < self.config.batch.size
+                    && self.suspects == 0
                     && let Some(next) = records.get(values.len())
                     && let Action::Request { target: other, value } = self.wanted(next)
                     && other == target
@@ -167,8 +179,7 @@ impl Task {
                 }
                 let body = self.config.batch.body(&values);
                 let (method, together) = (self.config.method.clone(), &records[..values.len()]);
-                self.deliver(method, target, body, together).await?;
-                return Ok(values.len());
+                return self.deliver(method, target, body, together).await;
             }
         }
         Ok(1)
@@ -185,7 +196,10 @@ impl SinkTask for Task {
         let (mut failed_at, until) = (done, self.retries.now() + PUT_MAX);
         while done < records.len() {
             match self.take_some(&records[done..]).await {
-                Ok(count) => done += count,
+                Ok(count) => {
+                    done += count;
+                    self.suspects = self.suspects.saturating_sub(count);
+                }
                 // The other side took records since it was busy last, so it will soon take more. The
                 // runtime would wait longer each time.
                 Err(Error::Retry(_)) if done > failed_at && self.retries.now() < until => {

@@ -43,6 +43,11 @@ impl UrlTemplate {
         Ok((UrlTemplate { endpoint, target }, credentials))
     }
 
+    /// Returns whether records of one topic can have different paths.
+    pub(crate) fn depends_on_record(&self) -> bool {
+        self.target.iter().any(|segment| matches!(segment, Segment::Key | Segment::Field(_)))
+    }
+
     /// Returns the path for a record.
     ///
     /// # Errors
@@ -73,6 +78,13 @@ impl UrlTemplate {
                     })?
                 }
             };
+            // Servers resolve these, even when they are encoded, to another resource.
+            if target.ends_with('/')
+                && !target.contains('?')
+                && [".", ".."].contains(&value.as_str())
+            {
+                return Err(Refused(format!("{value:?} cannot be a segment of the URL's path")));
+            }
             target.push_str(&encode(&value, b""));
         }
         Ok(target)

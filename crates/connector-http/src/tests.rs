@@ -185,3 +185,40 @@ fn a_token_is_asked_for_once_and_renewed_when_it_is_over() {
         assert_eq!(seen[5].headers["authorization"], "Bearer 2");
     });
 }
+
+#[test]
+fn only_the_rejected_record_of_a_batch_is_blamed() {
+    let server =
+        Server::new(|seen| (if seen.body.contains('2') { 400 } else { 200 }, String::new()));
+    server.run(async |env| {
+        let errors = Arc::<Reported>::default();
+        let given = [
+            ("http.api.url", "http://server/"),
+            ("batch.max.size", "2"),
+            ("request.body.format", "json"),
+        ];
+        let mut task = task(&env, confluent::read(&settings(&given)).expect("valid"), &errors);
+        task.put(&[number(1), number(2), number(3), number(4)]).await.expect("done");
+        assert_eq!(errors.take(), [(2, "server returned HTTP 400: ".to_owned())]);
+        let sizes: Vec<_> =
+            server.seen().iter().map(|seen| seen.body.matches('n').count()).collect();
+        assert_eq!(sizes, [2, 1, 1, 2]);
+    });
+}
+
+#[test]
+fn a_wrong_url_or_method_blames_no_record() {
+    for (status, retried, is_retried) in
+        [(404, "", false), (405, "", false), (404, "403-404", true)]
+    {
+        let server = Server::new(move |_| (status, String::new()));
+        server.run(async |env| {
+            let errors = Arc::<Reported>::default();
+            let given =
+                [("http.api.url", "http://server/${topic}"), ("retry.on.status.codes", retried)];
+            let mut task = task(&env, confluent::read(&settings(&given)).expect("valid"), &errors);
+            let error = task.put(&[number(1)]).await.expect_err("not delivered");
+            assert_eq!((matches!(error, Error::Retry(_)), errors.take()), (is_retried, vec![]));
+        });
+    }
+}
