@@ -18,7 +18,6 @@
         <exclusion><groupId>jakarta.ws.rs</groupId><artifactId>*</artifactId></exclusion>
         <exclusion><groupId>com.oracle.database.jdbc</groupId><artifactId>*</artifactId></exclusion>
         <exclusion><groupId>com.microsoft.sqlserver</groupId><artifactId>*</artifactId></exclusion>
-        <exclusion><groupId>com.mysql</groupId><artifactId>*</artifactId></exclusion>
         <exclusion><groupId>org.mariadb.jdbc</groupId><artifactId>*</artifactId></exclusion>
         <exclusion><groupId>org.slf4j</groupId><artifactId>*</artifactId></exclusion>
       </exclusions>

@@ -6,6 +6,9 @@ import subprocess
 import sys
 import time
 
+import clickhouse_sink
+import jdbc_faults
+import jdbc_types
 import look
 import mongo_compare
 import mongo_faults
@@ -303,7 +306,7 @@ def speed(run, count):
 
 
 def main(words):
-    words, chosen = words or ["compare", "systems", "tls", "web", "sources", "mongodb", "mongodb-faults", "queues", "rows", "crash"], []
+    words, chosen = words or ["compare", "systems", "tls", "web", "sources", "mongodb", "mongodb-faults", "queues", "rows", "jdbc", "types", "clickhouse", "crash"], []
     for word in words:
         if word.isdigit():
             chosen[-1].append(int(word))
@@ -315,6 +318,7 @@ def main(words):
              "mongodb-faults": (lambda run: mongo_faults.run(sys.modules[__name__], run), []),
              "queues": (lambda run, count: queues.run(sys.modules[__name__], run, count), [2_000]),
              "rows": (lambda run, count: rows.run(sys.modules[__name__], run, count), [2_000]),
+             "jdbc": (jdbc_faults.run, []), "types": (jdbc_types.run, []), "clickhouse": (clickhouse_sink.run, []),
              "web": (lambda run, rows: web.run(sys.modules[__name__], run, rows), [ROWS])}
     failed = 0
     for name, *numbers in chosen:

@@ -10,6 +10,7 @@ import urllib.request
 
 import records
 import worker
+from connectors import Connectors
 from servers import FOLDER, HERE, Server, quiet
 
 ELASTICSEARCH = "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector"
@@ -37,9 +38,9 @@ class OpenSearch(Server):
         except OSError:
             return False
 
-    def ask(self, path, body=None):
+    def ask(self, path, body=None, method=None):
         request = urllib.request.Request(f"http://127.0.0.1:{self.port}{path}", headers={"content-type": "application/json"},
-                                         data=body and json.dumps(body).encode())
+                                         data=body and json.dumps(body).encode(), method=method)
         with urllib.request.urlopen(request, timeout=10) as answer:
             return json.load(answer)
 
@@ -88,6 +89,20 @@ class Web:
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
 
+def blocked(run, search):
+    """An index that is blocked for a while loses nothing, although malformed documents are ignored."""
+    search.ask("/blocked", {"settings": {"index.blocks.write": True}, "mappings": {"properties": {"n": {"type": "long"}}}}, "PUT")
+    sinks = Connectors(run, worker.Ottla, "blocked")
+    sinks.send("blocked", [{"n": 1}, {"n": "malformed"}, {"n": 3}])
+    sinks.start("blocked", {"connector.class": ELASTICSEARCH, "topics": "blocked", "key.ignore": "true",
+                            "connection.url": f"http://127.0.0.1:{search.port}", "value.converter.schemas.enable": "false",
+                            "behavior.on.malformed.documents": "ignore"})
+    sinks.expect_status("blocked", "RUNNING", "cluster_block_exception")
+    search.ask("/blocked/_settings", {"index.blocks.write": False}, "PUT")
+    sinks.expect("blocked", "documents", lambda: sorted(row["n"] for row in search.documents("blocked").values()), [1, 3])
+    return sinks.failures
+
+
 def run(scenario, run, rows):
     """Every record is a document, deletions included, though OpenSearch is killed; the web server has every record."""
     search, web = run.start(OpenSearch), Web()
@@ -123,6 +138,7 @@ def run(scenario, run, rows):
     types = search.ask("/flat/_mapping")["flat"]["mappings"]["properties"]
     failed += scenario.expect("types of fields", {name: types[name]["type"] for name in ("id", "name", "made")},
                               {"id": "long", "name": "text", "made": "date"})
+    failed += blocked(run, search)
     ids = [row["id"] for _, body in web.taken for row in body]
     failed += scenario.expect("web server", (sorted(ids), {path for path, _ in web.taken}), (list(range(rows)), {"/flat"}))
     return failed

@@ -1,0 +1,134 @@
+"""The JDBC connectors when things go wrong: bad records, failover, locks, required TLS, and clocks that go back."""
+
+import os
+import pathlib
+from typing import Any
+
+import look
+import secure
+import servers
+import worker
+from connectors import TOLERANT, Config, Connectors, typed
+
+SINK = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "insert.mode": "upsert",
+        "pk.mode": "record_value", "pk.fields": "id", "retry.backoff.ms": 100}
+SOURCE = {"connector.class": "io.confluent.connect.jdbc.JdbcSourceConnector", "mode": "timestamp+incrementing",
+          "timestamp.column.name": "at", "incrementing.column.name": "id", "poll.interval.ms": 100,
+          "db.timezone": "Europe/Berlin"}
+
+
+class Database:
+    """A connection in UTC, and the URL for connectors."""
+
+    def __init__(self, server: Any, connection: Any) -> None:
+        self.address, self.cursor = f"127.0.0.1:{server.port}", connection.cursor()
+        self.is_postgres = isinstance(server, servers.Postgres)
+        self.name = "postgres" if self.is_postgres else "mariadb"
+        if not self.is_postgres:
+            self.run("CREATE DATABASE shop", "USE shop", "SET time_zone = '+00:00'",
+                     "CREATE USER writer@'127.0.0.1'", "GRANT ALL ON shop.* TO writer@'127.0.0.1'")
+
+    def run(self, *statements: str) -> list[Any]:
+        for statement in statements:
+            self.cursor.execute(statement)
+        return list(self.cursor.fetchall()) if self.cursor.description else []
+
+    def ids(self, table: str) -> list[int]:
+        return [row[0] for row in self.run(f"SELECT id FROM {table} ORDER BY id")]
+
+    def url(self, hosts: str = "", properties: str = "") -> Config:
+        pattern = "postgresql://{}/postgres?user=postgres" if self.is_postgres else "mysql://{}/shop?user=writer"
+        return {"connection.url": f"jdbc:{pattern.format(hosts or self.address)}{properties}"}
+
+
+class Standby(servers.Postgres):
+    def __init__(self, folder: pathlib.Path, primary: Any) -> None:
+        self.primary = primary
+        super().__init__(folder)
+
+    def prepare(self) -> None:
+        self.bin, self.user = self.primary.bin, self.primary.user
+        if self.user:
+            os.chown(self.folder, self.user.pw_uid, self.user.pw_gid)
+        servers.quiet([self.bin / "pg_basebackup", "-R", "-c", "fast", "-N", "-h", "127.0.0.1", "-p", self.primary.port,
+                       "-U", "postgres", "-D", self.folder / "data"], **self.options())
+
+
+def send(connectors: Connectors, topic: str, rows: list[tuple[int, int]]) -> None:
+    connectors.send(topic, [typed({"id": "int32", "Small": "int32"}, {"id": n, "Small": small}) for n, small in rows])
+
+
+def errors(connectors: Connectors, database: Database) -> None:
+    """Only a record's own errors make it a dead letter."""
+    name = f"{database.name}_errors"
+    database.run(f"CREATE TABLE {name} (id int PRIMARY KEY, small smallint NOT NULL CHECK (small <> 13))")
+    send(connectors, name, [(0, 1), (1, 70000), (2, 13), (3, 1)])
+    connectors.start(name, SINK | TOLERANT | database.url() | {"topics": name})
+    connectors.expect(name, "good rows", lambda: database.ids(name), [0, 3])
+    database.run(f"ALTER TABLE {name} DROP COLUMN small")
+    send(connectors, name, [(4, 1)])
+    connectors.expect_status(name, "FAILED", "has no column")
+    connectors.expect(name, "dead letters", lambda: len(connectors.read(f"{name}.dead")), 2)
+    missing = {"connection.url": database.url()["connection.url"].replace("?", "_missing?"), "topics": name}
+    connectors.expect(name, "validation connects", lambda: "_missing" in connectors.create("x", SINK | missing), True)
+
+
+def lock(connectors: Connectors, database: Database) -> None:
+    """A statement that gets no response ends, and its batch is retried."""
+    name = f"{database.name}_lock"
+    database.run(f"CREATE TABLE {name} (id int PRIMARY KEY, small int)", "BEGIN", f"INSERT INTO {name} VALUES (1, 0)")
+    send(connectors, name, [(1, 1)])
+    limit = "&socketTimeout=1" if database.is_postgres else "&socketTimeout=1000"
+    connectors.start(name, SINK | database.url(properties=limit) | {"topics": name})
+    connectors.expect(name, "timeout", lambda: "timeout" in connectors.status(name).lower(), True)
+    database.run("ROLLBACK")
+    connectors.expect(name, "row", lambda: database.ids(name), [1])
+
+
+def clocks_go_back(connectors: Connectors, database: Database) -> None:
+    """The first two rows are in the first 02:xx of that night in Berlin, the next in the second."""
+    name = f"{database.name}_dst"
+    kind, zone = ("timestamptz", "Z") if database.is_postgres else ("timestamp(6)", "")
+    database.run(f"CREATE TABLE {name} (id int PRIMARY KEY, at {kind} NOT NULL DEFAULT now())")
+    connectors.start(name, SOURCE | database.url() | {"table.whitelist": name, "topic.prefix": ""})
+    wanted = []
+    for number, minutes in enumerate([30, 45, 75, 300]):
+        database.run(f"INSERT INTO {name} VALUES ({number}, '2025-10-26 {minutes // 60}:{minutes % 60}:00{zone}')")
+        wanted.append(1_761_436_800_000 + minutes * 60_000)
+        connectors.expect(name, f"row {number}", lambda: [row["payload"]["at"] for row in connectors.read(name)], wanted)
+
+
+def failover(connectors: Connectors, first: Database, second: Database, switch: Any) -> None:
+    """The URL names the read-only host first; then the hosts swap roles."""
+    name = f"{first.name}_failover"
+    send(connectors, name, [(1, 1)])
+    connectors.start(name, SINK | first.url(f"{second.address},{first.address}") | {"topics": name})
+    connectors.expect(name, "on the primary", lambda: first.ids(name), [1])
+    switch()
+    send(connectors, name, [(2, 1)])
+    connectors.expect(name, "on the new primary", lambda: second.ids(name)[-1:], [2])
+
+
+def run(scenario: Any) -> int:
+    connectors = Connectors(scenario, worker.Ottla)
+    primary = scenario.start(servers.Postgres)
+    postgres = Database(primary, look.postgres(primary))
+    # This one requires TLS, which `jdbc:mysql:` uses without being asked.
+    authority = secure.Authority(scenario.folder / "certificates")
+    encrypted = secure.MariaDb(scenario.folder / "encrypted", authority)
+    scenario.started.append(encrypted)
+    mariadb = Database(encrypted, secure.Look(authority).mariadb(encrypted.start()))
+    for database in (postgres, mariadb):
+        for check in (errors, lock, clocks_go_back):
+            check(connectors, database)
+    plain = scenario.start(servers.MariaDb)
+    replica = Database(plain, look.mariadb(plain))
+    for database in (postgres, mariadb, replica):
+        database.run(f"CREATE TABLE {database.name}_failover (id int PRIMARY KEY, small int)")
+    replica.run("SET GLOBAL read_only = 1")
+    failover(connectors, mariadb, replica,
+             lambda: (mariadb.run("SET GLOBAL read_only = 1"), replica.run("SET GLOBAL read_only = 0")))
+    server = scenario.start(Standby, primary)
+    standby = Database(server, look.postgres(server))
+    failover(connectors, postgres, standby, lambda: (primary.kill(), standby.run("SELECT pg_promote()")))
+    return connectors.failures

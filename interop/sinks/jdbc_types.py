@@ -1,0 +1,148 @@
+"""Change events of every type through Debezium's JDBC sink and Ottla's: the created columns and their values."""
+
+import os
+from typing import Any
+
+import psycopg
+import pymysql
+import servers
+import worker
+from connectors import Config, Connectors, wait
+
+#: Without points, for which Debezium needs PostGIS.
+POSTGRES = {
+    "boolean": "true", "smallint": "-1", "integer": "2", "bigint": "3", "real": "1.5", "double precision": "1e300",
+    "numeric(12,3)": "-1.250", "numeric(50,2)": "1.50", "numeric": "12.345", "money": "1.50", "text": "é", "char(3)": "abc",
+    "varchar(9)": "a", "bytea": "\\x00ff", "date": "2020-01-02", "time": "01:02:03.000004", "time(3)": "01:02:03.5",
+    "timetz": "01:02:03+00", "timestamp": "2020-06-02 03:04:05.000006", "timestamp(3)": "2020-06-02 03:04:05.5",
+    "timestamptz": "2020-06-02 03:04:05+00", "timestamptz(3)": "infinity", "interval": "2 hours", "bit(4)": "1010",
+    "bit(12)": "000100000001", "varbit": "101", "uuid": "00112233-4455-6677-8899-aabbccddeeff", "json": "[1]",
+    "jsonb": "[2]", "xml": "<a/>", "inet": "10.1.2.3", "cidr": "10.0.0.0/8", "macaddr": "00:11:22:33:44:55",
+    "int4range": "[1,3)", "ltree": "a.b", "tsvector": "cat", "citext": "Ab", "integer[]": "{1,2}",
+    "text[]": "{a,b}", "hstore": "a=>1"}
+MYSQL = {
+    "tinyint": "-1", "smallint": "2", "int": "3", "bigint": "4", "float": "1.5", "double": "1e300", "decimal(12,3)": "-1.25",
+    "char(3)": "'abc'", "varchar(9)": "'é'", "text": "'a'", "blob": "x'00ff'", "date": "'2020-01-02'",
+    "time(6)": "'01:02:03.000004'", "datetime": "'2020-06-02 03:04:05'", "datetime(6)": "'9999-12-31 23:59:59.999999'",
+    "timestamp(6)": "'2020-06-02 03:04:05.5'", "year": "2020", "bit(1)": "1", "bit(12)": "b'000100000010'",
+    "enum('a','b')": "'b'", "set('a','b')": "'a,b'", "json": "'[1]'", "point": "POINT(1, 2)",
+    "geometry": "ST_GeomFromText('LINESTRING(0 0,1 1)')"}
+#: Pairs of Ottla's and Debezium's column that differ on purpose: Debezium's would lose digits or years.
+DELIBERATE = {("numeric", "double precision"), ("numeric(50,2)", "numeric(38,2)"), ("datetime(6)", "timestamp(6)")}
+SINK = {"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "insert.mode": "upsert",
+        "primary.key.mode": "record_key", "schema.evolution": "basic", "connection.password": ""}
+#: Settings of the source, and of both sinks.
+VARIANTS: dict[str, tuple[Config, Config]] = {
+    "default": ({}, {}),
+    "propagated": ({"column.propagate.source.type": ".*"}, {}),
+    "zone": ({}, {"use.time.zone": "Europe/Berlin"}),
+    "connect_zone": ({"time.precision.mode": "connect"}, {"use.time.zone": "Europe/Berlin"})}
+
+
+class MySql(servers.Server):
+    """MySQL from conda-forge, in the folder that the CDC suite uses too."""
+
+    def prepare(self) -> None:
+        home = servers.CACHE / "cdc" / "mysql"
+        if not (home / ".complete").exists():
+            servers.quiet(["micromamba", "create", "-y", "-q", "-p", home, "-c", "conda-forge", "mysql-server", "mysql-client"])
+            (home / ".complete").touch()
+        self.program = [home / "bin" / "mysqld", "--no-defaults", f"--user={os.environ.get('USER', 'root')}",
+                        f"--datadir={self.folder / 'data'}"]
+        servers.quiet([*self.program, "--initialize-insecure"])
+
+    def command(self) -> list[object]:
+        return [*self.program, f"--port={self.port}", "--bind-address=127.0.0.1", f"--socket={self.folder}/s.sock",
+                "--mysqlx=OFF", "--innodb-buffer-pool-size=64M", "--default-time-zone=+00:00"]
+
+
+class Postgres:
+    name, types = "postgres", POSTGRES
+
+    def __init__(self, run: Any) -> None:
+        self.port: int = run.start(servers.Postgres).port
+        self.query("CREATE EXTENSION ltree; CREATE EXTENSION citext; CREATE EXTENSION hstore")
+        columns = ", ".join(f"c{n} {kind}" for n, kind in enumerate(POSTGRES))
+        self.query(f"CREATE TABLE t (id int PRIMARY KEY, {columns})")
+        self.query("INSERT INTO t VALUES (1, " + ", ".join(f"'{value}'" for value in POSTGRES.values()) + ")")
+
+    def query(self, sql: str) -> list[Any]:
+        with psycopg.connect(f"host=127.0.0.1 port={self.port} user=postgres", autocommit=True) as connection:
+            cursor = connection.execute(sql.encode())
+            return cursor.fetchall() if cursor.description else []
+
+    def source(self, prefix: str) -> Config:
+        return {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "database.user": "postgres",
+                "database.dbname": "postgres", "slot.name": prefix, "table.include.list": "public.t"}
+
+    def sink(self, prefix: str) -> Config:
+        return {"connection.url": f"jdbc:postgresql://127.0.0.1:{self.port}/postgres", "topics": f"{prefix}.public.t",
+                "connection.username": "postgres"}
+
+    def columns(self, table: str) -> list[tuple[str, str]]:
+        """The type and the value of each column; none without a row."""
+        types = self.query("SELECT attname, format_type(atttypid, atttypmod) FROM pg_attribute "
+                           f"WHERE attrelid = to_regclass('{table}') AND attnum > 1 ORDER BY attnum")
+        rows = types and self.query(f"SELECT {', '.join(f'{name}::text' for name, _ in types)} FROM {table}")
+        return [(kind, value) for row in rows for (_, kind), value in zip(types, row, strict=True)]
+
+
+class MySqlDatabase:
+    name, types = "mysql", MYSQL
+
+    def __init__(self, run: Any) -> None:
+        self.port: int = run.start(MySql).port
+        self.bootstrap: str = run.broker.bootstrap
+        self.query("CREATE DATABASE shop", None)
+        self.query(f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c{n} {kind}' for n, kind in enumerate(MYSQL))})")
+        self.query(f"INSERT INTO t VALUES (1, {', '.join(MYSQL.values())})")
+
+    def query(self, sql: str, database: str | None = "shop") -> list[Any]:
+        with pymysql.connect(host="127.0.0.1", port=self.port, user="root", database=database, autocommit=True) as connection:
+            cursor = connection.cursor()
+            cursor.execute(sql)
+            return list(cursor.fetchall())
+
+    def source(self, prefix: str) -> Config:
+        return {"connector.class": "io.debezium.connector.mysql.MySqlConnector", "database.user": "root",
+                "database.server.id": 5400 + len(prefix), "table.include.list": "shop.t",
+                "schema.history.internal.kafka.bootstrap.servers": self.bootstrap,
+                "schema.history.internal.kafka.topic": f"{prefix}.history"}
+
+    def sink(self, prefix: str) -> Config:
+        return {"connection.url": f"jdbc:mysql://127.0.0.1:{self.port}/shop", "topics": f"{prefix}.shop.t",
+                "connection.username": "root"}
+
+    def columns(self, table: str) -> list[tuple[str, str]]:
+        """The type and the value of each column; none without a row."""
+        types = self.query("SELECT column_type FROM information_schema.columns WHERE table_schema = 'shop' "
+                           f"AND table_name = '{table}' ORDER BY ordinal_position")
+        rows = types and self.query(f"SELECT * FROM {table}")
+        return [(kind, str(value)) for row in rows for (kind,), value in zip(types, row, strict=True)][1:]
+
+
+def compare(database: Postgres | MySqlDatabase, variant: str, ours: Connectors, theirs: Connectors) -> int:
+    prefix = f"{database.name}_{variant}"
+    of_source, of_sink = VARIANTS[variant]
+    common = {"database.hostname": "127.0.0.1", "database.port": database.port, "topic.prefix": prefix}
+    ours.start(prefix, database.source(prefix) | common | of_source)
+    found = []
+    for connectors, table in [(ours, f"{prefix}_ours"), (theirs, f"{prefix}_theirs")]:
+        connectors.start(table, SINK | database.sink(prefix) | {"collection.name.format": table} | of_sink)
+        wait(lambda it=connectors, name=table: bool(database.columns(name)) or "FAILED" in it.status(name), 180)  # type: ignore[misc]
+        found.append(database.columns(table))
+        if not found[-1]:
+            print(f"{table}: no row; {connectors.status(table)[:6000]}")
+            return 1
+    differences = [(kind, our, their) for kind, our, their in zip(database.types, *found, strict=True)
+                   if our[1] != their[1] or (our[0] != their[0] and (our[0], their[0]) not in DELIBERATE)]
+    for kind, our, their in differences:
+        print(f"{prefix}: {kind}: got {our}, Debezium {their}")
+    print(f"{prefix}: {len(database.types) - len(differences)} of {len(database.types)} columns agree", flush=True)
+    return len(differences)
+
+
+def run(scenario: Any) -> int:
+    ours, theirs = Connectors(scenario, worker.Ottla, "ours"), Connectors(scenario, worker.Apache, "theirs")
+    databases: list[Postgres | MySqlDatabase] = [Postgres(scenario), MySqlDatabase(scenario)]
+    return sum(compare(database, variant, ours, theirs) for database in databases for variant in VARIANTS)
