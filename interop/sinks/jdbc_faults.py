@@ -95,7 +95,8 @@ def clocks_go_back(connectors: Connectors, database: Database) -> None:
     for number, minutes in enumerate([30, 45, 75, 300]):
         database.run(f"INSERT INTO {name} VALUES ({number}, '2025-10-26 {minutes // 60}:{minutes % 60}:00{zone}')")
         wanted.append(1_761_436_800_000 + minutes * 60_000)
-        connectors.expect(name, f"row {number}", lambda: [row["payload"]["at"] for row in connectors.read(name)], wanted)
+        connectors.expect(name, f"row {number}",
+                          lambda: [row["payload"]["at"] for row in connectors.read(name)], wanted)
 
 
 def failover(connectors: Connectors, first: Database, second: Database, switch: Any) -> None:

@@ -12,8 +12,9 @@ from connectors import Config, Connectors, wait
 #: Without points, for which Debezium needs PostGIS.
 POSTGRES = {
     "boolean": "true", "smallint": "-1", "integer": "2", "bigint": "3", "real": "1.5", "double precision": "1e300",
-    "numeric(12,3)": "-1.250", "numeric(50,2)": "1.50", "numeric": "12.345", "money": "1.50", "text": "é", "char(3)": "abc",
-    "varchar(9)": "a", "bytea": "\\x00ff", "date": "2020-01-02", "time": "01:02:03.000004", "time(3)": "01:02:03.5",
+    "numeric(12,3)": "-1.250", "numeric(50,2)": "1.50", "numeric": "12.345", "money": "1.50", "text": "é",
+    "char(3)": "abc", "varchar(9)": "a", "bytea": "\\x00ff", "date": "2020-01-02",
+    "time": "01:02:03.000004", "time(3)": "01:02:03.5",
     "timetz": "01:02:03+00", "timestamp": "2020-06-02 03:04:05.000006", "timestamp(3)": "2020-06-02 03:04:05.5",
     "timestamptz": "2020-06-02 03:04:05+00", "timestamptz(3)": "infinity", "interval": "2 hours", "bit(4)": "1010",
     "bit(12)": "000100000001", "varbit": "101", "uuid": "00112233-4455-6677-8899-aabbccddeeff", "json": "[1]",
@@ -21,8 +22,9 @@ POSTGRES = {
     "int4range": "[1,3)", "ltree": "a.b", "tsvector": "cat", "citext": "Ab", "integer[]": "{1,2}",
     "text[]": "{a,b}", "hstore": "a=>1"}
 MYSQL = {
-    "tinyint": "-1", "smallint": "2", "int": "3", "bigint": "4", "float": "1.5", "double": "1e300", "decimal(12,3)": "-1.25",
-    "char(3)": "'abc'", "varchar(9)": "'é'", "text": "'a'", "blob": "x'00ff'", "date": "'2020-01-02'",
+    "tinyint": "-1", "smallint": "2", "int": "3", "bigint": "4", "float": "1.5", "double": "1e300",
+    "decimal(12,3)": "-1.25", "char(3)": "'abc'",
+    "varchar(9)": "'é'", "text": "'a'", "blob": "x'00ff'", "date": "'2020-01-02'",
     "time(6)": "'01:02:03.000004'", "datetime": "'2020-06-02 03:04:05'", "datetime(6)": "'9999-12-31 23:59:59.999999'",
     "timestamp(6)": "'2020-06-02 03:04:05.5'", "year": "2020", "bit(1)": "1", "bit(12)": "b'000100000010'",
     "enum('a','b')": "'b'", "set('a','b')": "'a,b'", "json": "'[1]'", "point": "POINT(1, 2)",
@@ -45,7 +47,8 @@ class MySql(servers.Server):
     def prepare(self) -> None:
         home = servers.CACHE / "cdc" / "mysql"
         if not (home / ".complete").exists():
-            servers.quiet(["micromamba", "create", "-y", "-q", "-p", home, "-c", "conda-forge", "mysql-server", "mysql-client"])
+            servers.quiet(["micromamba", "create", "-y", "-q", "-p", home, "-c", "conda-forge",
+                           "mysql-server", "mysql-client"])
             (home / ".complete").touch()
         self.program = [home / "bin" / "mysqld", "--no-defaults", f"--user={os.environ.get('USER', 'root')}",
                         f"--datadir={self.folder / 'data'}"]
@@ -98,7 +101,8 @@ class MySqlDatabase:
         self.query(f"INSERT INTO t VALUES (1, {', '.join(MYSQL.values())})")
 
     def query(self, sql: str, database: str | None = "shop") -> list[Any]:
-        with pymysql.connect(host="127.0.0.1", port=self.port, user="root", database=database, autocommit=True) as connection:
+        connection = pymysql.connect(host="127.0.0.1", port=self.port, user="root", database=database, autocommit=True)
+        with connection:
             cursor = connection.cursor()
             cursor.execute(sql)
             return list(cursor.fetchall())
@@ -121,6 +125,11 @@ class MySqlDatabase:
         return [(kind, str(value)) for row in rows for (kind,), value in zip(types, row, strict=True)][1:]
 
 
+def copied(database: Postgres | MySqlDatabase, connectors: Connectors, table: str) -> list[tuple[str, str]]:
+    wait(lambda: bool(database.columns(table)) or "FAILED" in connectors.status(table), 180)
+    return database.columns(table)
+
+
 def compare(database: Postgres | MySqlDatabase, variant: str, ours: Connectors, theirs: Connectors) -> int:
     prefix = f"{database.name}_{variant}"
     of_source, of_sink = VARIANTS[variant]
@@ -129,8 +138,7 @@ def compare(database: Postgres | MySqlDatabase, variant: str, ours: Connectors, 
     found = []
     for connectors, table in [(ours, f"{prefix}_ours"), (theirs, f"{prefix}_theirs")]:
         connectors.start(table, SINK | database.sink(prefix) | {"collection.name.format": table} | of_sink)
-        wait(lambda it=connectors, name=table: bool(database.columns(name)) or "FAILED" in it.status(name), 180)  # type: ignore[misc]
-        found.append(database.columns(table))
+        found.append(copied(database, connectors, table))
         if not found[-1]:
             print(f"{table}: no row; {connectors.status(table)[:6000]}")
             return 1

@@ -88,8 +88,8 @@ impl Row {
         )
     }
 
-    /// Finds the column of a field: the one with its name, or else one that differs only in case and
-    /// has no field of its own.
+    /// Finds the column of a field: the one with its name, or else one that differs only in case
+    /// and has no field of its own.
     pub(crate) fn column(&self, table: &Table, field: &str) -> Option<usize> {
         table.position(field).or_else(|| {
             let is_free = |name: &str| self.data.field(name).is_none();

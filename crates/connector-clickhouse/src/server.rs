@@ -89,7 +89,8 @@ impl Server {
         })
     }
 
-    /// Returns the value of a string expression, with an optional `FROM` clause; empty without rows.
+    /// Returns the value of a string expression, with an optional `FROM` clause; empty without
+    /// rows.
     pub(crate) async fn value(
         &mut self,
         expression: &str,

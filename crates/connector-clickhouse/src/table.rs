@@ -51,8 +51,8 @@ pub(crate) struct Table {
 impl Table {
     pub(crate) async fn read(server: &mut Server, name: &TableName) -> Result<Self, RemoteError> {
         let query = format!(
-            "SELECT name, type, default_kind FROM system.columns WHERE database = {} AND table = {} \
-             AND default_kind NOT IN ('MATERIALIZED', 'ALIAS')",
+            "SELECT name, type, default_kind FROM system.columns WHERE database = {} AND table = \
+             {} AND default_kind NOT IN ('MATERIALIZED', 'ALIAS')",
             literal(&name.database),
             literal(&name.name)
         );

@@ -12,7 +12,7 @@ use crate::value::string;
 /// What the server can store, and what happens to other dates.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DateRules {
-    /// `Date32` and `DateTime64` hold the years 0 to 9999, not only 1900 to 2299.
+    /// `Date32` and `DateTime64` hold the years 1 to 9999, not only 1900 to 2299.
     pub(crate) is_wide: bool,
     /// A date out of range becomes the nearest one in range.
     pub(crate) saturates: bool,
@@ -24,7 +24,8 @@ impl DateRules {
         let (first, end) = match column {
             ColumnType::Date => (0, 65_536 * DAY),
             ColumnType::DateTime => (0, (1 << 32) * SECOND),
-            _ if self.is_wide => (-719_528 * DAY, 2_932_897 * DAY),
+            // The server would read the year 0000 as the current year.
+            _ if self.is_wide => (-719_162 * DAY, 2_932_897 * DAY),
             _ => (-25_567 * DAY, 120_530 * DAY),
         };
         match column {

@@ -80,6 +80,8 @@ fn dates_out_of_range_are_rejected_unless_they_saturate() {
     };
     assert_eq!(last(true, false).as_deref(), Ok("\"9999-12-31\""));
     assert_eq!(last(false, true).as_deref(), Ok("\"2299-12-31\""));
+    let wide = DateRules { is_wide: true, saturates: false };
+    assert!(json(&Value::Int32(-719_163), &schema, "DateTime64(6)", wide).is_err());
     let error = last(false, false).expect_err("out of range");
     assert!(error.starts_with("9999-12-31, which is outside the range 1900-01-01 to 2299-12-31"));
     for (text, column) in

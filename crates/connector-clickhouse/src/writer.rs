@@ -65,8 +65,8 @@ impl Writer {
         })
     }
 
-    /// Inserts records. `token` identifies them to ClickHouse across restarts; without one, a random
-    /// token identifies them across retries.
+    /// Inserts records. `token` identifies them to ClickHouse across restarts; without one, a
+    /// random token identifies them across retries.
     pub(crate) async fn insert(
         &mut self,
         records: &[SinkRecord],

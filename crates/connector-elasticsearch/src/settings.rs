@@ -111,8 +111,8 @@ const NULLS_FAIL: Setting = Setting::string("behavior.on.null.values", NULL_DOC)
 const NULLS_IGNORE: Setting = NULLS_FAIL.default("ignore");
 const MALFORMED: Setting = Setting::string(
     "behavior.on.malformed.documents",
-    "How to handle documents that the server cannot parse or map. `fail` sends them to the dead letter queue \
-     or fails the task, depending on errors.tolerance.",
+    "How to handle documents that the server cannot parse or map. `fail` sends them to the dead \
+     letter queue or fails the task, depending on errors.tolerance.",
 )
 .default("fail")
 .one_of(&["ignore", "warn", "report", "fail"])

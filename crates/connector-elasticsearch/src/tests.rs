@@ -14,7 +14,8 @@ fn number(offset: i64) -> SinkRecord {
 
 fn items(statuses: &[(u16, &str)]) -> (u16, String) {
     let items = statuses.iter().map(|(status, reason)| {
-        json!({"index": {"status": status, "error": {"type": "mapper_parsing_exception", "reason": reason}}})
+        let error = json!({"type": "mapper_parsing_exception", "reason": reason});
+        json!({"index": {"status": status, "error": error}})
     });
     (200, json!({ "items": items.collect::<Vec<_>>() }).to_string())
 }

@@ -7,8 +7,8 @@ use connector_io::Url;
 
 use crate::properties::{self, mysql_tls, postgres_tls};
 
-/// How long a sink waits for a statement: less than `max.poll.interval.ms`, after which its consumer
-/// would leave the group.
+/// How long a sink waits for a statement: less than `max.poll.interval.ms`, after which its
+/// consumer would leave the group.
 const SINK_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// A database and how to get in.

@@ -58,7 +58,8 @@ impl Catalog {
         if columns.is_empty() {
             if !self.config.create {
                 return Err(RemoteError::Fatal(format!(
-                    "table {} does not exist; create it, or set auto.create=true or schema.evolution=basic",
+                    "table {} does not exist; create it, or set auto.create=true or \
+                     schema.evolution=basic",
                     shape.table
                 )));
             }
@@ -100,13 +101,15 @@ impl Catalog {
         let Column { name, schema } = column;
         if !self.config.evolve {
             return Err(RemoteError::Fatal(format!(
-                "table {} has no column {name}; add it, or set auto.evolve=true or schema.evolution=basic",
+                "table {} has no column {name}; add it, or set auto.evolve=true or \
+                 schema.evolution=basic",
                 shape.table
             )));
         }
         if !schema.optional && schema.default.is_none() {
             return Err(RemoteError::Fatal(format!(
-                "cannot add column {name} to {}: the field is required and has no default value for existing rows",
+                "cannot add column {name} to {}: the field is required and has no default value \
+                 for existing rows",
                 shape.table
             )));
         }

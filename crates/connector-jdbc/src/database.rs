@@ -164,7 +164,8 @@ pub(crate) async fn within<T>(
     tokio::time::timeout(limit, response).await.map_err(|_| {
         let seconds = limit.as_secs_f64();
         RemoteError::Retriable(format!(
-            "the database did not respond within {seconds} s; socketTimeout in connection.url sets this limit"
+            "the database did not respond within {seconds} s; socketTimeout in connection.url \
+             sets this limit"
         ))
     })
 }

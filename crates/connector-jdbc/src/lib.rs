@@ -1,8 +1,8 @@
-//! Writes records into tables of PostgreSQL, MySQL, MariaDB and SQLite, and brings rows of tables into
-//! topics.
+//! Writes records into tables of PostgreSQL, MySQL, MariaDB and SQLite, and brings rows of tables
+//! into topics.
 //!
-//! It has the class names and settings of Debezium's, Confluent's and Aiven's JDBC connectors. A batch
-//! of the sink is one transaction; names are always quoted and values always bound.
+//! It has the class names and settings of Debezium's, Confluent's and Aiven's JDBC connectors. A
+//! batch of the sink is one transaction; names are always quoted and values always bound.
 
 mod address;
 mod catalog;

@@ -159,8 +159,8 @@ fn classify(error: Error) -> RemoteError {
         _ if response.state.starts_with("22") || response.state.starts_with("23") => {
             RemoteError::Rejected(text)
         }
-        // The same without such a SQLSTATE: truncated, bad characters, bad value, wrong SRID, CHECK,
-        // conversion between character sets, not a vector.
+        // The same without such a SQLSTATE: truncated, bad characters, bad value, wrong SRID,
+        // CHECK, conversion between character sets, not a vector.
         1265 | 1300 | 1366 | 3643 | 3819 | 3854 | 3988 | 6138 => RemoteError::Rejected(text),
         _ => RemoteError::Fatal(text),
     }

@@ -76,14 +76,15 @@ impl Postgres {
         let mut connected = Postgres { client, statements: HashMap::new(), connection };
         // Values travel as text, so their format must not depend on the server's configuration.
         let mut setup = format!(
-            "SET TimeZone = {}; SET DateStyle = ISO; SET bytea_output = hex; SET extra_float_digits = 3; \
-             SET standard_conforming_strings = on",
+            "SET TimeZone = {}; SET DateStyle = ISO; SET bytea_output = hex; SET \
+             extra_float_digits = 3; SET standard_conforming_strings = on",
             SQL.literal(&zone.name)
         );
         if let Some(limit) = server.timeout().filter(|_| server.is_sink) {
             // A backend that waits for a lock does not notice that its client has given up.
             setup.push_str(&format!(
-                "; SELECT set_config('statement_timeout', '{}', false) WHERE current_setting('statement_timeout') = '0'",
+                "; SELECT set_config('statement_timeout', '{}', false) WHERE \
+                 current_setting('statement_timeout') = '0'",
                 limit.as_millis().min(i32::MAX as u128)
             ));
         }
@@ -219,7 +220,8 @@ fn classify(error: &Error) -> RemoteError {
     let text = format!("PostgreSQL error: {}{detail}", response.message());
     let code = response.code().code();
     match code.get(..2).unwrap_or_default() {
-        // Connections, rolled back, resources, intervention, system; and a primary that was demoted.
+        // Connections, rolled back, resources, intervention, system; and a primary that was
+        // demoted.
         "08" | "40" | "53" | "55" | "57" | "58" => RemoteError::Retriable(text),
         _ if code == "25006" => RemoteError::Retriable(text),
         // Cardinality, data and integrity; a value that is too large for its index or page.

@@ -82,7 +82,8 @@ impl Server {
         Ok(dates.filter_map(|column| column["name"].as_str()).map(str::to_owned).collect())
     }
 
-    /// Moves on to the next frontend. Its errors are never the fault of rows, which it does not get.
+    /// Moves on to the next frontend. Its errors are never the fault of rows, which it does not
+    /// get.
     fn failed(&mut self, error: RemoteError) -> RemoteError {
         self.at = (self.at + 1) % self.frontends.len();
         match error {

@@ -140,7 +140,8 @@ impl Dialect {
         let text = timestamp(zone.local(micros));
         match (self, zone.offset(micros)) {
             (Dialect::Sqlite, _) => format!("'{}'", milliseconds(&text)),
-            // The offset tells a timestamptz which of a repeated hour is meant; a timestamp ignores it.
+            // The offset tells a timestamptz which of a repeated hour is meant; a timestamp ignores
+            // it.
             (Dialect::Postgres, offset) if !zone.is_utc() => {
                 let sign = if offset < 0 { "" } else { "+" };
                 format!("'{text}{sign}{}'", crate::written::time(offset * 1_000_000))
@@ -149,8 +150,8 @@ impl Dialect {
         }
     }
 
-    /// The time so many milliseconds ago. When clocks are about to go back, it stays before the hour
-    /// that will repeat, since rows with those times are still to come.
+    /// The time so many milliseconds ago. When clocks are about to go back, it stays before the
+    /// hour that will repeat, since rows with those times are still to come.
     fn now(self, delay_ms: i64, zone: &Zone, now: i64) -> String {
         match self {
             // PostgreSQL takes a timestamp in a repeated hour for the later one.
@@ -250,7 +251,8 @@ mod tests {
             text(&config, None, Position { counter: None, time: Some(NOW) }, NOW)
         };
         assert!(text("jdbc:postgresql:shop").contains("\"at\" > '2025-10-26 02:30:00+02:00:00'"));
-        let limit = "LEAST(UTC_TIMESTAMP(6) + INTERVAL 7200000000 MICROSECOND, TIMESTAMP '2025-10-26 02:00:00')";
+        let limit = "LEAST(UTC_TIMESTAMP(6) + INTERVAL 7200000000 MICROSECOND, \
+                     TIMESTAMP '2025-10-26 02:00:00')";
         assert!(text("jdbc:mysql://db/shop").contains(limit));
     }
 

@@ -103,8 +103,8 @@ pub(super) async fn followed(
         {
             false => Ok(names),
             true => Err(Error::Failed(format!(
-                "column {} of {subject} is nullable, and rows with null would be missed; make it NOT \
-                 NULL, or set validate.non.null=false",
+                "column {} of {subject} is nullable, and rows with null would be missed; make it \
+                 NOT NULL, or set validate.non.null=false",
                 names.join(", ")
             ))),
         }

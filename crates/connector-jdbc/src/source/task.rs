@@ -53,8 +53,8 @@ struct Shape {
 /// A result that is being read.
 struct Current {
     polled: usize,
-    /// The last row, if others with the same time may follow: only the last of them may say that all
-    /// of that time are read.
+    /// The last row, if others with the same time may follow: only the last of them may say that
+    /// all of that time are read.
     held: Option<(Value, i64)>,
 }
 
