@@ -96,7 +96,7 @@ def blocked(run, search):
     sinks.send("blocked", [{"n": 1}, {"n": "malformed"}, {"n": 3}])
     sinks.start("blocked", {"connector.class": ELASTICSEARCH, "topics": "blocked", "key.ignore": "true",
                             "connection.url": f"http://127.0.0.1:{search.port}", "value.converter.schemas.enable": "false",
-                            "behavior.on.malformed.documents": "ignore"})
+                            "value.converter": "org.apache.kafka.connect.json.JsonConverter", "behavior.on.malformed.documents": "ignore"})
     sinks.expect_status("blocked", "RUNNING", "cluster_block_exception")
     search.ask("/blocked/_settings", {"index.blocks.write": False}, "PUT")
     sinks.expect("blocked", "documents", lambda: sorted(row["n"] for row in search.documents("blocked").values()), [1, 3])
