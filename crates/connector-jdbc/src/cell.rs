@@ -73,6 +73,11 @@ impl Cell {
                 hstore(pairs.map_err(|_| "JSON that is not an object of strings")?)
             }
             (Value::String(text), _) => Cell::Text(Arc::clone(text)),
+            (Value::Bytes(bytes), ColumnClass::Bit) if !is_postgres => {
+                let push =
+                    |number: u64, byte: &u8| Some(number.checked_mul(256)? | u64::from(*byte));
+                Cell::Unsigned(bytes.iter().try_fold(0, push).ok_or("more than 64 bits")?)
+            }
             (Value::Bytes(bytes), _) => Cell::Bytes(bytes.clone()),
             (Value::Array(values), _) => array(values, schema, class, config)?,
             (Value::Map(pairs), _) => map(pairs, schema, class, config)?,
@@ -279,6 +284,7 @@ mod tests {
                 text(r#""a\""=>NULL"#),
             ),
             ("mysql", "data.Bits", bits(), "bit(4)", Cell::Unsigned(10)),
+            ("mysql", "", Value::Bytes(vec![1, 2].into()), "bit(9)", Cell::Unsigned(258)),
             ("mysql", "time.Timestamp", Value::Int64(5), "bigint unsigned", Cell::Integer(5)),
             ("mysql", "time.IsoDate", Value::text("1970-01-02Z"), "date", Cell::Date(1)),
             (

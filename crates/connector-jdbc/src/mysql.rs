@@ -206,18 +206,22 @@ fn statement(rows: &Rows<'_>, count: usize) -> String {
     let table = SQL.table(rows.table);
     let quoted: Vec<String> = rows.columns.iter().map(|column| SQL.quote(&column.name)).collect();
     let (key, rest) = quoted.split_at(rows.keys);
-    let group = |width: usize| format!("({})", vec!["?"; width].join(","));
-    let groups = |width: usize| vec![group(width); count].join(",");
+    // MySQL takes a parameter for a BIT column as signed.
+    let places = rows.columns.iter().map(|column| match column.class {
+        ColumnClass::Bit => "CAST(? AS UNSIGNED)",
+        _ => "?",
+    });
+    let places: Vec<&str> = places.collect();
+    let groups = |width: usize| vec![format!("({})", places[..width].join(",")); count].join(",");
     match rows.verb {
         Operation::Delete => {
             format!("DELETE FROM {table} WHERE ({}) IN ({})", key.join(","), groups(key.len()))
         }
         Operation::Update => {
-            let equal = |names: &[String], by: &str| {
-                let pairs = names.iter().map(|name| format!("{name} = ?"));
-                pairs.collect::<Vec<_>>().join(by)
-            };
-            format!("UPDATE {table} SET {} WHERE {}", equal(rest, ", "), equal(key, " AND "))
+            let pairs = quoted.iter().zip(&places).map(|(name, place)| format!("{name} = {place}"));
+            let pairs: Vec<String> = pairs.collect();
+            let (key, rest) = pairs.split_at(rows.keys);
+            format!("UPDATE {table} SET {} WHERE {}", rest.join(", "), key.join(" AND "))
         }
         Operation::Insert | Operation::Upsert => {
             let names = quoted.join(",");
