@@ -160,6 +160,9 @@ class Run:
 
         wait_for("the connector", has_mark)
 
+    def wait_for_offset(self, text: str) -> None:
+        wait_for("the offset", lambda: text in str(self.rig.request("GET", f"/connectors/{self.name}/offsets")))
+
     def events(self, table: str) -> list[Row]:
         return self.rig.read(f"{self.name}.{self.name}.{table}")
 
@@ -186,7 +189,8 @@ class Run:
             assert read and sorted(read) == sorted(id_ for id_, row in last.items() if row), f"{table}: {list(last)}"
             for id_, row in read.items():
                 assert list(row) == list(last[id_]), f"{table}: {list(last[id_])}, snapshot {list(row)}"
-                wrong = [f"{it}: {last[id_][it]!r:.90}, snapshot {row[it]!r:.90}" for it in row if row[it] != last[id_][it]]
+                wrong = [f"{it}: {last[id_][it]!r:.200}, snapshot {row[it]!r:.200}"
+                         for it in row if row[it] != last[id_][it]]
                 assert not wrong, f"{table}, id {id_}: {wrong}"
 
 

@@ -77,12 +77,15 @@ def all_types(run: Run) -> None:
     types = {f"time({digits})": times for digits in range(7)} | {
         "year": ["0", "1901"], "mediumint": ["-8388608", "8388607"], "mediumint unsigned": ["16777215"],
         "point": ["POINT(1, 2)"], "char(100) charset utf8mb4": ["'😀 '"], "float(53)": ["0.1234567890123"],
-        "float8": ["0.1"], "decimal(8,2) zerofill": ["0.5", "0"], "decimal(65,30)": ["-0.000000001", "1000000000"],
+        "float": ["1.2345678", "16777216", "-3.4e38"], "float8": ["0.1"],
+        "decimal(8,2) zerofill": ["0.5", "0"], "decimal(65,30)": ["-0.000000001", "1000000000"],
         "char(3) charset binary": ["'a'"], "long varbinary": ["'a'"], "long": ["'é'"], "nchar varying(4)": ["'北'"],
         "char(3) byte": ["'a'"], "varchar(3) ascii": ["'é'"], "varchar(3) unicode binary": ["'北'"], "bit(9)": ["257"],
         "datetime(1)": ["'1000-01-01 00:00:00.9'", "0"], "timestamp(5) NULL": ["'2038-01-01 00:00:00.00001'", "0"],
-        "set('a ', 'b\\\\c')": ["3"], "enum('1', '0')": ["2", "'x'"], "text(10)": ["'é'"], "int zerofill unsigned": ["7"],
-        "json": ["JSON_OBJECT('v', 9.50, 'bb', -1e0, 'c', '\\n\"é')", "JSON_ARRAY(TIME '-01:02:03.4', DATE '2020-01-02')",
+        "set('a ', 'b\\\\c')": ["3"], "enum('1', '0')": ["2", "'x'"], "text(10)": ["'é'"],
+        "int zerofill unsigned": ["7"],
+        "json": ["JSON_OBJECT('v', 9.50, 'bb', -1e0, 'c', '\\n\"é')",
+                 "JSON_ARRAY(TIME '-01:02:03.4', DATE '2020-01-02')",
                  "JSON_ARRAY(TIMESTAMP '2020-01-02 03:04:05', 18446744073709551615, 1e100, 1e15, 1.5e-7, 0.00001e0)",
                  "JSON_ARRAY(1e-15, 9e-16, 1e14, 1234567890123456.5e0, -0e0, 1234567890123456e0)",
                  "JSON_ARRAY(REPEAT('x', 70000), JSON_OBJECT())"]}
@@ -180,6 +183,29 @@ def unlogged_rename(run: Run) -> None:
     run.sql("SET sql_log_bin = 0; ALTER TABLE t MODIFY a varchar(20) AFTER b; SET sql_log_bin = 1;"
             "INSERT INTO t SET id = 1, a = 'a', b = 'b'")
     run.has("t", "c id=1 b=b a=a")
+
+
+@case()
+def existing_table(run: Run) -> None:
+    """The statement has no effect, but MySQL logs it."""
+    run.start()
+    run.sql(f"SET sql_log_bin = 0; {T} SET sql_log_bin = 1;"
+            "CREATE TABLE IF NOT EXISTS t (id int PRIMARY KEY, b varchar(20), a varchar(20));"
+            "INSERT INTO t SET id = 1, a = 'a', b = 'b'")
+    run.has("t", "c id=1 a=a b=b")
+
+
+@case()
+def purged_binlog(run: Run) -> None:
+    """The offset follows the binlog although no captured table changes."""
+    run.start()
+    run.sql("FLUSH BINARY LOGS")
+    newest = run.sql("SHOW BINARY LOGS").splitlines()[-1].split()[0]
+    run.wait_for_offset(newest)
+    run.delete()
+    run.sql(f"{T} INSERT INTO t (id) VALUES (1); PURGE BINARY LOGS TO '{newest}'")
+    run.start()
+    run.has("t", "c id=1 a=None b=None")
 
 
 @case()
@@ -332,14 +358,16 @@ def generated_columns(run: Run) -> None:
 @case()
 def settings(run: Run) -> None:
     run.sql(f"{T} INSERT INTO t VALUES (1, 'secret', 'secret'); CREATE TABLE private (id int)")
-    for wrong, name in [({"database.password": "wrong"}, "Access denied"), ({"gtid.source.includes": "a"}, "gtid.source")]:
+    for wrong, name in [({"database.password": "wrong"}, "Access denied"),
+                        ({"gtid.source.includes": "a"}, "gtid.source")]:
         status, body = run.rig.request("PUT", "/connectors/wrong/config", run.config("wrong", wrong))
         assert status == 400 and name in body, body
     run.start({"column.mask.with.5.chars": "settings.t.a", "column.exclude.list": "settings.t.b",
                "table.exclude.list": "settings.private.*", "snapshot.locking.mode": "extended",
                "database.initial.statements": "SET @a = ';;'; SET @b = 1",
                "schema.history.internal.store.only.captured.tables.ddl": "true"})
-    run.sql("ALTER TABLE private ADD a int; CREATE TABLE private2 (id int); INSERT INTO t VALUES (2, 'secret', 'secret')")
+    run.sql("ALTER TABLE private ADD a int; CREATE TABLE private2 (id int);"
+            "INSERT INTO t VALUES (2, 'secret', 'secret')")
     run.has("t", "r id=1 a=*****", "c id=2 a=*****")
     history = str(run.rig.read("history-settings"))
     assert "marks" in history and "private" not in history
@@ -362,7 +390,8 @@ def upgrade(run: Run) -> None:
     finally:
         run.rig.start_worker(nodes.Ottla.binary())
     run.sql("""INSERT INTO t VALUES (3, 1, 'ä', 'b'); INSERT INTO u VALUES (1, '北京', 2, 1, FROM_UNIXTIME(1));
-        ALTER TABLE u DROP s; CREATE TABLE v (id int PRIMARY KEY, a text); INSERT INTO v VALUES (1, '😀'); DROP TABLE v""")
+        ALTER TABLE u DROP s; CREATE TABLE v (id int PRIMARY KEY, a text);
+        INSERT INTO v VALUES (1, '😀'); DROP TABLE v""")
     run.start()
     run.has("t", "c c=3 id=1 a=ä b=b")
     run.has("u", f"c id=1 a=北京 e=b\\c d={base64.b64encode(bytes([1])).decode()} s=1970-01-01T00:00:01Z")

@@ -64,6 +64,8 @@ impl<'a> Catalog<'a> {
         {
             self.recover_database(&id.0, at).await?;
         }
+        let is_conditional =
+            matches!(statement, Statement::CreateTable { if_not_exists: true, .. });
         let mut kept = Vec::new();
         for change in self.schemas.apply(statement) {
             self.decoders.clear();
@@ -72,14 +74,17 @@ impl<'a> Catalog<'a> {
                     self.config.remembers_database(name)?
                 }
                 // In a database that no snapshot read, the table may have existed with other columns.
-                (_, Some(id))
-                    if matches!(statement, Statement::CreateTable { if_not_exists: true, .. }) =>
-                {
+                (_, Some(id)) if is_conditional => {
                     self.config.takes_database(&id.0)? && self.config.remembers(id)?
                 }
                 (_, id) => id.map(|id| self.config.remembers(id)).transpose()?.unwrap_or(true),
             };
             match change {
+                Change::Created(id, table) if is_kept && is_conditional => {
+                    let table = self.existing(&id, &table, at).await?.unwrap_or(table);
+                    self.schemas.tables.insert(id.clone(), table.clone());
+                    kept.push(Change::Created(id, table));
+                }
                 change if is_kept => kept.push(change),
                 Change::Database(name, _) => drop(self.schemas.databases.remove(&name)),
                 Change::Created(id, _) | Change::Altered(id, _) => {
@@ -93,6 +98,34 @@ impl<'a> Catalog<'a> {
             }
         }
         Ok(kept)
+    }
+
+    /// MySQL logs CREATE TABLE IF NOT EXISTS also for a table that exists. Returns that table, if
+    /// the server has other columns than `declared` and no later statement explains them.
+    async fn existing(
+        &mut self,
+        id: &TableId,
+        declared: &Definition,
+        at: At<'_>,
+    ) -> Result<Option<Definition>, MySqlError> {
+        if !self.config.takes(&id.0, &id.1)? {
+            return Ok(None);
+        }
+        let mut connection = self.config.address.connect().await?;
+        let Current::Table(_, table) =
+            server::current(&mut connection, id, self.server.flavor).await?
+        else {
+            return Ok(None);
+        };
+        let shape = |table: &Definition| -> Vec<_> {
+            let columns = table.columns.iter();
+            columns.map(|it| (it.name.clone(), it.is_unsigned(), it.words.clone())).collect()
+        };
+        if shape(&table) == shape(declared) {
+            return Ok(None);
+        }
+        self.scan(at).await?;
+        Ok((!self.lookahead.has(|later| later.may_change(id))).then_some(table))
     }
 
     /// Drops what the history will no longer keep up to date.

@@ -116,7 +116,7 @@ fn select(job: &PendingTable, mapped: &Mapped, key: &[&Column], chunk: usize) ->
         let (text, ..) = comparable(column);
         format!("{text} AS `key {at}`")
     });
-    let names: Vec<String> = mapped.names.iter().map(|column| name(column)).chain(texts).collect();
+    let names: Vec<String> = mapped.select_list().into_iter().chain(texts).collect();
     let order: Vec<String> = key.iter().map(|column| name(&column.name)).collect();
     let mut conditions = Vec::new();
     if job.after.len() == key.len() {

@@ -13,8 +13,9 @@ use crate::settings as common;
 const SESSION: [&str; 3] =
     ["SET NAMES utf8mb4", "SET SESSION time_zone = '+00:00'", "SET SESSION sql_mode = ''"];
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Too many connections, shutting down, lock wait timeout, deadlock, killed, idle for too long.
-const TRANSIENT_CODES: [u16; 7] = [1040, 1053, 1077, 1205, 1213, 1927, 4031];
+/// Too many connections, shutting down, lock wait timeout, deadlock, table altered during a snapshot,
+/// killed, idle for too long.
+const TRANSIENT_CODES: [u16; 8] = [1040, 1053, 1077, 1205, 1213, 1412, 1927, 4031];
 
 /// Texts are for people; they contain no password.
 #[derive(Debug, thiserror::Error)]

@@ -63,6 +63,16 @@ impl RowDecoder {
                 name if is_read && is_text => Some((name.to_owned(), server.decoder(name).await?)),
                 _ => None,
             };
+            if is_read && logged.labels.is_none() && column.words.iter().any(|it| it.contains('?'))
+            {
+                tracing::warn!(
+                    "{}.{}: the server prints emoji in the labels of column {} as question marks; \
+                     if it has any, set binlog_row_metadata=FULL",
+                    id.0,
+                    id.1,
+                    column.name
+                );
+            }
             columns.push(ColumnDecoder { name: column.name.clone(), is_read, charset });
         }
         let layout = map.columns.iter().map(|column| column.storage).collect();

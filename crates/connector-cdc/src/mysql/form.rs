@@ -187,7 +187,7 @@ impl ColumnFormats {
             ColumnFormat::Date | ColumnFormat::DateTime(_) | ColumnFormat::Timestamp(_) => {
                 return self.moment(form, raw);
             }
-            ColumnFormat::Time(digits) => time(raw).map(|micros| modes.times.time(*digits, micros)),
+            ColumnFormat::Time(digits) => time(raw).and_then(|micros| self.time(*digits, micros)),
             ColumnFormat::Year => integer(raw).and_then(|n| n.try_into().ok()).map(Value::Int32),
             ColumnFormat::Point | ColumnFormat::Geometry => {
                 bytes(raw).and_then(|bytes| shape(form, bytes))
@@ -198,6 +198,15 @@ impl ColumnFormats {
             }),
         };
         read.map(Some).ok_or(())
+    }
+
+    /// Returns `None` if `time.precision.mode` cannot represent a negative or long TIME.
+    fn time(&self, digits: u32, micros: i64) -> Option<Value> {
+        match self.modes.times.time(digits, micros) {
+            Value::Int32(millis) if i64::from(millis) != micros / 1000 => None,
+            Value::String(_) if micros < 0 => None,
+            value => Some(value),
+        }
     }
 
     fn moment(&self, form: &ColumnFormat, raw: &Raw) -> Result<Option<Value>, ()> {
@@ -446,6 +455,14 @@ mod tests {
         assert_eq!(date_time(&Raw::Date(2020, 0, 15, 0, 0, 0, 0)), Some(None));
         assert_eq!(date_time(&Raw::Int(86_401_000_005)), Some(Some((1, 1_000_005))));
         assert_eq!(time(&raw("-838:59:59")), Some(-3_020_399_000_000));
+    }
+
+    #[test]
+    fn a_time_that_does_not_fit_the_mode_is_rejected() {
+        let settings = Settings::from_iter([("time.precision.mode", "connect")]);
+        let forms = ColumnFormats::read(&settings, false).expect("valid settings");
+        assert_eq!(forms.time(0, 86_399_000_000), Some(Value::Int32(86_399_000)));
+        assert_eq!(forms.time(0, 3_020_399_000_000), None);
     }
 
     #[test]

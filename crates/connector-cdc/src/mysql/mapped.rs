@@ -5,7 +5,7 @@ use std::sync::Arc;
 use connector::{Schema, Value};
 use mysql_async::Value as Raw;
 
-use super::connection::MySqlError;
+use super::connection::{MySqlError, name};
 use super::definition::{Column as Defined, Definition, NOW};
 use super::form::{ColumnFormat, ColumnFormats, From};
 use crate::options::Options;
@@ -63,7 +63,18 @@ impl Mapped {
         Ok(Mapped { table, columns, names })
     }
 
-    /// Reads the rows of a query that selects [`names`](Self::names) in this order.
+    /// The select list of a snapshot.
+    pub(crate) fn select_list(&self) -> Vec<String> {
+        let columns = self.columns.iter().flatten().zip(&self.names);
+        let item = |((_, form), column): (&(usize, ColumnFormat), &String)| match form {
+            // The server prints a FLOAT with six digits, and a DOUBLE with all.
+            ColumnFormat::Float32 => format!("{} * 1e0", name(column)),
+            _ => name(column),
+        };
+        columns.map(item).collect()
+    }
+
+    /// Reads a row of a query with the [`select_list`](Self::select_list).
     pub(crate) fn selected(
         &self,
         forms: &ColumnFormats,

@@ -105,7 +105,7 @@ impl Rows<'_> {
 
 /// Returns the query for all rows of a table, or for those that the user's own statement selects.
 pub(super) fn query(statements: &[(String, String)], mapped: &Mapped) -> String {
-    let names: Vec<String> = mapped.names.iter().map(|column| name(column)).collect();
+    let names = mapped.select_list();
     let [database, table] = &mapped.table.path;
     let own = mapped.table.name();
     let from = match statements.iter().find(|(table, _)| *table == own) {

@@ -92,6 +92,11 @@ impl<'a> Stream<'a> {
             Logged::Rotate if position.file != file => {
                 (position.file, position.position) = (file.to_owned(), self.span.start);
                 (position.events, position.rows) = (0, 0);
+                // Keeps the offset of a connector with quiet tables ahead of purges. The event that
+                // opens a connection has no timestamp, and may name an earlier file.
+                if header.timestamp() != 0 {
+                    self.output.out.checkpoint(self.output.position.clone()).await;
+                }
             }
             Logged::Gtid { id, committed_at } => {
                 self.expect_no_transaction()?;

@@ -39,7 +39,9 @@ impl Cursor {
 
     /// Returns whether a keyword is among the remaining tokens.
     pub(super) fn has_later(&self, word: &str) -> bool {
-        self.tokens.iter().skip(self.at).any(|token| token.is(word))
+        let rest = self.tokens.get(self.at.saturating_sub(1)..).unwrap_or_default();
+        // After a dot, a reserved word is an identifier.
+        rest.windows(2).any(|pair| pair[1].is(word) && pair[0] != Token::Sign('.'))
     }
 
     /// Takes one of these words if it is the next.

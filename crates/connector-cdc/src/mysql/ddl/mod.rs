@@ -128,6 +128,12 @@ impl Schemas {
                 }
             }
             other => {
+                // CREATE OR REPLACE DATABASE
+                if let Statement::CreateDatabase { name, if_not_exists: false, .. } = other
+                    && self.tables.keys().any(|id| id.0 == *name)
+                {
+                    record(self, Some(Change::DatabaseDropped(name.clone())));
+                }
                 let change = self.change_of(other);
                 record(self, change);
             }

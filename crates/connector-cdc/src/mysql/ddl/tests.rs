@@ -76,7 +76,7 @@ const SCRIPTS: &[(&str, &str)] = &[
         "period CHAR, 2nd_try NVARCHAR utf8, vector LONG VARBINARY []",
     ),
     (
-        "CREATE TABLE t (a int NOT NULL REFERENCES u (b) ON DELETE SET NULL, b serial, c binary DEFAULT 0x1F)",
+        "CREATE TABLE t (a int NOT NULL REFERENCES d.table (b) ON DELETE SET NULL, b serial, c binary DEFAULT 0x1F)",
         r#"a INT !, b BIGINT UNSIGNED !, c BINARY =x'1f' ["b"]"#,
     ),
     ("CREATE TABLE t (a int, b int NOT NULL, UNIQUE (a), UNIQUE (b))", r#"a INT, b INT ! ["b"]"#),
@@ -91,6 +91,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("CREATE TABLE t (a int); ALTER TABLE t MODIFY b int", "unknown"),
     ("CREATE TABLE t (a int); ALTER TABLE t ADD b enum(0x61)", "unknown"),
     ("CREATE TABLE t (a int); CREATE OR REPLACE TABLE t LIKE other.x", "unknown"),
+    ("CREATE TABLE t (a int); CREATE OR REPLACE DATABASE shop", "unknown"),
     ("CREATE TABLE t (a int) SELECT b FROM u", "unknown"),
     ("CREATE TABLE t (a int); SET STATEMENT a=b FOR DROP TABLE IF EXISTS u, t", "unknown"),
 ];
