@@ -184,7 +184,9 @@ fn masked(column: &Column, mask: &Mask) -> Option<(Schema, Option<Mask>)> {
 
 fn with_source_type(column: &Column) -> Schema {
     let SourceType { name, length, scale } = &column.source;
-    let comment = column.schema.doc.as_deref().filter(|comment| !comment.is_empty());
+    // The doc of a struct describes its logical type.
+    let is_comment = |doc: &&str| !doc.is_empty() && column.schema.fields().is_empty();
+    let comment = column.schema.doc.as_deref().filter(is_comment);
     let parameters = [
         ("type", Some(name.to_uppercase())),
         ("length", length.map(|length| length.to_string())),

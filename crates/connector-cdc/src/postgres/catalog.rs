@@ -11,6 +11,7 @@ use super::quote;
 
 /// Types with smaller numbers are PostgreSQL's own, and never change.
 const FIRST_OWN_TYPE: u32 = 16_384;
+const MONEY: u32 = 790;
 /// Domains of domains and arrays of them end somewhere.
 const DEPTH_MAX: usize = 16;
 
@@ -267,6 +268,13 @@ impl Types {
                 "d" => {
                     way.push((below, name, Some(number(row, 3)?)));
                     below = number(row, 2)?;
+                }
+                // `lc_monetary` decides how many digits of the stored integer are the fraction.
+                _ if below == MONEY => {
+                    let rows = connection.query("SELECT scale(1::money::numeric)", &[]).await?;
+                    let digits = rows.first().ok_or_else(|| PgError::malformed("answer"))?;
+                    way.push((below, name.clone(), Some(number(digits, 0)?)));
+                    break plain(name);
                 }
                 _ if element > 0 => {
                     way.push((below, name, None));

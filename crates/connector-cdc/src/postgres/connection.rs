@@ -30,7 +30,6 @@ const FORMATS: &[(&str, &str)] = &[
     ("extra_float_digits", "3"),
     ("bytea_output", "hex"),
     ("xmlbinary", "base64"),
-    ("lc_monetary", "C"),
 ];
 const SESSION: &[(&str, &str)] =
     &[("client_min_messages", "warning"), ("application_name", "Ottla CDC")];

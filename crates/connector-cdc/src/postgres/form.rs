@@ -46,7 +46,8 @@ pub(crate) enum ColumnFormat {
     Bits,
     Decimal(i32),
     VariableDecimal,
-    Money(i32),
+    /// The scale in records, and the fraction digits of the database's locale.
+    Money(i32, usize),
     Date,
     Time(u32),
     ZonedTime,
@@ -136,7 +137,7 @@ impl ColumnFormats {
             "bytea" => (ColumnFormat::Bytes, self.modes.binary.schema()),
             "bit" | "varbit" => bits(name, modifier),
             "numeric" => self.numeric(modifier),
-            "money" => self.money(),
+            "money" => self.money(usize::try_from(modifier).unwrap_or(2)),
             "date" => (ColumnFormat::Date, times.date_schema()),
             "time" => (ColumnFormat::Time(precision), times.time_schema(precision)),
             "timetz" => {
@@ -175,9 +176,9 @@ impl ColumnFormats {
         (ColumnFormat::Decimal(scale), schema)
     }
 
-    fn money(&self) -> (ColumnFormat, Schema) {
+    fn money(&self, fraction: usize) -> (ColumnFormat, Schema) {
         let digits = self.money_digits;
-        (ColumnFormat::Money(digits), decimal::schema(self.modes.decimals, None, digits))
+        (ColumnFormat::Money(digits, fraction), decimal::schema(self.modes.decimals, None, digits))
     }
 
     /// Reads a value; `None` if the text is not of this form.
@@ -202,7 +203,9 @@ impl ColumnFormats {
             ColumnFormat::Bits => Value::Bytes(text::bits(text)?),
             ColumnFormat::Decimal(scale) => decimal::value(modes.decimals, text, *scale)?,
             ColumnFormat::VariableDecimal => decimal::variable_value(modes.decimals, text)?,
-            ColumnFormat::Money(scale) => decimal::value(modes.decimals, &amount(text), *scale)?,
+            ColumnFormat::Money(scale, fraction) => {
+                decimal::value(modes.decimals, &amount(text, *fraction)?, *scale)?
+            }
             ColumnFormat::Date => modes.times.date(text::date(text)?),
             ColumnFormat::Time(precision) => modes.times.time(*precision, text::time(text)?),
             ColumnFormat::ZonedTime => {
@@ -388,9 +391,26 @@ fn geometric_value(form: &ColumnFormat, text: &str) -> Option<Value> {
     })
 }
 
-/// Reads `-$1,234.56` as `-1234.56`.
-fn amount(text: &str) -> String {
-    let negative = text.contains('-') || text.starts_with('(');
-    let digits = text.chars().filter(|c| c.is_ascii_digit() || *c == '.');
-    negative.then_some('-').into_iter().chain(digits).collect()
+/// Reads `-$1,234.56` or `-1.234,56 €` as `-1234.56`. Every locale writes all `fraction` digits.
+fn amount(text: &str, fraction: usize) -> Option<String> {
+    let sign = if text.contains(['-', '(']) { "-" } else { "" };
+    let digits: String = text.chars().filter(char::is_ascii_digit).collect();
+    let (whole, fraction) = digits.split_at(digits.len().checked_sub(fraction)?);
+    let point = if fraction.is_empty() { "" } else { "." };
+    (!whole.is_empty()).then(|| format!("{sign}{whole}{point}{fraction}"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn money_has_the_fraction_digits_of_its_locale() {
+        for (text, fraction, expected) in [
+            ("-$1,234.56", 2, "-1234.56"),
+            ("-1.234,56 €", 2, "-1234.56"),
+            ("￥1,234", 0, "1234"),
+            ("(د.ك. 0.005)", 3, "-0.005"),
+        ] {
+            assert_eq!(super::amount(text, fraction).as_deref(), Some(expected));
+        }
+    }
 }

@@ -1,5 +1,7 @@
 //! Creates and alters the publication and replica identities, and watches the publication.
 
+use std::collections::HashSet;
+
 use super::capture::{Capture, Selection};
 use super::catalog::{self, Catalog, CatalogTable, ReplicaIdentity};
 use super::config::{Config, PublicationMode};
@@ -28,7 +30,7 @@ pub(crate) struct Alteration {
 #[derive(Debug)]
 pub(crate) struct Published {
     pub(crate) capture: Capture,
-    /// The captured tables that the publication lacked before.
+    /// The captured tables that an existing publication lacked before.
     pub(crate) added: Vec<CatalogTable>,
 }
 
@@ -65,7 +67,7 @@ pub(crate) async fn publish(
             let statement = format!("ALTER TABLE {table} REPLICA IDENTITY {identity}");
             connection.simple(&format!("{LOCK_TIMEOUT}; {statement}")).await?;
         }
-        let before = selection.capture(&existing.unwrap_or_default());
+        let before = existing.map(|existing| selection.capture(&existing)).unwrap_or_default();
         let tables = capture.tables.iter().map(|captured| &captured.table);
         let added = tables.filter(|table| before.lacks(table.oid) && !capture.lacks(table.oid));
         let added: Vec<CatalogTable> = added.cloned().collect();
@@ -123,7 +125,8 @@ pub(crate) async fn watch(
 ) -> Result<Vec<CatalogTable>, PgError> {
     let now = capture(connection, config).await?;
     let is_filtered = config.publication_mode == PublicationMode::Filtered;
-    for gap in &now.gaps {
+    let reported: HashSet<&str> = known.gaps.iter().map(|gap| gap.message.as_str()).collect();
+    for gap in now.gaps.iter().filter(|gap| gap.is_fatal || !reported.contains(&*gap.message)) {
         // Detaching a partition takes it out of the publication, too.
         let was_captured = |oid| {
             let (then, now) = (known.table(oid), now.table(oid));
@@ -141,7 +144,6 @@ pub(crate) async fn watch(
             // A migration may be about to add its new table.
             Some(oid) if gap.is_fatal && catalog::is_empty(connection, oid).await? => {}
             _ if gap.is_fatal => return Err(PgError::Value(gap.message.clone())),
-            _ if known.gaps.iter().any(|known| known.message == gap.message) => {}
             _ => tracing::warn!("{}", gap.message),
         }
     }
