@@ -78,10 +78,13 @@ TYPES = [
 class PostgresGenerator(Generator):
     QUOTE = '"'
     SETTINGS = {
-        "time.precision.mode": ["connect", "adaptive_time_microseconds"],
+        "time.precision.mode": ["connect", "adaptive_time_microseconds", "isostring", "microseconds", "nanoseconds"],
         "interval.handling.mode": ["string"],
         "hstore.handling.mode": ["map"],
         "unavailable.value.placeholder": ["__debezium_unavailable_value_2"],
+        "skip.messages.without.change": ["true"],
+        "datatype.propagate.source.type": [r"ns\d+\..*"],
+        "money.fraction.digits": ["4"],
     }
     KEY_TYPES = [Type("integer", ["1", "2"]), Type("varchar(9)", quoted("a", "Köln", "")),
                  Type("date", quoted("2020-01-02", "1950-03-04")), Type("numeric(5,2)", ["1.5", "-0.01"])]

@@ -16,6 +16,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--answers", "interop/answers.py"),
     ("--cdc", "interop/cdc.py"),
     ("--binlog", "interop/cdc/binlog.py"),
+    ("--cdc-postgres", "interop/cdc/postgres_cases.py"),
     ("--connect", "interop/connect.py"),
     ("--console", "interop/console.py"),
     ("--differential", "interop/differential.py"),
