@@ -11,6 +11,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "sinks"))
 import servers  # noqa: E402
+from clickhouse_servers import ChdbServer  # noqa: E402
 from servers import FOLDER, nodes  # noqa: E402
 
 PAGE = nodes.ROOT / "docs" / "guide" / "cdc-pipeline.md"
@@ -59,31 +60,46 @@ class Here:
             time.sleep(1)
 
 
+def harms_nobody(here):
+    """One step beyond the page: a TOASTed value, a NULL with a default, and another table without a primary key."""
+    psql = "psql -v ON_ERROR_STOP=1 -h localhost -U postgres shop -c"
+    here.run(f"{psql} 'CREATE TABLE log (n int); INSERT INTO log VALUES (1); UPDATE log SET n = 2'")
+    here.run(f"""{psql} "INSERT INTO orders (id, city) SELECT 3, string_agg(md5(n::text), '') FROM generate_series(1, 300) n" """)
+    here.run(f"{psql} 'UPDATE orders SET state = NULL WHERE id = 3'")
+    query = "SELECT length(city), state FROM orders FINAL WHERE id = 3 FORMAT CSV"
+    here.expect(f"curl -sf localhost:8123 --data-binary '{query}'", "9600,\\N\n")
+    here.expect("""grep -rh '"id":1,' lake | grep -o '"state":[^,]*' | sort -u""", '"state":null\n')
+
+
 def main():
     folder = nodes.fresh(FOLDER / "pipeline")
-    postgres, minio, keeper = (kind(folder / kind.__name__.lower()) for kind in (servers.Postgres, servers.Minio, servers.ZooKeeper))
+    kinds = (servers.Postgres, servers.Minio, ChdbServer)
+    postgres, minio, clickhouse = (kind(folder / kind.__name__.lower()) for kind in kinds)
     connect = nodes.free_port()
     node = nodes.Ottla(folder / "node", {"connect.listeners": f"http://127.0.0.1:{connect}"})
     started = []
     try:
-        for server in (postgres, minio, keeper):
+        for server in (postgres, minio, clickhouse):
             started.append(server.start())
-        clickhouse = servers.ClickHouse(folder / "clickhouse", keeper)
-        started.append(clickhouse.start())
         started.append(node.start().wait_ready())
         tools = folder / "tools"
         tools.mkdir()
         (tools / "ottla").symlink_to(pathlib.Path(nodes.Ottla.binary()).resolve())
         environment = {**os.environ, "PATH": f"{tools}:{aws()}:{postgres.bin}:{os.environ['PATH']}", "PGPORT": str(postgres.port),
-                       "OTTLA_CONNECT": f"http://127.0.0.1:{connect}", "AWS_ACCESS_KEY_ID": minio.KEY,
-                       "AWS_SECRET_ACCESS_KEY": minio.SECRET, "AWS_DEFAULT_REGION": "us-east-1"}
+                       "OTTLA_CONNECT": f"http://127.0.0.1:{connect}", "AWS_EC2_METADATA_DISABLED": "true"}
+        # The page has to supply its own keys.
+        for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
+            environment.pop(name, None)
         here = Here(folder, {5432: postgres.port, 8123: clickhouse.port, 9000: minio.port}, environment)
-        here.run("aws --endpoint-url http://localhost:9000 s3 mb s3://lake")
+        keys = f"AWS_ACCESS_KEY_ID={minio.KEY} AWS_SECRET_ACCESS_KEY={minio.SECRET} AWS_DEFAULT_REGION=us-east-1"
+        here.run(f"{keys} aws --endpoint-url http://localhost:9000 s3 mb s3://lake")
         for commands, wanted in blocks():
             if wanted is None:
-                here.run(commands)
+                output = here.run(commands)
+                assert "warning" not in output.lower(), output
             else:
                 here.expect(commands, wanted)
+        harms_nobody(here)
         print(f"pipeline: all commands of {PAGE.name} work")
     finally:
         for server in reversed(started):

@@ -44,7 +44,8 @@ class Server(databases.Postgres):
         self.locales.mkdir()
         # A currency without a fraction. The exit status is 1 for the categories that this definition lacks.
         yen = 'LC_MONETARY\ncopy "ja_JP"\nEND LC_MONETARY\n'
-        subprocess.run(["localedef", "-c", "-f", "UTF-8", self.locales / "yen"], input=yen.encode(), capture_output=True)
+        command = ["localedef", "-c", "-f", "UTF-8", str(self.locales / "yen")]
+        subprocess.run(command, input=yen.encode(), capture_output=True)
         subprocess.run(["chown", "postgres", self.folder], check=True)
         self.run(f"initdb -D {self.folder} -N -A trust -U postgres -E UTF8 --locale=C")
         key = self.authority.sign("server")
@@ -135,7 +136,8 @@ class Connector:
 
     def wait_streaming(self) -> None:
         streaming = "active_pid IN (SELECT pid FROM pg_stat_replication WHERE state IN ('catchup', 'streaming'))"
-        wait_for(lambda: self.slot(streaming) == "t" or self.assert_running())
+        wait_for(lambda: self.slot(streaming) == "t" or bool(self.failure()))
+        self.assert_running()
 
     def tasks(self) -> list[Settings]:
         try:
