@@ -12,14 +12,26 @@ use ::schema::framing::with_avro_length;
 use bytes::Bytes;
 use connector::{Data, Kind, Setting, SettingError, Settings, Value};
 
-use crate::registered::{Compiled, NORMALIZE, REGISTER, Registered, URL, head, remember};
+use crate::registered::{
+    Compiled, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head, remember,
+};
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
 use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
 use read_schema::{Form, Node};
 
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     class: "io.confluent.connect.avro.AvroConverter",
-    settings: &[URL, REGISTER, NORMALIZE, KEY_STRATEGY, VALUE_STRATEGY, META_DATA],
+    settings: &[
+        URL,
+        REGISTER,
+        NORMALIZE,
+        KEY_STRATEGY,
+        VALUE_STRATEGY,
+        META_DATA,
+        IGNORE_DEFAULTS,
+        SCRUB,
+        ENHANCED,
+    ],
     compat: crate::registry_compat::REGISTRY,
     make,
 };
@@ -29,10 +41,29 @@ const META_DATA: Setting = Setting::boolean(
     "Whether to store the name, version and parameters of the Connect schema in the Avro schema.",
 )
 .default("true");
+const SCRUB: Setting = Setting::boolean(
+    "scrub.invalid.names",
+    "Whether to replace characters that are invalid in Avro names with an underscore.",
+)
+.default("false");
+const ENHANCED: Setting = Setting::boolean(
+    "enhanced.avro.schema.support",
+    "Whether enums are written as enums, and union members are named with their namespace.",
+)
+.default("false");
+
+/// How schemas and data are written and read.
+#[derive(Clone, Copy, Debug)]
+struct Options {
+    meta_data: bool,
+    replace_null: bool,
+    scrub: bool,
+    enhanced: bool,
+}
 
 struct AvroConverter {
     registered: Registered,
-    meta_data: bool,
+    options: Options,
     texts: Compiled<Arc<str>>,
     /// Schemas of the registry by their ids.
     known: HashMap<SchemaRequest, Arc<Node>>,
@@ -41,7 +72,12 @@ struct AvroConverter {
 fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
     Ok(Box::new(AvroConverter {
         registered: Registered::new(settings, side, SchemaType::Avro)?,
-        meta_data: settings.boolean(&META_DATA)?,
+        options: Options {
+            meta_data: settings.boolean(&META_DATA)?,
+            replace_null: !settings.boolean(&IGNORE_DEFAULTS)?,
+            scrub: settings.boolean(&SCRUB)?,
+            enhanced: settings.boolean(&ENHANCED)?,
+        },
         texts: Compiled::default(),
         known: HashMap::new(),
     }))
@@ -55,18 +91,20 @@ impl Converter for AvroConverter {
                 false => Err(Error::data("AvroConverter requires data with a schema")),
             };
         };
-        if data.value.is_null() && schema.optional && schema.default.is_none() {
+        let options = self.options;
+        let is_replaced = schema.default.is_some() && options.replace_null;
+        if data.value.is_null() && schema.optional && !is_replaced {
             return Ok(None);
         }
-        let meta_data = self.meta_data;
-        let text = self.texts.get(schema, || Ok(write_schema::write(schema, meta_data)?.into()))?;
-        let id = self.registered.id(topic, schema.name.as_deref(), &text)?;
+        let text = self.texts.get(schema, || Ok(write_schema::write(schema, options)?.into()))?;
+        let name = schema.name.as_deref().map(|name| write_schema::full_name(name, options));
+        let id = self.registered.id(topic, name.as_deref(), &text)?;
         let mut out = head(id);
         let value = schema.default.as_ref().filter(|_| data.value.is_null());
         match (&schema.kind, value.unwrap_or(&data.value)) {
             // Confluent's serializer writes no length if the whole value is bytes.
             (Kind::Bytes, Value::Bytes(bytes)) if !schema.optional => out.extend_from_slice(bytes),
-            _ => binary::write(&mut out, schema, &data.value)?,
+            _ => binary::write(&mut out, schema, &data.value, options)?,
         }
         Ok(Some(out.freeze()))
     }
@@ -100,7 +138,8 @@ impl Converter for AvroConverter {
             return Ok(());
         }
         self.registered.check(&response)?;
-        let node = read_schema::read(&response.schema, &response.references)?;
+        let node =
+            read_schema::read(&response.schema, &response.references, self.options.enhanced)?;
         remember(&mut self.known, response.request, Arc::new(node));
         Ok(())
     }

@@ -3,16 +3,23 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use connector::{Kind, Schema, Value};
 
+use super::Options;
 use super::read_schema::{Form, Node};
+use super::write_schema::symbols;
 use crate::Error;
 
 /// Items that one block may announce without having bytes for them, such as nulls.
 const EMPTY_ITEMS_MAX: i64 = 1_000_000;
 
 /// Appends a value, whose Avro schema follows from its own.
-pub(super) fn write(out: &mut BytesMut, schema: &Schema, value: &Value) -> Result<(), Error> {
+pub(super) fn write(
+    out: &mut BytesMut,
+    schema: &Schema,
+    value: &Value,
+    options: Options,
+) -> Result<(), Error> {
     let value = match (&schema.default, value) {
-        (Some(default), Value::Null) => default,
+        (Some(default), Value::Null) if options.replace_null || !schema.optional => default,
         _ => value,
     };
     if schema.optional {
@@ -28,20 +35,27 @@ pub(super) fn write(out: &mut BytesMut, schema: &Schema, value: &Value) -> Resul
         (Kind::Boolean, Value::Boolean(value)) => out.put_u8(u8::from(*value)),
         (Kind::Float32, Value::Float32(value)) => out.put_f32_le(*value),
         (Kind::Float64, Value::Float64(value)) => out.put_f64_le(*value),
-        (Kind::String, Value::String(text)) => bytes(out, text.as_bytes()),
+        (Kind::String, Value::String(text)) => match symbols(schema, options) {
+            Some(symbols) => {
+                let found = (0..).zip(symbols).find(|(_, symbol)| *symbol == &**text);
+                let unknown = || Error::Data(format!("{text:?} is not a symbol of its enum"));
+                number(out, found.ok_or_else(unknown)?.0);
+            }
+            None => bytes(out, text.as_bytes()),
+        },
         (Kind::Bytes, Value::Bytes(content)) => bytes(out, content),
         (Kind::Array(element), Value::Array(values)) => {
-            block(out, values, |out, value| write(out, element, value))?;
+            block(out, values, |out, value| write(out, element, value, options))?;
         }
         (Kind::Map(key, element), Value::Map(pairs)) => {
             block(out, pairs, |out, (name, value)| {
-                write(out, key, name)?;
-                write(out, element, value)
+                write(out, key, name, options)?;
+                write(out, element, value, options)
             })?;
         }
         (Kind::Struct(fields), Value::Struct(values)) if fields.len() == values.len() => {
             for (field, value) in fields.iter().zip(values) {
-                write(out, &field.schema, value)
+                write(out, &field.schema, value, options)
                     .map_err(|error| Error::Data(format!("{}: {error}", field.name)))?;
             }
         }

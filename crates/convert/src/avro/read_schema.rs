@@ -9,7 +9,7 @@ use schema::json::{Dialect, Json, Value as JsonValue, read as read_json};
 use crate::Error;
 
 const DEFAULT_NAME: &str = "io.confluent.connect.avro.ConnectDefault";
-const ENUM: &str = "io.confluent.connect.avro.Enum";
+pub(super) const ENUM: &str = "io.confluent.connect.avro.Enum";
 const UNION: &str = "io.confluent.connect.avro.Union";
 const MAP_ENTRY: &str = "io.confluent.connect.avro.MapEntry";
 
@@ -43,8 +43,12 @@ pub(super) enum Form {
 }
 
 /// Reads a schema, and before it those to which it refers.
-pub(super) fn read(text: &str, references: &[(String, String)]) -> Result<Node, Error> {
-    let mut names = Names::default();
+pub(super) fn read(
+    text: &str,
+    references: &[(String, String)],
+    full_names: bool,
+) -> Result<Node, Error> {
+    let mut names = Names { types: HashMap::new(), full_names };
     for (_, text) in references {
         names.node(&parse(text)?, "")?;
     }
@@ -55,9 +59,12 @@ fn parse(text: &str) -> Result<Json, Error> {
     read_json(text, Dialect::Avro).map_err(|error| Error::Data(format!("invalid schema: {error}")))
 }
 
-/// Types by their full names; `None` while a type is being read, which only contains itself then.
-#[derive(Default)]
-struct Names(HashMap<String, Option<Node>>);
+struct Names {
+    /// By their full names; `None` while a type is being read, which only contains itself then.
+    types: HashMap<String, Option<Node>>,
+    /// Whether union members are named with their namespace.
+    full_names: bool,
+}
 
 fn wrong(what: &str) -> Error {
     Error::Data(format!("invalid schema: {what}"))
@@ -108,7 +115,7 @@ impl Names {
             "double" => simple(Kind::Float64, Form::Double),
             "bytes" => simple(Kind::Bytes, Form::Bytes),
             "string" => simple(Kind::String, Form::String),
-            other => match self.0.get(&full(other, space)).or_else(|| self.0.get(other)) {
+            other => match self.types.get(&full(other, space)).or_else(|| self.types.get(other)) {
                 Some(Some(node)) => node.clone(),
                 Some(None) => {
                     return Err(wrong("recursive records cannot be converted"));
@@ -124,7 +131,7 @@ impl Names {
             json.get("name").and_then(Json::as_text).ok_or_else(|| wrong("a type has no name"))?;
         let space = json.get("namespace").and_then(Json::as_text).unwrap_or(space);
         let full = full(name, space);
-        self.0.insert(full.clone(), None);
+        self.types.insert(full.clone(), None);
         let space = full.rsplit_once('.').map_or("", |(space, _)| space).to_owned();
         Ok((full, space))
     }
@@ -134,7 +141,7 @@ impl Names {
             Arc::make_mut(&mut node.schema).name = Some(full.as_str().into());
         }
         let node = with_details(node, json)?;
-        self.0.insert(full, Some(node.clone()));
+        self.types.insert(full, Some(node.clone()));
         Ok(node)
     }
 
@@ -205,7 +212,8 @@ impl Names {
         let fields = others.into_iter().map(|node| {
             let name = match (&node.schema.name, &node.form) {
                 (Some(name), Form::Record(_) | Form::Enum(_) | Form::Fixed(_)) => {
-                    name.rsplit('.').next().unwrap_or_default().into()
+                    let simple = name.rsplit('.').next().unwrap_or_default();
+                    if self.full_names { &**name } else { simple }.into()
                 }
                 (_, form) => branch_name(form).into(),
             };

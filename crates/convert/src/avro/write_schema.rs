@@ -1,12 +1,15 @@
 //! Schemas of Kafka Connect as Avro's, in the words and the order of Confluent's converter, so that
 //! the registry finds the schema that is there already.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 use std::fmt::Write as _;
 
 use connector::{Kind, Schema, Value, logical};
 use schema::json::{write_f64, write_text};
 
+use super::Options;
+use super::read_schema::ENUM;
 use crate::Error;
 use crate::text::plain;
 
@@ -19,16 +22,48 @@ const PRECISION_DEFAULT: &str = "64";
 const LEVELS_MAX: usize = 100;
 
 /// Returns the text of the schema. With `meta_data` it can be turned back without a loss.
-pub(super) fn write(schema: &Schema, meta_data: bool) -> Result<String, Error> {
-    let mut writer = Writer { out: String::new(), meta_data, names: HashSet::new(), unnamed: 0 };
+pub(super) fn write(schema: &Schema, options: Options) -> Result<String, Error> {
+    let mut writer = Writer { out: String::new(), options, names: HashSet::new(), unnamed: 0 };
     writer.schema(schema, "", 0)?;
     Ok(writer.out)
 }
 
+/// The symbols of a string schema that is written as an enum.
+pub(super) fn symbols(schema: &Schema, options: Options) -> Option<impl Iterator<Item = &str>> {
+    let is_symbol = |name: &str| name.strip_prefix(ENUM).is_some_and(|it| it.starts_with('.'));
+    let symbols = schema.parameters.iter().filter(move |(name, _)| is_symbol(name));
+    let is_enum = options.enhanced && schema.parameters.contains_key(ENUM);
+    is_enum.then(|| symbols.map(|(_, symbol)| symbol.as_str()))
+}
+
+/// The name of a record or an enum in Avro.
+pub(super) fn full_name(name: &str, options: Options) -> Cow<'_, str> {
+    match options.scrub {
+        true => name.split('.').map(scrubbed).collect::<Vec<_>>().join(".").into(),
+        false => name.into(),
+    }
+}
+
+/// Confluent URL-encodes a name, and then replaces what is still invalid.
+fn scrubbed(name: &str) -> String {
+    let mut out =
+        String::from(if name.starts_with(|it: char| it.is_ascii_digit()) { "x" } else { "" });
+    for byte in name.bytes() {
+        match byte {
+            _ if byte.is_ascii_alphanumeric() => out.push(char::from(byte)),
+            b'_' | b' ' | b'.' | b'-' | b'*' => out.push('_'),
+            _ => {
+                let _ = write!(out, "_{byte:02X}");
+            }
+        }
+    }
+    out
+}
+
 struct Writer {
     out: String,
-    meta_data: bool,
-    /// Full names of records that are written out.
+    options: Options,
+    /// Full names of records and enums that are written out.
     names: HashSet<String>,
     unnamed: usize,
 }
@@ -59,6 +94,9 @@ impl Writer {
 
     /// The schema as if it were not optional.
     fn base(&mut self, schema: &Schema, space: &str, level: usize) -> Result<(), Error> {
+        if let (Kind::String, Some(symbols)) = (&schema.kind, symbols(schema, self.options)) {
+            return self.enumeration(schema, space, symbols);
+        }
         let (name, connect_type) = match &schema.kind {
             Kind::Boolean => ("boolean", None),
             Kind::Int8 => ("int", Some("int8")),
@@ -106,9 +144,44 @@ impl Writer {
         Ok(())
     }
 
+    /// Begins a named type and returns its namespace, or only names one that is already defined.
+    fn begin<'a>(&mut self, kind: &str, full: &'a str, space: &str) -> Option<&'a str> {
+        let (own_space, name) = full.rsplit_once('.').unwrap_or(("", full));
+        if !self.names.insert(full.to_owned()) {
+            write_text(&mut self.out, if own_space == space { name } else { full });
+            return None;
+        }
+        let _ = write!(self.out, "{{\"type\":\"{kind}\",\"name\":");
+        write_text(&mut self.out, name);
+        if own_space != space {
+            self.out.push_str(",\"namespace\":");
+            write_text(&mut self.out, own_space);
+        }
+        Some(own_space)
+    }
+
+    fn enumeration<'a>(
+        &mut self,
+        schema: &Schema,
+        space: &str,
+        symbols: impl Iterator<Item = &'a str>,
+    ) -> Result<(), Error> {
+        let name = full_name(schema.parameters.get(ENUM).map_or("", String::as_str), self.options);
+        if self.begin("enum", &name, space).is_none() {
+            return Ok(());
+        }
+        self.out.push_str(",\"symbols\":[");
+        for (at, symbol) in symbols.enumerate() {
+            self.out.push_str(if at > 0 { "," } else { "" });
+            write_text(&mut self.out, &full_name(symbol, self.options));
+        }
+        self.out.push(']');
+        self.end(schema, None)
+    }
+
     fn record(&mut self, schema: &Schema, space: &str, level: usize) -> Result<(), Error> {
         let full = match &schema.name {
-            Some(name) => name.to_string(),
+            Some(name) => full_name(name, self.options).into_owned(),
             None => {
                 self.unnamed += 1;
                 let number =
@@ -116,17 +189,7 @@ impl Writer {
                 format!("{NAMESPACE}.{DEFAULT_NAME}{number}")
             }
         };
-        let (own_space, name) = full.rsplit_once('.').unwrap_or(("", &full));
-        if !self.names.insert(full.clone()) {
-            write_text(&mut self.out, if own_space == space { name } else { &full });
-            return Ok(());
-        }
-        self.out.push_str("{\"type\":\"record\",\"name\":");
-        write_text(&mut self.out, name);
-        if own_space != space {
-            self.out.push_str(",\"namespace\":");
-            write_text(&mut self.out, own_space);
-        }
+        let Some(own_space) = self.begin("record", &full, space) else { return Ok(()) };
         self.out.push_str(",\"fields\":[");
         for (at, field) in schema.fields().iter().enumerate() {
             self.out.push_str(if at > 0 { "," } else { "" });
@@ -144,7 +207,10 @@ impl Writer {
         level: usize,
     ) -> Result<(), Error> {
         self.out.push_str("{\"name\":");
-        write_text(&mut self.out, name);
+        write_text(
+            &mut self.out,
+            &if self.options.scrub { scrubbed(name) } else { name.to_owned() },
+        );
         self.out.push_str(",\"type\":");
         self.schema(schema, space, level)?;
         match &schema.default {
@@ -174,7 +240,7 @@ impl Writer {
             let (scale, precision) = (number("scale", "0")?, number(PRECISION, PRECISION_DEFAULT)?);
             let _ = write!(self.out, ",\"scale\":{scale},\"precision\":{precision}");
         }
-        if self.meta_data {
+        if self.options.meta_data {
             if let Some(doc) = &schema.doc {
                 self.out.push_str(",\"connect.doc\":");
                 write_text(&mut self.out, doc);
