@@ -1,7 +1,7 @@
 //! The HTTP client of Schema Registry's REST API.
 
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use env::Env;
@@ -9,12 +9,12 @@ use schema::framing::SchemaId;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use web::client::{ClientRequest, Target, ask_over};
+use web::client::{ClientRequest, ask_over};
 use web::header::{HeaderName, HeaderValue};
 use web::url::encode;
-use web::{Credentials, HeaderMap, Method, header};
+use web::{HeaderMap, Method, header};
 
-use crate::server::SchemaRegistry;
+use crate::server::{self, SchemaRegistry};
 use crate::subject;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,8 +25,10 @@ const ALL_PROPERTIES: HeaderName = HeaderName::from_static("confluent-accept-unk
 /// Sends requests to one Schema Registry. It caches nothing; [`Registry`](crate::Registry) does.
 pub struct Client {
     env: Env,
-    server: SchemaRegistry,
-    base_path: String,
+    /// Replicas of the registry, each with the path of its URL. There is at least one.
+    servers: Vec<(SchemaRegistry, String)>,
+    /// The one that responded last.
+    current: AtomicUsize,
     headers: HeaderMap,
 }
 
@@ -125,14 +127,18 @@ struct ErrorBody {
 impl Client {
     /// Creates a client. It connects for each request.
     pub fn new(env: &Env, server: SchemaRegistry) -> Self {
+        Self::with_servers(env, vec![(server, String::new())])
+    }
+
+    fn with_servers(env: &Env, servers: Vec<(SchemaRegistry, String)>) -> Self {
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
         headers.insert(ALL_PROPERTIES, HeaderValue::from_static("true"));
-        headers.extend(server.credentials.iter().map(|it| (header::AUTHORIZATION, it.header())));
-        Self { env: env.clone(), server, base_path: String::new(), headers }
+        Self { env: env.clone(), servers, current: AtomicUsize::new(0), headers }
     }
 
-    /// Creates a client for the first URL of `schema.registry.url`. `setting` gives the other
+    /// Creates a client that fails over between the URLs of `schema.registry.url`.
+    /// `setting` gives the other
     /// settings of Confluent's clients: `basic.auth.user.info` and `schema.registry.ssl.*`.
     ///
     /// # Errors
@@ -142,29 +148,9 @@ impl Client {
         urls: &str,
         setting: impl Fn(&str) -> Option<&'a str>,
     ) -> Result<Self, String> {
-        let invalid = || {
-            "schema.registry.url is not a valid URL; expected http://host:port or https://host:port"
-                .to_owned()
-        };
-        let url = urls.split(',').next().unwrap_or_default().trim();
-        let (scheme, rest) = url.split_once("://").ok_or_else(invalid)?;
-        let (in_url, rest) =
-            rest.rsplit_once('@').map_or((None, rest), |(user, rest)| (Some(user), rest));
-        let target = Target::parse(&format!("{scheme}://{rest}")).ok_or_else(invalid)?;
-        let names = ["basic.auth.user.info", "schema.registry.basic.auth.user.info"];
-        let user = match in_url {
-            Some(user) => Some(user),
-            None => names.into_iter().find_map(&setting),
-        };
-        let malformed = || "basic.auth.user.info must have the form user:password".to_owned();
-        let credentials =
-            user.map(|user| Credentials::parse(user).ok_or_else(malformed)).transpose()?;
-        let tls = target.is_tls.then(|| {
-            let get = |name: &str| setting(&format!("schema.registry.{name}")).map(str::to_owned);
-            Arc::new(tls::Connector::new(tls::Settings::new(get)))
-        });
-        let server = SchemaRegistry { host: target.host, port: target.port, tls, credentials };
-        Ok(Self::new(env, server).with_base_path(&target.path))
+        let servers = urls.trim_end_matches([',', ' ']).split(',');
+        let servers = servers.map(|url| server::parse(url.trim(), &setting));
+        Ok(Self::with_servers(env, servers.collect::<Result<_, _>>()?))
     }
 
     pub(crate) fn env(&self) -> &Env {
@@ -173,8 +159,11 @@ impl Client {
 
     /// Sets the path of the registry's URL, which precedes the path of every request.
     #[must_use]
-    pub fn with_base_path(self, path: &str) -> Self {
-        Self { base_path: path.trim_end_matches('/').to_owned(), ..self }
+    pub fn with_base_path(mut self, path: &str) -> Self {
+        for (_, base_path) in &mut self.servers {
+            path.trim_end_matches('/').clone_into(base_path);
+        }
+        self
     }
 
     /// Adds a header to every request.
@@ -314,10 +303,33 @@ impl Client {
         path: &str,
         body: String,
     ) -> Result<bytes::Bytes, RequestError> {
-        let SchemaRegistry { host, port, tls, .. } = &self.server;
-        let target = format!("{}{path}", self.base_path);
-        let request =
-            ClientRequest { method, target, headers: self.headers.clone(), body: body.into() };
+        let mut at = self.current.load(Ordering::Relaxed);
+        let mut sent = self.send_to(at, method.clone(), path, body.clone()).await;
+        for _ in 1..self.servers.len() {
+            if !sent.as_ref().is_err_and(RequestError::is_retriable) {
+                break;
+            }
+            at = (at + 1) % self.servers.len();
+            sent = self.send_to(at, method.clone(), path, body.clone()).await;
+        }
+        self.current.store(at, Ordering::Relaxed);
+        sent
+    }
+
+    async fn send_to(
+        &self,
+        at: usize,
+        method: Method,
+        path: &str,
+        body: String,
+    ) -> Result<bytes::Bytes, RequestError> {
+        let (SchemaRegistry { host, port, tls, credentials }, base_path) = &self.servers[at];
+        let mut headers = self.headers.clone();
+        if let Some(credentials) = credentials {
+            headers.entry(header::AUTHORIZATION).or_insert_with(|| credentials.header());
+        }
+        let target = format!("{base_path}{path}");
+        let request = ClientRequest { method, target, headers, body: body.into() };
         let sent = ask_over(&self.env, tls.as_deref(), (host, *port), request, REQUEST_TIMEOUT);
         let response = sent.await.map_err(RequestError::Unreachable)?;
         if response.is_success() {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use web::Credentials;
+use web::client::Target;
 
 /// Where schemas are (`schema.registry.url`).
 #[derive(Clone, Debug)]
@@ -20,4 +21,33 @@ impl From<(String, u16)> for SchemaRegistry {
     fn from((host, port): (String, u16)) -> Self {
         Self { host, port, tls: None, credentials: None }
     }
+}
+
+/// Reads a URL, which may have a user and a password. Returns the registry and the URL's path.
+pub(crate) fn parse<'a>(
+    url: &str,
+    setting: &impl Fn(&str) -> Option<&'a str>,
+) -> Result<(SchemaRegistry, String), String> {
+    let invalid = || {
+        "schema.registry.url is not a valid URL; expected http://host:port or https://host:port"
+            .to_owned()
+    };
+    let (scheme, rest) = url.split_once("://").ok_or_else(invalid)?;
+    let (in_url, rest) =
+        rest.rsplit_once('@').map_or((None, rest), |(user, rest)| (Some(user), rest));
+    let target = Target::parse(&format!("{scheme}://{rest}")).ok_or_else(invalid)?;
+    let names = ["basic.auth.user.info", "schema.registry.basic.auth.user.info"];
+    let user = match in_url {
+        Some(user) => Some(user),
+        None => names.into_iter().find_map(setting),
+    };
+    let malformed = || "basic.auth.user.info must have the form user:password".to_owned();
+    let credentials =
+        user.map(|user| Credentials::parse(user).ok_or_else(malformed)).transpose()?;
+    let tls = target.is_tls.then(|| {
+        let get = |name: &str| setting(&format!("schema.registry.{name}")).map(str::to_owned);
+        Arc::new(tls::Connector::new(tls::Settings::new(get)))
+    });
+    let server = SchemaRegistry { host: target.host, port: target.port, tls, credentials };
+    Ok((server, target.path.trim_end_matches('/').to_owned()))
 }
