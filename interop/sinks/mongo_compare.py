@@ -142,7 +142,7 @@ SINKS: dict[str, Settings] = {
     "allow": {
         **chain("AllowListValueProjector"),
         "value.projection.type": "allowlist",
-        "value.projection.list": "_id,tree.x.**,tree.z,list.old",
+        "value.projection.list": "_id,tree.x.**,tree.n,list.old",
     },
     "rename": {
         **chain("field.renaming.RenameByMapping", "field.renaming.RenameByRegExp", "KafkaMetaAdder"),

@@ -51,7 +51,8 @@ impl Projection {
     }
 }
 
-/// Keeps the fields on the paths. A listed document keeps only its listed fields; `a.**` keeps all.
+/// Keeps the fields on the paths. A document that is listed by name, without any of its fields,
+/// stays whole, although MongoDB's connector would empty it.
 fn allow(document: &mut Document, paths: &[&[String]], is_root: bool) {
     if paths.iter().any(|path| path[0] == "**") {
         return;
@@ -68,7 +69,9 @@ fn allow(document: &mut Document, paths: &[&[String]], is_root: bool) {
         } else if matching.clone().next().is_some() {
             let rest: Vec<&[String]> =
                 matching.map(|path| &path[1..]).filter(|rest| !rest.is_empty()).collect();
-            for_documents(&mut value, &mut |inner| allow(inner, &rest, false));
+            if !(rest.is_empty() && paths.iter().any(|path| path[0] == name)) {
+                for_documents(&mut value, &mut |inner| allow(inner, &rest, false));
+            }
             document.insert(name, value);
         }
     }
@@ -128,6 +131,7 @@ mod tests {
             project(true, "a.y.**,c.x"),
             doc! { "a": { "y": { "z": 2 } }, "c": [{ "x": 4 }] }
         );
+        assert_eq!(project(true, "a"), doc! { "a": { "x": 1, "y": { "z": 2 } } });
         assert_eq!(project(true, "*.x"), doc! { "a": { "x": 1 }, "ab": 3, "c": [{ "x": 4 }] });
     }
 }
