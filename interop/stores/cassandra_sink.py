@@ -67,6 +67,7 @@ class Node(servers.Cassandra):
     def command(self) -> list[object]:
         java, *rest = super().command()
         return [java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dcassandra.ring_delay_ms=3000",
+                "-Dcassandra.auth_bcrypt_gensalt_log2_rounds=4",
                 *(word for word in rest if "ring_delay" not in str(word))]
 
     def answers(self) -> bool:

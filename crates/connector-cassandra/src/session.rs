@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use connector_io::Error as RemoteError;
 use env::Env;
+use futures_util::future::{Either, select};
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -50,7 +51,7 @@ impl Connection {
             .default_execution_profile_handle(profile.build().into_handle())
             .connection_timeout(address.timeout)
             .compression(address.compression)
-            .fetch_schema_metadata(false)
+            .fetch_full_schema_metadata(false)
             // Keeps concurrent executions of a custom statement in the order of their records.
             .timestamp_generator(Arc::new(MonotonicTimestampGenerator::new()));
         for host in &address.hosts {
@@ -68,8 +69,14 @@ impl Connection {
             let config = config.map_err(|error| RemoteError::Tls(error.to_string()))?;
             builder = builder.tls_context(Some(config));
         }
-        let session =
-            Box::pin(builder.build()).await.map_err(|error| errors::of_session(&error))?;
+        // The driver's own timeout ends with the TCP connection, before TLS and authentication.
+        let limit = address.timeout * 5 / 2;
+        let built = select(Box::pin(builder.build()), Box::pin(env.sleep(limit))).await;
+        let Either::Left((session, _)) = built else {
+            let text = format!("Cassandra did not respond within {} ms", limit.as_millis());
+            return Err(RemoteError::Retriable(text));
+        };
+        let session = session.map_err(|error| errors::of_session(&error))?;
         check_datacenter(&session, &address.datacenter)?;
         Ok(Connection(session))
     }
