@@ -188,6 +188,22 @@ fn keys_and_headers_stay_aligned_with_their_values() {
 }
 
 #[test]
+fn avro_gives_bytes_and_strings_their_length_once() {
+    let server = Server::new(accept);
+    server.run(async |env| {
+        let mut record = text(0, "");
+        let bytes = Value::Bytes(b"v".to_vec().into());
+        record.record.value = Data::new(Schema::new(Kind::Bytes).into(), bytes);
+        record.record.key = Data::new(Schema::new(Kind::String).into(), Value::text("k"));
+        let more = [("format.class", "AvroFormat"), ("store.kafka.keys", "true")];
+        start(&env, &more).await.0.put(&[record]).await.unwrap();
+    });
+    let [(_, values), (_, keys)] = &*objects(&server) else { panic!("two objects") };
+    // One record, two bytes in the block, and a length of one, each in zigzag encoding.
+    assert!(values.contains("\x02\x04\x02v") && keys.contains("\x02\x04\x02k"));
+}
+
+#[test]
 fn a_newer_schema_starts_an_object_and_an_older_one_is_projected() {
     let server = Server::new(accept);
     let id = || ("id", Schema::new(Kind::Int64));

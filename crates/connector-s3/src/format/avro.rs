@@ -113,7 +113,7 @@ impl File {
                     let (payload, mut datum) =
                         (bytes.get(PREFIX..).unwrap_or_default(), Vec::new());
                     // The converter writes no length if the whole value is bytes; a file needs it.
-                    let schema = record.record.value.schema.as_deref();
+                    let schema = data.schema.as_deref();
                     if schema.is_some_and(|it| it.kind == connector::Kind::Bytes && !it.optional) {
                         number(&mut datum, payload.len() as i64);
                     }
