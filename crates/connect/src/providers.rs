@@ -80,6 +80,10 @@ impl Providers {
         Ok(Providers { env: env.clone(), providers, services })
     }
 
+    pub(crate) fn services(&self) -> &Services {
+        &self.services
+    }
+
     /// Puts values in their places. What names no provider of the worker stays as it is.
     ///
     /// # Errors

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use connector::{SettingError, Settings};
+use serde::Serialize;
 
 use crate::Properties;
 
@@ -20,6 +21,16 @@ pub(crate) type Variable<'a> = &'a dyn Fn(&str) -> Option<String>;
 /// `database` and others.
 #[derive(Clone, Default)]
 pub(crate) struct Services(BTreeMap<String, BTreeMap<&'static str, String>>);
+
+/// What may be shown of a service: no user, password, token or URL.
+#[derive(Debug, Serialize)]
+pub(crate) struct Summary<'a> {
+    name: &'a str,
+    /// The scheme of its URL, or `aws`.
+    kind: &'a str,
+    /// The connector settings that it fills.
+    settings: Vec<&'static str>,
+}
 
 /// Variables of Amazon's tools, and the details that they are.
 const AWS: &[(&str, &str)] = &[
@@ -94,6 +105,15 @@ impl Services {
         Ok(Services(services))
     }
 
+    pub(crate) fn summaries(&self) -> Vec<Summary<'_>> {
+        let summaries = self.0.iter().map(|(name, details)| {
+            let filled = FILLED.iter().filter(|(_, detail)| details.contains_key(detail));
+            let kind = details.get("kind").map_or("", String::as_str);
+            Summary { name, kind, settings: filled.map(|(setting, _)| *setting).collect() }
+        });
+        summaries.collect()
+    }
+
     /// A detail of a service, for `${service:NAME:DETAIL}`.
     pub(crate) fn detail(&self, name: &str, detail: &str) -> Result<String, String> {
         let service = self.0.get(name).ok_or_else(|| {
@@ -127,7 +147,7 @@ impl Services {
 }
 
 fn of_aws(variable: Variable<'_>) -> BTreeMap<&'static str, String> {
-    let mut details = BTreeMap::new();
+    let mut details = BTreeMap::from([("kind", "aws".to_owned())]);
     for (name, detail) in AWS {
         if let Some(value) = variable(name) {
             details.entry(*detail).or_insert(value);
@@ -140,6 +160,9 @@ fn of_aws(variable: Variable<'_>) -> BTreeMap<&'static str, String> {
 fn of_url(url: &str) -> BTreeMap<&'static str, String> {
     let mut details = BTreeMap::from([("url", url.to_owned())]);
     let Some((scheme, rest)) = url.split_once("://") else { return details };
+    if scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'+') {
+        details.insert("kind", scheme.to_owned());
+    }
     let (address, path) = rest.split_once('/').unwrap_or((rest, ""));
     let (login, address) =
         address.rsplit_once('@').map_or(("", address), |(login, at)| (login, at));
@@ -214,6 +237,16 @@ mod tests {
         assert_eq!(filled["database.user"], "cdc");
         assert_eq!((&*filled["database.hostname"], &*filled["database.dbname"]), ("db", "shop"));
         assert!(!filled.contains_key("connection.url"));
+    }
+
+    #[test]
+    fn a_summary_has_only_names() {
+        let services = services(&[("services", "main"), ("services.main.from", "DATABASE_URL")]);
+        let json = serde_json::json!(services.expect("it is declared").summaries());
+        assert_eq!((&json[0]["name"], &json[0]["kind"]), (&"main".into(), &"postgres".into()));
+        let text = json.to_string();
+        assert!(text.contains("database.password") && !text.contains("s3.region"), "{text}");
+        assert!(["cret", "app", "shop"].iter().all(|detail| !text.contains(detail)), "{text}");
     }
 
     #[test]

@@ -128,6 +128,10 @@ pub(super) async fn list(call: Call) -> Answer {
     json(200, &plugins)
 }
 
+pub(super) async fn services(call: Call) -> Answer {
+    json(200, &call.herder.worker().providers().services().summaries())
+}
+
 pub(super) async fn config(call: Call) -> Answer {
     let class = call.argument(0);
     let catalogue = call.herder.worker().catalogue();

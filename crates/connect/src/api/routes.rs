@@ -261,4 +261,10 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "Test a connector config step by step (Ottla extension)",
         (Some("Config"), "ConnectorTest"),
     ),
+    route(
+        ("GET", "/services"),
+        action!(plugins::services),
+        "List declared services and the settings that they fill (Ottla extension)",
+        (None, "ServiceList"),
+    ),
 ];

@@ -64,6 +64,7 @@ pub(super) fn all() -> Value {
             "passed": {"type": "boolean"}, "steps": list(step),
             "samples": list(object(json!({"topic": text, "key": text, "value": text}))),
         })),
+        "ServiceList": list(object(json!({"name": text, "kind": text, "settings": list(text.clone())}))),
         "Message": object(json!({"message": text})),
         "Error": object(json!({"error_code": integer, "message": text})),
     })
