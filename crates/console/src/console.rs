@@ -15,6 +15,7 @@ use web::{Answering, Credentials, Handler, Request, Response};
 use crate::alerts::Shared;
 use crate::api::other;
 use crate::call::{Call, Context, JSON};
+use crate::chat::{ChatEndpoint, Chats};
 use crate::connectors::{Connector, Connectors};
 use crate::error::Error;
 use crate::keeper::Keeper;
@@ -40,6 +41,8 @@ pub struct Settings {
     pub folder: Option<PathBuf>,
     /// Whether assistants may change what their users may change.
     pub assistants_may_change: bool,
+    /// The model of the chat assistant, which is off without one.
+    pub chat: Option<ChatEndpoint>,
     /// The broker beside which this console runs. Its alerts are those of all such consoles.
     pub node_id: Option<i32>,
     /// The cluster's name in the header.
@@ -59,6 +62,7 @@ struct Inner {
     connectors: Connectors,
     /// One for all users.
     keeper: Arc<Keeper>,
+    chats: Arc<Chats>,
     settings: Settings,
 }
 
@@ -92,7 +96,7 @@ impl Console {
         let cluster = cluster(env, &settings);
         let shared = settings.node_id.map(|id| Shared::new(id, &cluster));
         let keeper = Arc::new(Keeper::new(env, settings.folder.clone(), shared));
-        Self::with_keeper(cluster, settings, keeper)
+        Self::with_keeper(cluster, settings, keeper, Arc::default())
     }
 
     /// The console as another user sees it, who logs in to brokers like `cluster` does. The same
@@ -108,7 +112,7 @@ impl Console {
         }
         settings.connect_login = Some(login);
         let own = self::cluster(cluster.env(), &settings);
-        Self::with_keeper(own, settings, Arc::clone(&self.0.keeper))
+        Self::with_keeper(own, settings, Arc::clone(&self.0.keeper), Arc::clone(&self.0.chats))
     }
 
     /// Looks after the cluster while nobody else does: for the metrics of the last day, and for
@@ -117,7 +121,12 @@ impl Console {
         self.0.keeper.run(&self).await;
     }
 
-    fn with_keeper(cluster: Cluster, settings: Settings, keeper: Arc<Keeper>) -> Self {
+    fn with_keeper(
+        cluster: Cluster,
+        settings: Settings,
+        keeper: Arc<Keeper>,
+        chats: Arc<Chats>,
+    ) -> Self {
         let producing = ProducerConfig {
             linger: Duration::ZERO,
             block_max: REQUEST_TIMEOUT,
@@ -132,6 +141,7 @@ impl Console {
             writers: Writers::default(),
             connectors: Connectors::default(),
             keeper,
+            chats,
             cluster,
             settings,
         }))
@@ -175,6 +185,10 @@ impl Console {
         &self.0.keeper
     }
 
+    pub(crate) fn chats(&self) -> &Chats {
+        &self.0.chats
+    }
+
     pub(crate) fn settings(&self) -> &Settings {
         &self.0.settings
     }
@@ -184,6 +198,9 @@ impl Console {
         let path = url::segments(&request.path).ok_or_else(cannot_decode)?;
         if path == ["mcp"] {
             return Ok(mcp::over_http(&self, request).await);
+        }
+        if path == ["metrics"] && request.method == web::Method::GET {
+            return Ok(self.chats().usage.page());
         }
         if path.first().is_none_or(|first| first != "api") {
             return page::file(&path, &request);

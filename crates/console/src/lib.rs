@@ -10,6 +10,7 @@
 mod alerts;
 mod api;
 mod call;
+mod chat;
 mod connectors;
 mod console;
 mod error;
@@ -25,5 +26,6 @@ mod survey;
 mod words;
 mod writers;
 
+pub use chat::{ChatEndpoint, ChatEndpointError};
 pub use console::{Console, Settings};
 pub use mcp::Assistant;

@@ -8,6 +8,7 @@ use crate::api::{
     produce, records, reset, settings, topics,
 };
 use crate::call::Action;
+use crate::chat;
 
 const FAILS: &[u16] = &[400, 403, 404, 409, 502, 503, 504];
 
@@ -44,12 +45,43 @@ const fn number(name: &'static str, about: &'static str) -> Parameter {
     Parameter { name, kind: "integer", about }
 }
 
+const AT: Parameter = number("at", "the offset, or the timestamp in epoch milliseconds");
+const UNTIL: Parameter = number("until", "only records up to this timestamp");
+const PARTITION: Parameter = number("partition", "only this partition");
+const LIMIT: Parameter = number("limit", "stop after this many matching records");
+const SEARCH: Parameter =
+    text("search", "only records whose key, value or headers contain this text (case-insensitive)");
+const FILTER: Parameter = text("filter", "such as value.total > 100 and key = ann; repeatable");
+const KEY_FORMAT: Parameter = text(
+    "key_format",
+    "auto (the default), string, latin1, int16, int32, int64, float, double, uuid, hex or base64",
+);
+const VALUE_FORMAT: Parameter = text("value_format", "as key_format");
+
 const SCAN: &[Parameter] = &[
     text("from", "earliest, latest (newest first, the default), live, offset or time"),
-    number("at", "the offset, or the timestamp in epoch milliseconds"),
-    number("partition", "only this partition"),
-    number("limit", "stop after this many matching records"),
-    text("search", "only records whose key, value or headers contain this text (case-insensitive)"),
+    AT,
+    UNTIL,
+    PARTITION,
+    LIMIT,
+    SEARCH,
+    FILTER,
+    KEY_FORMAT,
+    VALUE_FORMAT,
+];
+
+const EXPORT: &[Parameter] = &[
+    text("format", "jsonl (the default) or csv"),
+    text("column", "a further CSV column, such as value.total; repeatable"),
+    text("from", "earliest (the default), offset or time"),
+    AT,
+    UNTIL,
+    PARTITION,
+    LIMIT,
+    SEARCH,
+    FILTER,
+    KEY_FORMAT,
+    VALUE_FORMAT,
 ];
 
 const METRICS: &[Parameter] = &[
@@ -136,7 +168,31 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         None,
         "",
     ),
-    get(RECORD, |call| Box::pin(records::show(call)), "Get one record, up to 1 MiB"),
+    asking(
+        "/api/topics/{topic}/export",
+        |call| Box::pin(records::export(call)),
+        "Export whole records as JSON Lines or CSV",
+        EXPORT,
+    ),
+    change(
+        ("POST", "/api/topics/{topic}/export"),
+        |call| Box::pin(records::export_listed(call)),
+        "Export the listed records; takes the query of GET",
+        Some("RecordList"),
+        "Response",
+    ),
+    asking(
+        "/api/subjects/{subject}/example",
+        |call| Box::pin(produce::example(call)),
+        "Generate an example value of a subject's schema",
+        &[number("version", "by default the latest"), text("message", "a Protobuf message")],
+    ),
+    asking(
+        RECORD,
+        |call| Box::pin(records::show(call)),
+        "Get one record, up to 1 MiB",
+        &[KEY_FORMAT, VALUE_FORMAT],
+    ),
     change(
         ("POST", "/api/topics/{topic}/partitions/{partition}/records/{offset}/copies"),
         |call| Box::pin(records::copy(call)),
@@ -258,6 +314,13 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         Some("AgentPermissions"),
         "",
     ),
+    change(
+        ("POST", "/api/assistants/chat"),
+        |call| Box::pin(chat::answer(call)),
+        "Ask the chat assistant; its new messages are streamed as JSON lines",
+        Some("ChatRequest"),
+        "Response",
+    ),
     get("/api/access", |call| Box::pin(access::show(call)), "List ACLs, SCRAM users and quotas"),
     change(
         ("POST", "/api/access/rules"),
@@ -371,6 +434,14 @@ pub(crate) fn schemas() -> Value {
             "quiet": object(&["from", "to", "zone"], json!({"from": text, "to": text, "zone": text})),
             "receivers": {"type": "array", "items": receiver()},
         })),
+        "ChatRequest": object(&[], json!({
+            "messages": {"type": "array", "items": {"type": "object"}}, "question": text,
+            "decision": object(&["id", "approved"], json!({"id": text, "approved": {"type": "boolean"}})),
+        })),
+        "RecordList": object(&["records"], json!({"records": {
+            "description": "pairs of partition and offset",
+            "type": "array", "items": {"type": "array", "items": integer},
+        }})),
         "ResendRequest": object(&[], json!({"topic": text})),
         "OffsetReset": object(&["to"], json!({
             "to": one_of, "topic": text, "partition": integer, "preview": {"type": "boolean"},

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use bytes::Bytes;
 use client::ConsumedRecord;
-use schema_client::{Decoded, Part, Style};
+use schema_client::{Decoded, Format, Part, Style};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
@@ -23,12 +23,18 @@ pub(crate) struct Shown {
     pub(crate) subject: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) version: Option<i32>,
+    /// The full name of a Protobuf message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) message: Option<String>,
     /// Whether the text is only the beginning.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut: bool,
     /// Why a schema could not be applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) problem: Option<String>,
+    /// Whether the problem is that Schema Registry does not answer.
+    #[serde(skip)]
+    pub(crate) is_retriable: bool,
 }
 
 /// Larger values are not decoded by schema.
@@ -59,26 +65,32 @@ impl<'a> Decoder<'a> {
             _ => Ok(None),
         };
         match decoded {
-            Ok(Some(Decoded { json, schema, .. })) => {
+            Ok(Some(Decoded { json, schema, record_name })) => {
                 let (subject, version) = schema.subject.clone().unzip();
                 let (kind, schema_id) = (schema.language(), Some(schema.id));
                 let shown =
                     Shown { kind, text: json, schema_id, subject, version, ..Shown::default() };
-                shown.cut(bytes.as_ref(), bytes_max)
+                let message = record_name.filter(|_| schema.format() == Format::Protobuf);
+                Shown { message, ..shown }.cut(bytes.as_ref(), bytes_max)
             }
             Ok(None) => without_schema(bytes.as_ref(), bytes_max),
             Err(error) => {
                 let shown = without_schema(bytes.as_ref(), bytes_max);
                 // A large 64-bit number looks like the ID of a schema that does not exist.
                 let is_number = shown.kind == "number" && error.code == 42207;
-                Shown { problem: (!is_number).then_some(error.message), ..shown }
+                let is_retriable = error.is_retriable();
+                Shown { problem: (!is_number).then_some(error.message), is_retriable, ..shown }
             }
         }
     }
 }
 
 impl Shown {
-    fn cut(mut self, bytes: Option<&Bytes>, bytes_max: usize) -> Self {
+    pub(crate) fn is_json(&self) -> bool {
+        self.kind == "json" || self.schema_id.is_some()
+    }
+
+    pub(crate) fn cut(mut self, bytes: Option<&Bytes>, bytes_max: usize) -> Self {
         if self.text.len() > bytes_max {
             self.text.truncate(self.text.floor_char_boundary(bytes_max));
             self.is_cut = true;
@@ -95,9 +107,15 @@ pub(crate) fn without_schema(bytes: Option<&Bytes>, bytes_max: usize) -> Shown {
     }
 }
 
-/// Whether text can be read: no signs that steer a terminal.
+/// Whether text has no control characters besides white space and the color codes of log lines.
 fn is_readable(text: &str) -> bool {
-    !text.bytes().any(|byte| byte < b' ' && !matches!(byte, b'\t' | b'\n' | b'\r') || byte == 127)
+    let is_color = |rest: &str| {
+        let parameters = rest.strip_prefix("\x1b[").unwrap_or_default();
+        parameters.trim_start_matches(|it: char| it.is_ascii_digit() || it == ';').starts_with('m')
+    };
+    text.bytes().enumerate().all(|(at, byte)| {
+        !byte.is_ascii_control() || matches!(byte, b'\t' | b'\n' | b'\r') || is_color(&text[at..])
+    })
 }
 
 /// Shows bytes that have no schema.
@@ -158,6 +176,7 @@ mod tests {
             (&[0, 0, 0, 42], ("number", "42")),
             (&[0xff; 8], ("number", "-1")),
             (&[0, 0x9f, 0x41], ("binary", "00 9f 41")),
+            (b"\x1b[1;31mfailed\x1b[0m", ("text", "\x1b[1;31mfailed\x1b[0m")),
             (b"a\x1b[2J", ("binary", "61 1b 5b 32 4a")),
         ] {
             let shown = by_look(bytes, 100);

@@ -50,6 +50,7 @@ fn shown(cluster: &client::Cluster) -> Settings {
         connect_login: None,
         folder: Some("/kept".into()),
         assistants_may_change: false,
+        chat: None,
         node_id: None,
         cluster_name: None,
     }
@@ -72,6 +73,11 @@ fn play(settings: &[(&str, &str)], text: &str) -> String {
 #[test]
 fn programs_use_what_the_page_uses() {
     transcript::check("console/records", |text| play(&[], text));
+}
+
+#[test]
+fn records_are_filtered_and_exported() {
+    transcript::check("console/filters", |text| play(&[], text));
 }
 
 #[test]

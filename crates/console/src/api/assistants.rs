@@ -6,12 +6,14 @@ use web::Response;
 
 use super::rights::{Right, has, need};
 use crate::call::{Call, json as answer};
+use crate::chat::ChatEndpoint;
 use crate::error::Error;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     answer(&json!({
         "may_change": call.console.keeper().may_assistants_change().await,
         "may_decide": has(&call, Right::AlterConfigs).await?,
+        "chat": call.console.settings().chat.as_ref().map(ChatEndpoint::describe),
     }))
 }
 

@@ -1,4 +1,4 @@
-//! Writes a record.
+//! Produces a record, and generates examples to start from.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -103,4 +103,26 @@ pub(crate) async fn send(mut call: Call) -> Result<Response, Error> {
     };
     let delivered = call.console.producer().send(record).await?.settled().await?;
     answer(&json!({"partition": delivered.partition, "offset": delivered.offset}))
+}
+
+/// An example value of a subject's schema, in the JSON that [`send`] takes.
+pub(crate) async fn example(call: Call) -> Result<Response, Error> {
+    let subject = call.argument(0);
+    let schema = call.console.registry().by_subject(subject, call.query_number("version")?).await;
+    let schema = schema.map_err(|error| Error::new(502, error.message))?.ok_or_else(|| {
+        Error::not_found(format!("subject '{subject}' or its version does not exist"))
+    })?;
+    let (message, messages) = (call.query.get("message"), schema.messages());
+    if let Some(name) = message.filter(|name| !messages.iter().any(|known| known == name)) {
+        return Err(Error::bad_request(format!("subject '{subject}' has no message '{name}'")));
+    }
+    answer(&json!({
+        "subject": subject,
+        "version": schema.subject.as_ref().map(|(_, version)| version),
+        "id": schema.id,
+        "language": schema.language(),
+        "messages": messages,
+        // Null for a schema that has no finite value.
+        "example": schema.example(message).ok(),
+    }))
 }

@@ -1,5 +1,12 @@
-//! Reads records: as a stream while a topic is searched, or one alone.
+//! Reads records: as a stream while a topic is searched, as an export, or one alone.
 
+mod criteria;
+mod csv;
+mod cursor;
+mod export;
+mod field;
+mod filter;
+mod format;
 mod hidden;
 mod one;
 mod range;
@@ -10,8 +17,10 @@ use client::ConsumedRecord;
 use schema_client::Part;
 use serde::Serialize;
 
-use crate::shown::{Decoder, Shown, without_schema};
+use crate::shown::{Shown, without_schema};
+use format::Reader;
 
+pub(crate) use export::{export, export_listed};
 pub(super) use one::read;
 pub(crate) use one::{copy, download, show};
 pub(crate) use scan::stream;
@@ -33,7 +42,7 @@ const HEADERS_MAX: usize = 100;
 /// Bytes of one header's value that are shown.
 const HEADER_BYTES_MAX: usize = 4 * 1024;
 
-async fn line(record: &ConsumedRecord, decoder: &mut Decoder<'_>, bytes_max: usize) -> Line {
+async fn line(record: &ConsumedRecord, reader: &mut Reader<'_>, bytes_max: usize) -> Line {
     let mut headers = Vec::new();
     for header in record.headers.iter().take(HEADERS_MAX) {
         let name = String::from_utf8_lossy(&header.key).into_owned();
@@ -43,10 +52,14 @@ async fn line(record: &ConsumedRecord, decoder: &mut Decoder<'_>, bytes_max: usi
         partition: record.partition,
         offset: record.offset,
         time_ms: record.timestamp,
-        key: decoder.show(record, Part::Key, bytes_max).await,
-        value: decoder.show(record, Part::Value, bytes_max).await,
+        key: reader.show(record, Part::Key, bytes_max).await,
+        value: reader.show(record, Part::Value, bytes_max).await,
         headers,
     }
+}
+
+fn data(record: &ConsumedRecord, part: Part) -> Option<&Bytes> {
+    if part == Part::Key { record.key.as_ref() } else { record.value.as_ref() }
 }
 
 fn size(record: &ConsumedRecord) -> usize {

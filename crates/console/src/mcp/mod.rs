@@ -13,6 +13,8 @@ use web::{Request, Response};
 
 use crate::call::JSON;
 use crate::console::Console;
+pub(crate) use run::run;
+pub(crate) use tools::{Effect, Tool, all as tools, find};
 
 /// The version whose requests say everything themselves, and earlier ones.
 const MODERN: &str = "2026-07-28";
@@ -120,6 +122,11 @@ fn server() -> Value {
     json!({"name": "ottla", "title": "Ottla", "version": env!("CARGO_PKG_VERSION")})
 }
 
+/// Whether the operator allows tools that change the cluster.
+pub(crate) async fn may_change(console: &Console) -> bool {
+    console.settings().assistants_may_change || console.keeper().may_assistants_change().await
+}
+
 /// The console as an assistant of one user uses it.
 #[derive(Clone)]
 pub struct Assistant(Console);
@@ -190,12 +197,8 @@ impl Assistant {
         Ok(result)
     }
 
-    async fn may_change(&self) -> bool {
-        self.0.settings().assistants_may_change || self.0.keeper().may_assistants_change().await
-    }
-
     async fn tools(&self, is_modern: bool) -> Value {
-        let tools = tools::all(self.may_change().await).map(tools::Tool::describe);
+        let tools = tools(may_change(&self.0).await).map(Tool::describe);
         let tools: Vec<Value> = tools.collect();
         match is_modern {
             true => json!({"tools": tools, "ttlMs": LIST_AGE_MAX_MS, "cacheScope": "public"}),
@@ -205,21 +208,15 @@ impl Assistant {
 
     async fn call(&self, params: &Map<String, Value>) -> Result<Value, Failure> {
         let name = params.get("name").and_then(Value::as_str).unwrap_or_default();
-        let may_change = self.may_change().await;
-        let Some(tool) = tools::all(may_change).find(|tool| tool.name == name) else {
-            let text = match tools::is_change(name) {
-                true => format!("{name} modifies the cluster, which the operator has not allowed"),
-                false => format!("Unknown tool: {name}"),
-            };
-            return Err(Failure::new(INVALID_PARAMS, text));
-        };
+        let tool = find(name, may_change(&self.0).await);
+        let tool = tool.map_err(|text| Failure::new(INVALID_PARAMS, text))?;
         let none = Map::new();
         let arguments = match params.get("arguments") {
             Some(Value::Object(arguments)) => arguments,
             None | Some(Value::Null) => &none,
             Some(_) => return Err(Failure::new(INVALID_PARAMS, "arguments must be an object")),
         };
-        Ok(match run::run(&self.0, tool, arguments).await {
+        Ok(match run(&self.0, tool, arguments).await {
             Ok(answer) => json!({
                 "content": [{"type": "text", "text": answer.to_string()}],
                 "structuredContent": answer,

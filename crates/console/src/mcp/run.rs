@@ -18,7 +18,7 @@ const ANSWER_BYTES_MAX: usize = 256 << 10;
 const SEARCH_MAX: Duration = Duration::from_secs(30);
 
 /// Returns the answer as JSON, or why there is none.
-pub(super) async fn run(
+pub(crate) async fn run(
     console: &Console,
     tool: &Tool,
     arguments: &Map<String, Value>,
@@ -77,6 +77,10 @@ fn request(tool: &Tool, arguments: &Map<String, Value>) -> Result<Request, Strin
                 query += &format!("{name}={}", encode(&text()));
             }
             Location::Body => _ = body.insert((*name).to_owned(), value.clone()),
+            Location::WholeBody => {
+                let object = value.as_object().ok_or_else(|| format!("{name} must be an object"));
+                body.clone_from(object?);
+            }
             Location::Answer => {}
         }
     }

@@ -8,6 +8,8 @@ pub(super) enum Location {
     Path,
     Query,
     Body,
+    /// The argument, an object, is the body.
+    WholeBody,
     /// The answer is shortened by it: only entries with this text, and only so many.
     Answer,
 }
@@ -23,9 +25,9 @@ pub(super) struct Argument {
 }
 
 #[derive(Debug)]
-pub(super) struct Tool {
-    pub(super) name: &'static str,
-    pub(super) about: &'static str,
+pub(crate) struct Tool {
+    pub(crate) name: &'static str,
+    pub(crate) about: &'static str,
     pub(super) method: &'static str,
     /// With the names of arguments in braces.
     pub(super) path: &'static str,
@@ -33,11 +35,11 @@ pub(super) struct Tool {
     /// The list in the answer that can be long.
     pub(super) list: Option<&'static str>,
     /// What it does to the cluster.
-    pub(super) effect: Effect,
+    pub(crate) effect: Effect,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Effect {
+pub(crate) enum Effect {
     Reads,
     Changes,
     /// Something is gone afterwards.
@@ -135,6 +137,20 @@ const READS: &[Tool] = &[
                 "string",
                 Location::Query,
                 "Only records that contain this text (case-insensitive)",
+            ),
+            free(
+                "filter",
+                "string",
+                Location::Query,
+                "Conditions on key, value or headers, joined by and/or, such as: value.total > 100 \
+                 and headers.source = \"web\". Operators: = != > >= < <= contains !contains \
+                 exists !exists",
+            ),
+            free(
+                "until",
+                "integer",
+                Location::Query,
+                "Only records up to this timestamp, in epoch milliseconds",
             ),
             free("limit", "integer", Location::Query, "Maximum number of records; default 50"),
         ],
@@ -239,7 +255,7 @@ const CHANGES: &[Tool] = &[
                 name: "settings",
                 kind: "object",
                 about: "New string values by config name; null resets a config to its default",
-                place: Location::Body,
+                place: Location::WholeBody,
                 is_needed: true,
             },
         ],
@@ -276,7 +292,7 @@ const CHANGES: &[Tool] = &[
                 place: Location::Body,
                 is_needed: true,
             },
-            free("topic", "string", Location::Body, "Only this partition"),
+            free("topic", "string", Location::Body, "Only this topic"),
             free("partition", "integer", Location::Body, "Only this partition"),
             free("preview", "boolean", Location::Body, "Dry run: only show what would change"),
         ],
@@ -306,18 +322,22 @@ const CHANGES: &[Tool] = &[
 ];
 
 /// The tools of an assistant.
-pub(super) fn all(may_change: bool) -> impl Iterator<Item = &'static Tool> {
+pub(crate) fn all(may_change: bool) -> impl Iterator<Item = &'static Tool> {
     READS.iter().chain(CHANGES.iter().filter(move |_| may_change))
 }
 
-/// Whether there is such a tool for assistants that may change things.
-pub(super) fn is_change(name: &str) -> bool {
-    CHANGES.iter().any(|tool| tool.name == name)
+/// The tool of a name, or why it cannot be used.
+pub(crate) fn find(name: &str, may_change: bool) -> Result<&'static Tool, String> {
+    match all(true).find(|tool| tool.name == name) {
+        Some(tool) if may_change || tool.effect == Effect::Reads => Ok(tool),
+        Some(_) => Err(format!("{name} modifies the cluster, which the operator has not allowed")),
+        None => Err(format!("Unknown tool: {name}")),
+    }
 }
 
 impl Tool {
-    /// The tool as the protocol describes it.
-    pub(super) fn describe(&self) -> Value {
+    /// The JSON Schema of its arguments.
+    pub(crate) fn input_schema(&self) -> Value {
         let property = |argument: &Argument| {
             let mut schema = json!({"description": argument.about});
             if !argument.kind.is_empty() {
@@ -329,14 +349,19 @@ impl Tool {
         let needed = self.arguments.iter().filter(|argument| argument.is_needed);
         let needed: Vec<&str> = needed.map(|argument| argument.name).collect();
         json!({
+            "type": "object",
+            "properties": properties,
+            "required": needed,
+            "additionalProperties": false,
+        })
+    }
+
+    /// The tool as the protocol describes it.
+    pub(super) fn describe(&self) -> Value {
+        json!({
             "name": self.name,
             "description": self.about,
-            "inputSchema": {
-                "type": "object",
-                "properties": properties,
-                "required": needed,
-                "additionalProperties": false,
-            },
+            "inputSchema": self.input_schema(),
             "annotations": {
                 "readOnlyHint": self.effect == Effect::Reads,
                 "destructiveHint": self.effect == Effect::Destroys,

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use clap::Args;
 use client::{ClientConfig, Cluster, Security, Users};
-use config::StaticConfig;
 use config::endpoint::HostPort;
-use console::{Console, Settings};
+use config::{Password, StaticConfig};
+use console::{ChatEndpoint, Console, Settings};
 use node::StartError;
 use node::http_address::address;
 use node::schema_checks::own_credentials;
@@ -112,6 +112,9 @@ impl ClusterArguments {
         }
         let (url, user) = (&self.schema_registry, properties.get(REGISTRY_USER));
         let schema_registry = registry_at("--schema-registry", url, user, &properties);
+        let of_chat =
+            |name| properties.get(&format!("console.assistant.{name}")).unwrap_or_default();
+        let chat = ChatEndpoint::new(of_chat("url"), of_chat("model"), of_chat("api.key"));
         Ok(Settings {
             bootstrap_servers: client.bootstrap_servers,
             security,
@@ -120,6 +123,7 @@ impl ClusterArguments {
             connect_login: None,
             folder: None,
             assistants_may_change: false,
+            chat: chat.map_err(|error| unfit(error.to_string()))?,
             node_id: None,
             cluster_name: None,
         })
@@ -172,6 +176,11 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let own = env.separate("console").map_err(start_error)?;
     let connect = connect_of(host)?;
     let name = &config.products.console_cluster_name;
+    let products = &config.products;
+    let key = products.console_assistant_api_key.as_ref().map_or("", Password::reveal);
+    let chat =
+        ChatEndpoint::new(&products.console_assistant_url, &products.console_assistant_model, key);
+    let chat = chat.map_err(start_error)?;
     let open = |client: ClientConfig, login: Option<Credentials>| {
         let mut schema_registry = schemas_here(config, schemas);
         schema_registry.credentials.clone_from(&login);
@@ -184,6 +193,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             // Apache Kafka ignores files there, too.
             folder: config.log_manager.dirs().first().map(PathBuf::from),
             assistants_may_change: false,
+            chat,
             node_id: Some(config.node.node_id),
             cluster_name: (!name.is_empty()).then(|| name.clone()),
         };

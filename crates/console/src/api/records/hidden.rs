@@ -31,12 +31,15 @@ struct Open {
 /// What open transactions hide behind the ends of these ranges. None if nothing is.
 pub(super) async fn hidden(call: &Call, ranges: &Ranges) -> Result<Option<Hidden>, Error> {
     let admin = call.admin();
-    let asked = ranges.keys().map(|at| (at.clone(), END)).collect();
+    let asked = || ranges.keys().map(|at| (at.clone(), END)).collect();
+    // In this order, records that arrive between the two requests do not count as hidden.
+    let high_watermarks = admin.list_offsets(asked(), false).await?;
+    let mut last_stable = admin.list_offsets(asked(), true).await?;
     let mut held: Vec<TopicPartition> = Vec::new();
     let mut records = 0;
-    for (at, found) in admin.list_offsets(asked, false).await? {
-        let end = ranges.get(&at).map_or(i64::MAX, |(_, end)| *end);
-        let more = found?.offset - end;
+    for (at, high_watermark) in high_watermarks {
+        let stable = last_stable.remove(&at).transpose()?.map_or(i64::MAX, |it| it.offset);
+        let more = high_watermark?.offset.saturating_sub(stable);
         if more > 0 {
             records += more;
             held.push(at);

@@ -12,11 +12,11 @@ use web::header::{self, HeaderValue};
 use web::{Response, header::CONTENT_DISPOSITION};
 use wire::Str;
 
+use super::format::{Formats, Reader};
 use super::line;
 use crate::call::{Call, json as answer};
 use crate::console::Console;
 use crate::error::Error;
-use crate::shown::Decoder;
 
 /// Bytes of a key or value that are shown; the rest can be downloaded.
 const SHOWN_BYTES: usize = 1 << 20;
@@ -76,8 +76,8 @@ async fn asked(call: &Call) -> Result<ConsumedRecord, Error> {
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let record = asked(&call).await?;
-    let mut decoder = Decoder::new(call.console.registry());
-    answer(&line(&record, &mut decoder, SHOWN_BYTES).await)
+    let mut reader = Reader::new(&call.console, Formats::read(&call.query)?);
+    answer(&line(&record, &mut reader, SHOWN_BYTES).await)
 }
 
 /// The bytes of a key or value as a file.

@@ -1,37 +1,36 @@
-//! Reads and searches a topic, and tells how far it is.
+//! Reads and searches a topic, and reports the progress.
 
+use std::cmp::Reverse;
+use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition};
+use client::ConsumedRecord;
 use env::Instant;
-use schema_client::Part;
 use serde_json::json;
 use tokio::sync::mpsc;
 use web::{BodyStream, Response};
 use wire::Str;
 
+use super::criteria::Criteria;
+use super::cursor::{Cursor, Incomplete, NO_END};
+use super::format::Reader;
 use super::hidden::hidden;
 use super::range::{From, Ranges, ranges};
 use super::{line, size};
 use crate::call::Call;
 use crate::console::Console;
 use crate::error::Error;
-use crate::search::Finder;
-use crate::shown::Decoder;
 
 /// Records that are found if a request does not say, and at most.
 const LIMIT: usize = 50;
 const LIMIT_MAX: usize = 10_000;
 /// Bytes of each key and value that a list shows.
 const SHOWN_BYTES: usize = 8 * 1024;
-/// How often progress is told.
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
-/// How long nothing may come before the end is reached.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
-/// Records that the first step back reads, over all partitions; each further step reads more.
-const STEP: i64 = 5_000;
-const STEP_MAX: i64 = 1_000_000;
+/// Offsets in the first window of a search, over all partitions; each further window is larger.
+const WINDOW: i64 = 5_000;
+const WINDOW_MAX: i64 = 1_000_000;
 /// Live records shown at a time; the rest of a fast topic is only counted.
 const LIVE_MAX: usize = 20;
 const LIVE_EVERY: Duration = Duration::from_millis(100);
@@ -44,41 +43,47 @@ pub(crate) async fn stream(call: Call) -> Result<Response, Error> {
         (From::Live, None) => usize::MAX,
         (_, limit) => limit.unwrap_or(LIMIT).clamp(1, LIMIT_MAX),
     };
-    let finder = Finder::new(call.query.get("search").unwrap_or_default());
+    let criteria = Criteria::read(&call, from)?;
     let topic = Str::copy_from(call.argument(0));
     let ranges = ranges(&call, &topic, call.query_number("partition")?, from).await?;
     let total = ranges.values().map(|(start, end)| end - start).sum::<i64>();
     // Brokers before 2.8 cannot tell; the records are shown all the same.
     let hidden = hidden(&call, &ranges).await.unwrap_or_default();
-    let scan = Scan {
-        began: call.cluster().env().now(),
-        console: call.context.console,
-        finder,
-        limit,
-        found: 0,
-        read: 0,
-        bytes: 0,
-        skipped: 0,
-        total,
-        told: None,
-    };
+    let console = call.context.console;
     let run = async move |sender: mpsc::Sender<Bytes>| {
-        let mut scan = scan;
         if let Some(hidden) = hidden {
-            let line = format!("{}\n", json!({"hidden": hidden}));
-            // Whether somebody reads is seen at once.
-            let _ = sender.send(line.into()).await;
+            // The next send notices if nobody reads.
+            let _ = sender.send(format!("{}\n", json!({"hidden": hidden})).into()).await;
         }
-        let result = match from {
-            From::Latest => scan.backward(ranges, &sender).await,
-            From::Live => scan.forward(ranges, true, &sender).await,
-            _ => scan.forward(ranges, false, &sender).await,
+        let mut scan = Scan {
+            console: &console,
+            reader: Reader::new(&console, criteria.formats),
+            sender: &sender,
+            began: console.cluster().env().now(),
+            criteria,
+            limit,
+            found: 0,
+            read: 0,
+            bytes: 0,
+            skipped: 0,
+            total,
+            reported: None,
         };
-        let reason = match result {
+        let result = match from {
+            From::Live => scan.follow(ranges).await,
+            _ => scan.in_windows(ranges, from == From::Latest).await,
+        };
+        let mut reason = match result {
             Ok(reason) => json!({"reason": reason}),
             Err(Stop::Gone) => return,
-            Err(Stop::Failed(error)) => json!({"reason": "error", "message": error.message}),
+            Err(Stop::Incomplete(Incomplete::Silence)) => json!({"reason": "silence"}),
+            Err(Stop::Incomplete(Incomplete::Failed(error))) => {
+                json!({"reason": "error", "message": error.message})
+            }
         };
+        if let Some(undecoded) = &scan.reader.undecoded {
+            reason["undecoded"] = json!(undecoded);
+        }
         let last = format!("{}{}\n", scan.progress(), json!({"end": reason}));
         // The reader may have gone.
         let _ = sender.send(last.into()).await;
@@ -90,19 +95,15 @@ pub(crate) async fn stream(call: Call) -> Result<Response, Error> {
 enum Stop {
     /// Nobody reads it any more.
     Gone,
-    Failed(Error),
+    Incomplete(Incomplete),
 }
 
-impl std::convert::From<client::Error> for Stop {
-    fn from(error: client::Error) -> Self {
-        Self::Failed(error.into())
-    }
-}
-
-struct Scan {
-    console: Console,
+struct Scan<'a> {
+    console: &'a Console,
+    reader: Reader<'a>,
+    sender: &'a mpsc::Sender<Bytes>,
     began: Instant,
-    finder: Option<Finder>,
+    criteria: Criteria,
     limit: usize,
     found: usize,
     read: u64,
@@ -111,39 +112,17 @@ struct Scan {
     skipped: u64,
     /// Offsets in all ranges.
     total: i64,
-    /// When progress was last told.
-    told: Option<Instant>,
+    /// When progress was last sent.
+    reported: Option<Instant>,
 }
 
-fn consumer(console: &Console, ranges: &Ranges) -> Consumer {
-    let config = ConsumerConfig {
-        auto_commit_interval: None,
-        offset_reset: OffsetReset::Earliest,
-        isolation: Isolation::ReadCommitted,
-        may_create_topics: false,
-        ..ConsumerConfig::default()
-    };
-    let mut consumer = Consumer::new(console.cluster(), config);
-    let partitions: Vec<TopicPartition> = ranges.keys().cloned().collect();
-    consumer.assign(&partitions);
-    for (at, (start, _)) in ranges {
-        consumer.seek(at, *start);
-    }
-    consumer
+struct Found {
+    /// Time, offset and partition.
+    order: (i64, i64, i32),
+    line: String,
 }
 
-/// Reads no more of partitions that are read to their ends. Tells whether any is left.
-fn release(consumer: &mut Consumer, ranges: &Ranges) -> bool {
-    for at in consumer.assignment() {
-        let end = ranges.get(&at).map_or(0, |(_, end)| *end);
-        if consumer.position(&at).is_some_and(|position| position >= end) {
-            consumer.release(&at);
-        }
-    }
-    !consumer.assignment().is_empty()
-}
-
-impl Scan {
+impl Scan<'_> {
     fn now(&self) -> Instant {
         self.console.cluster().env().now()
     }
@@ -160,177 +139,135 @@ impl Scan {
         format!("{}\n", json!({"progress": progress}))
     }
 
-    /// Sends lines, and from time to time how far the scan is.
-    async fn tell(&mut self, mut text: String, sender: &mpsc::Sender<Bytes>) -> Result<(), Stop> {
+    /// Sends lines, and from time to time the progress.
+    async fn send(&mut self, mut text: String) -> Result<(), Stop> {
         let now = self.now();
-        let is_due = |told| now.saturating_duration_since(told) >= PROGRESS_EVERY;
-        if self.told.is_none_or(is_due) {
-            self.told = Some(now);
+        if self.reported.is_none_or(|last| now.saturating_duration_since(last) >= PROGRESS_EVERY) {
+            self.reported = Some(now);
             text += &self.progress();
         }
         if text.is_empty() {
             return Ok(());
         }
-        sender.send(text.into()).await.map_err(|_| Stop::Gone)
+        self.sender.send(text.into()).await.map_err(|_| Stop::Gone)
     }
 
-    /// The record as a line if it fits the search.
-    async fn taken(
-        &mut self,
-        record: &ConsumedRecord,
-        decoder: &mut Decoder<'_>,
-    ) -> Option<String> {
+    async fn selects(&mut self, record: &ConsumedRecord) -> bool {
         self.read += 1;
         self.bytes += size(record) as u64;
-        if let Some(finder) = &self.finder {
-            let parts = [(Part::Key, &record.key), (Part::Value, &record.value)];
-            let headers = record.headers.iter();
-            let mut is_found = headers.clone().any(|header| finder.is_in(&header.key))
-                || headers.flat_map(|header| &header.value).any(|value| finder.is_in(value));
-            for (part, bytes) in parts {
-                let Some(bytes) = bytes else { continue };
-                is_found = is_found || finder.is_in(bytes);
-                // What a schema describes does not read as it is stored.
-                if !is_found && schema_client::frame(part, bytes, &record.headers).is_some() {
-                    let shown = decoder.show(record, part, usize::MAX).await;
-                    is_found = shown.schema_id.is_some() && finder.is_in(shown.text.as_bytes());
-                }
-            }
-            if !is_found {
-                return None;
-            }
-        }
-        let line = line(record, decoder, SHOWN_BYTES).await;
-        Some(format!("{}\n", json!({"record": line})))
+        self.criteria.select(record, &mut self.reader).await
     }
 
-    /// Reads from the starts of the ranges to their ends, or for ever.
-    async fn forward(
-        &mut self,
-        ranges: Ranges,
-        is_live: bool,
-        sender: &mpsc::Sender<Bytes>,
-    ) -> Result<&'static str, Stop> {
-        let console = self.console.clone();
-        let mut decoder = Decoder::new(console.registry());
-        let mut consumer = consumer(&console, &ranges);
-        let (mut moved, mut live_since, mut live) = (self.now(), self.now(), 0);
-        while is_live || release(&mut consumer, &ranges) {
-            let records = consumer.poll(PROGRESS_EVERY).await?;
-            let now = self.now();
-            if !records.is_empty() {
-                moved = now;
-            } else if !is_live && now.saturating_duration_since(moved) > IDLE_TIMEOUT {
-                return Ok("silence");
-            }
-            if now.saturating_duration_since(live_since) >= LIVE_EVERY {
-                (live_since, live) = (now, 0);
+    async fn line(&mut self, record: &ConsumedRecord) -> String {
+        let line = line(record, &mut self.reader, SHOWN_BYTES).await;
+        format!("{}\n", json!({"record": line}))
+    }
+
+    /// Reads new records as they are produced.
+    async fn follow(&mut self, mut ranges: Ranges) -> Result<&'static str, Stop> {
+        for (_, end) in ranges.values_mut() {
+            *end = NO_END;
+        }
+        let mut cursor = Cursor::new(self.console, ranges);
+        let (mut since, mut shown) = (self.now(), 0);
+        while let Some(records) = cursor.next().await.map_err(Stop::Incomplete)? {
+            if self.now().saturating_duration_since(since) >= LIVE_EVERY {
+                (since, shown) = (self.now(), 0);
             }
             let mut text = String::new();
             for record in &records {
-                let at = (record.topic.clone(), record.partition);
-                if !is_live && ranges.get(&at).is_some_and(|(_, end)| record.offset >= *end) {
+                if self.found == self.limit || !self.selects(record).await {
                     continue;
                 }
-                if is_live && live >= LIVE_MAX {
-                    (self.read, self.skipped) = (self.read + 1, self.skipped + 1);
-                    continue;
-                }
-                if let Some(line) = self.taken(record, &mut decoder).await {
-                    text += &line;
-                    (self.found, live) = (self.found + 1, live + 1);
-                }
-                if self.found >= self.limit {
-                    self.tell(text, sender).await?;
-                    return Ok("limit");
+                if shown == LIVE_MAX {
+                    self.skipped += 1;
+                } else {
+                    text += &self.line(record).await;
+                    (self.found, shown) = (self.found + 1, shown + 1);
                 }
             }
-            self.tell(text, sender).await?;
+            self.send(text).await?;
+            if self.found == self.limit {
+                return Ok("limit");
+            }
         }
         Ok("end")
     }
 
-    /// Reads the newest records first: in steps back from the ends, each newest first.
-    async fn backward(
+    /// Reads growing windows from the ends or the starts of the ranges, and merges the partitions of
+    /// each by time.
+    async fn in_windows(
         &mut self,
-        ranges: Ranges,
-        sender: &mpsc::Sender<Bytes>,
+        mut left: Ranges,
+        is_backward: bool,
     ) -> Result<&'static str, Stop> {
-        let partitions = i64::try_from(ranges.len()).unwrap_or(i64::MAX);
-        let wanted = i64::try_from(self.limit).unwrap_or(i64::MAX);
-        let mut step = match self.finder {
-            None => wanted.min(STEP / partitions).max(1),
-            Some(_) => (STEP / partitions).max(1),
-        };
-        let mut left = ranges;
+        let partitions = i64::try_from(left.len()).unwrap_or(i64::MAX).max(1);
+        let mut step = (WINDOW / partitions).max(1);
+        if self.criteria.selects_all() {
+            step = step.min(i64::try_from(self.limit).unwrap_or(i64::MAX));
+        }
         loop {
             left.retain(|_, (start, end)| start < end);
             if left.is_empty() {
                 return Ok("end");
             }
-            let window = left
-                .iter()
-                .map(|(at, (start, end))| (at.clone(), ((end - step).max(*start), *end)));
-            let window: Ranges = window.collect();
-            let lines = self.window(&window, sender).await?;
-            self.found += lines.len();
-            self.tell(lines.into_iter().map(|found| found.line).collect(), sender).await?;
+            let mut window = Ranges::new();
+            for (at, (start, end)) in &mut left {
+                let length = step.min(*end - *start);
+                if is_backward {
+                    window.insert(at.clone(), (*end - length, *end));
+                    *end -= length;
+                } else {
+                    window.insert(at.clone(), (*start, *start + length));
+                    *start += length;
+                }
+            }
+            let mut found = Vec::new();
+            let read = self.read_window(window, is_backward, &mut found).await;
+            keep_first(&mut found, self.limit - self.found, is_backward);
+            self.found += found.len();
+            self.send(found.into_iter().map(|found| found.line).collect()).await?;
+            read?;
             if self.found >= self.limit {
                 return Ok("limit");
             }
-            for (at, (_, end)) in &mut left {
-                *end = window.get(at).map_or(*end, |(start, _)| *start);
-            }
-            step = step.saturating_mul(4).min((STEP_MAX / partitions).max(1));
+            step = step.saturating_mul(4).min((WINDOW_MAX / partitions).max(1));
         }
     }
 
-    /// The newest records of a window that fit the search, as many as are still wanted.
-    async fn window(
+    async fn read_window(
         &mut self,
-        window: &Ranges,
-        sender: &mpsc::Sender<Bytes>,
-    ) -> Result<Vec<Found>, Stop> {
-        let console = self.console.clone();
-        let mut decoder = Decoder::new(console.registry());
-        let mut consumer = consumer(&console, window);
+        window: Ranges,
+        is_backward: bool,
+        found: &mut Vec<Found>,
+    ) -> Result<(), Stop> {
+        let mut cursor = Cursor::new(self.console, window);
         let wanted = self.limit - self.found;
-        let mut found = Vec::new();
-        let mut moved = self.now();
-        while release(&mut consumer, window) {
-            let records = consumer.poll(PROGRESS_EVERY).await?;
-            if !records.is_empty() {
-                moved = self.now();
-            } else if self.now().saturating_duration_since(moved) > IDLE_TIMEOUT {
-                break;
-            }
+        let mut latest: HashMap<i32, i64> = HashMap::new();
+        while let Some(records) = cursor.next().await.map_err(Stop::Incomplete)? {
             for record in &records {
-                let at = (record.topic.clone(), record.partition);
-                if window.get(&at).is_some_and(|(_, end)| record.offset >= *end) {
+                if !self.selects(record).await {
                     continue;
                 }
-                if let Some(line) = self.taken(record, &mut decoder).await {
-                    let place = (record.timestamp, record.offset, record.partition);
-                    found.push(Found { place, line });
-                }
+                // Forward, a partition keeps the order of its offsets even if timestamps fall.
+                let time = latest.entry(record.partition).or_insert(i64::MIN);
+                *time = if is_backward { record.timestamp } else { record.timestamp.max(*time) };
+                let order = (*time, record.offset, record.partition);
+                found.push(Found { order, line: self.line(record).await });
                 if found.len() >= wanted.saturating_mul(2) {
-                    keep_newest(&mut found, wanted);
+                    keep_first(found, wanted, is_backward);
                 }
             }
-            self.tell(String::new(), sender).await?;
+            self.send(String::new()).await?;
         }
-        keep_newest(&mut found, wanted);
-        Ok(found)
+        Ok(())
     }
 }
 
-struct Found {
-    /// Time, offset and partition.
-    place: (i64, i64, i32),
-    line: String,
-}
-
-fn keep_newest(found: &mut Vec<Found>, count: usize) {
-    found.sort_unstable_by_key(|found| std::cmp::Reverse(found.place));
+fn keep_first(found: &mut Vec<Found>, count: usize, is_backward: bool) {
+    match is_backward {
+        true => found.sort_unstable_by_key(|found| Reverse(found.order)),
+        false => found.sort_unstable_by_key(|found| found.order),
+    }
     found.truncate(count);
 }

@@ -1,0 +1,82 @@
+//! Reads ranges of offsets to their ends.
+
+use std::time::Duration;
+
+use client::{ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition};
+use env::{Env, Instant};
+
+use super::range::Ranges;
+use crate::console::Console;
+use crate::error::Error;
+
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+/// How long no offset may advance before reading fails.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+/// The end of a range that follows new records.
+pub(super) const NO_END: i64 = i64::MAX;
+
+pub(super) struct Cursor {
+    env: Env,
+    consumer: Consumer,
+    ranges: Ranges,
+    /// The sum of all positions, and when it last changed.
+    advanced: (i128, Instant),
+}
+
+/// Why ranges were not read to their ends.
+pub(super) enum Incomplete {
+    /// The brokers sent nothing for [`IDLE_TIMEOUT`].
+    Silence,
+    Failed(Error),
+}
+
+impl Cursor {
+    pub(super) fn new(console: &Console, mut ranges: Ranges) -> Self {
+        ranges.retain(|_, (start, end)| start < end);
+        let config = ConsumerConfig {
+            auto_commit_interval: None,
+            offset_reset: OffsetReset::Earliest,
+            isolation: Isolation::ReadCommitted,
+            may_create_topics: false,
+            ..ConsumerConfig::default()
+        };
+        let mut consumer = Consumer::new(console.cluster(), config);
+        let partitions: Vec<TopicPartition> = ranges.keys().cloned().collect();
+        consumer.assign(&partitions);
+        for (at, (start, _)) in &ranges {
+            consumer.seek(at, *start);
+        }
+        let env = console.cluster().env().clone();
+        Self { advanced: (0, env.now()), env, consumer, ranges }
+    }
+
+    /// The next records, perhaps none yet. `None` at the end of all ranges.
+    pub(super) async fn next(&mut self) -> Result<Option<Vec<ConsumedRecord>>, Incomplete> {
+        let (mut positions, mut is_endless) = (0, false);
+        for at in self.consumer.assignment() {
+            let (position, end) = (self.consumer.position(&at).unwrap_or(-1), self.end(&at));
+            positions += i128::from(position);
+            is_endless |= end == NO_END;
+            if position >= end {
+                self.consumer.release(&at);
+            }
+        }
+        if self.consumer.assignment().is_empty() {
+            return Ok(None);
+        }
+        let now = self.env.now();
+        if is_endless || positions != self.advanced.0 {
+            self.advanced = (positions, now);
+        } else if now.saturating_duration_since(self.advanced.1) > IDLE_TIMEOUT {
+            return Err(Incomplete::Silence);
+        }
+        let polled = self.consumer.poll(POLL_TIMEOUT).await;
+        let mut records = polled.map_err(|error| Incomplete::Failed(error.into()))?;
+        records.retain(|it| it.offset < self.end(&(it.topic.clone(), it.partition)));
+        Ok(Some(records))
+    }
+
+    fn end(&self, at: &TopicPartition) -> i64 {
+        self.ranges.get(at).map_or(0, |(_, end)| *end)
+    }
+}
