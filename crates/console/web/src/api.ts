@@ -22,7 +22,7 @@ async function failure(response: Response): Promise<Failure> {
   return new Failure(response.status, `The console responded with status ${response.status}.`);
 }
 
-async function request(method: string, path: string, body: unknown, signal?: AbortSignal): Promise<Response> {
+export async function request(method: string, path: string, body: unknown, signal?: AbortSignal): Promise<Response> {
   const init: RequestInit = { method };
   if (signal) init.signal = signal;
   if (body !== undefined) {
@@ -49,9 +49,9 @@ export async function send<T = void>(method: "POST" | "PUT" | "PATCH" | "DELETE"
   return (text === "" ? undefined : JSON.parse(text)) as T;
 }
 
-/** Reads lines of JSON as they come. */
-export async function stream<T>(path: string, take: (lines: T[]) => void, signal: AbortSignal) {
-  const response = await request("GET", path, undefined, signal);
+/** Reads lines of JSON as they come. With a body, the request is a POST. */
+export async function stream<T>(path: string, take: (lines: T[]) => void, signal: AbortSignal, body?: unknown) {
+  const response = await request(body === undefined ? "GET" : "POST", path, body, signal);
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   while (reader) {

@@ -1,63 +1,30 @@
-// Shows JSON with line breaks and colours. The text is never parsed into numbers, so that long ones
-// stay exact.
+// Syntax colors for JSON and Protobuf that is only shown.
 
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, JSX } from "preact";
+import { pretty } from "./json-value";
 
-const TOKEN = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g;
-/** Longer text is shown as it is: colours would cost more than they give. */
-const COLOURED_MAX = 200_000;
+export type Language = "json" | "protobuf" | "text";
 
-interface Token {
-  text: string;
-  kind: "name" | "text" | "number" | "word" | "sign";
-}
+/** Longer text is shown without colors. */
+const COLORED_MAX = 200_000;
+const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
+const TOKENS = {
+  json: new RegExp(String.raw`(?<comment>^//.*)|(?<name>${STRING}(?=\s*:))|(?<text>${STRING}?)|(?<number>-?\d[\d.eE+-]*)|(?<word>true|false|null)`, "g"),
+  protobuf: new RegExp(String.raw`(?<comment>//.*)|(?<text>${STRING})|\b(?:(?<number>\d+)|(?<name>syntax|edition|package|import|option|message|enum|oneof|repeated|optional|required|reserved|extend|service|rpc|map)|(?<word>double|float|[su]?int(?:32|64)|s?fixed(?:32|64)|bool|string|bytes))\b`, "g"),
+};
 
-function tokens(text: string): Token[] {
-  const found: Token[] = [];
-  for (const [part] of text.matchAll(TOKEN)) {
-    const last = found[found.length - 1];
-    if (part === ":" && last?.kind === "text") last.kind = "name";
-    const kind = part.startsWith('"') ? "text" : /^[{}[\],:]$/.test(part) ? "sign" : /^[-\d]/.test(part) ? "number" : "word";
-    found.push({ text: part, kind });
+export function highlight(text: string, language: Language): ComponentChildren {
+  if (language === "text" || text.length > COLORED_MAX) return text;
+  const parts: ComponentChildren[] = [];
+  let end = 0;
+  for (const { 0: token, index, groups = {} } of text.matchAll(TOKENS[language])) {
+    const kind = Object.keys(groups).find((name) => groups[name] !== undefined);
+    parts.push(text.slice(end, index), <span class={kind === "comment" ? "quiet" : `json-${kind}`}>{token}</span>);
+    end = index + token.length;
   }
-  return found;
+  return [...parts, text.slice(end)];
 }
 
-/** The text of JSON with line breaks, in pieces. */
-function pieces(text: string): Token[] {
-  const all = tokens(text);
-  const out: Token[] = [];
-  let depth = 0;
-  const line = () => out.push({ text: `\n${"  ".repeat(depth)}`, kind: "sign" });
-  all.forEach((token, at) => {
-    const next = all[at + 1]?.text;
-    if (token.kind !== "sign") out.push(token);
-    else if (token.text === "{" || token.text === "[") {
-      out.push(token);
-      if (next === "}" || next === "]") return;
-      depth += 1;
-      line();
-    } else if (token.text === "}" || token.text === "]") {
-      const before = all[at - 1]?.text;
-      if (before !== "{" && before !== "[") {
-        depth = Math.max(0, depth - 1);
-        line();
-      }
-      out.push(token);
-    } else if (token.text === ",") {
-      out.push(token);
-      line();
-    } else out.push({ text: ": ", kind: "sign" });
-  });
-  return out;
-}
-
-export const pretty = (text: string) => pieces(text).map((piece) => piece.text).join("");
-
-export function Json({ text }: { text: string }) {
-  if (text.length > COLOURED_MAX) return <pre class="code">{text}</pre>;
-  const shown: ComponentChildren[] = pieces(text).map((piece) =>
-    piece.kind === "sign" ? piece.text : <span class={`json-${piece.kind}`}>{piece.text}</span>,
-  );
-  return <pre class="code" tabIndex={0}>{shown}</pre>;
+export function Json({ text }: { text: string }): JSX.Element {
+  return <pre class="code" tabIndex={0}>{highlight(pretty(text), "json")}</pre>;
 }

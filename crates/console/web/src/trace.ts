@@ -1,27 +1,40 @@
-// What a task's error means, in plain words. The first line of the table that fits is taken.
+// What the error of a connector's task means. The patterns match Ottla's messages and Java's.
 
-const MEANINGS: [RegExp, string][] = [
-  [/password authentication failed|Access denied for user|AuthenticationException|authentication failed/i, "The server refuses the user name or password. Correct them in the settings."],
-  [/Connection refused/i, "Nothing listens at the server's address. Check host and port, and that the server runs."],
-  [/UnknownHost|Name or service not known|failed to lookup|nodename nor servname/i, "The server's name is unknown here. Check it for a typing error."],
-  [/timed? ?out/i, "The server did not answer in time. Check that this machine reaches it; a firewall may be in between."],
-  [/wal_level/i, "PostgreSQL does not keep what the connector reads. Set wal_level=logical and restart PostgreSQL."],
-  [/replication slot .* (is active|already exists)/i, "Another connector uses this replication slot. Give this one a slot.name of its own."],
-  [/binlog/i, "MySQL no longer has the changes where the connector stopped, or does not write them row by row (binlog_format=ROW)."],
-  [/permission denied|not authorized|AccessDenied|must be superuser|insufficient privilege/i, "The user lacks rights for this. Grant them on the server."],
-  [/Failed to deserialize|SerializationException|Unknown magic byte|DataException|not a valid JSON|JsonParseException/i, "A record does not have the form that the converter expects. Check key.converter and value.converter; errors.tolerance=all with a dead letter topic keeps going."],
+/** The first entry that matches is used, so specific ones come first. */
+const HINTS: [RegExp, string][] = [
+  [/magic byte/i, "The record was not serialized with Schema Registry, but the converter expects that. Set key.converter or value.converter to the format of the topic."],
+  [/schemas\.enable/, "The JSON converter expects an envelope with schema and payload. For plain JSON, set value.converter.schemas.enable=false (or the same for the key)."],
+  [/line \d+, column \d+: |invalid JSON|not valid JSON|JsonParseException/i, "The record is not JSON, but the converter expects that. Set key.converter or value.converter to the format of the topic."],
+  [/Schema Registry:|RestClientException/, "Schema Registry did not return the schema. Check schema.registry.url in the converter's settings."],
+  [/errors\.tolerance=all|Tolerance exceeded|Failed to deserialize|SerializationException|DataException/, "One record cannot be processed. Correct the cause, or skip such records with errors.tolerance=all and a dead letter queue."],
+  [/authentication failed|Access denied for user|AuthenticationException|WRONGPASS|ACCESS_REFUSED|InvalidAccessKeyId|SignatureDoesNotMatch/i, "The server rejected the credentials. Correct the user name, password or access key in the configuration."],
+  [/cannot resolve |UnknownHost|Name or service not known|failed to lookup/i, "The worker cannot resolve the host name. Check its spelling, and DNS on the worker."],
+  [/TLS handshake|SSLHandshakeException|PKIX path/i, "The TLS handshake failed. Check the connector's TLS mode, and that it trusts the server's certificate."],
+  [/Connection refused/i, "Nothing listens at that address. Check the host and port, and that the server is running."],
+  [/cannot be reached|no response within|timed out|TimeoutException/i, "The worker cannot reach the server in time. Check the network path and firewalls."],
+  [/wal_level/, "PostgreSQL needs wal_level=logical for CDC. Set it and restart PostgreSQL."],
+  [/replication slot .* (is active|already exists|is in use)/i, "Another connector uses this replication slot. Give this one its own slot.name."],
+  [/binlog_format|binlog_row_image/, "CDC needs a row-based binlog. Set binlog_format=ROW and binlog_row_image=FULL on the server."],
+  [/binlog.*(purged|no longer)|purged.*binary logs|replication slot .*(no longer exists|is lost)/i, "The server no longer has the changes after the stored offset. Stop the connector and reset its offsets to take a new snapshot."],
+  [/permission denied|not authorized|authorization failed|AccessDenied|must be superuser|insufficient privilege/i, "The connector's user lacks a permission. Grant it on the server."],
   [/No space left/i, "A disk is full."],
-  [/NoSuchFile|No such file|does(n't| not) exist|UnknownTable|no such table|UnknownTopic/i, "Something that the settings name does not exist: a file, a table, a bucket, an index or a topic."],
-  [/ClassNotFound|Failed to find any class/i, "This worker has no such connector, converter or transform."],
+  [/has no column/, "The records have a field that the table lacks. Add the column, or let the connector evolve the table."],
+  [/is not available on this worker|unknown (converter|transform|predicate)|ClassNotFound|Failed to find any class/i, "This worker does not have that connector, converter or transform."],
+  [/NoSuchFile|NoSuchBucket|No such file|does(n't| not) exist|UnknownTable|no such table|UnknownTopic/i, "A file, table, bucket, index or topic that the configuration names does not exist."],
 ];
 
-export function meaning(trace: string): string {
-  const known = MEANINGS.find(([pattern]) => pattern.test(trace));
-  return known ? known[1] : "See the message below. After correcting the cause, restart the task.";
+export function hint(trace: string): string | undefined {
+  return HINTS.find(([pattern]) => pattern.test(trace))?.[1];
 }
 
 /** The line that says most: the innermost cause. */
 export function cause(trace: string): string {
-  const causes = trace.split("\n").filter((line) => line.startsWith("Caused by: "));
-  return (causes[causes.length - 1] ?? trace.split("\n")[0] ?? "").replace(/^Caused by: /, "").slice(0, 500);
+  const lines = trace.split("\n");
+  return (lines.findLast((line) => line.startsWith("Caused by: ")) ?? lines[0] ?? "").replace(/^Caused by: /, "").slice(0, 500);
+}
+
+/** The record at which a sink failed, if the error names it. */
+export function failedRecord(trace: string): { topic: string; partition: string; offset: string } | undefined {
+  const [, topic, partition, offset] = [...trace.matchAll(/record ([\w.-]+)-(\d+) at offset (\d+)/g)].at(-1) ?? [];
+  return topic && partition && offset ? { topic, partition, offset } : undefined;
 }

@@ -3,7 +3,7 @@ import { Button, type Column, Destroy, EmptyState, Filter, FormDialog, go, Headi
 import { type Acl, Acls } from "./acls";
 import { type Quota, Quotas } from "./quotas";
 
-const Assistants = lazy(async () => (await import("./assistants")).Assistants);
+const Assistants = lazy(async () => (await import("./assistants")).AssistantsTab);
 
 interface User {
   name: string;

@@ -1,90 +1,178 @@
-import { useState } from "preact/hooks";
-import { send, useData } from "../api";
-import { Dialog, useAction } from "../parts";
+// Produces a record. A key or value whose subject has a schema starts from a generated example.
 
-interface Latest {
+import type { JSX } from "preact";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { Editor } from "../editor";
+import { parseJson, pretty } from "../json-value";
+import { Button, Failure, get, Notice, request, send, SidePanel, to, useAction, Waiting } from "../ui";
+import { type Part, recordApi, recordId, type RecordLine, recordLink, topicApi } from "./records/record";
+
+interface Example {
+  subject: string;
+  version: number;
   id: number;
-  schemaType?: string;
+  language: string;
+  /** Of a Protobuf schema. */
+  messages: string[];
+  /** Null if no example can be generated. */
+  example: string | null;
 }
 
-/** `name: value` lines. */
-function headers(text: string): [string, string][] {
-  const lines = text.split("\n").filter((line) => line.trim() !== "");
-  return lines.map((line) => {
-    const at = line.indexOf(":");
-    return at < 0 ? [line.trim(), ""] : [line.slice(0, at).trim(), line.slice(at + 1).trim()];
+interface Draft {
+  format: keyof typeof FORMATS;
+  text: string;
+  subject: string;
+  schema?: Example;
+  message?: string;
+  warning?: string;
+}
+
+const FORMATS = { schema: "Schema Registry", text: "String", json: "JSON", base64: "Bytes (Base64)", null: "Null" };
+
+async function example(subject: string, version?: number, message?: string): Promise<Example> {
+  const query = new URLSearchParams({ ...(version && { version: String(version) }), ...(message && { message }) });
+  return get<Example>(`subjects/${encodeURIComponent(subject)}/example?${query}`);
+}
+
+async function base64(path: string): Promise<string> {
+  const data = new Uint8Array(await (await request("GET", path, undefined)).arrayBuffer());
+  return btoa(Array.from(data, (byte) => String.fromCharCode(byte)).join(""));
+}
+
+async function firstDraft(topic: string, part: Part, template: RecordLine | undefined): Promise<Draft> {
+  const shown = template?.[part];
+  const subject = shown?.subject ?? `${topic}-${part}`;
+  if (template && shown) {
+    const { kind, text, is_cut, version, message } = shown;
+    if (kind === "null") return { format: "null", text: "", subject };
+    if (!is_cut && shown.subject) return { format: "schema", text: pretty(text), subject, schema: await example(subject, version, message), message };
+    if (!is_cut && ["text", "string", "json"].includes(kind) && !text.includes("\r")) return { format: kind === "json" ? "json" : "text", text, subject };
+    return { format: "base64", text: await base64(`${recordApi(topic, recordId(template))}/${part}`), subject };
+  }
+  try {
+    const schema = await example(subject);
+    return { format: "schema", text: pretty(schema.example ?? ""), subject, schema };
+  } catch (error) {
+    const isMissing = error instanceof Failure && error.status === 404;
+    return { format: "text", text: "", subject, warning: isMissing ? undefined : `Cannot look up the subject ${subject}: ${(error as Error).message}` };
+  }
+}
+
+/** A key or value as the API takes it. */
+function payload(part: Part, { format, text, subject, schema, message }: Draft): object | null {
+  if (format === "null" || (format === "text" && part === "key" && text === "")) return null;
+  if (format === "schema") return { subject: { json: text, subject, version: schema?.subject === subject ? schema.version : undefined, message } };
+  if (format === "json" && !parseJson(text)) throw new Error(`The ${part} is not valid JSON.`);
+  return format === "base64" ? { base64: text.replace(/\s/g, "") } : { text };
+}
+
+function PartEditor({ part, draft, onChange }: { part: Part; draft: Draft; onChange: (change: Partial<Draft>) => void }): JSX.Element {
+  const { format, text, subject, schema, message, warning } = draft;
+  const { run, problem } = useAction();
+  const title = part === "key" ? "Key" : "Value";
+  const generate = (from: string, chosen?: string): void => void run(async () => {
+    const found = await example(from, undefined, chosen);
+    onChange({ schema: found, message: chosen, text: pretty(found.example ?? "") });
   });
-}
-
-/** The text of a key or value as the API takes it. */
-function data(text: string, schema: Latest | undefined, isNone: boolean): object | null {
-  if (isNone) return null;
-  if (!schema) return { text };
-  return { schema: { id: schema.id, json: text } };
-}
-
-export function Produce({ topic, partitions, onClose, onDone }: { topic: string; partitions: number; onClose: () => void; onDone: () => void }) {
-  const { data: schema } = useData<Latest>(`registry/subjects/${encodeURIComponent(`${topic}-value`)}/versions/latest`);
-  const [key, setKey] = useState("");
-  const [value, setValue] = useState("");
-  const [more, setMore] = useState("");
-  const [partition, setPartition] = useState("");
-  const [isDeletion, setDeletion] = useState(false);
-  const [bySchema, setBySchema] = useState(true);
-  const [told, setTold] = useState("");
-  const { run, isBusy, problem } = useAction();
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    setTold("");
-    const isDone = await run(async () => {
-      const sent = await send<{ partition: number; offset: number }>("POST", `topics/${encodeURIComponent(topic)}/records`, {
-        key: key === "" ? null : { text: key },
-        value: data(value, bySchema ? schema : undefined, isDeletion),
-        headers: headers(more),
-        partition: partition === "" ? undefined : Number(partition),
-      });
-      setTold(`Written to partition ${sent.partition}, offset ${sent.offset}.`);
-    });
-    if (isDone) onDone();
-  };
   return (
-    <Dialog title={`Write a record to ${topic}`} onClose={onClose}>
-      <form onSubmit={submit}>
-        <label>
-          Key
-          <input value={key} placeholder="none" autocomplete="off" onInput={(event) => setKey(event.currentTarget.value)} />
-        </label>
-        <label>
-          Value
-          <textarea rows={8} autofocus spellcheck={false} disabled={isDeletion} value={value} onInput={(event) => setValue(event.currentTarget.value)} />
-        </label>
-        {schema && (
-          <label class="check">
-            <input type="checkbox" checked={bySchema} onChange={(event) => setBySchema(event.currentTarget.checked)} />
-            Write JSON by the topic's schema ({(schema.schemaType ?? "AVRO").toLowerCase()}, id {schema.id})
-          </label>
+    <fieldset aria-label={`${title} options`}>
+      <div class="produce-title">
+        <b>{title}</b>
+        <select aria-label={`${title} format`} value={format} onChange={(event) => onChange({ format: event.currentTarget.value as Draft["format"] })}>
+          {Object.entries(FORMATS).map(([value, name]) => <option key={value} value={value}>{value === "null" && part === "value" ? "Null (tombstone)" : name}</option>)}
+        </select>
+        {format === "schema" && (
+          <>
+            <input aria-label={`${title} subject`} required value={subject} onInput={(event) => onChange({ subject: event.currentTarget.value, schema: undefined, message: undefined })} />
+            {schema && schema.messages.length > 1 && (
+              <select aria-label={`${title} message`} value={message ?? schema.messages[0]} onChange={(event) => generate(subject, event.currentTarget.value)}>
+                {schema.messages.map((name) => <option key={name} value={name}>{name}</option>)}
+              </select>
+            )}
+            <span class="spacer" />
+            <Button icon="sparkles" variant="plain" small onClick={() => generate(subject, message)}>Generate example</Button>
+          </>
         )}
-        <label class="check">
-          <input type="checkbox" checked={isDeletion} onChange={(event) => setDeletion(event.currentTarget.checked)} />
-          No value: deletes the key in a compacted topic
-        </label>
-        <div class="pair">
-          <label>
-            Headers
-            <textarea rows={2} placeholder="name: value" spellcheck={false} value={more} onInput={(event) => setMore(event.currentTarget.value)} />
-          </label>
-          <label>
-            Partition
-            <input type="number" min="0" max={partitions - 1} placeholder="by key" value={partition} onInput={(event) => setPartition(event.currentTarget.value)} />
-          </label>
+      </div>
+      {format !== "null" && <Editor label={title} language={format === "schema" || format === "json" ? "json" : "text"} rows={part === "key" ? 1 : 9} value={text} onChange={(changed) => onChange({ text: changed })} />}
+      {format === "schema" && schema && <p class="quiet">Serialized with <a href={`${to("schemas", subject)}?version=${schema.version}`}>{subject} version {schema.version}</a> (<span class="language">{schema.language.replace("json", "JSON")}</span>, ID {schema.id}).</p>}
+      {format === "text" && part === "key" && text === "" && <p class="quiet">An empty key is sent as null.</p>}
+      {format !== "schema" && format !== "null" && schema && <Notice tone="warn">{subject} has a schema. Consumers that use it cannot read this {part}.</Notice>}
+      {(problem || warning) && <Notice tone="warn">{problem || warning}</Notice>}
+    </fieldset>
+  );
+}
+
+function HeadersEditor({ headers, onChange }: { headers: [string, string][]; onChange: (headers: [string, string][]) => void }): JSX.Element {
+  return (
+    <fieldset aria-label="Headers">
+      <div class="produce-title"><b>Headers</b><Button icon="plus" variant="plain" small onClick={() => onChange([...headers, ["", ""]])}>Add header</Button></div>
+      {headers.map(([name, value], at) => (
+        <div key={at} class="produce-header">
+          <input class="mono" aria-label={`Header ${at + 1} name`} required placeholder="Name" value={name} onInput={(event) => onChange(headers.with(at, [event.currentTarget.value, value]))} />
+          <input class="mono" aria-label={`Header ${at + 1} value`} placeholder="Value" value={value} onInput={(event) => onChange(headers.with(at, [name, event.currentTarget.value]))} />
+          <Button icon="trash" variant="plain" label={`Remove header ${at + 1}`} onClick={() => onChange(headers.toSpliced(at, 1))} />
         </div>
-        {problem && <p class="trouble" role="alert">{problem}</p>}
-        {told && <p class="told" role="status">{told}</p>}
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isBusy}>Write</button>
-          <button type="button" onClick={onClose}>Close</button>
-        </div>
-      </form>
-    </Dialog>
+      ))}
+    </fieldset>
+  );
+}
+
+interface ProduceProps {
+  topic: string;
+  partitions: number;
+  /** A record to start from. */
+  template: RecordLine | undefined;
+  onClose: () => void;
+  onDone: () => void;
+}
+
+export function Produce({ topic, partitions, template, onClose, onDone }: ProduceProps): JSX.Element {
+  const editable = (template?.headers ?? []).filter(([, { kind, text, is_cut }]) => (kind === "text" || kind === "json") && !is_cut && !/[\r\n]/.test(text));
+  const dropped = (template?.headers ?? []).filter((header) => !editable.includes(header)).map(([name]) => name);
+  const [drafts, setDrafts] = useState<Record<Part, Draft>>();
+  const [headers, setHeaders] = useState(editable.map(([name, { text }]): [string, string] => [name, text]));
+  const [partition, setPartition] = useState("");
+  const [sent, setSent] = useState<{ partition: number; offset: number }>();
+  const { run, isBusy, problem } = useAction();
+  useLayoutEffect(() => void run(async () => {
+    const [key, value] = await Promise.all([firstDraft(topic, "key", template), firstDraft(topic, "value", template)]);
+    setDrafts({ key, value });
+  }), []);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (!drafts || isBusy) return;
+    setSent(undefined);
+    void run(async () => {
+      const record = { key: payload("key", drafts.key), value: payload("value", drafts.value), headers, partition: partition === "" ? undefined : Number(partition) };
+      setSent(await send("POST", `${topicApi(topic)}/records`, record));
+      onDone();
+    });
+  };
+  const footer = (
+    <>
+      {problem && <div class="produce-result"><Notice tone="bad">{problem}</Notice></div>}
+      {sent && <div class="produce-result"><Notice tone="good">Produced to <a href={recordLink(topic, sent.partition, sent.offset)}>partition {sent.partition}, offset {sent.offset}</a>.</Notice></div>}
+      <button type="submit" form="produce" class="main" title="Ctrl+Enter" disabled={!drafts || isBusy}>Produce</button>
+      <Button onClick={onClose}>Done</Button>
+    </>
+  );
+  return (
+    <SidePanel large title="Produce record" subtitle={topic} icon="producer" footer={footer} onClose={onClose}>
+      {!drafts ? !problem && <Waiting error={undefined} /> : (
+        <form id="produce" class="produce" onSubmit={submit} onKeyDown={(event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && event.currentTarget.requestSubmit()}>
+          {(["key", "value"] as const).map((part) => <PartEditor key={part} part={part} draft={drafts[part]} onChange={(change) => setDrafts((before) => before && { ...before, [part]: { ...before[part], ...change } })} />)}
+          <HeadersEditor headers={headers} onChange={setHeaders} />
+          {dropped.length > 0 && <Notice tone="warn">Headers that are not a line of text are left out: {dropped.join(", ")}. Resending keeps them.</Notice>}
+          <div class="produce-title">
+            <b>Partition</b>
+            <select aria-label="Target partition" value={partition} onChange={(event) => setPartition(event.currentTarget.value)}>
+              <option value="">Automatic (by key)</option>
+              {Array.from({ length: partitions }, (_, index) => <option key={index} value={String(index)}>{index}</option>)}
+            </select>
+          </div>
+        </form>
+      )}
+    </SidePanel>
   );
 }

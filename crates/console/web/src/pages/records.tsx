@@ -1,323 +1,176 @@
+// The record browser of a topic.
+
 import "./records.css";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { Failure, get, send, stream } from "../api";
-import { setQuery, to, useAddress } from "../address";
-import { bytes, count, duration, plural, time, timeInput, utc } from "../format";
-import { Json, pretty } from "../json";
-import { Copy, Dialog, useAction } from "../parts";
-import { Produce } from "./produce";
+import type { JSX } from "preact";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { Button, bytes, Command, count, duration, EmptyState, lazy, Notice, plural, SearchInput, Segmented, setQuery, State, timeInput, useAddress, useBootstrapServer } from "../ui";
+import { Detail } from "./records/detail";
+import { Display } from "./records/display";
+import { Export } from "./records/export";
+import { Filters } from "./records/filters";
+import { pathsOf, recordId, type RecordLine, recordLink } from "./records/record";
+import { type Hidden, LIVE_MAX, type Scan, useScan } from "./records/scan";
+import { RecordTable } from "./records/table";
+import { useView, type View } from "./records/view";
 
-export interface Shown {
-  kind: string;
-  text: string;
-  size: number;
-  schema_id?: number;
-  is_cut?: boolean;
-  problem?: string;
-}
+const Produce = lazy(async () => (await import("./produce")).Produce, null);
 
-export interface RecordLine {
-  partition: number;
-  offset: number;
-  time_ms: number;
-  key: Shown;
-  value: Shown;
-  headers: [string, Shown][];
-}
+const STARTS = [["latest", "Newest"], ["earliest", "Oldest"], ["time", "Time range"], ["offset", "Offset"], ["live", "Live"]] as const;
+/** More rows make the page slow; an export has no such limit. */
+const LIMIT_MAX = 3200;
 
-interface Progress {
-  read: number;
-  bytes: number;
-  found: number;
-  skipped: number;
-  total: number;
-  ms: number;
-}
-
-/** Records that open transactions hold back. */
-interface Hidden {
-  records: number;
-  transaction: { partition: number; start_offset: number; producer_id: number; last_ms: number } | null;
-}
-
-interface Line {
-  hidden?: Hidden;
-  record?: RecordLine;
-  progress?: Progress;
-  end?: { reason: string; message?: string };
-}
-
-/** Live records that are kept on the page. */
-const LIVE_MAX = 500;
-
-const identity = ({ partition, offset }: RecordLine) => `${partition}-${offset}`;
-
-/** Reads as the address says, again whenever it changes. */
-function useScan(topic: string, address: string, round: number) {
-  const [records, setRecords] = useState<RecordLine[]>([]);
-  const [progress, setProgress] = useState<Progress>();
-  const [end, setEnd] = useState<Line["end"]>();
-  const [hidden, setHidden] = useState<Hidden>();
-  const stop = useRef<AbortController>();
-  useEffect(() => {
-    const current = new AbortController();
-    stop.current = current;
-    setRecords([]);
-    setProgress(undefined);
-    setEnd(undefined);
-    setHidden(undefined);
-    const isLive = address.includes("from=live");
-    const take = (lines: Line[]) => {
-      const found = lines.flatMap(({ record }) => (record ? [record] : []));
-      if (found.length > 0) {
-        setRecords((before) => (isLive ? [...found.reverse(), ...before].slice(0, LIVE_MAX) : [...before, ...found]));
-      }
-      const last = lines.findLast((line) => line.progress);
-      if (last) setProgress(last.progress);
-      const held = lines.find((line) => line.hidden);
-      if (held) setHidden(held.hidden);
-      const over = lines.find((line) => line.end);
-      if (over) setEnd(over.end);
-    };
-    stream<Line>(`topics/${encodeURIComponent(topic)}/records?${address}`, take, current.signal).catch((error: unknown) => {
-      if (!current.signal.aborted) setEnd({ reason: "error", message: error instanceof Failure ? error.message : String(error) });
-    });
-    return () => current.abort();
-  }, [topic, address, round]);
-  const halt = () => {
-    stop.current?.abort();
-    setEnd((known) => known ?? { reason: "stopped" });
+function TimeInput({ label, name, ms }: { label: string; name: "at" | "until"; ms: string }): JSX.Element {
+  const change = ({ value, validity }: HTMLInputElement): void => {
+    // The end includes its whole second.
+    if (value) setQuery({ [name]: String(new Date(value).getTime() + (name === "until" ? 999 : 0)) });
+    else if (name === "until" && !validity.badInput) setQuery({ until: null });
   };
-  return { records, progress, end, hidden, halt };
+  return <label class="check quiet">{label}<input type="datetime-local" step="1" value={ms && timeInput(Number(ms))} onChange={(event) => change(event.currentTarget)} /></label>;
 }
 
-function Status({ progress, end, found }: { progress: Progress | undefined; end: Line["end"]; found: number }) {
-  const read = progress ? `${count(progress.read)} read, ${bytes(progress.bytes)}` : "";
-  const skipped = progress?.skipped ? `, ${count(progress.skipped)} too fast to show` : "";
-  const reasons: Record<string, string> = {
-    end: found === 0 ? "Nothing found up to the end." : "That is all there is.",
-    limit: "There may be more.",
-    stopped: "Stopped.",
-    silence: "The brokers sent nothing more; some records may be missing.",
-  };
-  return (
-    <p class="quiet scan" role="status">
-      {!end && progress && progress.total > 0 && <progress max={progress.total} value={Math.min(progress.read, progress.total)} aria-label="How much was read" />}
-      {end?.reason === "error" ? "" : `${count(found)} found${read && ` (${read}${skipped})`}. ${end ? (reasons[end.reason] ?? "") : ""}`}
-    </p>
-  );
-}
-
-/** Why newer records are not shown yet. */
-function Held({ topic, hidden: { records, transaction } }: { topic: string; hidden: Hidden }) {
-  const silent = transaction && transaction.last_ms > 0 ? ` It last wrote ${duration(Date.now() - transaction.last_ms)} ago.` : "";
-  return (
-    <div class="held" role="status">
-      {plural(records, "newer record")} {records === 1 ? "waits" : "wait"} for an open transaction to end{transaction && ` in partition ${transaction.partition}`}.{silent}
-      {transaction && (
-        <details>
-          <summary>Its application is gone?</summary>
-          <p>Then end the transaction; what it wrote is not shown to anybody.</p>
-          <pre class="code" tabIndex={0}>ottla kafka-transactions --bootstrap-server localhost:9092 abort --topic {topic} --partition {transaction.partition} --start-offset {transaction.start_offset}</pre>
-        </details>
-      )}
-    </div>
-  );
-}
-
-/** A time; where there is little room, only that of the day. */
-function Moment({ ms }: { ms: number }) {
-  const text = time(ms);
-  return <><span class="wide">{text.slice(0, -12)}</span>{text.slice(-12)}</>;
-}
-
-const first = (text: string) => text.slice(0, 300).replace(/\s+/g, " ");
-
-function Brief({ shown }: { shown: Shown }) {
-  if (shown.kind === "null") return <span class="quiet">none</span>;
-  if (shown.text === "") return <span class="quiet">empty</span>;
-  return <span class={shown.kind === "binary" ? "quiet mono" : "mono"}>{first(shown.text)}</span>;
-}
-
-function Part({ name, shown, link }: { name: string; shown: Shown; link: string }) {
-  const isJson = shown.kind !== "text" && shown.kind !== "binary" && /^[[{]/.test(shown.text.trimStart());
-  const kind = shown.schema_id === undefined ? shown.kind : `${shown.kind}, schema ${shown.schema_id}`;
-  if (shown.kind === "null") return <section><h3>{name}</h3><p class="quiet">none</p></section>;
-  return (
-    <section aria-label={name}>
-      <div class="part-title">
-        <h3>{name}</h3>
-        <span class="quiet">{kind} · {bytes(shown.size)}{shown.is_cut && ", only the beginning"}</span>
-        <Copy text={isJson ? pretty(shown.text) : shown.text} />
-        <a href={link} download>Download</a>
-      </div>
-      {shown.problem && <p class="trouble">{shown.problem}</p>}
-      {isJson ? <Json text={shown.text} /> : <pre class="code" tabIndex={0}>{shown.text}</pre>}
-    </section>
-  );
-}
-
-/** One record with all it has. Its list has only the beginning of long values. */
-function Detail({ topic, place, onClose }: { topic: string; place: string; onClose: () => void }) {
-  const [partition = "", offset = ""] = place.split("-");
-  const path = `topics/${encodeURIComponent(topic)}/partitions/${partition}/records/${offset}`;
-  const [record, setRecord] = useState<RecordLine>();
-  const [again, setAgain] = useState("");
-  const [told, setTold] = useState("");
-  const { run, isBusy, problem } = useAction();
-  useEffect(() => {
-    setRecord(undefined);
-    void run(async () => setRecord(await get<RecordLine>(path)));
-  }, [path]);
-  // Dead letters say where they came from.
-  const origins = ["__connect.errors.topic", "kafka_dlt-original-topic", "x-original-topic"];
-  const origin = record?.headers.find(([name]) => origins.includes(name))?.[1].text;
-  const resend = async (event: Event) => {
-    event.preventDefault();
-    await run(async () => {
-      const sent = await send<{ topic: string; partition: number; offset: number }>("POST", `${path}/copies`, { topic: again || topic });
-      setTold(`Sent to ${sent.topic}, partition ${sent.partition}, offset ${sent.offset}.`);
-    });
-  };
-  return (
-    <Dialog title={`Partition ${partition}, offset ${offset}`} onClose={onClose}>
-      {problem && <p class="trouble" role="alert">{problem}</p>}
-      {record && (
-        <div class="record">
-          <p title={utc(record.time_ms)}>{time(record.time_ms)}</p>
-          <Part name="Key" shown={record.key} link={`/api/${path}/key`} />
-          <Part name="Value" shown={record.value} link={`/api/${path}/value`} />
-          {record.headers.length > 0 && (
-            <section aria-label="Headers">
-              <h3>Headers</h3>
-              <dl class="headers">
-                {record.headers.map(([name, value], at) => <div key={at}><dt>{name}</dt><dd class="mono">{value.text}</dd></div>)}
-              </dl>
-            </section>
-          )}
-          <form class="again" onSubmit={resend}>
-            <label>
-              Send again to
-              <input value={again} placeholder={topic} list="origin" onInput={(event) => setAgain(event.currentTarget.value)} />
-            </label>
-            {origin && <datalist id="origin"><option value={origin} /></datalist>}
-            <button type="submit" disabled={isBusy}>Send again</button>
-          </form>
-          {told && <p class="told" role="status">{told}</p>}
-        </div>
-      )}
-    </Dialog>
-  );
-}
-
-function save(topic: string, records: RecordLine[]) {
-  const text = records.map((record) => `${JSON.stringify(record)}\n`).join("");
-  const url = URL.createObjectURL(new Blob([text], { type: "application/x-ndjson" }));
-  const link = document.createElement("a");
-  link.href = url;
-  link.download = `${topic}.ndjson`;
-  link.click();
-  URL.revokeObjectURL(url);
-}
-
-const STARTS = [
-  ["latest", "Newest first"],
-  ["live", "Live"],
-  ["time", "From a time"],
-  ["offset", "From an offset"],
-  ["earliest", "From the beginning"],
-] as const;
-
-export function Records({ topic, partitions }: { topic: string; partitions: number }) {
-  const { query } = useAddress();
-  const [round, setRound] = useState(0);
-  const from = query.get("from") ?? "latest";
-  const asked = new URLSearchParams({ from });
-  for (const name of ["partition", "limit", "search"]) {
-    const value = query.get(name);
-    if (value) asked.set(name, value);
-  }
-  const at = query.get("at") ?? (from === "time" ? String(new Date().setMinutes(0, 0, 0)) : "0");
-  if (from === "time" || from === "offset") asked.set("at", at);
-  const { records, progress, end, hidden, halt } = useScan(topic, asked.toString(), round);
-  const [search, setSearch] = useState(query.get("search") ?? "");
-  const open = query.get("record");
-  const limit = Number(query.get("limit") ?? 50);
-  useLayoutEffect(() => {
-    const stop = (event: KeyboardEvent) => event.key === "Escape" && !document.querySelector("dialog[open]") && halt();
-    addEventListener("keydown", stop);
-    return () => removeEventListener("keydown", stop);
-  });
+function Range({ view: { from, at, until }, partitions }: { view: View; partitions: number }): JSX.Element {
+  const partition = useAddress().query.get("partition") ?? "";
   return (
     <>
-      <form class="tools" onSubmit={(event) => { event.preventDefault(); setQuery({ search }); setRound(round + 1); }}>
-        <select aria-label="Where to begin" value={from} onChange={(event) => setQuery({ from: event.currentTarget.value, at: null })}>
-          {STARTS.map(([value, name]) => <option key={value} value={value}>{name}</option>)}
+      <Segmented<string> label="Start at" options={STARTS} value={from} onChange={(start) => setQuery({ from: start, at: null, until: null, record: null, limit: null })} />
+      {from === "time" && <><TimeInput label="From" name="at" ms={at} /><TimeInput label="To" name="until" ms={until} /></>}
+      {from === "offset" && <input type="number" class="offset" min="0" aria-label="Start offset" value={at} onChange={(event) => setQuery({ at: event.currentTarget.value })} />}
+      {partitions > 1 && (
+        <select aria-label="Partition" value={partition} onChange={(event) => setQuery({ partition: event.currentTarget.value })}>
+          <option value="">All partitions</option>
+          {Array.from({ length: partitions }, (_, index) => <option key={index} value={String(index)}>Partition {index}</option>)}
         </select>
-        {from === "time" && (
-          <input
-            type="datetime-local"
-            step="1"
-            aria-label="Time"
-            value={timeInput(Number(at))}
-            onChange={(event) => event.currentTarget.value && setQuery({ at: String(new Date(event.currentTarget.value).getTime()) })}
-          />
-        )}
-        {from === "offset" && <input type="number" min="0" aria-label="Offset" value={at} onChange={(event) => setQuery({ at: event.currentTarget.value })} />}
-        {partitions > 1 && (
-          <select aria-label="Partition" value={query.get("partition") ?? ""} onChange={(event) => setQuery({ partition: event.currentTarget.value })}>
-            <option value="">All partitions</option>
-            {Array.from({ length: Math.min(partitions, 1000) }, (_, at) => <option key={at} value={String(at)}>Partition {at}</option>)}
-          </select>
-        )}
-        <input type="search" class="grow" aria-label="Search in records" placeholder="Search in keys, values, headers   /" value={search} onInput={(event) => setSearch(event.currentTarget.value)} />
-        {/* Keys keep these apart: one button that changed its kind while it is pressed would submit. */}
-        {end ? <button key="read" type="submit">Read again</button> : <button key="stop" type="button" class="main" onClick={halt}>Stop</button>}
-        <button type="button" onClick={() => setQuery({ write: "1" }, false)}>Write record</button>
-      </form>
-      {end?.reason === "error" && <p class="trouble" role="alert">{end.message}</p>}
-      {hidden && <Held topic={topic} hidden={hidden} />}
-      {records.length > 0 && (
-        <table class="records" aria-label="Records">
-          <thead>
-            <tr><th scope="col">Time</th><th scope="col" class="wide">Partition</th><th scope="col" class="wide number">Offset</th><th scope="col">Key</th><th scope="col">Value</th></tr>
-          </thead>
-          <tbody>
-            {records.map((record) => (
-              <tr key={identity(record)}>
-                <td title={utc(record.time_ms)}>
-                  <a href={`${location.pathname}?${withRecord(query, identity(record))}`}><Moment ms={record.time_ms} /></a>
-                </td>
-                <td class="wide">{record.partition}</td>
-                <td class="wide number">{record.offset}</td>
-                <td class="key"><Brief shown={record.key} /></td>
-                <td class="value"><Brief shown={record.value} /></td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
       )}
-      <div class="after">
-        <Status progress={progress} end={end} found={records.length} />
-        {end?.reason === "limit" && <button type="button" onClick={() => setQuery({ limit: String(Math.min(10_000, limit * 4)) })}>More</button>}
-        {records.length > 0 && <button type="button" class="plain" onClick={() => save(topic, records)}>Download these</button>}
-      </div>
-      {end?.reason === "end" && records.length === 0 && !query.get("search") && (
-        <div class="empty">
-          <p>{from === "latest" ? "The topic has no records. Write the first one:" : "There are no records from here on."}</p>
-          {from === "latest" && <pre class="code">ottla record write {topic} "hello"</pre>}
-        </div>
-      )}
-      {open && <Detail topic={topic} place={open} onClose={() => setQuery({ record: null })} />}
-      {query.get("write") === "1" && <Produce topic={topic} partitions={partitions} onClose={() => setQuery({ write: null })} onDone={() => setRound((round) => round + 1)} />}
     </>
   );
 }
 
-function withRecord(query: URLSearchParams, place: string): string {
-  const changed = new URLSearchParams(query);
-  changed.set("record", place);
-  return changed.toString();
+function Status({ scan: { records, progress, end }, view, isFrozen }: { scan: Scan; view: View; isFrozen: boolean }): JSX.Element {
+  const isLive = view.from === "live";
+  const notes = [
+    progress && (view.isNarrowed || isLive) && `${count(progress.read)} scanned (${bytes(progress.bytes)})`,
+    progress && progress.skipped > 0 && `${count(progress.skipped)} too fast to show`,
+    isLive && records.length === LIVE_MAX && "older ones are dropped",
+    end?.reason === "end" && (view.isNarrowed ? "search complete" : "no more records"),
+    end?.reason === "stopped" && "stopped",
+  ];
+  return (
+    <span class="scan-status" role="status">
+      {isLive && !end && progress && <State tone={isFrozen ? "warn" : "good"}>{isFrozen ? "Paused while a record is open" : "Live"}</State>}
+      <span><b>{plural(records.length, "record")}</b><span class="quiet">{notes.filter(Boolean).map((note) => ` · ${note}`)}</span></span>
+      {!end && !isLive && progress && progress.total > 0 && <progress max={progress.total} value={Math.min(progress.read, progress.total)} aria-label="Scan progress" />}
+    </span>
+  );
 }
 
-export const recordLink = (topic: string, partition: number, offset: number) => `${to("topics", topic)}?record=${partition}-${offset}`;
+/** Says why newer records are not shown yet. */
+function OpenTransaction({ topic, hidden: { records, transaction } }: { topic: string; hidden: Hidden }): JSX.Element {
+  const server = useBootstrapServer();
+  const idle = transaction && transaction.last_ms > 0 ? ` Its last write was ${duration(Date.now() - transaction.last_ms)} ago.` : "";
+  return (
+    <Notice tone="warn">
+      {plural(records, "newer record")} {records === 1 ? "waits" : "wait"} for an open transaction{transaction && ` in partition ${transaction.partition}`}.{idle}
+      {transaction && (
+        <details class="abort">
+          <summary>If its producer is gone, abort it</summary>
+          <Command text={`ottla kafka-transactions --bootstrap-server ${server} abort --topic ${topic} --partition ${transaction.partition} --start-offset ${transaction.start_offset}`} />
+        </details>
+      )}
+    </Notice>
+  );
+}
+
+function NoRecords({ topic, scan: { end }, view }: { topic: string; scan: Scan; view: View }): JSX.Element | null {
+  if (!end && view.from === "live") return <EmptyState icon="activity" title="Waiting for new records">They appear here as they are produced.</EmptyState>;
+  if (end?.reason !== "end") return null;
+  if (view.isNarrowed) {
+    return <EmptyState icon="search" title="No matching records" actions={<Button onClick={() => setQuery({ search: null, filter: null, until: null })}>Clear filters</Button>}>The scan reached the end of the topic.</EmptyState>;
+  }
+  if (view.from === "time" || view.from === "offset" || view.query.has("partition")) return <EmptyState icon="records" title="No records in this range" />;
+  return <EmptyState icon="records" title="This topic has no records" command={`ottla record write ${topic} "hello"`}>Produce the first one here, or from a terminal.</EmptyState>;
+}
+
+export function Records({ topic, partitions }: { topic: string; partitions: number }): JSX.Element {
+  const { query } = useAddress();
+  const view = useView(topic);
+  const [round, setRound] = useState(0);
+  const scan = useScan(topic, view.query.toString(), view.limit, round);
+  const [search, setSearch] = useState(query.get("search") ?? "");
+  useLayoutEffect(() => setSearch(query.get("search") ?? ""), [query.get("search")]);
+  const [editing, setEditing] = useState<number>();
+  const [template, setTemplate] = useState<RecordLine>();
+  const open = query.get("record");
+  // Live rows hold still while one is being read.
+  const shown = useRef(scan.records);
+  const isFrozen = view.from === "live" && scan.records.length > 0 && shown.current.some((record) => recordId(record) === open);
+  if (!isFrozen) shown.current = scan.records;
+  const records = shown.current;
+  const paths = useMemo(() => pathsOf(records), [records]);
+  const isListed = records.some((record) => recordId(record) === open);
+  // A record from a link is shown above the list until it is closed or turns out to be in it.
+  const [linked, setLinked] = useState(open);
+  useLayoutEffect(() => setLinked(isListed ? null : linked), [isListed]);
+  useLayoutEffect(() => setLinked(isListed ? null : open), [open]);
+  useLayoutEffect(() => {
+    const press = (event: KeyboardEvent): void => {
+      if (event.key !== "Escape" || document.querySelector("dialog[open], .side-panel, .filter-form, :popover-open")) return;
+      if (isListed) setQuery({ record: null });
+      else scan.stop();
+    };
+    addEventListener("keydown", press);
+    return () => removeEventListener("keydown", press);
+  });
+  const refresh = (): void => setRound((before) => before + 1);
+  const produce = (record?: RecordLine): void => {
+    setTemplate(record);
+    setQuery({ write: "1" });
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    setQuery({ search });
+    refresh();
+  };
+  const [linkedPartition = "", linkedOffset = ""] = (linked ?? "").split("-");
+  return (
+    <div class="browser">
+      <div class="tools">
+        <Range view={view} partitions={partitions} />
+        <form class="grow" role="search" onSubmit={submit}>
+          <SearchInput label="Search in records" value={search} onInput={(text) => (text === "" && query.has("search") ? setQuery({ search: null }) : setSearch(text))} />
+          <Button icon="filter" onClick={() => setEditing(view.filters.length)}>Filter</Button>
+          {scan.end ? <Button key="refresh" icon="refresh" label="Refresh" submit /> : <Button key="stop" icon="stop" label="Stop" onClick={scan.stop} />}
+        </form>
+        <Button icon="producer" variant="main" onClick={() => produce()}>Produce record</Button>
+      </div>
+      <Filters view={view} paths={paths} editing={editing} onEdit={setEditing} />
+      {scan.end?.reason === "error" && <Notice tone="bad">{scan.end.message}</Notice>}
+      {scan.end?.reason === "silence" && <Notice tone="warn">The brokers stopped sending records, so some may be missing.</Notice>}
+      {scan.end?.undecoded && <Notice tone="warn">{plural(scan.end.undecoded.count, "key or value", "keys or values")} could not be decoded, so matches may be missing: {scan.end.undecoded.problem}</Notice>}
+      {scan.hidden && <OpenTransaction topic={topic} hidden={scan.hidden} />}
+      {linked && linked === open && !isListed && (scan.end || view.from === "live") && (
+        <div class="card linked-record">
+          <Detail topic={topic} id={linked} view={view} onEdit={produce}>
+            <Button small href={recordLink(topic, linkedPartition, linkedOffset)}>Show in its partition</Button>
+            <Button icon="close" variant="plain" small label="Close record" onClick={() => setQuery({ record: null })} />
+          </Detail>
+        </div>
+      )}
+      <div class="records-frame">
+        <div class="records-bar">
+          <Status scan={{ ...scan, records }} view={view} isFrozen={isFrozen} />
+          <span class="spacer" />
+          <Display view={view} paths={paths} />
+          <Button icon="download" variant="plain" small disabled={records.length === 0} onClick={() => setQuery({ export: "1" })}>Export</Button>
+        </div>
+        {records.length > 0 ? <RecordTable topic={topic} records={records} open={open} view={view} onEdit={produce} /> : <NoRecords topic={topic} scan={scan} view={view} />}
+        {scan.end?.reason === "limit" && (
+          <div class="records-more">
+            {view.limit < LIMIT_MAX ? <Button onClick={() => setQuery({ limit: String(Math.min(LIMIT_MAX, view.limit * 4)) })}>Load more</Button> : <span class="quiet">The list ends here. Narrow the range, or export all matching records.</span>}
+          </div>
+        )}
+      </div>
+      {query.has("export") && records.length > 0 && <Export topic={topic} records={records} view={view} onClose={() => setQuery({ export: null })} />}
+      {query.has("write") && <Produce key={template && recordId(template)} topic={topic} partitions={partitions} template={template} onClose={() => setQuery({ write: null })} onDone={() => view.from !== "live" && refresh()} />}
+    </div>
+  );
+}

@@ -19,7 +19,7 @@ function Health(): JSX.Element | null {
   );
 }
 
-export function Header({ onMenu, onSearch }: { onMenu: () => void; onSearch: () => void }): JSX.Element {
+export function Header({ onMenu, onSearch, onChat }: { onMenu: () => void; onSearch: () => void; onChat: () => void }): JSX.Element {
   const { data } = useOverview();
   const theme = useTheme();
   return (
@@ -36,6 +36,7 @@ export function Header({ onMenu, onSearch }: { onMenu: () => void; onSearch: () 
       <button type="button" class="search-button" aria-label="Search" onClick={onSearch}>
         <Icon name="search" /><span>Search</span><kbd aria-hidden="true">{PALETTE_KEY}</kbd>
       </button>
+      <Button icon="sparkles" variant="plain" label="Assistant" onClick={onChat} />
       <Button icon={theme === "dark" ? "light" : "dark"} variant="plain" label={theme === "dark" ? "Switch to light theme" : "Switch to dark theme"} onClick={toggleTheme} />
     </header>
   );

@@ -15,9 +15,9 @@ const Access = lazy(async () => (await import("../pages/access")).AccessPage);
 const Alerts = lazy(async () => (await import("../pages/alerts")).AlertsPage);
 
 const Schemas = lazy(async () => (await import("../pages/schemas")).SchemasPage);
-const Schema = lazy(async () => (await import("../pages/schemas")).SchemaPage);
+const Schema = lazy(async () => (await import("../pages/schema")).SchemaPage);
 const Connectors = lazy(async () => (await import("../pages/connectors")).ConnectorsPage);
-const Connector = lazy(async () => (await import("../pages/connectors")).ConnectorPage);
+const Connector = lazy(async () => (await import("../pages/connector")).ConnectorPage);
 const NewConnector = lazy(async () => (await import("../pages/new-connector")).NewConnectorPage);
 
 function NotFound(): JSX.Element {
@@ -53,7 +53,7 @@ export function Page(): JSX.Element {
       return name === undefined ? <Schemas /> : <Schema key={name} subject={name} />;
     case "connectors":
       if (name === undefined) return <Connectors />;
-      return name === "new" ? <NewConnector kind={tab} /> : <Connector key={name} name={name} />;
+      return name === "new" ? <NewConnector kind={tab} /> : <Connector key={name} name={name} tab={tab} />;
     default:
       return <NotFound />;
   }

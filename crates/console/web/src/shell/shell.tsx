@@ -3,12 +3,14 @@
 import "./shell.css";
 import { Fragment, type JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
-import { Icon, type Overview, OverviewContext, type Problem, Toasts, useAddress, useData, useOverview } from "../ui";
+import { Icon, lazy, type Overview, OverviewContext, type Problem, Toasts, useAddress, useData, useOverview } from "../ui";
 import { Header } from "./header";
 import { Shortcuts, useKeys } from "./keys";
 import { PAGES } from "./pages";
 import { Palette } from "./palette";
 import { Page } from "./routes";
+
+const ChatPanel = lazy(async () => (await import("../pages/chat")).ChatPanel, null);
 
 const POLL_MS = 2000;
 
@@ -45,6 +47,7 @@ function Sidebar({ isOpen, onClose, onShortcuts }: { isOpen: boolean; onClose: (
 export function Shell(): JSX.Element {
   const overview = useData<Overview>("overview", POLL_MS);
   const [overlay, setOverlay] = useState<"palette" | "shortcuts" | "navigation">();
+  const [isChatOpen, setChatOpen] = useState(false);
   const close = (): void => setOverlay(undefined);
   useKeys(setOverlay);
   useLayoutEffect(() => {
@@ -54,8 +57,9 @@ export function Shell(): JSX.Element {
     <OverviewContext.Provider value={overview}>
       <a class="skip" href="#main" target="_self">Skip to content</a>
       <Sidebar isOpen={overlay === "navigation"} onClose={() => overlay === "navigation" && close()} onShortcuts={() => setOverlay("shortcuts")} />
-      <Header onMenu={() => setOverlay("navigation")} onSearch={() => setOverlay("palette")} />
+      <Header onMenu={() => setOverlay("navigation")} onSearch={() => setOverlay("palette")} onChat={() => setChatOpen(!isChatOpen)} />
       <main id="main" tabIndex={-1}><Page /></main>
+      {isChatOpen && <ChatPanel onClose={() => setChatOpen(false)} />}
       {overlay === "palette" && <Palette onClose={close} />}
       {overlay === "shortcuts" && <Shortcuts onClose={close} />}
       <Toasts />
