@@ -16,6 +16,7 @@ import threading
 import time
 import urllib.request
 
+import console_chat
 import nodes
 from nodes import CACHE, HERE
 
@@ -157,11 +158,29 @@ def ann_reads(node, address):
     return listed.stdout.split() == ["orders"]
 
 
+def ann_chats(node: nodes.Ottla, address: str, model: dict[str, str]) -> None:
+    """The assistant of a standalone console has only the permissions of that console's user."""
+    login = node.folder / "ann.properties"
+    login.write_text(login.read_text() + "".join(f"{name}={value}\n" for name, value in model.items()))
+    url = f"http://127.0.0.1:{nodes.free_port()}"
+    command = [nodes.Ottla.binary(), "console", "--bootstrap-server", address, "--command-config", login, "--listeners", url,
+               "--schema-registry", "http://127.0.0.1:1", "--connect", "http://127.0.0.1:1"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as console:
+        try:
+            wait_for(url)
+            console_chat.check_permissions(url)
+        finally:
+            console.terminate()
+
+
 def run(kind, browser):
     """Runs the tasks against one kind of broker."""
     console, connect = (f"http://127.0.0.1:{nodes.free_port()}" for _ in range(2))
     settings = {"console.listeners": console, "schema.registry.listeners": "http://127.0.0.1:0", "rest.proxy.listeners": "http://127.0.0.1:0",
                 "metrics.listeners": "http://127.0.0.1:0", "connect.listeners": connect, "console.cluster.name": "staging"} if kind == "ottla" else {}
+    model = console_chat.start_model()
+    if kind == "ottla":
+        settings |= model | {"connect.services": "shop", "connect.services.shop.url": f"postgres://app:hunter2@127.0.0.1:{nodes.free_port()}/shop"}
     node = (nodes.Ottla if kind == "ottla" else nodes.Apache)(nodes.fresh(FOLDER / kind), settings)
     logins = with_logins(node) if kind == "ottla" else None
     node.start().wait_ready()
@@ -201,7 +220,11 @@ def run(kind, browser):
             sys.exit(f"console: {ASSISTANT} cannot be installed")
         words = [python, HERE / "console" / "assistant.py", nodes.Ottla.binary(), node.bootstrap, console]
         is_good = subprocess.run(words).returncode == 0 and is_good
-        return is_good and (kind == "apache" or ann_reads(node, logins))
+        if kind == "ottla":
+            is_good = ann_reads(node, logins) and is_good
+            console_chat.check(console)
+            ann_chats(node, logins, model)
+        return is_good
     finally:
         for other in others:
             other.terminate()
