@@ -1,6 +1,8 @@
 """Change events of every type through Debezium's JDBC sink and Ottla's: the created columns and their values."""
 
+import json
 import os
+import urllib.request
 from typing import Any
 
 import psycopg
@@ -150,7 +152,25 @@ def compare(database: Postgres | MySqlDatabase, variant: str, ours: Connectors, 
     return len(differences)
 
 
+def unknown_settings(ours: Connectors, theirs: Connectors) -> int:
+    """Every setting of Debezium's sink is known, and its default is accepted."""
+    path = f"/connector-plugins/{SINK['connector.class']}/config"
+    defaults = {setting["name"]: setting["default_value"] or "" for setting in theirs.worker.ask(path)}
+    defined = {setting["name"] for setting in ours.worker.ask(path)}
+    config = {name: value for name, value in defaults.items() if name not in defined}
+    config |= SINK | {"name": "settings", "topics": "t", "connection.url": "jdbc:sqlite:unused.db"}
+    request = urllib.request.Request(f"http://127.0.0.1:{ours.worker.port}{path}/validate", json.dumps(config).encode(),
+                                     {"content-type": "application/json"}, method="PUT")
+    with urllib.request.urlopen(request, timeout=30) as response:
+        result = json.load(response)
+    problems = [error for setting in result["configs"] for error in (setting["value"] or {}).get("errors", [])]
+    problems += result.get("warnings", [])
+    print(f"settings: {len(defaults)} of Debezium's, {len(problems)} unknown or rejected {problems or ''}", flush=True)
+    return len(problems)
+
+
 def run(scenario: Any) -> int:
     ours, theirs = Connectors(scenario, worker.Ottla, "ours"), Connectors(scenario, worker.Apache, "theirs")
     databases: list[Postgres | MySqlDatabase] = [Postgres(scenario), MySqlDatabase(scenario)]
-    return sum(compare(database, variant, ours, theirs) for database in databases for variant in VARIANTS)
+    differences = sum(compare(database, variant, ours, theirs) for database in databases for variant in VARIANTS)
+    return differences + unknown_settings(ours, theirs)
