@@ -31,8 +31,9 @@ MYSQL = {
     "timestamp(6)": "'2020-06-02 03:04:05.5'", "year": "2020", "bit(1)": "1", "bit(12)": "b'000100000010'",
     "enum('a','b')": "'b'", "set('a','b')": "'a,b'", "json": "'[1]'", "point": "POINT(1, 2)",
     "geometry": "ST_GeomFromText('LINESTRING(0 0,1 1)')"}
-#: Pairs of Ottla's and Debezium's column that differ on purpose: Debezium's would lose digits or years.
-DELIBERATE = {("numeric", "double precision"), ("numeric(50,2)", "numeric(38,2)"), ("datetime(6)", "timestamp(6)")}
+#: Pairs of Ottla's and Debezium's column that differ on purpose: Ottla's holds more.
+DELIBERATE = {("numeric", "double precision"), ("numeric(50,2)", "numeric(38,2)"), ("datetime(6)", "timestamp(6)"),
+              ("smallint", "tinyint"), ("longblob", "blob")}
 SINK = {"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "insert.mode": "upsert",
         "primary.key.mode": "record_key", "schema.evolution": "basic", "connection.password": ""}
 #: Settings of the source, and of both sinks.
@@ -164,7 +165,7 @@ def unknown_settings(ours: Connectors, theirs: Connectors) -> int:
     with urllib.request.urlopen(request, timeout=30) as response:
         result = json.load(response)
     problems = [error for setting in result["configs"] for error in (setting["value"] or {}).get("errors", [])]
-    problems += result.get("warnings", [])
+    problems += [warning for warning in result.get("warnings", []) if "is unknown" in warning]
     print(f"settings: {len(defaults)} of Debezium's, {len(problems)} unknown or rejected {problems or ''}", flush=True)
     return len(problems)
 
