@@ -32,7 +32,7 @@ export const tasks = ({ look, isOttla }) => ({
     await plot.hover({ position: { x: (await plot.boundingBox()).width - 3, y: 20 } });
     await chart.locator(".chart-tooltip").filter({ hasText: /\d\d:\d\d:\d\dProduced[\d.,]+\/s/ }).waitFor();
     await seen(page.getByRole("figure", { name: "Throughput" }), isOttla ? /^Out/ : /In \(estimate\)/);
-    await seen(page.getByRole("figure", { name: "Request latency" }), isOttla ? /Produce p99/ : /Only Ottla brokers/);
+    await seen(page.getByRole("figure", { name: "Latency" }), isOttla ? /Produce p99/ : /Only Ottla brokers/);
   },
   "jump to a group with the command palette": async (page) => {
     await seen(page, "Overview");

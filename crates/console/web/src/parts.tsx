@@ -59,7 +59,7 @@ export function Filter({ what, shown, all }: { what: string; shown: number; all:
   return (
     <div class="filter">
       <SearchInput label={`Filter ${what}`} value={query.get("q") ?? ""} onInput={(q) => setQuery({ q })} />
-      <span class="quiet" role="status">{shown === all ? `${all.toLocaleString("en")}` : `${shown.toLocaleString("en")} of ${all.toLocaleString("en")}`}</span>
+      <span class="quiet" role="status">{shown === all ? `${all.toLocaleString("en")} total` : `${shown.toLocaleString("en")} of ${all.toLocaleString("en")}`}</span>
     </div>
   );
 }

@@ -18,7 +18,7 @@ export interface Column<Row> {
   wide?: boolean;
   /** Shown only in a very wide table. */
   extra?: boolean;
-  /** Takes the width that the other columns leave; the first column by default. */
+  /** Takes all the width that the other columns leave. Without one, the first column gets a quarter. */
   main?: boolean;
   /** Holds buttons; only screen readers get its title. */
   actions?: boolean;
@@ -95,7 +95,7 @@ export function Table<Row>({ name, columns, rows, id, empty, sort = "", localSor
     );
   const main = columns.find((known) => known.main) ?? columns[0];
   const classes = (known: Column<Row>) =>
-    [known.number && "number", known.wide && "wide", known.extra && "extra", known.actions && "actions", known === main && "main-cell"].filter(Boolean).join(" ");
+    [known.number && "number", known.wide && "wide", known.extra && "extra", known.actions && "actions", known === main && "main-cell", known.main && "fill"].filter(Boolean).join(" ");
   const selected = checked.size === 0 ? [] : shown.filter((row) => checked.has(id(row)));
   const clear = () => setChecked(new Set());
   const toggle = (key: string) => setChecked(new Set(checked.has(key) ? [...checked].filter((other) => other !== key) : [...checked, key]));

@@ -72,7 +72,7 @@ export function GroupPage({ id }: { id: string }): JSX.Element {
         <GroupState state={group.state} />
         <span class="spacer" />
         <Button icon="reset" onClick={() => setQuery({ ask: "move" })}>Reset offsets</Button>
-        <Button icon="trash" variant="danger" onClick={() => setQuery({ ask: "delete" })}>Delete</Button>
+        <Button icon="trash" variant="danger" label="Delete group" onClick={() => setQuery({ ask: "delete" })} />
       </Title>
       <Trouble error={error} has />
       <div class="stack">

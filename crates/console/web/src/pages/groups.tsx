@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { Button, type Column, count, EmptyState, Filter, go, Heading, type Metrics, Notice, rate, setQuery, Sparkline, Table, Tag, Title, to, Trouble, useAddress, useBootstrapServer, useData, useFilter, useMetrics, Waiting } from "../ui";
 import { DeleteGroups } from "./group-dialogs";
-import { type GroupRow, GroupState, groupType, Lag, LagTrend } from "./lag";
+import { type GroupRow, GroupState, groupType, Lag, LagTrend, needsAttention } from "./lag";
 
 const TOPICS_SHOWN = 2;
 
@@ -24,7 +24,7 @@ function columns(trends: Metrics | undefined): Column<GroupRow>[] {
       ),
     },
     { id: "rate", title: "Consumed", hint: "How fast the committed offsets advance", number: true, extra: true, by: (group) => group.rate ?? -1, show: (group) => rate(group.rate) },
-    { id: "lag", title: "Lag", number: true, by: ({ lag }) => lag, show: (group) => <span class="trend">{group.topics.length === 0 ? "–" : <Lag {...group} />}<Sparkline values={trend(group.id)} color={4} /></span> },
+    { id: "lag", title: "Lag", number: true, by: ({ lag }) => lag, show: (group) => <span class="trend">{group.topics.length === 0 ? "–" : <Lag {...group} />}<Sparkline values={trend(group.id)} color={needsAttention(group) ? 4 : 6} /></span> },
     { id: "growth", title: "Lag trend", hint: "Over the last minute", wide: true, by: (group) => -(group.growth ?? 0), show: (group) => <LagTrend group={group} /> },
   ];
 }

@@ -1,7 +1,7 @@
 // How consumer groups and their lag are shown, wherever they appear.
 
 import type { JSX } from "preact";
-import { count, Estimate, plural, rate, State, type Tone } from "../ui";
+import { count, Estimate, rate, State, type Tone } from "../ui";
 
 export interface GroupRow {
   id: string;
@@ -27,13 +27,15 @@ export const hasMembers = ({ state }: { state: string }): boolean => state !== "
 export function Lag({ lag, uncommitted }: { lag: number; uncommitted?: number | undefined }): JSX.Element {
   if (!uncommitted) return <>{count(lag)}</>;
   if (lag === 0) return <span title="Unknown: the group has not committed offsets">–</span>;
-  return <Estimate why={`${plural(uncommitted, "partition")} without a committed offset, counted from the earliest offset`}>{count(lag)}</Estimate>;
+  return <Estimate why="partitions without a committed offset are counted from their start offset">{count(lag)}</Estimate>;
 }
 
 export function GroupState({ state }: { state: string }): JSX.Element {
   const tone: Tone = state === "Stable" ? "good" : state === "Empty" || state === "Dead" ? "quiet" : "warn";
   return <State tone={tone}>{state}</State>;
 }
+
+export const needsAttention = (group: GroupRow): boolean => group.lag > 0 && (!hasMembers(group) || (group.growth ?? 0) > GROWTH_MIN);
 
 export function LagTrend({ group }: { group: GroupRow }): JSX.Element {
   const growth = group.growth ?? 0;
@@ -42,7 +44,7 @@ export function LagTrend({ group }: { group: GroupRow }): JSX.Element {
   if (!hasMembers(group)) return <span class="warn">No active members</span>;
   if (growth > GROWTH_MIN) return <span class="warn">Growing {rate(growth)}</span>;
   if (growth < -GROWTH_MIN) return <span class="good">Catching up {rate(-growth)}</span>;
-  return <span class="quiet">Stable</span>;
+  return <span class="quiet">Steady</span>;
 }
 
 export const groupType = ({ kind, protocol }: GroupRow): string => (protocol && protocol !== "consumer" && kind === "classic" ? protocol : kind);

@@ -1,4 +1,6 @@
-import { Button, bytes, Card, Chart, type Column, Command, count, duration, type Fact, Facts, Heading, latest, Notice, type Overview, plural, rate, Sparkline, Table, Title, to, Trouble, useBootstrapServer, useMetrics, useOverview, type Values, Waiting } from "../ui";
+import type { ComponentChildren } from "preact";
+import { Button, bytes, Card, Chart, type Column, Command, count, duration, type Fact, Facts, Heading, latest, Notice, type Overview, rate, Sparkline, Table, Title, to, Trouble, useBootstrapServer, useMetrics, useOverview, type Values, Waiting } from "../ui";
+import { Lag } from "./lag";
 import { ProblemList } from "./problems";
 import { BytesChart, LatencyChart, linesOf, MetricsHeading, RecordsChart } from "./traffic";
 
@@ -12,8 +14,8 @@ function facts({ counts, problems }: Overview): Fact[] {
     { name: "Brokers", value: <a href="/brokers">{count(counts.brokers)}</a>, note: down > 0 ? <span class="bad">{down} down</span> : "All online" },
     { name: "Topics", value: <a href="/topics">{count(counts.topics)}</a>, note: internal(counts.internal_topics) },
     { name: "Partitions", value: count(counts.partitions), note: replicas },
-    { name: "Consumer groups", value: <a href="/groups">{count(counts.groups)}</a>, note: `Total lag ${count(counts.lag)}` },
-    { name: "Connectors", value: <a href="/connectors">{count(counts.connectors)}</a>, note: counts.failed_connectors ? <span class="bad">{counts.failed_connectors} failed</span> : typeof counts.connectors === "number" ? "None failed" : "Connect is unreachable" },
+    { name: "Consumer groups", value: <a href="/groups">{count(counts.groups)}</a>, note: `Total lag ${counts.lag_is_estimate ? "~" : ""}${count(counts.lag)}` },
+    { name: "Connectors", value: <a href="/connectors">{count(counts.connectors)}</a>, note: counts.failed_connectors ? <span class="bad">{counts.failed_connectors} failed</span> : typeof counts.connectors === "number" ? "None failed" : "No Kafka Connect" },
     { name: "Log size", value: bytes(counts.bytes), note: "Leader replicas" },
   ];
 }
@@ -31,12 +33,12 @@ function GettingStarted() {
   );
 }
 
-type Trend = { name: string; values: Values | undefined; now: number };
+type Trend = { name: string; values: Values | undefined; now: ComponentChildren };
 
-function Top({ title, section, column, trends, show, color, empty }: { title: string; section: string; column: [string, string]; trends: Trend[] | undefined; show: (value: number) => string; color: number; empty: string }) {
+function Top({ title, section, column, trends, color, empty }: { title: string; section: string; column: [string, string]; trends: Trend[] | undefined; color: number; empty: string }) {
   const columns: Column<Trend>[] = [
     { id: "name", title: column[0], show: ({ name }) => <a class="name" href={to(section, name)}>{name}</a> },
-    { id: "now", title: column[1], number: true, show: ({ values, now }) => <span class="trend">{show(now)}<Sparkline values={values} color={color} /></span> },
+    { id: "now", title: column[1], number: true, show: ({ values, now }) => <span class="trend">{now}<Sparkline values={values} color={color} /></span> },
   ];
   return (
     <Card title={title} flush actions={<Button variant="plain" small href={to(section)}>View all</Button>}>
@@ -45,16 +47,17 @@ function Top({ title, section, column, trends, show, color, empty }: { title: st
   );
 }
 
-function top(series: Record<string, Values | undefined> | undefined): Trend[] | undefined {
+function busiest(series: Record<string, Values | undefined> | undefined): Trend[] | undefined {
   const trends = series && Object.entries(series).map(([name, values]) => ({ name, values, now: latest(values) ?? 0 }));
-  return trends?.filter(({ now }) => now > 0).sort((a, b) => b.now - a.now).slice(0, TOP);
+  return trends?.filter(({ now }) => now > 0).sort((a, b) => b.now - a.now).slice(0, TOP).map((trend) => ({ ...trend, now: rate(trend.now) }));
 }
 
-function Activity() {
+function Activity({ overview }: { overview: Overview }) {
   const metrics = useMetrics();
   const topics = useMetrics({ by: "topic", metric: "records_in" });
   const lags = useMetrics({ by: "group", metric: "lag" });
-  const lagging = top(lags?.series);
+  const history = new Map(Object.entries(lags?.series ?? {}));
+  const lagging = overview.lagging.map((group) => ({ name: group.id, values: history.get(group.id), now: <Lag {...group} /> }));
   return (
     <>
       <MetricsHeading />
@@ -62,9 +65,9 @@ function Activity() {
         <BytesChart metrics={metrics} />
         <RecordsChart metrics={metrics} />
         <LatencyChart metrics={metrics} />
-        <Chart title="Consumer lag" unit="count" metrics={lags} lines={linesOf(lagging?.map(({ name }) => name) ?? [], 3)} color={4} hideLatest unavailable="No consumer group is lagging." />
-        <Top title="Busiest topics" section="topics" column={["Topic", "Records in"]} trends={top(topics?.series)} show={rate} color={1} empty="No records are being produced." />
-        <Top title="Highest lag" section="groups" column={["Consumer group", "Lag at last sample"]} trends={lagging} show={count} color={4} empty="No consumer group is lagging." />
+        <Chart title="Consumer lag" unit="count" metrics={lags} lines={linesOf(lagging.map(({ name }) => name), 3)} color={4} hideLatest unavailable="No consumer group is lagging." />
+        <Top title="Busiest topics" section="topics" column={["Topic", "Records in"]} trends={busiest(topics?.series)} color={1} empty="No records are being produced." />
+        <Top title="Highest lag" section="groups" column={["Consumer group", "Lag"]} trends={lagging} color={4} empty="No consumer group is lagging." />
       </div>
     </>
   );
@@ -86,9 +89,9 @@ export function OverviewPage() {
         <Facts facts={facts(data)} />
         {problems.length > 0 && <Card flush><ProblemList problems={problems} /></Card>}
         {counts.topics === 0 && <GettingStarted />}
-        <Activity />
+        <Activity overview={data} />
         <p class="quiet">
-          Cluster ID <span class="mono">{data.cluster_id}</span> · {plural(counts.brokers, "broker")}
+          Cluster ID <span class="mono">{data.cluster_id}</span>
           {data.age_ms > 5000 && ` · updated ${duration(data.age_ms)} ago`}
         </p>
       </div>

@@ -15,6 +15,8 @@ export interface TopicRow {
   without_leader?: number;
   /** Consumer groups with their lag. */
   groups?: [string, number][];
+  /** Those of them that have partitions without a committed offset. */
+  uncommitted?: string[];
 }
 
 export const RECORDS_HINT = "end offsets minus start offsets, which includes compacted records and transaction markers";

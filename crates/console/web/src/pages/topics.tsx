@@ -1,7 +1,8 @@
 import "./topics.css";
 import { useMemo, useState } from "preact/hooks";
-import { Button, bytes, type Column, count, EmptyState, exact, Filter, go, Heading, Menu, type Metrics, Notice, rate, setQuery, Sparkline, Table, Tag, Title, to, Trouble, useAddress, useBootstrapServer, useData, useFilter, useMetrics, Waiting } from "../ui";
+import { Button, bytes, type Column, count, EmptyState, Filter, go, Heading, Menu, type Metrics, Notice, rate, setQuery, Sparkline, Table, Tag, Title, to, Trouble, useAddress, useBootstrapServer, useData, useFilter, useMetrics, useOverview, Waiting } from "../ui";
 import { meaning } from "./config-units";
+import { Lag } from "./lag";
 import { ConfigureTopics, CreateTopic, DestroyTopics } from "./topic-dialogs";
 import { RecordCount, RECORDS_HINT, TopicBadges, type TopicRow } from "./topic-row";
 
@@ -13,12 +14,13 @@ const maxLag = (topic: TopicRow) => (topic.groups ?? []).reduce((most, [, lag]) 
 
 function Groups({ topic }: { topic: TopicRow }) {
   const groups = topic.groups ?? [];
-  // The highest lag is always in sight; the rest keep their order while the numbers change.
-  const worst = groups.find(([, lag]) => lag === maxLag(topic) && lag >= 1000);
-  const shown = (worst ? [worst, ...groups.filter((group) => group !== worst)] : groups).slice(0, GROUPS_SHOWN);
+  const problems = useOverview().data?.problems ?? [];
+  const isLagging = (group: string) => problems.some(({ kind, subject }) => kind === "lag" && subject === group);
+  // Lagging groups are always in sight; the rest keep their order while the numbers change.
+  const shown = groups.toSorted(([a], [b]) => Number(isLagging(b)) - Number(isLagging(a))).slice(0, GROUPS_SHOWN);
   return (
     <span class="chips">
-      {shown.map(([group, lag]) => <a key={group} class="chip" href={to("groups", group)} title={`${group}: lag ${exact(lag)}`}>{group} <b>{count(lag)}</b></a>)}
+      {shown.map(([group, lag]) => <a key={group} class={isLagging(group) ? "chip warn" : "chip"} href={to("groups", group)}>{group} <b><Lag lag={lag} uncommitted={Number(topic.uncommitted?.includes(group) ?? 0)} /></b></a>)}
       {groups.length > GROUPS_SHOWN && <a class="chip" href={to("topics", topic.name, "groups")}>+{groups.length - GROUPS_SHOWN}</a>}
     </span>
   );

@@ -20,9 +20,9 @@ export function RecordsChart({ metrics, hideLatest }: Props & { hideLatest?: boo
 }
 
 export function LatencyChart({ metrics }: Props): JSX.Element {
-  const lines = { produce_p99: "Produce p99", produce_p50: "Produce p50", fetch_p99: "Fetch (local) p99" };
+  const lines = { produce_p99: "Produce p99", produce_p50: "Produce p50", fetch_p99: "Fetch p99" };
   const unavailable = metrics?.series.produce_p99 ? "No produce or fetch requests in this time range." : OTTLA_ONLY;
-  return <Chart title="Request latency" unit="ms" color={3} metrics={metrics} lines={lines} unavailable={unavailable} />;
+  return <Chart title="Latency" unit="ms" color={3} metrics={metrics} lines={lines} unavailable={unavailable} />;
 }
 
 export function SizeChart({ metrics }: Props): JSX.Element {

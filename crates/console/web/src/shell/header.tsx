@@ -27,7 +27,7 @@ export function Header({ onMenu, onSearch, onChat }: { onMenu: () => void; onSea
       <span class="menu-button"><Button icon="menu" variant="plain" label="Open navigation" onClick={onMenu} /></span>
       {data && (
         <span class="cluster" title={`Cluster ID ${data.cluster_id}`}>
-          <b>{data.name ?? data.bootstrap_servers ?? "Cluster"}</b>
+          <b>{data.name ?? data.bootstrap_servers}</b>
           <span class="wide"><Tag>{data.version ? `Ottla ${data.version}` : "Kafka"}</Tag></span>
         </span>
       )}

@@ -2,8 +2,8 @@
 
 import "./shell.css";
 import { Fragment, type JSX } from "preact";
-import { useLayoutEffect, useState } from "preact/hooks";
-import { Icon, lazy, type Overview, OverviewContext, type Problem, Toasts, useAddress, useData, useOverview } from "../ui";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Icon, lazy, Notice, type Overview, OverviewContext, type Problem, Toasts, useAddress, useData, useOverview } from "../ui";
 import { Header } from "./header";
 import { Shortcuts, useKeys } from "./keys";
 import { PAGES } from "./pages";
@@ -50,6 +50,11 @@ export function Shell(): JSX.Element {
   const [isChatOpen, setChatOpen] = useState(false);
   const close = (): void => setOverlay(undefined);
   useKeys(setOverlay);
+  // Chunks keep their names across versions, so those loaded after an upgrade may not fit this page.
+  const firstVersion = useRef<string | null>();
+  const version = overview.data?.version;
+  firstVersion.current ??= version;
+  const isOutdated = Boolean(version) && version !== firstVersion.current;
   useLayoutEffect(() => {
     if (overlay === "navigation") document.querySelector<HTMLElement>(".sidebar [aria-current]")?.focus();
   }, [overlay]);
@@ -58,7 +63,10 @@ export function Shell(): JSX.Element {
       <a class="skip" href="#main" target="_self">Skip to content</a>
       <Sidebar isOpen={overlay === "navigation"} onClose={() => overlay === "navigation" && close()} onShortcuts={() => setOverlay("shortcuts")} />
       <Header onMenu={() => setOverlay("navigation")} onSearch={() => setOverlay("palette")} onChat={() => setChatOpen(!isChatOpen)} />
-      <main id="main" tabIndex={-1}><Page /></main>
+      <main id="main" tabIndex={-1}>
+        {isOutdated && <Notice>The cluster now runs Ottla {version}. <a href={location.href} target="_self">Reload the console</a></Notice>}
+        <Page />
+      </main>
       {isChatOpen && <ChatPanel onClose={() => setChatOpen(false)} />}
       {overlay === "palette" && <Palette onClose={close} />}
       {overlay === "shortcuts" && <Shortcuts onClose={close} />}

@@ -2,6 +2,7 @@
 
 import "./chart.css";
 import type { JSX } from "preact";
+import { useMemo } from "preact/hooks";
 import { bytes, count, millis, rate } from "../format";
 import { lazy } from "./lazy";
 import { latest, type Metrics, type Values } from "./metrics";
@@ -46,7 +47,10 @@ export function Chart({ title, unit, metrics, lines, color = 1, hideLatest, unav
     const values = metrics?.series[key];
     return values && latest(values) !== undefined ? [{ label, values, color: ((color - 1 + at) % COLORS) + 1, estimated: metrics?.estimated[key] }] : [];
   });
-  const isYoung = !metrics || (metrics.times.length < 2 && Object.keys(metrics.series).length > 0);
+  // Rates begin one sample after sizes and lags do.
+  const first = Math.min(...drawn.map(({ values }) => values.findIndex((value) => value !== null)));
+  const times = useMemo(() => metrics?.times.slice(first) ?? [], [metrics, first]);
+  const isYoung = metrics !== undefined && metrics.times.length > 0 && metrics.times.length < 3;
   return (
     <figure class="card chart" aria-label={title}>
       <figcaption>
@@ -61,7 +65,7 @@ export function Chart({ title, unit, metrics, lines, color = 1, hideLatest, unav
         ))}
       </figcaption>
       <div class="chart-area" style={{ height: `${height}px` }}>
-        {metrics && drawn.length > 0 && !isYoung ? <Plot times={metrics.times} lines={drawn} unit={unit} /> : <p>{!metrics ? "" : isYoung ? "Collecting the first samples…" : unavailable}</p>}
+        {times.length > 1 ? <Plot times={times} lines={drawn.map((line) => ({ ...line, values: line.values.slice(first) }))} unit={unit} /> : <p>{metrics && (isYoung || drawn.length > 0 ? "Collecting the first samples…" : unavailable)}</p>}
       </div>
     </figure>
   );

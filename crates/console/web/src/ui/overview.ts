@@ -18,26 +18,28 @@ export interface Overview {
   age_ms: number;
   cluster_id: string;
   /** The configured name of the cluster. */
-  name?: string | null;
+  name: string | null;
   /** Ottla's version; null if the brokers are not Ottla. */
-  version?: string | null;
-  bootstrap_servers?: string;
+  version: string | null;
+  bootstrap_servers: string;
   verdict: string;
   problems: Problem[];
   missing: string[];
+  /** The consumer groups with the highest lag. */
+  lagging: { id: string; lag: number; uncommitted: number }[];
   counts: {
     brokers: number;
     topics: number;
     internal_topics: number;
     partitions: number;
-    internal_partitions?: number;
-    under_replicated?: number;
-    offline?: number;
+    internal_partitions: number;
+    under_replicated: number;
+    offline: number;
     groups: number | null;
-    internal_groups?: number;
-    lag?: number | null;
-    connectors?: number | null;
-    failed_connectors?: number;
+    lag: number | null;
+    lag_is_estimate: boolean;
+    connectors: number | null;
+    failed_connectors: number;
     bytes: number;
     rate: number | null;
   };
@@ -49,5 +51,5 @@ export const useOverview = (): Loaded<Overview> => useContext(OverviewContext);
 
 /** The address for example commands. */
 export function useBootstrapServer(): string {
-  return useOverview().data?.bootstrap_servers?.split(",")[0] ?? "localhost:9092";
+  return useOverview().data?.bootstrap_servers.split(",")[0] ?? "localhost:9092";
 }

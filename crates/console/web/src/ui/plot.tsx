@@ -44,8 +44,8 @@ function options(host: HTMLElement, lines: Line[], unit: Unit, onHover: (index: 
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 7 }, sync: { key: "charts" } },
     scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.12 : 1] } },
     axes: [
-      { ...axis, size: 28, space: 84, grid: { show: false }, values: (_plot, splits, _axis, _space, step) => splits.map((at) => time(at).slice(11, step < 60_000 ? 19 : 16)) },
-      { ...axis, size: unit === "bytes/s" ? 76 : 62, space: 32, incrs: steps, grid: { stroke: resolve(host, "--line"), width: 1 }, values: (_plot, splits) => splits.map((value) => axisLabel(unit, value)) },
+      { ...axis, size: 28, space: 68, grid: { show: false }, values: (_plot, splits, _axis, _space, step) => splits.map((at) => time(at).slice(11, step < 60_000 ? 19 : 16)) },
+      { ...axis, size: unit === "bytes/s" ? 76 : 62, space: 24, incrs: steps, grid: { stroke: resolve(host, "--line"), width: 1 }, values: (_plot, splits) => splits.map((value) => axisLabel(unit, value)) },
     ],
     series: [{}, ...lines.map((line) => ({ stroke: resolve(host, `--series-${line.color}`), fill: fill(line), width: 1.6, dash: line.estimated ? [5, 3] : undefined, points: { show: false } }))],
     hooks: { setCursor: [({ cursor, over }) => onHover(host.matches(":hover") ? (cursor.idx ?? undefined) : undefined, (cursor.left ?? 0) + over.offsetLeft)] },

@@ -2,12 +2,13 @@
 // pipelines are stacked: those with failures first, then the busiest.
 
 import dagre from "@dagrejs/dagre";
-import type { Graph } from "./graph";
+import type { Edge, Graph } from "./graph";
 
-export const NODE = { width: 204, height: 54 };
+export const NODE = { width: 196, height: 54 };
 const RANK_GAP = 56;
-const NODE_GAP = 14;
-const PIPELINE_GAP = 26;
+const NODE_GAP = 20;
+const PIPELINE_GAP = 34;
+const RETRIED_EDGES_MAX = 14;
 /** A hidden node left of all sources, which keeps the pipelines in common columns. */
 const ROOT = "\nroot";
 
@@ -57,8 +58,7 @@ function loop(start: Point, end: Point): string {
   return `M${start.x} ${start.y} C${start.x + 24} ${start.y} ${start.x + 24} ${y} ${start.x} ${y} H${end.x} C${end.x - 24} ${y} ${end.x - 24} ${end.y} ${end.x} ${end.y}`;
 }
 
-function place(graph: Graph, ids: string[], layout: Layout, gap: number): void {
-  const own = graph.edges.filter(({ from }) => ids.includes(from)).sort((a, b) => a.id.localeCompare(b.id));
+function arrange(graph: Graph, ids: string[], own: Edge[], gap: number) {
   const model = new dagre.graphlib.Graph();
   model.setGraph({ rankdir: "LR", ranksep: gap, nodesep: NODE_GAP, edgesep: 8 });
   model.setNode(ROOT, { width: 0, height: 0 });
@@ -69,6 +69,20 @@ function place(graph: Graph, ids: string[], layout: Layout, gap: number): void {
     model.setEdge(ROOT, id, { weight: 1, minlen: kind === "topic" ? 2 : kind === "sink" || kind === "group" ? 3 : 1 });
   }
   dagre.layout(model);
+  const ends = own.map(({ from, to }) => [model.node(from), model.node(to)] as [Point, Point]);
+  const crossings = ends.flatMap(([a, b]) => ends.filter(([c, d]) => a.x === c.x && b.x === d.x && a.y < c.y && b.y > d.y)).length;
+  return { model, crossings };
+}
+
+function place(graph: Graph, ids: string[], layout: Layout, gap: number): void {
+  const own = graph.edges.filter(({ from }) => ids.includes(from)).sort((a, b) => a.id.localeCompare(b.id));
+  let best = arrange(graph, ids, own, gap);
+  // dagre's order depends on that of the edges, so a small pipeline gets more attempts to avoid crossings.
+  for (let shift = 1; shift < own.length && own.length <= RETRIED_EDGES_MAX && best.crossings > 0; shift += 1) {
+    const other = arrange(graph, ids, [...own.slice(shift), ...own.slice(0, shift)], gap);
+    if (other.crossings < best.crossings) best = other;
+  }
+  const { model } = best;
   const center = (id: string): Point => model.node(id) as Point;
   const bends = own.flatMap(({ from, to }) => (model.edge(from, to) as { points: Point[] }).points);
   const top = Math.min(...ids.map((id) => center(id).y - NODE.height / 2), ...bends.map(({ y }) => y));
