@@ -6,13 +6,15 @@
 import { readdir } from "node:fs/promises";
 import { expect, Hand, launch, seen } from "./browser.mjs";
 
-// With a text, only what has it in its name or its file's name is run.
+// With a regular expression, only what matches it as `file: name` is run.
 const [url, kind, shots, only = ""] = process.argv.slice(2);
 const CLICKS_MAX = 4;
 const DESKTOP = { width: 1360, height: 860 };
 const PHONE = { width: 360, height: 740 };
 const { open, look, problems, close } = await launch(url, shots);
-const setup = { look, open, isOttla: kind === "ottla", hasConnect: process.env.HAS_CONNECT === "yes" };
+const isOttla = kind === "ottla";
+// Dialogs look the same on every broker, so they are checked once.
+const setup = { look: isOttla ? look : async () => {}, open, isOttla, hasConnect: process.env.HAS_CONNECT === "yes" };
 
 const files = (await readdir(new URL("tasks", import.meta.url))).sort();
 const areas = await Promise.all(files.map(async (file) => [file.replace(".mjs", ""), await import(`./tasks/${file}`)]));
@@ -20,7 +22,7 @@ const page = await open({ viewport: DESKTOP });
 
 let failed = 0;
 async function attempt(name, work) {
-  if (!name.includes(only)) return;
+  if (!new RegExp(only).test(name)) return;
   const began = performance.now();
   try {
     await page.setViewportSize(DESKTOP);
@@ -55,7 +57,7 @@ for (const [area, { screens }] of areas) {
       await seen(page.getByRole("main"), text);
       await look(page, `${name}-light`);
       // Colors and layout do not depend on the kind of broker.
-      if (!setup.isOttla) return;
+      if (!isOttla) return;
       await page.emulateMedia({ colorScheme: "dark" });
       await settled();
       await look(page, `${name}-dark`, ["color-contrast"]);

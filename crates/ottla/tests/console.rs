@@ -482,17 +482,29 @@ fn a_node_shows_itself_and_its_connectors() {
         socket.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[\"lines\"]").expect("sent");
         String::from_utf8_lossy(&asked[..count]).into_owned()
     });
-    let ask = |path: &str| {
-        let mut socket = TcpStream::connect(("127.0.0.1", node.console_port)).expect("the console");
-        socket.set_read_timeout(Some(Duration::from_secs(60))).expect("a limit");
-        let request =
-            format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-        socket.write_all(request.as_bytes()).expect("sent");
-        let mut answer = String::new();
-        socket.read_to_string(&mut answer).expect("an answer");
-        answer
-    };
+    let ask = |path| get(&node, path);
     assert!(ask("/topics/any").contains("<script type=\"module\" src=\"/app.js\">"));
     assert!(ask("/api/connect/connectors").ends_with("[\"lines\"]"));
     assert!(answering.join().expect("no panic").starts_with("GET /connectors HTTP/1.1"));
+}
+
+#[test]
+fn a_node_finds_its_own_connect_on_any_port_and_has_a_name() {
+    let settings = "connect.listeners=http://127.0.0.1:0\nconsole.cluster.name=staging\n";
+    let node = process::Process::start_with("console-own-connect", settings);
+    let plugins = get(&node, "/api/connect/connector-plugins");
+    assert!(plugins.contains("FileStreamSinkConnector"), "{plugins}");
+    let overview = get(&node, "/api/overview");
+    assert!(overview.contains(r#""name":"staging""#), "{overview}");
+}
+
+/// The whole HTTP response of a node's console.
+fn get(node: &process::Process, path: &str) -> String {
+    let mut socket = TcpStream::connect(("127.0.0.1", node.console_port)).expect("the console");
+    socket.set_read_timeout(Some(Duration::from_secs(60))).expect("a limit");
+    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    socket.write_all(request.as_bytes()).expect("sent");
+    let mut answer = String::new();
+    socket.read_to_string(&mut answer).expect("an answer");
+    answer
 }

@@ -39,8 +39,7 @@ fn summary(group: &Group) -> Value {
 
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     let mut view = call.console.survey().latest().await?;
-    if view.picture.groups.is_none() && view.picture.missing.is_empty() {
-        // The first picture has only topics.
+    if !view.picture.is_complete() {
         view = call.console.survey().after_change().await?;
     }
     let groups = view.picture.groups.iter().flatten().map(summary).collect::<Vec<_>>();

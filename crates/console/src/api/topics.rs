@@ -80,7 +80,7 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     }
     answer(&List {
         time_ms: picture.time_ms,
-        complete: picture.groups.is_some() || !picture.missing.is_empty(),
+        complete: picture.is_complete(),
         failure,
         topics: picture.topics.iter().map(|topic| row(topic, &picture)).collect(),
     })

@@ -63,12 +63,12 @@ async fn complete(
     };
     let active: Vec<Str> =
         groups.iter().filter(|group| group.has_members()).map(|group| group.id.clone()).collect();
-    let described: BTreeMap<Str, _> = match active.is_empty() {
-        true => BTreeMap::new(),
-        false => {
-            BTreeMap::from_iter(members::describe(cluster, (coordinator, &kind), active).await?)
-        }
-    };
+    let mut described = BTreeMap::new();
+    if !active.is_empty() {
+        // Committed offsets are worth showing even if the members are unknown.
+        let found = members::describe(cluster, (coordinator, &kind), active).await;
+        described.extend(found.unwrap_or_default());
+    }
     for group in groups {
         let members = described.get(&group.id).and_then(|members| members.as_ref().ok());
         group.members = if group.has_members() { members.map(Vec::len) } else { Some(0) };

@@ -100,7 +100,7 @@ impl Survey {
         let now = self.0.cluster.env().now();
         // The first pictures may be older than what the clock can subtract.
         let oldest = now.checked_sub(AGE_MAX);
-        self.taken_since(oldest).await
+        self.taken_since(oldest, |_| true).await
     }
 
     /// A picture that shows what was just changed.
@@ -110,7 +110,7 @@ impl Survey {
     pub(crate) async fn after_change(&self) -> Result<View, Error> {
         self.0.has_changed.store(true, Ordering::Release);
         self.0.change.notify_one();
-        self.taken_since(Some(self.0.cluster.env().now())).await
+        self.taken_since(Some(self.0.cluster.env().now()), ClusterSnapshot::is_complete).await
     }
 
     /// Sets the connectors whose groups are expected to consume their topics.
@@ -172,7 +172,11 @@ impl Survey {
             .is_some_and(|looked| now.saturating_duration_since(looked) <= IDLE_AFTER)
     }
 
-    async fn taken_since(&self, when: Option<Instant>) -> Result<View, Error> {
+    async fn taken_since(
+        &self,
+        when: Option<Instant>,
+        suffices: fn(&ClusterSnapshot) -> bool,
+    ) -> Result<View, Error> {
         let env = self.0.cluster.env();
         *lock(&self.0.looked) = Some(env.now());
         self.0.look.notify_one();
@@ -182,7 +186,7 @@ impl Survey {
         let mut known = self.0.known.subscribe();
         let is_new = |began: Instant| when.is_none_or(|when| began >= when);
         let news = known.wait_for(|known| {
-            known.picture.as_ref().is_some_and(|picture| is_new(picture.began))
+            known.picture.as_ref().is_some_and(|picture| is_new(picture.began) && suffices(picture))
                 || known.failure.as_ref().is_some_and(|(began, _)| is_new(*began))
         });
         // Whatever comes of waiting, what is known is shown.

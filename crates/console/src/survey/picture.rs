@@ -102,6 +102,11 @@ pub(crate) struct Progress {
 }
 
 impl ClusterSnapshot {
+    /// False for the very first one, which has only brokers and topics.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.groups.is_some() || !self.missing.is_empty()
+    }
+
     pub(crate) fn topic(&self, name: &str) -> Option<&Topic> {
         let found = self.topics.binary_search_by(|topic| topic.name.as_str().cmp(name));
         found.ok().and_then(|at| self.topics.get(at))
