@@ -48,7 +48,7 @@ function position({ name, is_own }: Setting): number {
 
 export function SettingsPart({ path, own }: { path: string; own: string }) {
   const onlyOwn = useAddress().query.get("overrides") === "1";
-  const { data, error, reload } = useData<{ settings: Setting[] }>(path);
+  const { data, error, reload } = useData<{ settings: Setting[] }>(path, 10_000);
   const [changing, setChanging] = useState<Setting>();
   const all = data?.settings ?? [];
   const shown = useFilter(all, ({ name, about }) => `${name} ${about ?? ""}`).filter(({ is_own }) => is_own || !onlyOwn).sort((a, b) => position(a) - position(b));

@@ -33,7 +33,7 @@ export function Header({ onMenu, onSearch, onChat }: { onMenu: () => void; onSea
       )}
       <Health />
       <span class="spacer" />
-      <button type="button" class="search-button" aria-label="Search" onClick={onSearch}>
+      <button type="button" class="search-button" onClick={onSearch}>
         <Icon name="search" /><span>Search</span><kbd aria-hidden="true">{PALETTE_KEY}</kbd>
       </button>
       <Button icon="sparkles" variant="plain" label="Assistant" onClick={onChat} />

@@ -11,7 +11,7 @@ function Trend({ query, lines }: { query: MetricsQuery; lines: Record<string, st
   return <Chart title={isLag ? "Lag" : "Records"} unit={isLag ? "count" : "rate"} color={isLag ? 4 : 1} metrics={useMetrics({ ...query, range: 900 })} lines={lines} height={130} hideLatest />;
 }
 
-function Neighbors({ title, rows, onSelect }: { title: string; rows: { node: FlowNode; rate: number; lag?: number }[]; onSelect: (id: string) => void }): JSX.Element | null {
+function Neighbors({ title, rows, onSelect }: { title: string; rows: { node: FlowNode; rate: number; lag?: number; isEstimate?: boolean }[]; onSelect: (id: string) => void }): JSX.Element | null {
   if (rows.length === 0) return null;
   return (
     <div>
@@ -22,7 +22,7 @@ function Neighbors({ title, rows, onSelect }: { title: string; rows: { node: Flo
             <button type="button" class="plain" onClick={() => onSelect(row.node.id)}>
               <span class={row.node.state === "bad" ? "bad" : `series-${kindOf(row.node).color}`}><Icon name={kindOf(row.node).icon} size={15} /></span>
               <b>{row.node.label}</b>
-              {row.lag ? `lag ${count(row.lag)} · ` : ""}{rate(row.rate)}
+              {row.lag ? `lag ${row.isEstimate ? "~" : ""}${count(row.lag)} · ` : ""}{rate(row.rate)}
             </button>
           </li>
         ))}
@@ -44,7 +44,7 @@ export function NodeDetails({ graph, node, isFocused, onFocus, onSelect }: NodeD
   const neighbors = (near: "from" | "to", far: "from" | "to") =>
     graph.edges.flatMap((edge) => {
       const other = edge[near] === node.id ? graph.nodes.get(edge[far]) : undefined;
-      return other ? [{ node: other, rate: edge.rate, lag: edge.lag }] : [];
+      return other ? [{ node: other, rate: edge.rate, lag: edge.lag, isEstimate: graph.nodes.get(edge.to)?.lag_is_estimate }] : [];
     });
   const isTopic = node.kind === "topic";
   const isSingle = node.count === 1;

@@ -18,7 +18,6 @@ export interface FlowNode {
   /** The state in words, if there is more to say than "running". */
   status?: string;
   link: string;
-  is_internal?: boolean;
   /** Of a topic: its partitions, and the brokers that lead them. */
   partitions?: number;
   brokers?: number[];
