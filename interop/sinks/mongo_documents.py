@@ -32,7 +32,7 @@ class Generator:
         # What Debezium's ExtractNewDocumentState and MongoDB's schema inference can convert.
         self.common: list[Callable[[], Any]] = [
             lambda: self.random.randint(-(2**31), 2**31 - 1),
-            lambda: bson.Int64(choice([0, 5, -(2**63), 2**63 - 1])),
+            lambda: bson.Int64(choice([2**31, -(2**63), 2**63 - 1])),
             lambda: choice(DOUBLES),
             lambda: choice(TEXTS),
             lambda: choice([True, False]),
@@ -45,6 +45,8 @@ class Generator:
         ]
         self.rare: list[Callable[[], Any]] = [
             lambda: None,
+            # In updatedFields it looks like an int32, and so makes an array of int64 a mixed one.
+            lambda: bson.Int64(5),
             bson.MinKey,
             bson.MaxKey,
             lambda: bson.Regex("^a/\\d", choice(["", "im"])),
