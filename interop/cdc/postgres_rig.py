@@ -42,10 +42,8 @@ class Server(databases.Postgres):
     def start(self) -> None:
         self.folder.mkdir(parents=True)
         self.locales.mkdir()
-        # A currency without a fraction. The exit status is 1 for the categories that this definition lacks.
-        yen = 'LC_MONETARY\ncopy "ja_JP"\nEND LC_MONETARY\n'
-        command = ["localedef", "-c", "-f", "UTF-8", str(self.locales / "yen")]
-        subprocess.run(command, input=yen.encode(), capture_output=True)
+        # A currency without a fraction.
+        subprocess.run(["localedef", "-i", "ja_JP", "-f", "UTF-8", self.locales / "yen"], check=True)
         subprocess.run(["chown", "postgres", self.folder], check=True)
         self.run(f"initdb -D {self.folder} -N -A trust -U postgres -E UTF8 --locale=C")
         key = self.authority.sign("server")
