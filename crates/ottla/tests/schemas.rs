@@ -73,6 +73,11 @@ fn schemas_are_registered_and_found() {
 }
 
 #[test]
+fn a_registration_gives_the_guid_of_the_stored_schema() {
+    check("guids");
+}
+
+#[test]
 fn what_is_deleted_goes_in_two_steps() {
     check("delete");
 }

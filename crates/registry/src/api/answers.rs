@@ -180,7 +180,7 @@ pub(super) struct RegisteredAnswer {
 }
 
 impl RegisteredAnswer {
-    pub(super) fn new(value: SchemaValue, tells_all: bool) -> Self {
+    pub(super) fn new(value: SchemaValue, guid: schema::Identity, tells_all: bool) -> Self {
         let mut answer = Self {
             id: value.id,
             version: None,
@@ -192,7 +192,7 @@ impl RegisteredAnswer {
             schema: None,
         };
         if tells_all {
-            answer.guid = Some(value.identity().to_string());
+            answer.guid = Some(guid.to_string());
             answer.version = Some(value.version);
             answer.schema_type = Some(value.schema_type);
             answer.references = value.references;

@@ -81,7 +81,7 @@ fn registering(state: &State, settings: &Settings, subject: &str, call: &Call) -
 }
 
 fn answer(registered: Registered, call: &Call) -> (Vec<Record>, Response) {
-    let answer = RegisteredAnswer::new(registered.value, call.tells_all);
+    let answer = RegisteredAnswer::new(registered.value, registered.identity, call.tells_all);
     (registered.records, json(&answer))
 }
 

@@ -24,6 +24,8 @@ pub(crate) struct Registering {
 #[derive(Debug)]
 pub(crate) struct Registered {
     pub(crate) value: SchemaValue,
+    /// The GUID of the stored schema, whose text may differ from that in `value`.
+    pub(crate) identity: schema::Identity,
     /// Empty if it was there.
     pub(crate) records: Vec<Record>,
 }
@@ -94,7 +96,7 @@ pub(crate) fn register(
     };
     let value = draft.value(subject, version, id);
     let records = records(state, subject, &value, all);
-    Ok(Registered { value, records })
+    Ok(Registered { identity: value.identity(), value, records })
 }
 
 /// The live version that a new schema already is; `known` is the id that its text has.
@@ -140,7 +142,7 @@ fn key(subject: &str, version: i32) -> Key {
 
 fn there(draft: Draft, version: &Version) -> Registered {
     let value = draft.value(&version.subject, version.version, version.id);
-    Registered { value, records: Vec::new() }
+    Registered { value, identity: version.identity, records: Vec::new() }
 }
 
 fn check_mode(state: &State, subject: &str, id: Option<i32>) -> Result<(), Error> {
