@@ -72,3 +72,8 @@ fn version_2_writes_and_reads() {
 fn whatever_comes_is_answered() {
     transcript::check("rest/refusals", play);
 }
+
+#[test]
+fn no_record_is_skipped_or_stored_differently() {
+    transcript::check("rest/delivery", play);
+}
