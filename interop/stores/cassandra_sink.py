@@ -148,7 +148,9 @@ def scenario(harness: Harness) -> None:
     replication = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}"
     # The second node gets the first user when it joins.
     session.execute(f"ALTER KEYSPACE system_auth {replication}")
+    session.cluster.shutdown()
     second = harness.start(Node(harness, "127.0.0.2", first))
+    session = connect(first, "cassandra")
     for statement in (f"CREATE KEYSPACE shop {replication}",
                       "CREATE TABLE shop.numbers (id text PRIMARY KEY, turn int)",
                       "CREATE ROLE writer WITH LOGIN = true AND PASSWORD = 'writer'",

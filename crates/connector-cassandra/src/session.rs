@@ -9,6 +9,8 @@ use futures_util::future::{Either, select};
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
+use scylla::cluster::metadata::Strategy;
+use scylla::policies::load_balancing::DefaultPolicy;
 use scylla::policies::timestamp_generator::MonotonicTimestampGenerator;
 use scylla::statement::Consistency;
 use scylla::statement::prepared::PreparedStatement;
@@ -96,6 +98,14 @@ impl Connection {
         let mut statement = prepared.map_err(|error| errors::of_prepare(&error))?;
         statement.set_consistency(table.consistency);
         statement.set_is_idempotent(table.query.is_none());
+        // SimpleStrategy may have no replica in the local data center. With token-aware routing,
+        // the driver would warn of that for every write.
+        let state = self.0.get_cluster_state();
+        let keyspace = statement.get_keyspace_name().and_then(|name| state.get_keyspace(name));
+        if keyspace.is_some_and(|it| matches!(it.strategy, Strategy::SimpleStrategy { .. })) {
+            let policy = DefaultPolicy::builder().token_aware(false).build();
+            statement.set_load_balancing_policy(Some(policy));
+        }
         Ok(statement)
     }
 
