@@ -18,7 +18,7 @@ export interface Column<Row> {
   wide?: boolean;
   /** Shown only in a very wide table. */
   extra?: boolean;
-  /** Takes all the width that the other columns leave. Without one, the first column gets a quarter. */
+  /** Takes all the width that the other columns leave. Without one, the first column gets a third. */
   main?: boolean;
   /** Holds buttons; only screen readers get its title. */
   actions?: boolean;

@@ -8,7 +8,7 @@ const TOPICS_SHOWN = 2;
 function columns(trends: Metrics | undefined): Column<GroupRow>[] {
   const trend = (id: string) => (trends && Object.hasOwn(trends.series, id) ? trends.series[id] : undefined);
   return [
-    { id: "id", title: "Consumer group", by: ({ id }) => id.toLowerCase(), show: ({ id, internal }) => <><a class="name" href={to("groups", id)} title={id}>{id}</a> {internal && <Tag>internal</Tag>}</> },
+    { id: "id", title: "Consumer group", main: true, by: ({ id }) => id.toLowerCase(), show: ({ id, internal }) => <><a class="name" href={to("groups", id)} title={id}>{id}</a> {internal && <Tag>internal</Tag>}</> },
     { id: "state", title: "State", by: ({ state }) => state, show: ({ state }) => <GroupState state={state} /> },
     { id: "kind", title: "Type", extra: true, by: groupType, show: (group) => <span class="quiet">{groupType(group)}</span> },
     { id: "members", title: "Members", number: true, wide: true, by: ({ members }) => members ?? -1, show: ({ members }) => count(members) },

@@ -37,7 +37,7 @@ type Trend = { name: string; values: Values | undefined; now: ComponentChildren 
 
 function Top({ title, section, column, trends, color, empty }: { title: string; section: string; column: [string, string]; trends: Trend[] | undefined; color: number; empty: string }) {
   const columns: Column<Trend>[] = [
-    { id: "name", title: column[0], show: ({ name }) => <a class="name" href={to(section, name)}>{name}</a> },
+    { id: "name", main: true, title: column[0], show: ({ name }) => <a class="name" href={to(section, name)}>{name}</a> },
     { id: "now", title: column[1], number: true, show: ({ values, now }) => <span class="trend">{now}<Sparkline values={values} color={color} /></span> },
   ];
   return (

@@ -37,7 +37,7 @@ function columns(policies: Policies, trends: Metrics | undefined, ask: (ask: Ask
   };
   const trend = (name: string) => (trends && Object.hasOwn(trends.series, name) ? trends.series[name] : undefined);
   return [
-    { id: "name", title: "Topic", by: ({ name }) => name.toLowerCase(), show: (topic) => <><a href={to("topics", topic.name)} class="name" title={topic.name}>{topic.name}</a> <TopicBadges topic={topic} /></> },
+    { id: "name", title: "Topic", main: true, by: ({ name }) => name.toLowerCase(), show: (topic) => <><a href={to("topics", topic.name)} class="name" title={topic.name}>{topic.name}</a> <TopicBadges topic={topic} /></> },
     { id: "partitions", title: "Partitions", number: true, wide: true, by: ({ partitions }) => partitions, show: ({ partitions }) => count(partitions) },
     { id: "replicas", title: "RF", hint: "Replication factor", number: true, wide: true, by: ({ replicas }) => replicas, show: ({ replicas }) => replicas },
     { id: "retention", title: "Retention", wide: true, by: retention, show: showRetention },
