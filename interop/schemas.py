@@ -1,8 +1,8 @@
 """Clients of Confluent's Schema Registry against Ottla's: their serialisers for Python, Node and Java.
 
-schemas.py [manuals|python|node|java|connect|rest|openapi|logins ...]
+schemas.py [manuals|python|node|java|connect|decoding|rest|openapi|logins ...]
 
-`manuals` asks what Confluent's manuals ask. `connect` has connectors write for Confluent's serialisers, and read what these write. `rest` is a client of the REST proxy. `openapi` tests both HTTP interfaces by their own descriptions; `logins` has users of the brokers at both.
+`manuals` asks what Confluent's manuals ask. `connect` has connectors write for Confluent's serialisers, and read what these write. `decoding` has every reader and writer of records beside these serializers. `rest` is a client of the REST proxy. `openapi` tests both HTTP interfaces by their own descriptions; `logins` has users of the brokers at both.
 
 The program of each language ends with an error if anything is not as Confluent's registry has it."""
 
@@ -108,6 +108,17 @@ def connect(bootstrap, registry, _):
     return subprocess.run([str(part) for part in arguments], timeout=600).returncode
 
 
+#: Where the node's console is.
+CONSOLE = f"http://127.0.0.1:{nodes.free_port()}"
+
+
+def decoding(bootstrap: str, registry: str, proxy: str) -> int:
+    program = python(bootstrap, registry)[0]
+    arguments = [program, HERE / "python" / "decoding.py", bootstrap, registry, proxy, CONSOLE, CONNECT, nodes.Ottla.binary(),
+                 FOLDER / "run"]
+    return subprocess.run([str(part) for part in arguments], timeout=600).returncode
+
+
 def node(bootstrap, registry):
     package = (HERE / "node" / "schemas.json").read_text()
 
@@ -133,10 +144,11 @@ def java(_, registry):
 
 def main(names):
     registry, proxy = (f"http://127.0.0.1:{nodes.free_port()}" for _ in range(2))
-    settings = {"schema.registry.listeners": registry, "rest.proxy.listeners": proxy, "connect.listeners": CONNECT}
+    settings = {"schema.registry.listeners": registry, "rest.proxy.listeners": proxy, "connect.listeners": CONNECT,
+                "console.listeners": CONSOLE}
     ottla = nodes.Ottla(nodes.fresh(FOLDER / "run"), settings)
     clients = {"python": python, "node": node, "java": java}
-    others = {"manuals": lambda _, *both: manuals.run(*both), "connect": connect, "rest": rest, "openapi": openapi, "logins": logins}
+    others = {"manuals": lambda _, *both: manuals.run(*both), "connect": connect, "decoding": decoding, "rest": rest, "openapi": openapi, "logins": logins}
     # The manuals begin with a registry that is empty.
     names = names or [*dict.fromkeys(["manuals", *clients, *others])]
     commands = {name: clients[name](ottla.bootstrap, registry) for name in names if name in clients}
