@@ -374,11 +374,10 @@ fn receiver() -> Value {
     })
 }
 
-/// What the table calls its bodies and answers.
-pub(crate) fn schemas() -> Value {
-    let text = json!({"type": "string"});
-    let integer = json!({"type": "integer"});
-    let data = json!({
+/// The key or value of a record to produce.
+fn record_data() -> Value {
+    let (text, integer) = (json!({"type": "string"}), json!({"type": "integer"}));
+    json!({
         "description": "one of these; null or omitted means no value",
         "type": ["object", "null"],
         "properties": {
@@ -386,7 +385,14 @@ pub(crate) fn schemas() -> Value {
             "base64": text,
             "schema": {"type": "object", "required": ["id", "json"], "properties": {"id": integer, "json": text}},
         },
-    });
+    })
+}
+
+/// What the table calls its bodies and answers.
+pub(crate) fn schemas() -> Value {
+    let text = json!({"type": "string"});
+    let integer = json!({"type": "integer"});
+    let data = record_data();
     let object = |required: &[&str], properties: Value| json!({"type": "object", "required": required, "properties": properties});
     let one_of = json!({
         "description": "earliest, latest, or one of these",

@@ -490,7 +490,8 @@ fn a_node_shows_itself_and_its_connectors() {
 
 #[test]
 fn a_node_finds_its_own_connect_on_any_port_and_has_a_name() {
-    let settings = "connect.listeners=http://127.0.0.1:0\nconsole.cluster.name=staging\n";
+    let settings =
+        concat!("connect.listeners=http://127.0.0.1:0\n", "console.cluster.name=staging\n");
     let node = process::Process::start_with("console-own-connect", settings);
     let plugins = get(&node, "/api/connect/connector-plugins");
     assert!(plugins.contains("FileStreamSinkConnector"), "{plugins}");
