@@ -13,7 +13,7 @@ use super::connection::MySqlError;
 use super::ddl::{Body, Statement, TableId};
 use super::history::Entry;
 use super::output::Output;
-use super::position::Gtids;
+use super::position::{Gtids, coordinates};
 use super::server::{Parsed, has_gtids};
 use super::transaction::{HELD_BYTES_MAX, Held, Transaction};
 use super::xa::{Prepared, PreparedTransactions};
@@ -90,11 +90,12 @@ impl<'a> Stream<'a> {
         match logged {
             Logged::Heartbeat | Logged::Payload => return Ok(()),
             Logged::Rotate if position.file != file => {
+                let is_later = coordinates(file, 0) > position.coordinates();
                 (position.file, position.position) = (file.to_owned(), self.span.start);
                 (position.events, position.rows) = (0, 0);
-                // Keeps the offset of a connector with quiet tables ahead of purges. The event that
-                // opens a connection has no timestamp, and may name an earlier file.
-                if header.timestamp() != 0 {
+                // Keeps the offset of a connector with quiet tables ahead of purges. A connection by
+                // GTIDs may also begin in an earlier file.
+                if is_later {
                     self.output.out.checkpoint(self.output.position.clone()).await;
                 }
             }
