@@ -62,7 +62,9 @@ class Node(servers.Cassandra):
         encryption = {"enabled": True, "optional": True, "keystore": str(self.keystore),
                       "keystore_password": STORE_PASSWORD, "store_type": "PKCS12"}
         return {**super().settings(), "listen_address": self.host, "rpc_address": self.host,
-                "client_encryption_options": encryption, "auth_read_consistency_level": "LOCAL_ONE"}
+                "client_encryption_options": encryption, "auth_read_consistency_level": "LOCAL_ONE",
+                # A busy host must not make the server drop writes.
+                "commitlog_sync": "periodic", "commitlog_sync_period": "10s", "write_request_timeout": "20s"}
 
     def command(self) -> list[object]:
         java, *rest = super().command()
@@ -161,6 +163,9 @@ def scenario(harness: Harness) -> None:
              "loadBalancing.localDc": "datacenter1", "auth.username": "writer", "auth.password": "writer"}
     types(worker, session, store)
     errors(harness, worker, session, store)
+    assert not any("SimpleStrategy" in log.read_text() for log in harness.directory.glob("worker-*/node/server.log"))
+    # From here on, writes are routed by token.
+    session.execute("ALTER KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 2}")
     session.cluster.shutdown()
 
     session, expected = connect(second, "writer"), {}
