@@ -90,7 +90,7 @@ function PartEditor({ part, draft, onChange }: { part: Part; draft: Draft; onCha
               </select>
             )}
             <span class="spacer" />
-            <Button icon="sparkles" variant="plain" small onClick={() => generate(subject, message)}>Generate example</Button>
+            <Button icon="reset" variant="plain" small onClick={() => generate(subject, message)}>Example</Button>
           </>
         )}
       </div>

@@ -45,12 +45,14 @@ function TestReport({ report }: { report: Report }): JSX.Element {
 }
 
 function Findings({ validation: { error_count, configs, warnings = [] } }: { validation: Validation }): JSX.Element {
-  const errors = configs.flatMap(({ definition: { name }, value }) => (value?.errors ?? []).map((error) => ({ name, error })));
+  const errors = configs.flatMap(({ definition: { name }, value }) => (value?.errors ?? []).map((error) => ({ name, error })))
+    // An error that names several settings is reported for each of them.
+    .filter(({ name, error }, at, all) => !error.includes(name) || all.findIndex((other) => other.error === error) === at);
   return (
     <>
       {error_count > 0 && (
         <Notice tone="bad">
-          <b>{plural(error_count, "error")} in the configuration</b>
+          <b>{plural(errors.length, "error")} in the configuration</b>
           <ul class="findings">{errors.map(({ name, error }, at) => <li key={at}>{!error.includes(name) && name !== "connector.class" && <code>{name}</code>} {error}</li>)}</ul>
         </Notice>
       )}

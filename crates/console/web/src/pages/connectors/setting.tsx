@@ -54,7 +54,7 @@ export function SettingInput({ setting: { definition, value: checked }, value: g
       <div><label for={id}>{labelOf(definition)}{definition.required && !service && <span class="bad" title="Required"> *</span>}</label><span class="mono quiet">{name}</span></div>
       {!isList && options.length > 0 && options.length < 20 ? (
         <select {...common} onChange={(event) => onChange(event.currentTarget.value)}>
-          <option value="">{fallback ? `Default (${fallback})` : "Default"}</option>
+          <option value="">{fallback ? `Default (${fallback})` : name.endsWith(".converter") ? "Worker's default" : "Not set"}</option>
           {[...new Set([...options, value])].filter(Boolean).map((option) => <option key={option} value={option}>{names[option] ?? option}</option>)}
         </select>
       ) : value.includes("\n") ? <textarea {...input} rows={4} /> : (
