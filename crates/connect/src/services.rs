@@ -246,7 +246,10 @@ mod tests {
         assert_eq!((&json[0]["name"], &json[0]["kind"]), (&"main".into(), &"postgres".into()));
         let text = json.to_string();
         assert!(text.contains("database.password") && !text.contains("s3.region"), "{text}");
-        assert!(["cret", "app", "shop"].iter().all(|detail| !text.contains(detail)), "{text}");
+        assert!(
+            ["@cret", "%40", "app", "shop"].iter().all(|detail| !text.contains(detail)),
+            "{text}"
+        );
     }
 
     #[test]
