@@ -384,6 +384,9 @@ fn record_data() -> Value {
             "text": text,
             "base64": text,
             "schema": {"type": "object", "required": ["id", "json"], "properties": {"id": integer, "json": text}},
+            "subject": {"type": "object", "required": ["json"], "properties": {
+                "json": text, "subject": text, "version": integer, "message": text,
+            }},
         },
     })
 }
