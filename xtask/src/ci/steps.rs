@@ -103,6 +103,8 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Quick, "reference", "docs --check"),
     xtask(Tier::Default, "postgres", "interop --round-trip postgres").needs(&[PYTHON, Postgres]),
     xtask(Tier::Default, "mariadb", "interop --round-trip mariadb").needs(&[PYTHON, MARIADB]),
+    xtask(Tier::Default, "generated", "interop --differential --ci")
+        .needs(&[PYTHON, Postgres, MARIADB]),
     xtask(Tier::Default, "s3", "interop --round-trip s3").needs(&[PYTHON, CONDA]),
     xtask(Tier::Default, "secure-cluster", "interop --round-trip secure-cluster").needs(&[PYTHON]),
     xtask(Tier::Default, "clients", "interop --quick").needs(&[KAFKA, NODE, KCAT]),
