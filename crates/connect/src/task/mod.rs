@@ -32,6 +32,7 @@ use crate::Properties;
 use crate::client_settings::{ClientSettings, Purpose};
 use crate::connector_settings::{TOPICS, TOPICS_REGEX};
 use crate::herder::Ownership;
+use crate::review::review;
 use crate::settings::Mode;
 use crate::store::{State, Status, TaskId};
 use crate::worker::Worker;
@@ -220,11 +221,7 @@ async fn run(
         Error::Failed(format!("connector class {class} is not available on this worker"))
     })?;
     let settings = worker.providers().resolve(given, Some(plugin))?;
-    // A stored config may be older than the rules, or come from another worker.
-    let review = crate::review::review(&catalogue, plugin, (&worker.settings().all, &settings));
-    if let Some(rejected) = review.rejected.into_iter().next() {
-        return Err(rejected.into());
-    }
+    reject_unsupported(worker, plugin, &settings)?;
     let pipeline = Pipeline::new(&catalogue, (worker.settings(), &settings), &context.env)?;
     let class = plugin.connector().description().class;
     let counts = Arc::clone(&context.counts.errors);
@@ -280,6 +277,12 @@ async fn run(
             run.run(sink.as_ref(), settings).await
         }
     }
+}
+
+/// A stored config may be older than the rules of validation, or come from another worker.
+fn reject_unsupported(worker: &Worker, plugin: &Plugin, settings: &Settings) -> Result<(), Error> {
+    let found = review(worker.catalogue(), plugin, (&worker.settings().all, settings));
+    found.rejected.into_iter().next().map_or(Ok(()), |error| Err(error.into()))
 }
 
 /// Compiles `topics.regex`.
