@@ -10,13 +10,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use connector::{Plugin, Record, Report, Settings};
+use connector::{Plugin, Record, Report, SettingError, Settings};
 use tokio::sync::Mutex;
 
 pub(crate) use fencing::Ownership;
 pub(crate) use views::{ConnectorInfo, ConnectorStatus, kind_of};
 
 use crate::Properties;
+use crate::conflicts::conflict;
 use crate::connector_file::ConnectorFile;
 use crate::error::ApiError;
 use crate::group::Group;
@@ -116,11 +117,20 @@ impl Herder {
             .iter()
             .for_each(|warning| tracing::warn!("connector {name}: {warning}"));
         validation.into_result()?;
+        if !known && let Some(conflict) = self.conflict(name, &settings) {
+            return Err(ApiError::bad(format!("Connector configuration is invalid: {conflict}")));
+        }
         self.worker().configs().put_connector(name, settings, target).await?;
         // In a group its tasks are made later, perhaps by another worker.
         let of_group = self.0.group.is_some().then(|| self.info(name)).transpose()?;
         self.reconcile().await;
         Ok((!known, of_group.map_or_else(|| self.info(name), Ok)?))
+    }
+
+    fn conflict(&self, name: &str, settings: &Properties) -> Option<SettingError> {
+        let plugin = self.plugin(settings)?;
+        let resolved = self.worker().providers().resolve(settings, Some(plugin)).ok()?;
+        conflict(self.worker(), name, (plugin, &resolved))
     }
 
     /// Checks settings against everything that they refer to.
@@ -147,6 +157,9 @@ impl Herder {
         named.entry("name".to_owned()).or_insert_with(|| "test".to_owned());
         let validation = validate(self.worker(), &named, Depth::Offline).await?;
         validation.warnings.iter().for_each(|warning| report.warning("settings", warning));
+        if let Some(conflict) = self.conflict(&named["name"], settings) {
+            report.warning("settings", conflict.to_string());
+        }
         let test = plugin.connector().test(&resolved);
         match tokio::time::timeout(TEST_TIME_MAX, test).await {
             Ok(tested) => {

@@ -8,6 +8,7 @@ mod api;
 mod attached;
 mod catalogue;
 mod client_settings;
+mod conflicts;
 mod connector_file;
 mod connector_settings;
 mod error;

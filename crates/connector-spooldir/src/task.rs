@@ -12,7 +12,7 @@ use connector::{
     Value, logical,
 };
 use convert::DateFormat;
-use env::Env;
+use env::{Env, Metadata};
 
 use crate::config::{Cleanup, Config, TimestampSource};
 use crate::records::{Records, open};
@@ -41,6 +41,8 @@ struct Input {
     name: String,
     path: PathBuf,
     modified_ms: i64,
+    /// The file as it was opened, to notice when another takes its name.
+    opened: Metadata,
     partition: Arc<JsonObject>,
     headers: Vec<Header>,
     /// Where the task goes on after the last records that were returned.
@@ -97,7 +99,7 @@ impl Task {
                 || self.read.iter().any(|input| input.name == name);
             let is_young = self.env.clock().wall_ms() - found.modified_ms < self.config.age_ms;
             if !is_known && !is_young {
-                self.open(name, path, (found.len, found.modified_ms))?;
+                self.open(name, path, found)?;
                 return Ok(true);
             }
         }
@@ -131,12 +133,8 @@ impl Task {
         sum % tasks == task
     }
 
-    fn open(
-        &mut self,
-        name: String,
-        path: PathBuf,
-        (len, modified_ms): (u64, i64),
-    ) -> Result<(), Error> {
+    fn open(&mut self, name: String, path: PathBuf, opened: Metadata) -> Result<(), Error> {
+        let (len, modified_ms) = (opened.len, opened.modified_ms);
         let partition = JsonObject::from_iter([("fileName".to_owned(), name.clone().into())]);
         let known = self.before.get(&partition).filter(|offset| {
             // Another file may have the name of one that was read before. Offsets of other
@@ -152,6 +150,7 @@ impl Task {
         let mut input = Input {
             name,
             modified_ms,
+            opened,
             partition: Arc::new(partition),
             headers,
             offset: offset(done, modified_ms),
@@ -292,6 +291,12 @@ impl Task {
             std::mem::take(&mut self.read).into_iter().partition(|input| input.safe >= input.count);
         self.read = waiting;
         for input in safe {
+            let identity = |file: &Metadata| (file.len, file.modified_ms, file.created_ns);
+            let now = self.env.files().metadata(&input.path);
+            if now.is_ok_and(|now| identity(&now) != identity(&input.opened)) {
+                tracing::warn!("{} changed while it was read, and is read again", input.name);
+                continue;
+            }
             let moved = match (&input.fault, &self.config.errors) {
                 (Some(_), Some(folder)) => self.move_to(&input, folder),
                 (Some(_), None) => Ok(false),
@@ -401,8 +406,11 @@ impl SourceTask for Task {
     async fn committed(&mut self, offsets: &SourceOffsets) -> Result<(), Error> {
         let current = self.current.iter_mut().map(|(input, _)| input);
         for input in current.chain(&mut self.read) {
-            let offset =
-                offsets.get(&input.partition).and_then(|offset| offset.get("offset")?.as_u64());
+            // An offset may still be that of an earlier file with this name.
+            let is_own =
+                |offset: &&JsonObject| offset.get("modified") == input.offset.get("modified");
+            let offset = offsets.get(&input.partition).filter(is_own);
+            let offset = offset.and_then(|offset| offset.get("offset")?.as_u64());
             input.safe = offset.unwrap_or(input.safe);
         }
         self.put_away()

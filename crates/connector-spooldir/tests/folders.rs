@@ -304,6 +304,22 @@ fn a_file_is_put_away_when_its_records_are_safe() {
 }
 
 #[test]
+fn a_file_that_replaces_one_before_its_cleanup_is_read_too() {
+    let folder = SpoolDir::new(&[("a", b"1\n")]);
+    folder.env.block_on(async {
+        let source = folder.source("SpoolDirLineDelimitedSourceConnector");
+        let started = source.start(folder.settings(&[]), SourceOffsets::default());
+        let mut task = started.await.expect("it starts");
+        let first = task.poll().await.expect("a line").remove(0);
+        fs::write(folder.folder.path().join("in/a"), "8\n9\n").expect("it is written");
+        let offset = ((*first.source_partition).clone(), (*first.source_offset).clone());
+        task.committed(&SourceOffsets::new(vec![offset])).await.expect("it is noted");
+        assert_eq!(folder.names("done"), [""; 0]);
+        assert_eq!(values(&task.poll().await.expect("lines")), ["8", "9"]);
+    });
+}
+
+#[test]
 fn the_test_of_a_connection_reads_and_changes_nothing() {
     let folder = SpoolDir::new(&[("a.csv", b"id\n1\n")]);
     folder.env.block_on(async {

@@ -195,7 +195,7 @@ impl ErrorPolicy {
         }
         if !self.tolerates {
             self.counts.record_failures.fetch_add(1, Ordering::Relaxed);
-            let advice = "set errors.tolerance=all to skip such records";
+            let advice = "if the record and not the config is wrong, set errors.tolerance=all to skip such records";
             return Err(Error::Failed(format!("{message}{place}. {advice}")));
         }
         self.counts.records_skipped.fetch_add(1, Ordering::Relaxed);

@@ -147,9 +147,9 @@ impl Worker {
             }
             ConnectorCommand::Create { file } => {
                 let file = connector(&file)?;
+                let (name, warnings) = (&file.name, self.warnings(&file).await);
                 let body = serde_json::to_string(&file.settings).unwrap_or_default();
                 self.ask(Method::PUT, of(&file.name, "/config"), Some(body)).await?;
-                let (name, warnings) = (&file.name, self.warnings(&file).await);
                 format!(
                     "{warnings}saved connector {name}; check it with `ottla connector status {name}`\n"
                 )
@@ -159,14 +159,7 @@ impl Worker {
                 return Ok(shown(&status));
             }
             ConnectorCommand::Test { file } => {
-                let file = connector(&file)?;
-                let class = file
-                    .settings
-                    .get("connector.class")
-                    .ok_or("the connector config has no connector.class")?;
-                let path = format!("/connector-plugins/{}/config/test", encode(class));
-                let body = serde_json::to_string(&file.settings).unwrap_or_default();
-                return Ok(tested(&self.ask(Method::PUT, path, Some(body)).await?));
+                return Ok(tested(&self.test(&connector(&file)?).await?));
             }
             ConnectorCommand::Pause { name } => {
                 self.change(Method::PUT, of(&name, "/pause")).await?
@@ -194,14 +187,22 @@ impl Worker {
         self.ask(Method::GET, "/connector-plugins?expand=about".to_owned(), None).await
     }
 
-    /// One line for each setting that has no effect.
+    async fn test(&self, file: &ConnectorFile) -> Result<Value, String> {
+        let class = file.settings.get("connector.class");
+        let class = class.ok_or("the connector config has no connector.class")?;
+        let path = format!("/connector-plugins/{}/config/test", encode(class));
+        let mut settings = file.settings.clone();
+        settings.entry("name".to_owned()).or_insert_with(|| file.name.clone());
+        self.ask(Method::PUT, path, Some(serde_json::to_string(&settings).unwrap_or_default()))
+            .await
+    }
+
+    /// The warnings of a connection test, such as a mask that matches no column. Apache Kafka's
+    /// workers have no such test.
     async fn warnings(&self, file: &ConnectorFile) -> String {
-        let class = file.settings.get("connector.class").map_or("", String::as_str);
-        let path = format!("/connector-plugins/{}/config/validate", encode(class));
-        let body = serde_json::to_string(&file.settings).unwrap_or_default();
-        let validation = self.ask(Method::PUT, path, Some(body)).await.unwrap_or_default();
-        let warnings = array(&validation["warnings"]).iter().filter_map(Value::as_str);
-        warnings.map(|text| format!("warning: {}\n", text.replace(char::is_control, " "))).collect()
+        let report = self.test(file).await.unwrap_or_default();
+        let steps = array(&report["steps"]).iter().filter(|step| step["outcome"] == "warning");
+        steps.map(|step| format!("warning: {}\n", text(step, "detail"))).collect()
     }
 
     async fn change(&self, method: Method, path: String) -> Result<String, String> {
