@@ -7,6 +7,7 @@ from generator import Column, Generator, Table, Type, quoted
 
 LOWER_CASE = "--lower-case-table-names=1"
 IGNORES_COLLATE = "Debezium keeps the old character set when an ALTER names only a collation"
+IGNORES_DEFAULT = "Debezium for MariaDB keeps the old character set after ALTER TABLE DEFAULT CHARACTER SET"
 ASCII = ["", "plain", "it's", 'a "b" c', " padded ", "line\nbreak"]
 #: Texts that each character set can hold.
 CHARSETS = {
@@ -207,7 +208,8 @@ class MySqlGenerator(Generator):
         if self.chance(0.5):
             table.charset = self.choose_charset()
             sql = f"{self.alter(table)} DEFAULT{self.charset_clause(table.charset)}"
-            self.ddl(table, sql, unsupported=IGNORES_COLLATE if "DEFAULT COLLATE" in sql else "")
+            reason = IGNORES_DEFAULT if self.database == "mariadb" else ""
+            self.ddl(table, sql, unsupported=IGNORES_COLLATE if "DEFAULT COLLATE" in sql else reason)
             self.add_column(table)
         else:
             self.charset = self.choose_charset()
