@@ -31,7 +31,10 @@ fuzz_target!(|data: &[u8]| {
     let _ = schema.record_to_json(record, Style::Readable);
     if let Ok(json) = schema.record_to_json(record, Style::Standard) {
         let bytes = schema.record_from_json(&json, Style::Standard).expect("a record we wrote");
-        assert_eq!(schema.record_to_json(&bytes, Style::Standard).expect("a record we wrote"), json);
+        assert_eq!(
+            schema.record_to_json(&bytes, Style::Standard).expect("a record we wrote"),
+            json
+        );
         if reads {
             let _ = schema.record_to_json_of(&other, record);
         }

@@ -31,7 +31,8 @@ fuzz_target!(|data: &[u8]| {
     if let Ok(json) = schema.record_to_json(&name, record, Style::Standard) {
         // Reading adds defaults, which may be more than a second message can hold.
         if let Ok(bytes) = schema.record_from_json(&name, &json, Style::Standard) {
-            let again = schema.record_to_json(&name, &bytes, Style::Standard).expect("a message we wrote");
+            let again =
+                schema.record_to_json(&name, &bytes, Style::Standard).expect("a message we wrote");
             assert_eq!(again, json);
         }
     }
