@@ -79,13 +79,15 @@ const MARIADB: Requirement = Commands("mariadbd mariadb mariadb-install-db");
 const CONDA: Requirement = Commands("micromamba");
 const OPENSSL: Requirement = Commands("openssl");
 const ZOOKEEPER: Requirement = File { path: "/usr/share/java/zookeeper.jar", package: "zookeeper" };
+const CLICKHOUSE: Requirement =
+    File { path: "/usr/sbin/clickhouse-server", package: "clickhouse-server" };
 const KERBEROS: &[Requirement] = &[
     KAFKA,
     Commands("krb5kdc kdb5_util kadmin.local kinit"),
     File { path: "/usr/include/gssapi/gssapi.h", package: "libkrb5-dev" },
 ];
 const SINKS: &[Requirement] =
-    &[KAFKA, Postgres, MARIADB, CONDA, ZOOKEEPER, KCAT, OPENSSL, Commands("zstd")];
+    &[KAFKA, Postgres, MARIADB, CONDA, CLICKHOUSE, ZOOKEEPER, KCAT, OPENSSL, Commands("zstd")];
 
 pub(super) const STEPS: &[Step] = &[
     cargo(Tier::Check, "format", "fmt --all --check"),
@@ -142,7 +144,11 @@ pub(super) const STEPS: &[Step] = &[
     suite("cdc-signals", "interop --cdc --signals", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
     suite("binlog-mariadb", "interop --binlog mariadb", &[PYTHON, MARIADB, Commands("kcat"), Root]),
     suite("binlog-mysql", "interop --binlog mysql", &[PYTHON, CONDA, Commands("kcat"), Root]),
-    suite("differential", "interop --differential", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
+    suite(
+        "differential",
+        "interop --differential",
+        &[KAFKA, Postgres, MARIADB, CONDA, CLICKHOUSE, Root],
+    ),
     suite("samples", "interop --samples", &[PYTHON, Postgres, MARIADB, CONDA, Root]),
     suite("sinks", "interop --sinks", SINKS),
     suite("stores", "interop --stores", &[KAFKA, NODE, CONDA, OPENSSL]),

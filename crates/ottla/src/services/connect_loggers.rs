@@ -9,17 +9,22 @@ use crate::launch::logging::names::old_name;
 
 /// Names of Java's packages that people use with Kafka Connect, and what does their work here. Longer
 /// names come first.
-const PACKAGES: [(&str, &str); 14] = [
+const PACKAGES: [(&str, &str); 19] = [
     ("com.clickhouse.kafka.connect", "connector_clickhouse"),
     ("com.datastax.oss.kafka.sink", "connector_cassandra"),
     ("com.mongodb.kafka.connect", "connector_mongodb"),
     ("io.aiven.connect.jdbc", "connector_jdbc"),
+    ("io.aiven.kafka.connect.azure", "connector_s3"),
+    ("io.aiven.kafka.connect.gcs", "connector_s3"),
     ("io.aiven.kafka.connect.s3", "connector_s3"),
+    ("io.confluent.connect.azure.blob", "connector_s3"),
+    ("io.confluent.connect.gcs", "connector_s3"),
     ("io.confluent.connect.jdbc", "connector_jdbc"),
     ("io.confluent.connect.rabbitmq", "connector_rabbitmq"),
     ("io.confluent.connect.s3", "connector_s3"),
     ("io.confluent.connect.syslog", "connector_syslog"),
     ("io.debezium.connector.jdbc", "connector_jdbc"),
+    ("io.debezium.connector.mongodb", "connector_mongodb"),
     ("io.debezium", "connector_cdc"),
     ("org.apache.kafka.clients", "client"),
     ("org.apache.kafka.connect", "connect"),

@@ -150,10 +150,7 @@ async fn made(
             let bytes = new.data.as_deref().map(|data| data::plain(format, data)).transpose()?;
             (bytes.flatten(), format, None, None)
         }
-        None if !names_schema => {
-            let what = "data requires a type, schema_id, schema_version or schema";
-            return Err(Error::bad_request(what));
-        }
+        // Without a type or a schema, as in Confluent's, the subject's latest schema applies.
         _ => {
             let wanted = SchemaSelector {
                 format,
