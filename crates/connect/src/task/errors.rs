@@ -195,8 +195,16 @@ impl ErrorPolicy {
         }
         if !self.tolerates {
             self.counts.record_failures.fetch_add(1, Ordering::Relaxed);
-            let advice = "if the record and not the config is wrong, set errors.tolerance=all to skip such records";
-            return Err(Error::Failed(format!("{message}{place}. {advice}")));
+            let setting = match stage {
+                Stage::KeyConverter => "key.converter",
+                Stage::ValueConverter => "value.converter",
+                Stage::HeaderConverter => "header.converter",
+                _ => "the connector's config",
+            };
+            return Err(Error::Failed(format!(
+                "{message}{place}. Check {setting}; if it is right, set errors.tolerance=all to \
+                 skip such records"
+            )));
         }
         self.counts.records_skipped.fetch_add(1, Ordering::Relaxed);
         match (&self.dead_letters, letter) {

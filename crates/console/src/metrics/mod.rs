@@ -18,6 +18,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) use tier::Series;
 use tier::Tier;
 
+/// Over a shorter time, the delay between a count and its timestamp would distort the rates.
+const INTERVAL_MIN_MS: i64 = 500;
 /// An hour of samples at the rate of an unwatched cluster with traffic.
 const RECENT_MAX: usize = 360;
 /// Samples after which every chart has a line.
@@ -85,7 +87,7 @@ impl Metrics {
             // The clock was set back by more than a day.
             *self = Self::default();
         }
-        if self.recent.times().last().is_some_and(|last| now <= *last) {
+        if self.recent.times().last().is_some_and(|last| now - last < INTERVAL_MIN_MS) {
             return None;
         }
         self.recent.push(now, reading.sample(self.last.as_deref()));
@@ -155,6 +157,16 @@ mod tests {
         let expected = Some(vec![None, Some(10.0), None, None, None, Some(5.0)]);
         assert_eq!(steps(Scope::Cluster, ""), expected);
         assert_eq!(steps(Scope::Topic, "orders"), expected);
+    }
+
+    #[test]
+    fn a_sample_right_after_another_gives_no_rate() {
+        let mut metrics = Metrics::default();
+        for time_ms in [0, 10_000, 10_100, 20_000] {
+            let topics = vec![Topic::with_records("orders", time_ms)];
+            metrics.add(Reading::of(&ClusterSnapshot::of_topics(time_ms, topics)));
+        }
+        assert_eq!(metrics.recent().times(), [0, 10_000, 20_000]);
     }
 
     #[test]

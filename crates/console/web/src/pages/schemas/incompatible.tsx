@@ -6,7 +6,7 @@ import { Notice } from "../../ui";
 const REASON = /^\{errorType:(["'])(\w+)\1, description:\1(.*?)["'](?:, additionalInfo:'(.*)')?\}$/s;
 
 const REMEDIES: [RegExp, string][] = [
-  [/MISSING_DEFAULT_VALUE/, "A field can only be added or removed if it has a default value."],
+  [/MISSING_DEFAULT_VALUE/, "A field that the reading schema has and the writing schema lacks needs a default value."],
   [/MISSING_ENUM_SYMBOLS|ENUM_ARRAY_(NARROWED|CHANGED)/, "Keep all symbols of the enum."],
   [/NAME_MISMATCH/, "Keep the name, or list the old one in aliases."],
   [/MISSING_UNION_BRANCH/, "Keep all types of the union."],
