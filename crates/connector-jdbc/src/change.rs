@@ -1,6 +1,6 @@
 //! What a record asks of a table.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use connector::debezium::{Envelope, Operation};
@@ -61,6 +61,8 @@ pub(crate) struct Reader {
     shapes: HashMap<ShapeKey, Arc<Shape>>,
     /// Makes a row of a string value.
     string_row: Option<Arc<Schema>>,
+    /// The tables for which an ignored delete was logged.
+    ignored_deletes: HashSet<TableName>,
 }
 
 /// The topic, the table if it depends on the record, and the schemas of key and row.
@@ -93,7 +95,7 @@ impl Reader {
             |name: &String| [(name.as_str().to_owned(), Schema::new(Kind::String).optional())];
         let string_row =
             config.string_column.as_ref().map(|name| Schema::of_fields(field(name)).into());
-        Reader { config, shapes: HashMap::new(), string_row }
+        Reader { config, shapes: HashMap::new(), string_row, ignored_deletes: HashSet::new() }
     }
 
     /// Reads one record; `None` if it asks for nothing.
@@ -108,9 +110,18 @@ impl Reader {
         let Some((action, row, source)) = self.action(&record.record.value)? else {
             return Ok(None);
         };
-        if action == Action::Delete && !self.config.delete
-            || action == Action::Truncate && !self.config.truncate
-        {
+        if action == Action::Delete && !self.config.delete {
+            if let Ok(table) = TableName::of(&self.config, &record.record.topic, source.as_ref())
+                && self.ignored_deletes.insert(table.clone())
+            {
+                tracing::warn!(
+                    "ignoring deletes and tombstones for table {table}; to apply them, set \
+                     delete.enabled=true"
+                );
+            }
+            return Ok(None);
+        }
+        if action == Action::Truncate && !self.config.truncate {
             return Ok(None);
         }
         // A tombstone does not name its table, but follows a delete event that does.
@@ -276,9 +287,7 @@ impl Reader {
                 let names: &Vec<String> = if wanted.is_empty() { &all } else { wanted };
                 for name in names {
                     let found = row.iter().position(|field| **name == *field.name);
-                    let at = found.ok_or_else(|| {
-                        Refused(format!("the record value has no field {name} for the primary key"))
-                    })?;
+                    let at = found.ok_or_else(|| no_key_field("value", name))?;
                     self.add(made, name, &row[at].schema, Origin::Value(at))?;
                 }
                 Ok(())
@@ -317,9 +326,7 @@ impl Reader {
         let all = schema.fields().iter().map(|field| field.name.to_string()).collect();
         let names: &Vec<String> = if wanted.is_empty() { &all } else { wanted };
         for name in names {
-            let (at, field) = schema.field(name).ok_or_else(|| {
-                Refused(format!("the record key has no field {name} for the primary key"))
-            })?;
+            let (at, field) = schema.field(name).ok_or_else(|| no_key_field("key", name))?;
             self.add(made, name, &field.schema, Origin::Key(at))?;
         }
         Ok(())
@@ -361,6 +368,13 @@ impl Reader {
     }
 }
 
+fn no_key_field(part: &str, name: &str) -> Refused {
+    Refused(format!(
+        "the record {part} has no field {name} for the primary key; check primary.key.fields (or \
+         pk.fields) first"
+    ))
+}
+
 #[cfg(test)]
 impl Shape {
     /// A table of numbers.
@@ -396,5 +410,46 @@ impl Origin {
                 found.map_or(Value::Null, |header| header.data.value.clone())
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(config: Config, value: Data) -> (Reader, Result<Option<Change>, Refused>) {
+        let origin = connector::TopicPartition { topic: "orders".into(), partition: 0 };
+        let record = connector::Record {
+            topic: "orders".into(),
+            partition: None,
+            key: Data::NULL,
+            value,
+            headers: Vec::new(),
+            timestamp: None,
+        };
+        let record =
+            SinkRecord { record, origin, offset: 0, original: connector::Original::default() };
+        let mut reader = Reader::new(Arc::new(config));
+        let change = reader.read(&record, 0);
+        (reader, change)
+    }
+
+    #[test]
+    fn an_ignored_delete_is_noted_for_its_table() {
+        let (reader, change) = read(Config::for_tests("jdbc:postgresql://localhost/d"), Data::NULL);
+        assert!(matches!(change, Ok(None)));
+        let tables: Vec<String> = reader.ignored_deletes.iter().map(TableName::to_string).collect();
+        assert_eq!(tables, ["orders"]);
+    }
+
+    #[test]
+    fn a_missing_key_field_names_the_setting() {
+        let mut config = Config::for_tests("jdbc:postgresql://localhost/d");
+        (config.key, config.key_fields) = (KeyMode::RecordValue, vec!["idd".to_owned()]);
+        let schema = Arc::new(Schema::of_fields([("id", Schema::new(Kind::Int64))]));
+        let (_, change) = read(config, Data::new(schema, Value::Struct(vec![Value::Int64(1)])));
+        assert!(
+            change.unwrap_err().0.contains("idd for the primary key; check primary.key.fields")
+        );
     }
 }

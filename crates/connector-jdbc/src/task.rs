@@ -126,7 +126,9 @@ impl Task {
             };
             session.execute("ROLLBACK TO SAVEPOINT part").await?;
             match part {
-                [only] => self.report(&records[only.record], Refused(refused)).await?,
+                [only] => {
+                    self.report(&records[only.record], explained(refused, &only.values)).await?
+                }
                 _ => {
                     let (first, second) = part.split_at(part.len() / 2);
                     waiting.extend([second, first]);
@@ -185,6 +187,19 @@ impl Task {
             Failed::Remote(other) => other.into(),
         }
     }
+}
+
+/// Adds the remedy to the error for a row that has Debezium's placeholder for a TOAST value.
+fn explained(reason: String, row: &[Value]) -> Refused {
+    const PLACEHOLDER: &str = "__debezium_unavailable_value";
+    let is_in_row = row.iter().filter_map(Value::as_text).any(|text| text.contains(PLACEHOLDER));
+    if !is_in_row && !reason.contains(PLACEHOLDER) {
+        return Refused(reason);
+    }
+    Refused(format!(
+        "{reason}; the record has a placeholder for an unchanged TOAST value, and skipping it loses \
+         the update; to prevent this, run ALTER TABLE … REPLICA IDENTITY FULL on the source table"
+    ))
 }
 
 fn cells(
@@ -261,5 +276,17 @@ impl SinkTask for Task {
         if let Some(mut session) = self.session.take() {
             session.database.close().await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_toast_placeholder_names_the_remedy() {
+        let reason = |text: &str| explained("invalid JSON".to_owned(), &[Value::text(text)]).0;
+        assert!(reason("__debezium_unavailable_value").contains("REPLICA IDENTITY FULL"));
+        assert_eq!(reason("{"), "invalid JSON");
     }
 }
