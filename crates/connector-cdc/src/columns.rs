@@ -145,9 +145,14 @@ impl ColumnRules {
     }
 
     /// Returns a warning for each expression that should hide a column but matches none of these.
-    pub(crate) fn unused(&self, columns: &[String]) -> Vec<String> {
+    pub(crate) fn unused(&self, columns: &[String], kind: &str) -> Vec<String> {
         let lists = self.masks.iter().map(|(names, _)| names).chain(&self.selection.exclude);
-        lists.flat_map(|names| names.unused(columns, "captured column")).collect()
+        lists.flat_map(|names| names.unused(columns, kind)).collect()
+    }
+
+    /// Returns whether there is a mask, a truncation or an exclusion.
+    pub(crate) fn hides_columns(&self) -> bool {
+        !self.masks.is_empty() || self.selection.exclude.is_some()
     }
 }
 

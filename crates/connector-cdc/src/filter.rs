@@ -59,8 +59,13 @@ impl Names {
     pub(crate) fn unused(&self, names: &[String], kind: &str) -> Vec<String> {
         let is_unused =
             |pattern: &&Regex| names.iter().all(|name| pattern.matches(name) == Ok(false));
+        // The name of a hash setting contains its salt, which must stay out of the log.
+        let setting = match self.setting.split_once(".with.salt.") {
+            Some((hash, _)) => format!("{hash}.with.salt.*"),
+            None => self.setting.clone(),
+        };
         let warning =
-            |pattern: &Regex| format!("{}: {} matches no {kind}", self.setting, pattern.as_str());
+            |pattern: &Regex| format!("{setting}: {} matches no {kind}", pattern.as_str());
         self.patterns.iter().filter(is_unused).map(warning).collect()
     }
 

@@ -24,6 +24,7 @@ mod records;
 mod settings;
 mod signal;
 mod table;
+mod warning_log;
 
 use connector::Plugin;
 use env::Env;

@@ -11,6 +11,10 @@ use crate::settings as s;
 
 const DAY_MICROS: i64 = 86_400_000_000;
 
+/// Ends the error for a timestamp that does not fit into 64 bits of nanoseconds.
+pub(crate) const NANOSECONDS_RANGE: &str = "time.precision.mode=nanoseconds covers only 1677-09-21 \
+    to 2262-04-11; choose another mode, such as microseconds";
+
 /// `decimal.handling.mode`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Decimals {
@@ -132,19 +136,17 @@ impl TimePrecision {
         }
     }
 
-    /// Makes a value of microseconds since 1970; null if there are too many nanoseconds.
-    pub(crate) fn timestamp(self, precision: u32, micros: i64) -> Value {
-        match self {
+    /// Makes a value of microseconds since 1970; `None` if there are too many nanoseconds.
+    pub(crate) fn timestamp(self, precision: u32, micros: i64) -> Option<Value> {
+        Some(match self {
             TimePrecision::Connect => Value::Int64(micros.div_euclid(1000)),
             TimePrecision::IsoString => Value::text(iso_timestamp(micros, None)),
-            TimePrecision::Nanoseconds => {
-                micros.checked_mul(1000).map_or(Value::Null, Value::Int64)
-            }
+            TimePrecision::Nanoseconds => Value::Int64(micros.checked_mul(1000)?),
             TimePrecision::Adaptive | TimePrecision::AdaptiveTimeMicroseconds if precision <= 3 => {
                 Value::Int64(micros.div_euclid(1000))
             }
             _ => Value::Int64(micros),
-        }
+        })
     }
 }
 
@@ -268,7 +270,7 @@ mod tests {
         let iso = TimePrecision::IsoString;
         assert_eq!(zero(&iso.date_schema()), iso.date(0));
         assert_eq!(zero(&iso.time_schema(6)), iso.time(6, 0));
-        assert_eq!(zero(&iso.timestamp_schema(6)), iso.timestamp(6, 0));
+        assert_eq!(Some(zero(&iso.timestamp_schema(6))), iso.timestamp(6, 0));
     }
 
     #[test]

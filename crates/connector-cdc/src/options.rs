@@ -13,6 +13,7 @@ use crate::modes::{hex, unhex};
 use crate::names;
 use crate::notifications::Notifications;
 use crate::settings as s;
+use crate::warning_log::WarningLog;
 
 /// When existing rows are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,7 @@ pub(crate) struct Options {
     pub(crate) limits: Limits,
     /// Headers that every change has.
     pub(crate) headers: Vec<Header>,
+    pub(crate) log: WarningLog,
 }
 
 /// Which changes are left out.
@@ -122,6 +124,7 @@ impl Options {
             limits: limits(settings)?,
             topics_have_container: topics_have_container(settings, kind)?,
             headers,
+            log: WarningLog::default(),
             prefix: prefix.into(),
             delimiter,
         })

@@ -83,7 +83,10 @@ impl Recorder {
         let changes_key = operation == Operation::Update && old_key.is_some() && old_key != new_key;
         let skips_unchanged = self.options.skip_unchanged && !changes_key;
         match operation {
-            Operation::Truncate if skipped.truncates => return,
+            Operation::Truncate if skipped.truncates => {
+                self.options.log.skipped_truncate(&table.name());
+                return;
+            }
             Operation::Create if skipped.inserts => return,
             Operation::Update if skipped.updates => return,
             Operation::Delete if skipped.deletes => return,
@@ -375,5 +378,13 @@ mod tests {
         assert_eq!(change(PLAIN, Operation::Update, same, same), ["1 u"]);
         let skips = [PLAIN[0], ("skip.messages.without.change", "true")];
         assert_eq!(change(&skips, Operation::Update, same, same), [""; 0]);
+    }
+
+    #[test]
+    fn a_skipped_truncate_is_logged() {
+        let ((mut recorder, table), mut out) = (recorder(PLAIN), Vec::new());
+        recorder.change(&table, Operation::Truncate, (None, None), Value::Null, "", &mut out);
+        assert!(out.is_empty());
+        assert!(recorder.options.log.logged()[0].starts_with("skipping TRUNCATE of public.t"));
     }
 }

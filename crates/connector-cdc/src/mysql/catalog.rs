@@ -150,7 +150,11 @@ impl<'a> Catalog<'a> {
 
     /// Describes a captured table for a truncate record, which has no columns to misread.
     pub(crate) async fn truncated(&self, id: &TableId) -> Result<Option<Mapped>, MySqlError> {
-        if !self.config.takes(&id.0, &id.1)? || self.config.options.skipped.truncates {
+        if !self.config.takes(&id.0, &id.1)? {
+            return Ok(None);
+        }
+        if self.config.options.skipped.truncates {
+            self.config.options.log.skipped_truncate(&format!("{}.{}", id.0, id.1));
             return Ok(None);
         }
         if let Some(table) = self.schemas.tables.get(id) {

@@ -1,6 +1,6 @@
 //! Looks step by step whether a connector could work.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use connector::{Error, Record, Report, Settings};
@@ -72,23 +72,66 @@ async fn steps(
     Ok(())
 }
 
-/// Finds patterns that match nothing: a misspelled mask or exclusion publishes the column.
+/// Finds patterns that match nothing (a misspelled mask or exclusion publishes the column), and
+/// columns whose values may wrap.
 async fn warnings(
     connection: &mut Conn,
     config: &Config,
     tables: &[String],
 ) -> Result<Vec<String>, MySqlError> {
-    let query = "SELECT CONCAT(table_schema, '.', table_name), column_name \
-        FROM information_schema.columns";
-    let (rows, captured): (Vec<Row>, BTreeSet<&String>) =
-        (connection.query(query).await?, tables.iter().collect());
-    let columns = rows.iter().filter_map(|row| text(row, 0).zip(text(row, 1)));
-    let columns = columns.filter(|(table, _)| captured.contains(table));
-    let columns: Vec<String> = columns.map(|(table, column)| format!("{table}.{column}")).collect();
+    let (mut columns, mut wrapping) = (Vec::new(), Vec::new());
+    for [table, column, column_type] in captured_columns(connection, tables).await? {
+        columns.push(format!("{table}.{column}"));
+        if is_unsigned_bigint(&column_type) && !config.forms.unsigned_precise {
+            wrapping.push(format!("{table}.{column}"));
+        }
+    }
     let options = &config.options;
     let lists = options.tables.include.iter().chain(&options.snapshot_tables);
     let unused = lists.flat_map(|list| list.unused(tables, "captured table"));
-    Ok(unused.chain(options.columns.unused(&columns)).collect())
+    let wrapping = (!wrapping.is_empty()).then(|| {
+        format!(
+            "BIGINT UNSIGNED values above 2^63-1 become negative in: {}; set \
+             bigint.unsigned.handling.mode=precise",
+            check::some(&wrapping)
+        )
+    });
+    Ok(unused.chain(options.columns.unused(&columns, "captured column")).chain(wrapping).collect())
+}
+
+fn is_unsigned_bigint(column_type: &str) -> bool {
+    column_type.starts_with("bigint") && column_type.contains("unsigned")
+}
+
+/// Logs the masks and exclusions that match no column, when a task starts.
+pub(super) async fn masks(connection: &mut Conn, config: &Config) -> Result<(), MySqlError> {
+    let options = &config.options;
+    if !options.columns.hides_columns() {
+        return Ok(());
+    }
+    let mut names = Vec::new();
+    for (database, table) in server::tables(connection).await? {
+        names.extend(config.takes(&database, &table)?.then(|| format!("{database}.{table}")));
+    }
+    let mut tables: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for [table, column, _] in captured_columns(connection, &names).await? {
+        tables.entry(table).or_default().push(column);
+    }
+    options.log.start(&options.columns, &tables);
+    Ok(())
+}
+
+/// Lists the table, name and type of each column of these tables.
+async fn captured_columns(
+    connection: &mut Conn,
+    tables: &[String],
+) -> Result<Vec<[String; 3]>, MySqlError> {
+    let query = "SELECT CONCAT(table_schema, '.', table_name), column_name, column_type \
+        FROM information_schema.columns";
+    let (rows, captured): (Vec<Row>, BTreeSet<&String>) =
+        (connection.query(query).await?, tables.iter().collect());
+    let columns = rows.iter().map(|row| [0, 1, 2].map(|at| text(row, at).unwrap_or_default()));
+    Ok(columns.filter(|[table, ..]| captured.contains(table)).collect())
 }
 
 /// Reads a few rows as the connector would write them.
@@ -160,4 +203,15 @@ pub(super) async fn recommend(setting: &str, settings: &Settings) -> Result<Vec<
     let mut names: Vec<String> = tables.map(name).collect();
     names.dedup();
     Ok(names)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_unsigned_bigints_wrap() {
+        let types = ["bigint unsigned", "bigint(20) unsigned zerofill", "bigint", "int unsigned"];
+        assert_eq!(types.map(is_unsigned_bigint), [true, true, false, false]);
+    }
 }

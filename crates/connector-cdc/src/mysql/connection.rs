@@ -68,6 +68,11 @@ impl From<MySqlError> for Error {
             {
                 Error::Retry(text)
             }
+            // MySQL has no error code of its own for this.
+            _ if text.contains("same server_uuid/server_id") => Error::Failed(format!(
+                "{text}; another connector or replica has this database.server.id, so give each \
+                 its own"
+            )),
             _ => Error::Failed(text),
         }
     }
@@ -180,4 +185,17 @@ pub(crate) async fn expect_one_statement(
 pub(crate) async fn one(connection: &mut Conn, query: &str) -> Result<Option<String>, MySqlError> {
     let row: Option<Row> = connection.query_first(query).await?;
     Ok(row.and_then(|row| text(&row, 0)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_duplicate_server_id_names_the_setting() {
+        let message = "A slave with the same server_uuid/server_id is already connected".to_owned();
+        let refused = mysql_async::ServerError { code: 4052, message, state: "HY000".to_owned() };
+        let error = Error::from(MySqlError::Driver(mysql_async::Error::Server(refused)));
+        assert!(matches!(error, Error::Failed(text) if text.contains("database.server.id")));
+    }
 }

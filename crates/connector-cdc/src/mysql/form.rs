@@ -62,7 +62,7 @@ pub(crate) enum From {
 #[derive(Clone, Debug)]
 pub(crate) struct ColumnFormats {
     pub(crate) modes: Modes,
-    unsigned_precise: bool,
+    pub(crate) unsigned_precise: bool,
     /// MariaDB keeps JSON as text.
     json_is_text: bool,
 }
@@ -215,7 +215,7 @@ impl ColumnFormats {
         let times = self.modes.times;
         Ok(Some(match form {
             ColumnFormat::Date => times.date(days),
-            ColumnFormat::DateTime(digits) => times.timestamp(*digits, micros),
+            ColumnFormat::DateTime(digits) => times.timestamp(*digits, micros).ok_or(())?,
             ColumnFormat::Timestamp(digits) => Value::text(iso_timestamp(micros, Some(*digits))),
             _ => return Err(()),
         }))

@@ -8,9 +8,11 @@ use mysql_async::Value as Raw;
 use super::connection::{MySqlError, name};
 use super::definition::{Column as Defined, Definition, NOW};
 use super::form::{ColumnFormat, ColumnFormats, From};
+use crate::modes::{NANOSECONDS_RANGE, TimePrecision};
 use crate::options::Options;
 use crate::records::RowValues;
 use crate::table::{Column, SourceType, Table};
+use crate::warning_log::WarningLog;
 
 #[derive(Debug)]
 pub(crate) struct Mapped {
@@ -19,6 +21,9 @@ pub(crate) struct Mapped {
     columns: Vec<Option<(usize, ColumnFormat)>>,
     /// The names of the columns that are wanted, as the database has them.
     pub(crate) names: Vec<String>,
+    /// Whether each of those is unsigned.
+    unsigned: Vec<bool>,
+    log: WarningLog,
 }
 
 impl AsRef<Table> for Mapped {
@@ -36,6 +41,9 @@ impl Mapped {
         definition: &Definition,
     ) -> Result<Self, MySqlError> {
         let (mut columns, mut described, mut names) = (Vec::new(), Vec::new(), Vec::new());
+        let mut unsigned = Vec::new();
+        let all = definition.columns.iter().map(|column| &column.name);
+        options.log.definition(&options.columns, &path.join("."), all);
         for column in &definition.columns {
             if !options.columns.is_read(path, &column.name, definition.key())? {
                 columns.push(None);
@@ -54,13 +62,14 @@ impl Mapped {
             schema.default = default(forms, &form, column);
             columns.push(Some((described.len(), form)));
             names.push(column.name.clone());
+            unsigned.push(column.is_unsigned());
             let (length, scale) = column.dimensions();
             let (length, scale) = (length.map(i64::from), scale.map(i64::from));
             let source = SourceType { name: column.type_name.clone(), length, scale };
             described.push(Column { name: column.name.clone(), schema, source });
         }
         let table = Table::new(options, source, path, described, definition.key())?;
-        Ok(Mapped { table, columns, names })
+        Ok(Mapped { table, columns, names, unsigned, log: options.log.clone() })
     }
 
     /// The select list of a snapshot.
@@ -109,9 +118,33 @@ impl Mapped {
         if *raw == Raw::NULL {
             return Ok(self.table.missing(at));
         }
+        let column = || format!("{}.{}", self.table.name(), self.names[at]);
         match forms.value(form, raw, from) {
-            Ok(value) => {
-                Ok(value.filter(|value| !value.is_null()).unwrap_or_else(|| self.table.missing(at)))
+            Ok(Some(Value::Int64(number))) if number < 0 && self.unsigned[at] => {
+                self.log.once(format!(
+                    "{} has a BIGINT UNSIGNED value above 2^63-1, which is published as a negative \
+                     number; set bigint.unsigned.handling.mode=precise",
+                    column()
+                ));
+                Ok(Value::Int64(number))
+            }
+            Ok(Some(value)) if !value.is_null() => Ok(value),
+            Ok(Some(_)) => Ok(self.table.missing(at)),
+            Ok(None) => {
+                self.log.once(format!(
+                    "{} has a zero or partial date, which is published as null, the column's \
+                     default or 1970-01-01; correct the rows, and add NO_ZERO_DATE and \
+                     NO_ZERO_IN_DATE to the server's sql_mode",
+                    column()
+                ));
+                Ok(self.table.missing(at))
+            }
+            Err(())
+                if matches!(form, ColumnFormat::DateTime(_))
+                    && forms.modes.times == TimePrecision::Nanoseconds =>
+            {
+                let reason = format!("cannot convert a value of {}: {NANOSECONDS_RANGE}", column());
+                Err(MySqlError::Wrong(reason))
             }
             Err(()) => Err(MySqlError::Wrong(format!(
                 "{}: cannot decode a value of column {} as {form:?}; exclude the column with \
@@ -150,4 +183,39 @@ fn default(forms: &ColumnFormats, form: &ColumnFormat, column: &Defined) -> Opti
         _ => text.as_bytes().to_vec(),
     };
     forms.value(form, &Raw::Bytes(raw), From::Query).ok()?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_that_do_not_fit_are_logged_or_rejected() {
+        let settings = connector::Settings::from_iter([
+            ("topic.prefix", "p"),
+            ("time.precision.mode", "nanoseconds"),
+        ]);
+        let options = Options::read(&env::Env::sim(1), &settings, "mysql").unwrap();
+        let forms = ColumnFormats::read(&settings, false).unwrap();
+        let columns = [("signed", "BIGINT"), ("big", "BIGINT UNSIGNED"), ("at", "DATETIME")];
+        let columns = columns.map(|(name, type_name)| Defined {
+            name: name.into(),
+            type_name: type_name.into(),
+            ..Defined::default()
+        });
+        let definition = Definition { columns: columns.into(), ..Definition::default() };
+        let source = Arc::new(Schema::new(connector::Kind::Struct(Vec::new())));
+        let mapped = Mapped::new(&options, &forms, &source, ["d", "t"], &definition).unwrap();
+        let read = |big, at: &str| {
+            mapped.logged(&forms, &[Raw::Int(-1), Raw::UInt(big), Raw::Bytes(at.into())])
+        };
+        read(1, "1960-01-01 00:00:00").unwrap();
+        assert!(options.log.logged().is_empty());
+        assert_eq!(read(u64::MAX, "2026-02-00 00:00:00").unwrap(), [-1, -1, 0].map(Value::Int64));
+        let logged = options.log.logged();
+        assert!(logged[0].starts_with("d.t.at has a zero or partial date"));
+        assert!(logged[1].starts_with("d.t.big has a BIGINT UNSIGNED") && logged.len() == 2);
+        let error = read(1, "9999-12-31 00:00:00").unwrap_err().to_string();
+        assert!(error.contains("d.t.at: time.precision.mode=nanoseconds"), "{error}");
+    }
 }

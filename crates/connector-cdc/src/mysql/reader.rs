@@ -47,6 +47,7 @@ async fn run(
     let mut queries = config.address.connect().await?;
     check_log(&mut queries).await?;
     let server = Server::read(config, &mut queries).await?;
+    super::check::masks(&mut queries, config).await?;
     history.create().await?;
     let mode = config.options.snapshot;
     let position = match position.filter(|position| position.snapshot != Some(false)) {

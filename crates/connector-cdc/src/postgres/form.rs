@@ -9,7 +9,7 @@ use connector::{Kind, Schema, SettingError, Settings, Value};
 use super::settings as s;
 use super::text;
 use crate::decimal;
-use crate::modes::{Decimals, Modes, iso_time, iso_timestamp, zero};
+use crate::modes::{Decimals, Modes, TimePrecision, iso_time, iso_timestamp, zero};
 use crate::settings as common;
 
 /// A type as the catalogue of the database has it.
@@ -212,7 +212,7 @@ impl ColumnFormats {
                 Value::text(format!("{}Z", iso_time(text::zoned_time(text)?, None)))
             }
             ColumnFormat::Timestamp(precision) => {
-                modes.times.timestamp(*precision, text::timestamp(text)?)
+                modes.times.timestamp(*precision, text::timestamp(text)?)?
             }
             ColumnFormat::ZonedTimestamp(_) if text.ends_with("infinity") => Value::text(text),
             ColumnFormat::ZonedTimestamp(precision) => {
@@ -284,6 +284,15 @@ impl ColumnFormats {
             (_, Kind::String) => Value::text(&*placeholder),
             (ColumnFormat::Bytes | ColumnFormat::Unknown, Kind::Bytes) => Value::Bytes(bytes),
             _ => zero(schema),
+        }
+    }
+
+    /// Whether a column has timestamps in nanoseconds, which have a narrow range.
+    pub(crate) fn is_nano_timestamp(&self, form: &ColumnFormat) -> bool {
+        match form {
+            ColumnFormat::Array(element) => self.is_nano_timestamp(element),
+            ColumnFormat::Timestamp(_) => self.modes.times == TimePrecision::Nanoseconds,
+            _ => false,
         }
     }
 
@@ -402,6 +411,8 @@ fn amount(text: &str, fraction: usize) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
     #[test]
     fn money_has_the_fraction_digits_of_its_locale() {
         for (text, fraction, expected) in [
@@ -410,7 +421,20 @@ mod tests {
             ("￥1,234", 0, "1234"),
             ("(د.ك. 0.005)", 3, "-0.005"),
         ] {
-            assert_eq!(super::amount(text, fraction).as_deref(), Some(expected));
+            assert_eq!(amount(text, fraction).as_deref(), Some(expected));
         }
+    }
+
+    #[test]
+    fn a_timestamp_beyond_the_range_of_nanoseconds_is_rejected() {
+        let settings = Settings::from_iter([("time.precision.mode", "nanoseconds")]);
+        let forms = ColumnFormats::read(&settings, Arc::from(&b"?"[..])).unwrap();
+        let form = ColumnFormat::Timestamp(6);
+        let value = |text: &'static str| forms.value(&form, &Bytes::from(text));
+        assert_eq!(value("1970-01-01 00:00:01"), Some(Value::Int64(1_000_000_000)));
+        for text in ["infinity", "-infinity", "9999-12-31 00:00:00", "1600-01-01 00:00:00"] {
+            assert_eq!(value(text), None, "{text}");
+        }
+        assert!(forms.is_nano_timestamp(&form));
     }
 }

@@ -1,6 +1,6 @@
 //! Reads a database: first its rows if that is wanted, then its changes.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -8,7 +8,7 @@ use connector::Error;
 use env::Env;
 
 use super::capture::{Capture, CapturedTable};
-use super::catalog::Types;
+use super::catalog::{self, Types};
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
@@ -74,6 +74,7 @@ impl Reader<'_> {
         let end = slot::wal_end(&mut queries).await?;
         let start = self.begin(position.clone(), slot.as_ref(), end)?;
         let (mut capture, start) = self.publish(&mut queries, slot.as_ref(), start).await?;
+        self.check_masks(&mut queries, &capture).await?;
         let mut types = Types::default();
         let resumed = match start {
             StartPosition::Changes(position) => {
@@ -110,6 +111,26 @@ impl Reader<'_> {
             out.checkpoint(resumed.clone()).await;
         }
         self.follow(resumed, (queries, changes), capture, types, recorder, out).await
+    }
+
+    /// Logs the masks and exclusions that match no column.
+    async fn check_masks(
+        &self,
+        queries: &mut Connection,
+        capture: &Capture,
+    ) -> Result<(), PgError> {
+        let options = &self.config.options;
+        if !options.columns.hides_columns() {
+            return Ok(());
+        }
+        let mut tables = BTreeMap::new();
+        for captured in &capture.tables {
+            let mut columns = catalog::columns(queries, captured.table.oid).await?;
+            columns.retain(|column| captured.columns.has(column));
+            tables.insert(captured.table.name(), columns.into_iter().map(|it| it.name).collect());
+        }
+        options.log.start(&options.columns, &tables);
+        Ok(())
     }
 
     /// Sets up the publication. A table that it lacks although the table filters are unchanged
@@ -272,11 +293,9 @@ impl Reader<'_> {
                 Ok(StartPosition::Snapshot)
             }
             Some(reason) => Err(PgError::Value(format!(
-                "{reason}, so changes after {} may be missing. To take a new snapshot, set \
-                 snapshot.mode to when_needed; to resume without the missing changes, drop the \
-                 slot if it exists, delete the connector's offsets, and set snapshot.mode to \
-                 no_data",
-                lsn_text(position.start())
+                "{reason}, so changes after {} may be missing. {}",
+                lsn_text(position.start()),
+                slot::advice(&self.config.slot, slot, &position)
             ))),
         }
     }

@@ -11,6 +11,7 @@ use super::error::PgError;
 use super::form::{ColumnFormat, ColumnFormats};
 use super::pgoutput::{Cell, OldRow, Relation};
 use super::{defaults, source_type};
+use crate::modes::NANOSECONDS_RANGE;
 use crate::records::RowValues;
 use crate::table::{Column, Table};
 
@@ -75,6 +76,8 @@ impl Describer<'_> {
         is_snapshot: bool,
     ) -> Result<Mapped, PgError> {
         let Config { options, forms, source, .. } = self.config;
+        let all = columns.iter().map(|column| &column.name);
+        options.log.definition(&options.columns, &path.join("."), all);
         let (mut mapped, mut described) = (Vec::new(), Vec::new());
         let (mut names, mut unmapped) = (Vec::new(), Vec::new());
         for column in columns {
@@ -215,6 +218,9 @@ impl Mapped {
                     "{table} has {shown} in column {column}, which a decimal cannot represent; \
                      set decimal.handling.mode to string or double, or correct the row"
                 ),
+                false if forms.is_nano_timestamp(form) => {
+                    format!("{table} has {shown} in column {column}, but {NANOSECONDS_RANGE}")
+                }
                 false => format!(
                     "{table}: cannot decode the value {shown} of column {column}; exclude the \
                      column with column.exclude.list, or correct the row"

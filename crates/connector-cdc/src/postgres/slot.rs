@@ -117,6 +117,20 @@ pub(crate) fn discontinuity(
     }
 }
 
+/// Returns what to do about a [`discontinuity`].
+pub(crate) fn advice(name: &str, slot: Option<&Slot>, position: &PgPosition) -> String {
+    let remedy = "To take a new snapshot, set snapshot.mode to when_needed; to resume without the \
+                  missing changes, drop the slot if it exists, delete the connector's offsets, and \
+                  set snapshot.mode to no_data";
+    match slot.is_some_and(|slot| slot.confirmed > Some(position.confirmable())) {
+        true => format!(
+            "First check that no other connector has slot.name={name}; if one does, leave the \
+             slot to it and give this connector its own. {remedy}"
+        ),
+        false => remedy.to_owned(),
+    }
+}
+
 /// Makes the slot over a connection for replication. Its snapshot lasts until the next command.
 pub(crate) async fn create(
     connection: &mut Connection,
@@ -195,5 +209,13 @@ mod tests {
     #[test]
     fn an_offset_beyond_the_wal_would_skip_changes() {
         assert!(check(50, None, 60, OffsetMismatch::Resume).contains("restored"));
+    }
+
+    #[test]
+    fn a_slot_that_is_ahead_may_belong_to_another_connector() {
+        let slot = Slot { confirmed: Some(9), is_lost: false, is_active: true, is_alone: true };
+        let position = PgPosition::default();
+        assert!(advice("a", Some(&slot), &position).starts_with("First check that no other"));
+        assert!(advice("a", None, &position).starts_with("To take a new snapshot"));
     }
 }

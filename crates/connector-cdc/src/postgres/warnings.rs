@@ -50,6 +50,16 @@ pub(super) async fn tables(
             ));
         }
     }
+    let query = "SELECT conrelid FROM pg_constraint WHERE contype = 'p' AND condeferrable";
+    for row in connection.query(query, &[]).await? {
+        if let Some(captured) = capture.table(catalog::number(&row, 0)?) {
+            warnings.push(format!(
+                "{} has a deferrable primary key: if a transaction gives a row the key that \
+                 another still has, sinks and compacted topics lose a row; make it NOT DEFERRABLE",
+                captured.table.name()
+            ));
+        }
+    }
     Ok(warnings)
 }
 
@@ -174,7 +184,9 @@ impl Tables<'_> {
             found.defaults.clear();
         }
         match self.capture.tables.len() {
-            ..=TABLES_MAX => columns.extend(self.config.options.columns.unused(&found.all)),
+            ..=TABLES_MAX => {
+                columns.extend(self.config.options.columns.unused(&found.all, "captured column"))
+            }
             _ => columns.push(format!("Only the first {TABLES_MAX} tables were checked")),
         }
         found.report(identity, columns);
