@@ -47,7 +47,8 @@ def configs(repository: str) -> Iterator[tuple[str, dict[str, Any]]]:
 
 def errors(config: dict[str, Any]) -> list[str]:
     url = f"{CONNECT}/connector-plugins/{config['connector.class']}/config/validate"
-    request = urllib.request.Request(url, json.dumps(config).encode(), {"Content-Type": "application/json"}, method="PUT")
+    headers = {"Content-Type": "application/json"}
+    request = urllib.request.Request(url, json.dumps(config).encode(), headers, method="PUT")
     try:
         with urllib.request.urlopen(request) as response:
             values = [entry["value"] for entry in json.load(response)["configs"]]
@@ -68,9 +69,8 @@ def main() -> None:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     counts: collections.Counter[str] = collections.Counter()
     with tempfile.TemporaryDirectory() as data:
-        node = subprocess.Popen(
-            [options.binary, "start", "--override", f"log.dirs={data}"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
-        )
+        start = [options.binary, "start", "--override", f"log.dirs={data}"]
+        node = subprocess.Popen(start, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         try:
             next(line for line in node.stdout or () if "8083" in line)
             for repository in options.repositories:
