@@ -7,11 +7,15 @@ use client::ConsumedRecord;
 use kafka_tools::error::Error;
 use schema_client::{Client, Decoder, ParsedSchema, Part, Registry, Style};
 use wire::Str;
+use wire::messages::DescribeConfigsRequest;
+use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use crate::Context;
 
 /// The resource type of a broker in DescribeConfigs.
 const BROKER: i8 = 4;
+const LISTENERS: &str = "schema.registry.listeners";
+const DEFAULT_LISTENER: &str = "http://localhost:8081";
 const HINT: &str = "name it with --schema-registry";
 
 /// Where Schema Registry is.
@@ -64,8 +68,27 @@ async fn of_broker(context: &Context<'_>) -> Option<String> {
         let value = settings.iter().find(|setting| &*setting.name == name)?.value.as_deref();
         value.filter(|value| !value.is_empty())
     };
-    let urls = get("confluent.schema.registry.url").or_else(|| get("schema.registry.listeners"))?;
+    // Ottla lists a setting of its own only if somebody has set it.
+    let is_set = settings.iter().any(|setting| &*setting.name == LISTENERS);
+    let urls = match get("confluent.schema.registry.url").or_else(|| get(LISTENERS)) {
+        Some(urls) => urls,
+        None if !is_set && is_ottla(context, broker.node_id).await? => DEFAULT_LISTENER,
+        None => return None,
+    };
     seen_from_here(urls.split(',').next()?.trim(), &broker.host)
+}
+
+/// Apache Kafka returns no entries for this pseudo-config.
+async fn is_ottla(context: &Context<'_>, broker: i32) -> Option<bool> {
+    let resource = DescribeConfigsResource {
+        resource_type: BROKER,
+        resource_name: Str::from(broker.to_string()),
+        configuration_keys: Some(vec![Str::from_static("ottla.traffic")]),
+        ..DescribeConfigsResource::default()
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let response = context.admin.cluster().broker(broker).await.ok()?.call(&request).await.ok()?;
+    Some(response.results.iter().any(|result| !result.configs.is_empty()))
 }
 
 /// A URL in which the broker means its own host, with that host.
