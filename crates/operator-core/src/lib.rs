@@ -1,0 +1,1 @@
+//! The decisions of the Kubernetes operator, as pure state machines.
