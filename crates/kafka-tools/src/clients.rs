@@ -50,6 +50,7 @@ pub(crate) fn producer_config(properties: &Properties) -> Result<ProducerConfig,
         transactional_id: properties.get("transactional.id").map(Str::copy_from),
         transaction_timeout: ms("transaction.timeout.ms", defaults.transaction_timeout)?,
         metadata_age_max: ms("metadata.max.age.ms", defaults.metadata_age_max)?,
+        ..defaults
     })
 }
 

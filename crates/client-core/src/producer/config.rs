@@ -66,6 +66,8 @@ pub struct ProducerConfig {
     pub transaction_timeout: Duration,
     /// `metadata.max.age.ms`: the maximum age of the known partitions and leaders.
     pub metadata_age_max: Duration,
+    /// Whether a broker with `auto.create.topics.enable` may create a missing topic.
+    pub may_create_topics: bool,
 }
 
 impl Default for ProducerConfig {
@@ -86,6 +88,7 @@ impl Default for ProducerConfig {
             transactional_id: None,
             transaction_timeout: Duration::from_secs(60),
             metadata_age_max: Duration::from_secs(300),
+            may_create_topics: true,
         }
     }
 }

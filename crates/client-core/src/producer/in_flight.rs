@@ -2,10 +2,13 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use env::Instant;
-use records::{BatchBuilder, Producer as ProducerStamp, StampedBatch};
+use records::{
+    BatchBuilder, BatchView, Producer as ProducerStamp, StampedBatch, increment_sequence,
+};
 use wire::ErrorCode;
 
 use super::Shared;
@@ -29,6 +32,12 @@ pub(super) struct InFlightBatch {
     state: State,
 }
 
+struct Half {
+    stamp: ProducerStamp,
+    count: i32,
+    batch: Bytes,
+}
+
 enum State {
     Sent(Sent),
     Done(Result<i64, Error>),
@@ -49,6 +58,10 @@ impl InFlightBatch {
             memory,
             state: State::Over,
         }
+    }
+
+    pub(super) fn stamp(&self) -> ProducerStamp {
+        self.stamp
     }
 
     /// Sends the batch. If this fails, [`InFlightBatch::finish`] returns the error.
@@ -104,15 +117,56 @@ impl InFlightBatch {
         shared.stats.settled(result.is_ok(), count, batch.len());
         match &result {
             Ok(base_offset) => queue.acknowledged(*base_offset, count),
-            Err(error) => _ = shared.failure().get_or_insert_with(|| error.clone()),
+            Err(error) => _ = shared.failure().get_or_insert_with(|| queue.locate(error)),
         }
         callers.result.set(shared.cluster.env().now(), result.map_err(Arc::new));
         shared.settled(memory);
     }
+
+    /// Encodes the two halves of a batch that is too large, with the sequence numbers that their
+    /// records have, and makes the queue's next batches as small.
+    fn halves(&self, queue: &PartitionQueue, shared: &Shared) -> Option<[Half; 2]> {
+        let records = BatchView::first(&self.batch).ok()??.records(usize::MAX).ok()?;
+        let (mut records, middle) = (records.iter(), self.count / 2);
+        let mut half = |first: i32, count: i32| {
+            let mut stamp = self.stamp;
+            if shared.config.idempotent {
+                stamp.base_sequence = increment_sequence(stamp.base_sequence, first);
+            }
+            let mut builder = BatchBuilder::new(0).codec(shared.config.codec).producer(stamp);
+            if shared.transaction.is_some() {
+                builder = builder.transactional();
+            }
+            for offset in 0..count {
+                builder.push_view(offset.into(), &records.next()?.ok()?);
+            }
+            Some((builder.size(), Half { stamp, count, batch: builder.build() }))
+        };
+        let (first, rest) = (half(0, middle)?, half(middle, self.count - middle)?);
+        queue.limit_batches((first.0 + rest.0) / 2);
+        Some([first.1, rest.1])
+    }
+
+    /// The second half keeps the memory, since it is settled last.
+    fn split(self, [first, rest]: [Half; 2], shared: &Shared) -> [Self; 2] {
+        shared.unsettled.fetch_add(1, Ordering::AcqRel);
+        let (since, [first_result, rest_result]) = (self.since, self.result.split(first.count));
+        let part = |Half { stamp, count, batch }, result, memory| Self {
+            builder: None,
+            stamp,
+            batch,
+            count,
+            result,
+            since,
+            memory,
+            state: State::Over,
+        };
+        [part(first, first_result, Memory::default()), part(rest, rest_result, self.memory)]
+    }
 }
 
 /// Handles a failed batch: waits for the batches after it, and then sends all missing ones again,
-/// one after the other.
+/// one after the other. Those that are too large for their topic are split.
 pub(super) struct FailedBatches<'a> {
     pub(super) queue: &'a PartitionQueue,
     pub(super) shared: &'a Shared,
@@ -122,73 +176,84 @@ pub(super) struct FailedBatches<'a> {
 impl FailedBatches<'_> {
     /// `error` is the failure of the first batch.
     pub(super) async fn in_order(self, error: Error, sequence: &mut Sequence) {
-        let mut results = VecDeque::from([Err(error)]);
-        for in_flight in self.batches.iter_mut().skip(1) {
-            results.push_back(in_flight.finish().await);
+        let Self { queue, shared, batches } = self;
+        // `None` for a half that was not sent yet.
+        let mut results = VecDeque::from([Some(Err(error))]);
+        for in_flight in batches.iter_mut().skip(1) {
+            results.push_back(Some(in_flight.finish().await));
         }
         let mut is_behind = false;
-        while let (Some(mut in_flight), Some(result)) =
-            (self.batches.pop_front(), results.pop_front())
-        {
+        while let (Some(mut in_flight), Some(result)) = (batches.pop_front(), results.pop_front()) {
             let result = match result {
-                Ok(base_offset) => Ok(base_offset),
-                Err(error) => {
-                    let way = (self.queue, self.shared);
-                    let result = in_flight.persist(way, sequence, (error, is_behind)).await;
+                Some(Ok(base_offset)) => Ok(base_offset),
+                failed => {
+                    let failure = (failed.and_then(Result::err), is_behind);
                     is_behind = true;
-                    result
+                    in_flight.persist((queue, shared), sequence, failure).await
                 }
             };
-            in_flight.settle((self.queue, self.shared), result);
+            match &result {
+                Ok(_) => sequence.acknowledged(in_flight.stamp),
+                Err(error) => {
+                    if has_code(error, ErrorCode::MessageTooLarge)
+                        && in_flight.count > 1
+                        && let Some(halves) = in_flight.halves(queue, shared)
+                    {
+                        for half in in_flight.split(halves, shared).into_iter().rev() {
+                            batches.push_front(half);
+                            results.push_front(None);
+                        }
+                        continue;
+                    }
+                    sequence.break_off(shared, error);
+                }
+            }
+            in_flight.settle((queue, shared), result);
         }
     }
 }
 
+fn has_code(error: &Error, expected: ErrorCode) -> bool {
+    matches!(error, Error::Refused { code, .. } if *code == expected)
+}
+
 impl InFlightBatch {
     /// Tries until the batch is delivered, the error is permanent, or the time is over. Returns the
-    /// offset of the first record, -1 if unknown.
+    /// offset of the first record, -1 if unknown. Without an error, the batch is not in the log.
     async fn persist(
         &mut self,
         (queue, shared): (&PartitionQueue, &Shared),
         sequence: &mut Sequence,
-        (mut error, mut is_behind): (Error, bool),
+        (mut failure, mut is_behind): (Option<Error>, bool),
     ) -> Result<i64, Error> {
         let (config, env) = (&shared.config, shared.cluster.env());
         let deadline = self.since + config.delivery_timeout;
         let mut tries = 0;
         loop {
-            let overtook =
-                matches!(&error, Error::Refused { code: ErrorCode::OutOfOrderSequenceNumber, .. });
-            if overtook && is_behind && config.idempotent {
-                // The previous batch was missing, so the broker refused this one. If the previous
-                // batch was given up, this one starts a new sequence.
-                is_behind = false;
-                if sequence.has_left(self.stamp) {
-                    match sequence.stamp(shared).await {
-                        Ok(stamp) => self.stamp = stamp,
-                        Err(error) => {
-                            sequence.break_off(shared, &error);
-                            return Err(error);
-                        }
-                    }
-                    sequence.advance(self.count);
-                    if let Ok(Some(mut batch)) = StampedBatch::new(&self.batch) {
-                        batch.stamp_producer(self.stamp);
-                        self.batch = batch.to_bytes();
-                    }
+            // The previous batch was missing, so the broker refused this one.
+            let may_overtake = is_behind && config.idempotent;
+            let has_overtaken = |error: &Error| {
+                may_overtake && has_code(error, ErrorCode::OutOfOrderSequenceNumber)
+            };
+            match failure.filter(|error| !has_overtaken(error)) {
+                None => {
+                    is_behind = false;
+                    self.follow(shared, sequence).await?;
                 }
-            } else if !error.may_pass() || tries >= config.retries_max {
-                sequence.break_off(shared, &error);
-                return Err(error);
-            } else if env.now() + config.retry_backoff >= deadline {
-                sequence.break_off(shared, &error);
-                let timeout_ms = config.delivery_timeout.as_millis() as u64;
-                return Err(Error::Expired { timeout_ms, last: error.to_string() });
-            } else {
-                tracing::debug!(topic = %queue.topic, partition = queue.partition, "retrying: {error}");
-                tries += 1;
-                shared.stats.retried();
-                env.sleep(config.retry_backoff).await;
+                Some(error) if !error.may_pass() || tries >= config.retries_max => {
+                    return Err(error);
+                }
+                Some(error) if env.now() + config.retry_backoff >= deadline => {
+                    let timeout_ms = config.delivery_timeout.as_millis() as u64;
+                    return Err(Error::Expired { timeout_ms, last: error.to_string() });
+                }
+                Some(error) => {
+                    tracing::debug!(topic = %queue.topic, partition = queue.partition, "retrying: {error}");
+                    *shared.retried() = Some(queue.locate(&error));
+                    tries += 1;
+                    shared.stats.retried();
+                    env.sleep(config.retry_backoff).await;
+                }
             }
             let sent = self.try_to_send((queue, shared, sequence), tries > 0).await;
             self.state = match sent {
@@ -197,9 +262,22 @@ impl InFlightBatch {
             };
             match self.finish().await {
                 Ok(base_offset) => return Ok(base_offset),
-                Err(again) => error = again,
+                Err(again) => failure = Some(again),
             }
         }
+    }
+
+    /// Moves the batch to a new sequence if a batch before it was given up.
+    async fn follow(&mut self, shared: &Shared, sequence: &mut Sequence) -> Result<(), Error> {
+        if shared.config.idempotent && sequence.has_left(self.stamp) {
+            self.stamp = sequence.stamp(shared).await?;
+            sequence.advance(self.count);
+            if let Ok(Some(mut batch)) = StampedBatch::new(&self.batch) {
+                batch.stamp_producer(self.stamp);
+                self.batch = batch.to_bytes();
+            }
+        }
+        Ok(())
     }
 }
 

@@ -43,6 +43,9 @@ use stats::Stats;
 use topics::{Topic, Topics};
 use transaction::Transaction;
 
+/// The time between two warnings about a topic that a call waits for.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
 /// The data that all queues of a producer share.
 struct Shared {
     cluster: Cluster,
@@ -62,6 +65,8 @@ struct Shared {
     settled: Notify,
     /// Why the first batch was given up.
     failure: Mutex<Option<Error>>,
+    /// Why a batch was last retried.
+    retried: Mutex<Option<Error>>,
 }
 
 impl Shared {
@@ -75,6 +80,10 @@ impl Shared {
 
     fn failure(&self) -> MutexGuard<'_, Option<Error>> {
         self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn retried(&self) -> MutexGuard<'_, Option<Error>> {
+        self.retried.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn check_size(&self, size: usize) -> Result<(), Error> {
@@ -127,8 +136,8 @@ impl Producer {
         let in_flight_max = config.in_flight_max.clamp(1, most);
         let shared = Shared {
             cluster: cluster.clone(),
+            topics: Topics::new(config.may_create_topics),
             config: ProducerConfig { idempotent, in_flight_max, buffer_memory: memory, ..config },
-            topics: Topics::default(),
             identities: Identities::default(),
             transaction,
             stats: Stats::default(),
@@ -139,6 +148,7 @@ impl Producer {
             sticky: Mutex::default(),
             written: AtomicUsize::new(0),
             failure: Mutex::default(),
+            retried: Mutex::default(),
         };
         Self { shared: Arc::new(shared), memory: Arc::new(Semaphore::new(memory)) }
     }
@@ -190,7 +200,7 @@ impl Producer {
     async fn topic(&self, name: &Str) -> Result<Arc<Topic>, Error> {
         let Shared { cluster, config, topics, .. } = &*self.shared;
         let env = cluster.env();
-        let deadline = env.now() + config.block_max;
+        let (deadline, mut warning_due) = (env.now() + config.block_max, env.now());
         loop {
             let timeout = deadline.saturating_duration_since(env.now());
             let asked = topics.get(cluster, name, config.metadata_age_max);
@@ -204,7 +214,10 @@ impl Producer {
                     if env.now() + config.retry_backoff >= deadline {
                         return Err(missing());
                     }
-                    tracing::warn!("metadata of topic {name} is not available yet: {error}");
+                    if env.now() >= warning_due {
+                        warning_due = env.now() + WARNING_INTERVAL;
+                        tracing::warn!("metadata of topic {name} is not available yet: {error}");
+                    }
                     env.sleep(config.retry_backoff).await;
                 }
                 Some(result) => return result,
@@ -245,18 +258,19 @@ impl Drop for Producer {
     }
 }
 
+/// Returns the size of a zigzag number with seven bits per byte. Lengths double because of the sign
+/// bit.
+fn varint_size(value: usize) -> usize {
+    (usize::BITS - (value << 1 | 1).leading_zeros()).div_ceil(7) as usize
+}
+
 /// Returns the maximum size of a record in a batch.
 fn size_of(key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header]) -> usize {
-    // The size of a zigzag number with seven bits per byte. Lengths double because of the sign bit.
-    let number =
-        |value: usize| (usize::BITS - (value << 1 | 1).leading_zeros()).div_ceil(7) as usize;
     let part = |bytes: Option<&[u8]>| match bytes {
-        Some(bytes) => number(bytes.len()) + bytes.len(),
+        Some(bytes) => varint_size(bytes.len()) + bytes.len(),
         None => 1,
     };
-    let header = |header: &Header| {
-        number(header.key.len()) + header.key.len() + part(header.value.as_deref())
-    };
+    let header = |header: &Header| part(Some(&header.key)) + part(header.value.as_deref());
     let of_headers: usize = headers.iter().map(header).sum();
-    RECORD_OVERHEAD_MAX + part(key) + part(value) + number(headers.len()) + of_headers
+    RECORD_OVERHEAD_MAX + part(key) + part(value) + varint_size(headers.len()) + of_headers
 }

@@ -43,15 +43,22 @@ pub(super) struct PendingResult {
     since: Instant,
 }
 
+impl PendingResult {
+    pub(super) fn split(self, count: i32) -> [Self; 2] {
+        self.result.split(count).map(|result| Self { result, since: self.since })
+    }
+}
+
 impl Drop for PendingResult {
     fn drop(&mut self) {
         self.result.set(self.since, Err(Arc::new(Error::Closed)));
     }
 }
 
-#[derive(Default)]
 struct Queue {
     batches: VecDeque<Pending>,
+    /// `batch.size`, or less if the topic does not accept such batches.
+    batch_size: usize,
     /// True while the producer flushes or closes, so that batches do not linger.
     hurry: bool,
 }
@@ -66,11 +73,11 @@ pub(super) struct PartitionQueue {
 }
 
 impl PartitionQueue {
-    pub(super) fn new(topic: Str, partition: i32) -> Self {
+    pub(super) fn new(topic: Str, partition: i32, batch_size: usize) -> Self {
         Self {
             topic,
             partition,
-            queue: Mutex::default(),
+            queue: Mutex::new(Queue { batches: VecDeque::new(), batch_size, hurry: false }),
             wake: Notify::new(),
             last_offset: AtomicI64::new(-1),
         }
@@ -89,6 +96,26 @@ impl PartitionQueue {
         }
     }
 
+    /// Keeps new batches of several records within this size.
+    pub(super) fn limit_batches(&self, size: usize) {
+        let mut queue = self.queue();
+        queue.batch_size = queue.batch_size.min(size);
+    }
+
+    /// Names the partition in an error, for callers that have no record to tell it.
+    pub(super) fn locate(&self, error: &Error) -> Error {
+        let at = format!("{}-{}", self.topic, self.partition);
+        match error.clone() {
+            Error::Refused { code, message } => {
+                Error::Refused { code, message: format!("cannot write to {at}: {message}") }
+            }
+            Error::Expired { timeout_ms, last } => {
+                Error::Expired { timeout_ms, last: format!("cannot write to {at}: {last}") }
+            }
+            other => other,
+        }
+    }
+
     /// Adds a record of at most `size` bytes, whose memory is reserved.
     pub(super) fn push(
         &self,
@@ -96,7 +123,7 @@ impl PartitionQueue {
         record: &Record,
         (size, permit): (usize, OwnedSemaphorePermit),
     ) -> Delivery {
-        self.append(shared, size, |batch| {
+        self.append(shared, size, |batch, _| {
             let at = batch.builder.record_count();
             batch.builder.push(record);
             match &mut batch.memory.permit {
@@ -114,9 +141,9 @@ impl PartitionQueue {
         size: usize,
         write: impl FnOnce(&mut BatchBuilder),
     ) {
-        self.append(shared, size, |batch| {
+        self.append(shared, size, |batch, batch_size| {
             if batch.memory.written == 0 {
-                batch.memory.written = size.max(shared.config.batch_size);
+                batch.memory.written = size.max(batch_size);
                 shared.written.fetch_add(batch.memory.written, Ordering::AcqRel);
             }
             write(&mut batch.builder);
@@ -124,13 +151,19 @@ impl PartitionQueue {
     }
 
     /// Calls `add` with the last batch if it has room for `size` bytes, or else with a new one.
-    fn append<T>(&self, shared: &Shared, size: usize, add: impl FnOnce(&mut Pending) -> T) -> T {
-        let batch_size = shared.config.batch_size;
+    /// It also gets the size of a full batch.
+    fn append<T>(
+        &self,
+        shared: &Shared,
+        size: usize,
+        add: impl FnOnce(&mut Pending, usize) -> T,
+    ) -> T {
         let mut queue = self.queue();
+        let batch_size = queue.batch_size;
         if let Some(last) = queue.batches.back_mut()
             && last.builder.size() + size <= batch_size
         {
-            let added = add(last);
+            let added = add(last, batch_size);
             if last.builder.size() >= batch_size {
                 self.wake.notify_one();
             }
@@ -145,7 +178,7 @@ impl PartitionQueue {
         let result = Arc::new(BatchResult::new(self.topic.clone(), self.partition));
         let result = PendingResult { result, since };
         let mut batch = Pending { builder, result, since, memory: Memory::default() };
-        let added = add(&mut batch);
+        let added = add(&mut batch, batch_size);
         shared.unsettled.fetch_add(1, Ordering::AcqRel);
         queue.batches.push_back(batch);
         self.wake.notify_one();
@@ -174,7 +207,7 @@ impl PartitionQueue {
                 let (waiting, hurry) = (queue.batches.len(), queue.hurry);
                 let front = queue.batches.front();
                 let due = front.map(|front| {
-                    let full = front.builder.size() >= shared.config.batch_size;
+                    let full = front.builder.size() >= queue.batch_size;
                     if hurry || full || waiting > 1 {
                         front.since
                     } else {
@@ -211,7 +244,8 @@ impl PartitionQueue {
         let mut sequence = Sequence::default();
         let mut in_flight: VecDeque<InFlightBatch> = VecDeque::new();
         loop {
-            let room = in_flight.len() < shared.config.in_flight_max.max(1);
+            let room =
+                in_flight.len() < shared.config.in_flight_max && sequence.may_pipeline(&shared);
             let event = match in_flight.front_mut() {
                 None => Event::Due(self.next(&shared).await),
                 Some(first) if !room => Event::Done(first.finish().await),
@@ -229,6 +263,7 @@ impl PartitionQueue {
                 }
                 Event::Done(Ok(base_offset)) => {
                     if let Some(batch) = in_flight.pop_front() {
+                        sequence.acknowledged(batch.stamp());
                         batch.settle((&self, &shared), Ok(base_offset));
                     }
                 }

@@ -36,7 +36,8 @@ impl Queues {
     pub(super) fn open(shared: &Arc<Shared>, topic: &Str, partition: i32) -> Arc<PartitionQueue> {
         let mut queues = shared.queues.lock();
         let (queue, _) = queues.entry((partition, topic.clone())).or_insert_with(|| {
-            let queue = Arc::new(PartitionQueue::new(topic.clone(), partition));
+            let queue =
+                Arc::new(PartitionQueue::new(topic.clone(), partition, shared.config.batch_size));
             let run = Arc::clone(&queue).run(Arc::clone(shared));
             (queue, shared.cluster.env().spawn("producer", Box::pin(run)))
         });

@@ -41,19 +41,34 @@ pub(super) type Outcome = Result<i64, Arc<Error>>;
 pub(super) struct BatchResult {
     topic: Str,
     partition: i32,
-    outcome: OnceLock<(Instant, Outcome)>,
+    end: OnceLock<End>,
     changed: Notify,
+}
+
+#[derive(Debug)]
+enum End {
+    Settled(Instant, Outcome),
+    /// The first part has this many records.
+    Split(i32, [Arc<BatchResult>; 2]),
 }
 
 impl BatchResult {
     pub(super) fn new(topic: Str, partition: i32) -> Self {
-        Self { topic, partition, outcome: OnceLock::new(), changed: Notify::new() }
+        Self { topic, partition, end: OnceLock::new(), changed: Notify::new() }
     }
 
     /// Sets the result. Only the first call has an effect.
     pub(super) fn set(&self, now: Instant, outcome: Outcome) {
-        let _ = self.outcome.set((now, outcome));
+        let _ = self.end.set(End::Settled(now, outcome));
         self.changed.notify_waiters();
+    }
+
+    /// Returns the results of the first `count` records and of the rest, which replace this one.
+    pub(super) fn split(&self, count: i32) -> [Arc<Self>; 2] {
+        let parts = [(); 2].map(|()| Arc::new(Self::new(self.topic.clone(), self.partition)));
+        let _ = self.end.set(End::Split(count, parts.clone()));
+        self.changed.notify_waiters();
+        parts
     }
 }
 
@@ -82,10 +97,11 @@ impl Delivery {
             if let Some(known) = self.known() {
                 return known;
             }
-            let mut changed = pin!(self.result.changed.notified());
+            let (result, _) = self.part();
+            let mut changed = pin!(result.changed.notified());
             // From here on, a new result wakes this future.
             changed.as_mut().enable();
-            if self.result.outcome.get().is_none() {
+            if result.end.get().is_none() {
                 changed.await;
             }
         }
@@ -96,12 +112,22 @@ impl Delivery {
         self.known().map(|(_, outcome)| outcome)
     }
 
+    /// Returns the result of the batch that has the record now, and the record's position in it.
+    fn part(&self) -> (&BatchResult, i32) {
+        let (mut result, mut at) = (&*self.result, self.at);
+        while let Some(End::Split(count, [first, rest])) = result.end.get() {
+            (result, at) = if at < *count { (first, at) } else { (rest, at - count) };
+        }
+        (result, at)
+    }
+
     fn known(&self) -> Option<(Instant, Result<Delivered, Arc<Error>>)> {
-        let (when, outcome) = self.result.outcome.get()?;
+        let (result, at) = self.part();
+        let End::Settled(when, outcome) = result.end.get()? else { return None };
         let delivered = outcome.as_ref().map_err(Arc::clone).map(|base_offset| Delivered {
             topic: self.result.topic.clone(),
             partition: self.result.partition,
-            offset: (*base_offset >= 0).then(|| base_offset + i64::from(self.at)),
+            offset: (*base_offset >= 0).then(|| base_offset + i64::from(at)),
         });
         Some((*when, delivered))
     }

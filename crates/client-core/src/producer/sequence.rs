@@ -11,6 +11,8 @@ pub(super) struct Sequence {
     identity: Option<Identity>,
     next: i32,
     broken: bool,
+    /// The producer id of the last batch that the partition has stored.
+    known_id: Option<i64>,
 }
 
 impl Sequence {
@@ -29,9 +31,21 @@ impl Sequence {
             }
         };
         if self.identity != Some(identity) {
-            *self = Self { identity: Some(identity), next: 0, broken: false };
+            *self = Self { identity: Some(identity), next: 0, broken: false, ..*self };
         }
         Ok(ProducerStamp { id: identity.id, epoch: identity.epoch, base_sequence: self.next })
+    }
+
+    /// Tells whether a batch may be sent before the previous one has its response. A partition
+    /// accepts any sequence number from a producer that it does not know, so the second batch
+    /// could overtake a first one that is rejected.
+    pub(super) fn may_pipeline(&self, shared: &Shared) -> bool {
+        !shared.config.idempotent
+            || self.identity.is_some_and(|own| !self.broken && Some(own.id) == self.known_id)
+    }
+
+    pub(super) fn acknowledged(&mut self, stamp: ProducerStamp) {
+        self.known_id = Some(stamp.id);
     }
 
     /// Moves on after a batch with `count` records.

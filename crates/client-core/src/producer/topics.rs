@@ -42,12 +42,17 @@ impl Topic {
 }
 
 /// The known topics. Others are requested when they are needed.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Topics {
+    may_create: bool,
     known: Mutex<HashMap<Str, Arc<Topic>>>,
 }
 
 impl Topics {
+    pub(crate) fn new(may_create: bool) -> Self {
+        Self { may_create, known: Mutex::default() }
+    }
+
     fn lock(&self) -> MutexGuard<'_, HashMap<Str, Arc<Topic>>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -58,8 +63,7 @@ impl Topics {
         known.filter(|topic| now.duration_since(topic.heard) < age_max)
     }
 
-    /// Returns a topic whose state is not older than `age_max`. The broker may create a missing
-    /// topic.
+    /// Returns a topic whose state is not older than `age_max`.
     pub(crate) async fn get(
         &self,
         cluster: &Cluster,
@@ -71,7 +75,7 @@ impl Topics {
             return Ok(topic);
         }
         let asked = std::slice::from_ref(name);
-        let response = cluster.metadata_creating(Some(asked), true).await?;
+        let response = cluster.metadata_creating(Some(asked), self.may_create).await?;
         let unknown = || Error::refused(ErrorCode::UnknownTopicOrPartition.code(), None);
         let found = response.topics.into_iter().next().ok_or_else(unknown)?;
         check(found.error_code, None)?;

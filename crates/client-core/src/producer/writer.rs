@@ -6,13 +6,13 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use records::{Header, Record};
+use records::{Compression, Header, Record, layout};
 use wire::Str;
 
-use super::partition_queue::PartitionQueue;
+use super::partition_queue::{PartitionQueue, RECORD_OVERHEAD_MAX};
 use super::queues::Queues;
 use super::topics::Topic;
-use super::{Producer, Shared, size_of};
+use super::{Producer, Shared, size_of, varint_size};
 use crate::CallFuture;
 use crate::error::Error;
 
@@ -22,12 +22,35 @@ pub struct TopicWriter {
     shared: Arc<Shared>,
     topic: Arc<Topic>,
     queues: Vec<OnceLock<Arc<PartitionQueue>>>,
+    message_bytes_max: usize,
 }
 
 impl TopicWriter {
     /// Returns the number of partitions at the time when the writer was created.
     pub fn partition_count(&self) -> usize {
         self.queues.len()
+    }
+
+    /// Tells the writer its topic's `max.message.bytes`. If the producer does not compress, no batch
+    /// then needs to be split, and [`write`](Self::write) rejects what the broker would.
+    #[must_use]
+    pub fn with_message_bytes_max(self, message_bytes_max: usize) -> Self {
+        match self.shared.config.codec.compression {
+            Compression::None => Self { message_bytes_max, ..self },
+            _ => self,
+        }
+    }
+
+    fn check_size(&self, size: usize) -> Result<(), Error> {
+        self.shared.check_size(size)?;
+        // Alone in its batch, a record has one byte each for attributes, timestamp and offset.
+        let body = size - RECORD_OVERHEAD_MAX + 3;
+        let (size, allowed) =
+            (layout::BATCH_OVERHEAD + varint_size(body) + body, self.message_bytes_max);
+        if size > allowed {
+            return Err(Error::RecordTooLarge { size, allowed, setting: "max.message.bytes" });
+        }
+        Ok(())
     }
 
     /// Adds a record. Without a partition, the key chooses one, or the producer if there is no key.
@@ -47,10 +70,13 @@ impl TopicWriter {
             return Err(Error::Closed);
         }
         let size = size_of(key, value, headers);
-        shared.check_size(size)?;
+        self.check_size(size)?;
         let partition = shared.partition(&self.topic, (partition, key), size)?;
-        let queue = self.queues[partition as usize]
-            .get_or_init(|| Queues::open(shared, &self.topic.name, partition));
+        let queue = self.queues[partition as usize].get_or_init(|| {
+            let queue = Queues::open(shared, &self.topic.name, partition);
+            queue.limit_batches(self.message_bytes_max);
+            queue
+        });
         queue.write(shared, size, |batch| {
             if headers.is_empty() {
                 return batch.push_key_value(timestamp, key, value);
@@ -77,7 +103,12 @@ impl Producer {
         Box::pin(async move {
             let topic = self.topic(topic).await?;
             let queues = topic.leaders.iter().map(|_| OnceLock::new()).collect();
-            Ok(TopicWriter { shared: Arc::clone(&self.shared), topic, queues })
+            Ok(TopicWriter {
+                shared: Arc::clone(&self.shared),
+                topic,
+                queues,
+                message_bytes_max: usize::MAX,
+            })
         })
     }
 
@@ -112,6 +143,11 @@ impl Producer {
     /// Returns why the first batch since the last call was given up.
     pub fn take_failure(&self) -> Option<Error> {
         self.shared.failure().take()
+    }
+
+    /// Returns why a batch was last retried, if one was since the last call.
+    pub fn take_retry_error(&self) -> Option<Error> {
+        self.shared.retried().take()
     }
 
     fn failure(&self) -> Result<(), Error> {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use client::{
     Admin, ClientConfig, Cluster, CommittedOffset, CommittedOffsets, Consumer, ConsumerConfig,
-    Endpoint, Error, InternalTopic, NewTopic, OffsetReset, Producer, ProducerConfig, Str,
-    StreamsAssignment, StreamsMember, StreamsMemberConfig, StreamsTasks, Subtopology,
-    remove_streams_member,
+    Endpoint, Error, InternalTopic, NewTopic, OffsetReset, Producer, ProducerConfig,
+    ProducerRecord, Str, StreamsAssignment, StreamsMember, StreamsMemberConfig, StreamsTasks,
+    Subtopology, remove_streams_member,
 };
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Sim, SimNode};
@@ -180,5 +180,40 @@ fn records_that_a_new_leader_lacks_are_noticed() {
         let error = strict.poll(MINUTE).await.unwrap_err();
         assert!(matches!(error, Error::Truncated { position: 10, end_offset: 0, .. }), "{error}");
         assert_eq!(lenient.poll(MINUTE).await.unwrap().len(), 20);
+    });
+}
+
+#[test]
+fn batches_that_are_too_large_are_split_and_only_a_large_record_fails() {
+    simulate(async |cluster, _| {
+        for (name, idempotent) in [("idempotent", true), ("plain", false)] {
+            let (name, configs) =
+                (Str::from(name), vec![("max.message.bytes".into(), "900".into())]);
+            let topic = NewTopic { name: name.clone(), configs, ..NewTopic::default() };
+            Admin::new(cluster).create_topics(vec![topic]).await.unwrap();
+            let (batch_size, in_flight_max) = (4_000, if idempotent { 5 } else { 1 });
+            let config =
+                ProducerConfig { idempotent, batch_size, in_flight_max, ..Default::default() };
+            let (producer, mut deliveries) = (Producer::new(cluster, config), Vec::new());
+            for number in 0..400 {
+                let value = format!("{number:0$}", if number % 90 == 45 { 1_000 } else { 50 });
+                let value = Some(bytes::Bytes::from(value));
+                let record = ProducerRecord { topic: name.clone(), value, ..Default::default() };
+                deliveries.push((record.value.clone(), producer.send(record).await.unwrap()));
+            }
+            let mut expected = Vec::new();
+            for (value, delivery) in deliveries {
+                let result = delivery.settled().await;
+                assert_eq!(result.is_err(), value.as_ref().unwrap().len() > 900, "{result:?}");
+                expected.extend(result.map(|delivered| (delivered.offset.unwrap(), value)));
+            }
+            assert!(producer.flush_checked().await.unwrap_err().to_string().contains(&*name));
+            let config =
+                ConsumerConfig { offset_reset: OffsetReset::Earliest, ..Default::default() };
+            let mut consumer = Consumer::long_lived(cluster, config);
+            consumer.assign(&[(name, 0)]);
+            let read = consumer.poll(MINUTE).await.unwrap();
+            assert_eq!(Vec::from_iter(read.into_iter().map(|it| (it.offset, it.value))), expected);
+        }
     });
 }
