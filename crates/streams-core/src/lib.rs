@@ -73,8 +73,9 @@ pub use store::{
     StoreKind, Version, VersionedStore, WindowStore,
 };
 pub use task::{
-    Collector, Context, ErrorHandler, ErrorResponse, OutputRecord, Partitioning, Prepared,
-    PunctuationType, Schedule, Task, TaskConfig, TaskCounters, TaskId,
+    Collector, Context, DeferredPartitioner, ErrorHandler, ErrorResponse, LateRecord,
+    LateRecordListener, OutputRecord, Partitioning, Prepared, PunctuationType, Schedule, Task,
+    TaskConfig, TaskCounters, TaskId,
 };
 pub use test_driver::TopologyTestDriver;
 pub use topology::{

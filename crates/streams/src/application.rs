@@ -106,6 +106,7 @@ impl KafkaStreams {
             tasks: Mutex::default(),
             layout: Mutex::default(),
             hosts: Mutex::default(),
+            outputs: Mutex::default(),
             metrics: Mutex::default(),
         })))
     }
@@ -219,6 +220,12 @@ impl KafkaStreams {
     /// Returns the error that stops or has stopped the instance.
     pub fn error(&self) -> Option<StreamsError> {
         self.0.lifecycle.error()
+    }
+
+    /// Returns what keeps a thread from making progress while it retries, such as a missing output
+    /// topic or records that no broker acknowledges. It is `None` again once the thread runs.
+    pub fn transient_error(&self) -> Option<StreamsError> {
+        self.0.lifecycle.transient_error()
     }
 
     /// Sets a function that gets the new and the old state after each change. It must not block.

@@ -12,6 +12,7 @@ use streams_core::{Subtopology, TaskId, TopologyMetadata};
 use crate::lifecycle::Lifecycle;
 use crate::state::{LocalState, LocalStore};
 use crate::sync::lock;
+use crate::thread::OutputTopic;
 use crate::topics::Layout;
 use crate::{Metrics, Mode, State, StreamsConfig, StreamsMetadata, TaskMetadata};
 
@@ -30,6 +31,8 @@ pub(crate) struct Instance {
     pub(crate) layout: Mutex<Option<Arc<Layout>>>,
     /// The instances that have an `application.server`.
     pub(crate) hosts: Mutex<Vec<StreamsMetadata>>,
+    /// The topics that a thread has written to, or has tried to.
+    pub(crate) outputs: Mutex<BTreeMap<Arc<str>, OutputTopic>>,
     /// Only the totals; the rest is computed when it is read.
     pub(crate) metrics: Mutex<Metrics>,
 }

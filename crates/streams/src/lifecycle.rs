@@ -1,6 +1,6 @@
 //! The states of an instance, and who is told about their changes.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
@@ -86,6 +86,8 @@ struct Inner {
     /// By thread: whether all its active tasks run.
     threads: Vec<bool>,
     error: Option<StreamsError>,
+    /// By thread: what it is retrying.
+    transient: BTreeMap<usize, StreamsError>,
     listener: Option<Listener>,
     handler: Option<UncaughtHandler>,
     /// Changes that the listener has not seen, as the new and the old state.
@@ -123,6 +125,18 @@ impl Lifecycle {
         lock(&self.inner).error.clone()
     }
 
+    pub(crate) fn transient_error(&self) -> Option<StreamsError> {
+        lock(&self.inner).transient.values().next().cloned()
+    }
+
+    pub(crate) fn set_transient_error(&self, thread: usize, error: Option<StreamsError>) {
+        let transient = &mut lock(&self.inner).transient;
+        match error {
+            Some(error) => _ = transient.insert(thread, error),
+            None => _ = transient.remove(&thread),
+        }
+    }
+
     pub(crate) fn set_paused(&self, is_paused: bool) {
         self.control
             .send_if_modified(|now| std::mem::replace(&mut now.is_paused, is_paused) != is_paused);
@@ -157,6 +171,9 @@ impl Lifecycle {
     pub(crate) fn set_running(&self, thread: usize, is_running: bool) {
         self.change(|inner, state| {
             inner.threads[thread] = is_running;
+            if is_running {
+                inner.transient.remove(&thread);
+            }
             match state {
                 State::Rebalancing if inner.threads.iter().all(|runs| *runs) => State::Running,
                 State::Running if !is_running => State::Rebalancing,
@@ -182,9 +199,10 @@ impl Lifecycle {
     }
 
     pub(crate) fn finish(&self) {
-        self.change(
-            |inner, _| if inner.error.is_some() { State::Error } else { State::NotRunning },
-        );
+        self.change(|inner, _| {
+            inner.transient.clear();
+            if inner.error.is_some() { State::Error } else { State::NotRunning }
+        });
     }
 
     /// Returns the old state. The listener is called in order and without a lock, so it may call

@@ -14,6 +14,8 @@ pub struct Metrics {
     pub records_produced_total: u64,
     /// Records that were late, lacked a key, value or timestamp, or that a handler skipped.
     pub dropped_records_total: u64,
+    /// The late ones among the dropped records, once for each window that they have missed.
+    pub late_records_total: u64,
     pub deserialization_errors_total: u64,
     pub processing_errors_total: u64,
     pub production_errors_total: u64,
@@ -45,6 +47,7 @@ const TABLE: &[Row] = &[
     ("process_total", "Input records processed.", |m| m.process_total),
     ("records_produced_total", "Records sent, without changelogs.", |m| m.records_produced_total),
     ("dropped_records_total", "Records dropped or skipped.", |m| m.dropped_records_total),
+    ("late_records_total", "Records dropped as late.", |m| m.late_records_total),
     ("deserialization_errors_total", "Unreadable records.", |m| m.deserialization_errors_total),
     ("processing_errors_total", "Failures of processors.", |m| m.processing_errors_total),
     ("production_errors_total", "Results that could not be sent.", |m| m.production_errors_total),

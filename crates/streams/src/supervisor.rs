@@ -80,6 +80,7 @@ async fn prepare(
             Ok((_, protocol)) => break protocol,
             Err(Fault::Transient(error)) if env.now() < deadline => {
                 tracing::warn!("application {} cannot start yet: {error}", instance.id());
+                instance.lifecycle.set_transient_error(0, Some(error));
                 env.sleep(backoff.next(env.random())).await;
             }
             Err(fault) => return Err(fault.into_error()),

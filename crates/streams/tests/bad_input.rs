@@ -15,7 +15,7 @@ use crate::world::{
     write,
 };
 
-async fn failure(streams: &KafkaStreams) -> String {
+pub(crate) async fn failure(streams: &KafkaStreams) -> String {
     let error = streams.stopped().await.unwrap_err();
     assert_eq!(streams.state(), State::Error);
     error.to_string()

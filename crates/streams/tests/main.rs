@@ -4,6 +4,7 @@
 
 mod bad_input;
 mod faults;
+mod outputs;
 mod processing;
 mod queries;
 mod world;

@@ -30,6 +30,7 @@ pub(crate) struct World {
     pub(crate) brokers: Vec<SimNode>,
     pub(crate) cluster: Cluster,
     producer: Producer,
+    creates_topics: bool,
 }
 
 struct SimulatedTime(tokio::time::Instant);
@@ -58,6 +59,20 @@ pub(crate) async fn until(what: &str, mut is_met: impl AsyncFnMut() -> bool) {
 impl World {
     /// `RUST_LOG` shows the logs.
     pub(crate) fn run<T>(seed: u64, brokers: usize, test: impl AsyncFnOnce(&Self) -> T) -> T {
+        Self::run_with(seed, brokers, false, test)
+    }
+
+    /// Runs a test on one broker with `auto.create.topics.enable`.
+    pub(crate) fn creating_topics(test: impl AsyncFnOnce(&Self)) {
+        Self::run_with(1, 1, true, test);
+    }
+
+    fn run_with<T>(
+        seed: u64,
+        brokers: usize,
+        creates_topics: bool,
+        test: impl AsyncFnOnce(&Self) -> T,
+    ) -> T {
         if let Ok(filter) = tracing_subscriber::EnvFilter::try_from_default_env() {
             let logs = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer();
             _ = logs
@@ -70,7 +85,7 @@ impl World {
         let brokers: Vec<_> = (1..=brokers).map(|id| sim.node(&format!("n{id}"))).collect();
         let cluster = client(&sim.node("test").start(), brokers.len());
         let producer = Producer::new(&cluster, ProducerConfig::default());
-        let world = Self { sim, brokers, cluster, producer };
+        let world = Self { sim, brokers, cluster, producer, creates_topics };
         world.sim.block_on(Box::pin(async {
             (0..world.brokers.len()).for_each(|index| world.start_broker(index));
             until("the brokers serve", async || {
@@ -95,7 +110,7 @@ impl World {
             ("controller.listener.names", "CONTROLLER"),
             ("controller.quorum.voters", &voters.join(",")),
             ("log.dirs", "/data"),
-            ("auto.create.topics.enable", "false"),
+            ("auto.create.topics.enable", if self.creates_topics { "true" } else { "false" }),
             ("default.replication.factor", &replicas),
             ("min.insync.replicas", &in_sync),
             ("offsets.topic.num.partitions", "2"),
@@ -139,6 +154,15 @@ impl World {
         };
         let results = self.admin().create_topics(topics.iter().map(topic).collect()).await.unwrap();
         results.into_iter().for_each(|(_, result)| _ = result.unwrap());
+    }
+
+    pub(crate) async fn delete(&self, topic: &str) {
+        self.admin().delete_topics(&[Str::copy_from(topic)]).await.unwrap();
+    }
+
+    pub(crate) async fn exists(&self, topic: &str) -> bool {
+        let metadata = self.cluster.metadata(Some(&[Str::copy_from(topic)])).await.unwrap();
+        metadata.topics[0].error_code == 0
     }
 
     /// Produces records of key, value and timestamp, and waits until all are acknowledged.
@@ -233,9 +257,12 @@ pub(crate) struct Host {
 impl Host {
     /// Ends the host's process, and creates an instance of the application `app` in a new one.
     pub(crate) fn create(&self, topology: Topology, properties: &[(&str, &str)]) -> KafkaStreams {
-        self.node.kill();
         let all = [("application.id", "app")].into_iter().chain(properties.iter().copied());
-        let config = StreamsConfig::from_properties(all).unwrap();
+        self.create_with(topology, StreamsConfig::from_properties(all).unwrap())
+    }
+
+    pub(crate) fn create_with(&self, topology: Topology, config: StreamsConfig) -> KafkaStreams {
+        self.node.kill();
         let cluster = client(&self.node.start(), self.brokers);
         let embedding = Embedding { cluster, state: self.state.clone(), mode: self.mode };
         KafkaStreams::embedded(topology, config, embedding).unwrap()

@@ -7,7 +7,7 @@ use super::{Operator, Step, step};
 use crate::error::Result;
 use crate::object::Object;
 use crate::record::Message;
-use crate::store::Stored;
+use crate::store::{Stored, TimeCursor};
 use crate::{Context, Headers, SessionWindows, SlidingWindows, TimeWindows, Window};
 
 pub(crate) type Initializer = Arc<dyn Fn() -> Option<Object> + Send + Sync>;
@@ -143,7 +143,7 @@ impl WindowedAggregation {
     fn time(&self, windows: TimeWindows, input: &Input<'_>, cx: &mut Context<'_>) -> Result<()> {
         for window in windows.containing(input.record.timestamp) {
             if window.end <= input.close_time {
-                cx.drop_record()?;
+                cx.drop_late(Some(window))?;
                 continue;
             }
             let store = cx.store(self.aggregation.table.store);
@@ -174,7 +174,7 @@ impl WindowedAggregation {
                 Window { start: merged.start.min(window.start), end: merged.end.max(window.end) };
         }
         if merged.end < input.close_time {
-            return cx.drop_record();
+            return cx.drop_late(Some(merged));
         }
         // Before any write, so that a panic here leaves the sessions as they were.
         let aggregate = aggregator(input.key, input.record.value.as_ref(), aggregate);
@@ -202,11 +202,10 @@ impl WindowedAggregation {
             return Ok(());
         }
         let id = self.aggregation.table.store;
-        let entries = cx.store(id).fetch_all(from, to)?;
+        let mut entries = TimeCursor::new(from, to);
         cx.task.nodes[cx.node].emitted = close_time;
-        cx.store(id).held_from = Some(to + 1);
-        for (key, value) in entries {
-            let (store, value) = (cx.store(id), Stored(value));
+        while let Some((key, value)) = entries.next(cx.store(id))? {
+            let store = cx.store(id);
             let timestamp = match self.windowing {
                 Windowing::Session(..) => store.window_of(&key).end,
                 _ => value.timestamp(),
@@ -214,6 +213,7 @@ impl WindowedAggregation {
             let (key, value) = (store.decode_table_key(&key)?, store.decode(&value)?);
             cx.forward(Message::new(Some(key), value, timestamp, cx.headers().clone()))?;
         }
+        cx.store(id).held_from = Some(to + 1);
         Ok(())
     }
 }
@@ -232,7 +232,7 @@ impl Operator for WindowedAggregation {
             Windowing::Session(windows, merger) => self.session(windows.gap, merger, &input, cx)?,
             Windowing::Sliding(windows) => {
                 if record.timestamp.saturating_add(windows.size) < close_time {
-                    return cx.drop_record();
+                    return cx.drop_late(None);
                 }
                 super::sliding::add(&self.aggregation, windows.size, &input, cx)?;
                 if record.timestamp < windows.size {

@@ -6,7 +6,7 @@ use super::Operator;
 use crate::error::{Result, catch_panic};
 use crate::object::{AnySerde, Object};
 use crate::record::Message;
-use crate::{BoxError, Context, Error, ErrorKind, OutputRecord, Partitioning};
+use crate::{BoxError, Context, DeferredPartitioner, Error, ErrorKind, OutputRecord, Partitioning};
 
 pub(crate) type TopicExtractor = Arc<dyn Fn(&Message) -> String + Send + Sync>;
 
@@ -46,8 +46,22 @@ impl Operator for Sink {
 
 impl Sink {
     fn send(&mut self, message: &Message, cx: &mut Context<'_>) -> Result<()> {
-        let explicit = self.partition(message, cx)?;
         let (topic, [key, value]) = (&self.topic, &mut self.buffers);
+        let mut deferred: Option<DeferredPartitioner> = None;
+        let explicit = match &self.partitioner {
+            Partitioner::ByKey => None,
+            Partitioner::ByValue(partition) => message.value.as_ref().and_then(partition),
+            Partitioner::Custom(partition) => match cx.out.partition_count(topic) {
+                Some(count) => choose(partition, topic, message, count)?,
+                None => {
+                    let (partition, topic, message) =
+                        (Arc::clone(partition), Arc::clone(topic), message.clone());
+                    deferred =
+                        Some(Box::new(move |count| choose(&partition, &topic, &message, count)));
+                    None
+                }
+            },
+        };
         let key = serialize(&self.key, topic, message.key.as_ref(), key, "key")?;
         let value = serialize(&self.value, topic, message.value.as_ref(), value, "value")?;
         let partition = match (explicit, key) {
@@ -59,27 +73,26 @@ impl Sink {
         let changelog_of = None;
         let record =
             OutputRecord { topic, partition, key, value, timestamp, headers, changelog_of };
-        cx.out.send(record).map_err(|cause| unsent(ErrorKind::Serialization, topic, cause))
+        let sent = match deferred {
+            None => cx.out.send(record),
+            Some(partitioner) => cx.out.defer(record, partitioner),
+        };
+        sent.map_err(|cause| unsent(ErrorKind::Serialization, topic, cause))
     }
+}
 
-    fn partition(&self, message: &Message, cx: &Context<'_>) -> Result<Option<i32>> {
-        let topic = &self.topic;
-        match &self.partitioner {
-            Partitioner::ByKey => Ok(None),
-            Partitioner::ByValue(partition) => Ok(message.value.as_ref().and_then(partition)),
-            Partitioner::Custom(partition) => {
-                let count = cx.out.partition_count(topic).ok_or_else(|| {
-                    Error::unavailable(format_args!("the partitions of {topic} are not known"))
-                })?;
-                match partition(topic, message, count) {
-                    Some(chosen) if !(0..count).contains(&chosen) => Err(Error::new(
-                        ErrorKind::Serialization,
-                        format_args!("the partitioner chose {chosen}, but {topic} has {count}"),
-                    )),
-                    chosen => Ok(chosen),
-                }
-            }
-        }
+fn choose(
+    partition: &PartitionFn,
+    topic: &str,
+    message: &Message,
+    count: i32,
+) -> Result<Option<i32>> {
+    match catch_panic(ErrorKind::Serialization, || Ok(partition(topic, message, count)))? {
+        Some(chosen) if !(0..count).contains(&chosen) => Err(Error::new(
+            ErrorKind::Serialization,
+            format_args!("the partitioner chose {chosen}, but {topic} has {count}"),
+        )),
+        chosen => Ok(chosen),
     }
 }
 

@@ -100,7 +100,7 @@ impl Sliding<'_> {
     fn update(&self, start: i64, base: Option<(&Stored, i64)>, cx: &mut Context<'_>) -> Result<()> {
         let window = self.window(start);
         if window.end < self.input.close_time {
-            return cx.drop_record();
+            return cx.drop_late(Some(window));
         }
         let store = cx.store(self.aggregation.table.store);
         let key = store.window_key(self.input.key_bytes, window);

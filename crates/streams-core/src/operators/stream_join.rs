@@ -27,7 +27,10 @@ pub(crate) fn remember(id: StoreId) -> Step {
         let value = store.encode(record.value.as_ref().map(Object::any), timestamp)?;
         cx.forward(record)?;
         let (store, context) = cx.task.store(id);
-        store.put_window(&key, timestamp, value, context)
+        let is_late = value.is_some() && timestamp < store.live_from();
+        store.put_window(&key, timestamp, value, context)?;
+        // It has met the records that are still stored, but no later one will find it.
+        if is_late { cx.drop_late(None) } else { Ok(()) }
     })
 }
 

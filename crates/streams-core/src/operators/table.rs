@@ -42,7 +42,7 @@ impl Table {
         change.latest = true;
         if store.is_versioned() {
             let Some(latest) = store.put_version(key, value, timestamp)? else {
-                return cx.drop_record();
+                return cx.drop_late(None);
             };
             change.latest = latest;
         } else {

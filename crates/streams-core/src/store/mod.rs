@@ -20,6 +20,7 @@ mod key_value;
 mod recent_keys;
 mod segments;
 mod storage;
+mod time_cursor;
 mod versioned;
 mod windowed;
 
@@ -35,6 +36,7 @@ pub(crate) use descriptor::StoreDefinition;
 pub use descriptor::{StoreDescriptor, StoreKind};
 pub use key_value::{KeyValueStore, Range};
 pub use storage::{MemoryStorage, Storage};
+pub(crate) use time_cursor::TimeCursor;
 pub use versioned::{Version, VersionedStore};
 pub use windowed::{SessionStore, WindowStore};
 

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 
-use super::{Key, PROGRESS_KEY, StateStore, StoreKind, Stored, concat};
+use super::{Key, PROGRESS_KEY, StateStore, StoreKind, Stored, TimeCursor, concat};
 use crate::Window;
 use crate::bytes_reader::{Reader, i64_at};
 use crate::error::Result;
@@ -30,7 +30,7 @@ impl StateStore {
         if matches!(self.descriptor.kind, StoreKind::Session { .. }) { 16 } else { 12 }
     }
 
-    fn segment(&self, time: i64) -> i64 {
+    pub(super) fn segment(&self, time: i64) -> i64 {
         time - time % self.progress.segment_interval
     }
 
@@ -48,7 +48,7 @@ impl StateStore {
         }
     }
 
-    fn time_of(&self, key: &[u8]) -> i64 {
+    pub(super) fn time_of(&self, key: &[u8]) -> i64 {
         i64_at(key, key.len().saturating_sub(self.suffix()))
     }
 
@@ -67,7 +67,7 @@ impl StateStore {
     }
 
     /// The earliest time that is not expired.
-    pub(super) fn live_from(&self) -> i64 {
+    pub(crate) fn live_from(&self) -> i64 {
         let retention = self.retention().unwrap_or(i64::MAX);
         self.progress.observed.saturating_sub(retention).saturating_add(1).max(0)
     }
@@ -186,17 +186,10 @@ impl StateStore {
     /// The entries of all keys with `from <= time <= to`, by time and key, including those that
     /// are expired but not deleted.
     pub(crate) fn fetch_all(&mut self, from: i64, to: i64) -> Result<Vec<(Bytes, Bytes)>> {
-        let (from, to) = (from.max(0), to.min(self.progress.observed));
-        let mut entries = Vec::new();
-        if from <= to {
-            let lower = self.segment(from).to_be_bytes();
-            let upper = (self.segment(to) as u64 + 1).to_be_bytes();
-            self.scan((&lower, &upper), false, usize::MAX, &mut entries)?;
+        let (mut cursor, mut entries) = (TimeCursor::new(from, to), Vec::new());
+        while let Some((key, value)) = cursor.next(self)? {
+            entries.push((key, value.0));
         }
-        entries.retain(|(key, _)| (from..=to).contains(&self.time_of(key)));
-        entries.sort_by(|(a, _), (b, _)| {
-            (self.time_of(a), self.plain_key(a)).cmp(&(self.time_of(b), self.plain_key(b)))
-        });
         Ok(entries)
     }
 

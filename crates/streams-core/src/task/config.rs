@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::{BoxError, Error, Headers};
+use crate::{BoxError, Error, Headers, RecordMetadata, Window};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskId {
@@ -44,6 +44,38 @@ impl<F: Fn(&Error) -> ErrorResponse + Send + Sync> ErrorHandler for F {
     }
 }
 
+/// A record that was dropped because stream time had passed its window and grace period, or the
+/// retention of a store.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct LateRecord<'a> {
+    pub task: TaskId,
+    pub node: &'a str,
+    /// The input record that led to it; `None` in a punctuation.
+    pub record: Option<&'a RecordMetadata>,
+    pub timestamp: i64,
+    pub stream_time: i64,
+    /// The closed window of an aggregation. A record can be late for several, and not for others.
+    pub window: Option<Window>,
+}
+
+impl fmt::Display for LateRecord<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the timestamp {} is too late", self.timestamp)?;
+        if let Some(Window { start, end }) = self.window {
+            write!(f, " for the window from {start} to {end}")?;
+        }
+        write!(f, " at stream time {} (task {}, node {}", self.stream_time, self.task, self.node)?;
+        if let Some(RecordMetadata { topic, partition, offset }) = self.record {
+            write!(f, ", topic {topic}, partition {partition}, offset {offset}")?;
+        }
+        f.write_str(")")
+    }
+}
+
+/// Runs on the stream thread. If it panics, the processing handler decides.
+pub type LateRecordListener = Arc<dyn Fn(&LateRecord<'_>) + Send + Sync>;
+
 /// The settings of one task. By default nothing is cached or delayed, and every error is fatal.
 #[derive(Clone)]
 pub struct TaskConfig {
@@ -58,6 +90,7 @@ pub struct TaskConfig {
     /// Sees records that a sink cannot serialize, partition or send.
     pub production_handler: Arc<dyn ErrorHandler>,
     pub dead_letter_topic: Option<Arc<str>>,
+    pub late_record_listener: Option<LateRecordListener>,
 }
 
 impl Default for TaskConfig {
@@ -70,6 +103,7 @@ impl Default for TaskConfig {
             processing_handler: Arc::new(ErrorResponse::Fail),
             production_handler: Arc::new(ErrorResponse::Fail),
             dead_letter_topic: None,
+            late_record_listener: None,
         }
     }
 }
@@ -80,6 +114,8 @@ pub struct TaskCounters {
     pub processed: u64,
     /// Records that were late, lacked a key, value or timestamp, or that a handler skipped.
     pub dropped: u64,
+    /// The [`LateRecord`]s among the dropped ones.
+    pub late: u64,
     pub deserialization_errors: u64,
     pub processing_errors: u64,
     pub production_errors: u64,
@@ -115,4 +151,15 @@ pub trait Collector {
 
     /// Asked only for sinks with a partitioner of their own.
     fn partition_count(&self, topic: &str) -> Option<i32>;
+
+    /// Takes the record of such a sink if its topic has no partition count yet. Errors are treated
+    /// as those of [`send`](Self::send).
+    fn defer(&mut self, record: OutputRecord<'_>, _: DeferredPartitioner) -> Result<(), BoxError> {
+        let topic = record.topic;
+        Err(Error::unavailable(format_args!("the partitions of {topic} are not known")).into())
+    }
 }
+
+/// Returns the partition of one record, given the partition count; `None` leaves it to
+/// [`OutputRecord::partition`].
+pub type DeferredPartitioner = Box<dyn FnOnce(i32) -> Result<Option<i32>, Error> + Send + Sync>;

@@ -11,8 +11,8 @@ use crate::store::{StateStore, Stored};
 use crate::topology::{NodeId, StoreId};
 use crate::windows::millis;
 use crate::{
-    Collector, Data, Error, ErrorKind, Headers, KeyValueStore, PunctuationType, RecordMetadata,
-    Schedule, SessionStore, TaskId, VersionedStore, WindowStore,
+    Collector, Data, Error, ErrorKind, Headers, KeyValueStore, LateRecord, PunctuationType,
+    RecordMetadata, Schedule, SessionStore, TaskId, VersionedStore, Window, WindowStore,
 };
 
 /// The task, as a processor sees it.
@@ -152,6 +152,26 @@ impl Context<'_> {
     /// Counts a record that an operator cannot use.
     pub(crate) fn drop_record(&mut self) -> Result<()> {
         self.task.counters.dropped += 1;
+        Ok(())
+    }
+
+    /// Counts and reports a record that is too late, for this window if there is one.
+    #[cold]
+    pub(crate) fn drop_late(&mut self, window: Option<Window>) -> Result<()> {
+        let stream_time = self.task.stream_time.max(self.task.nodes[self.node].observed);
+        let State { id, metadata, record, counters, first_late, config, .. } = &mut *self.task;
+        counters.dropped += 1;
+        counters.late += 1;
+        let late = LateRecord {
+            task: *id,
+            node: &metadata.plan.nodes[self.node].name,
+            record: record.metadata.as_ref(),
+            timestamp: record.timestamp,
+            stream_time,
+            window,
+        };
+        first_late.get_or_insert_with(|| late.to_string());
+        config.late_record_listener.iter().for_each(|listener| listener(&late));
         Ok(())
     }
 

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use config::{
-    Collector, ErrorHandler, ErrorResponse, OutputRecord, Partitioning, TaskConfig, TaskCounters,
-    TaskId,
+    Collector, DeferredPartitioner, ErrorHandler, ErrorResponse, LateRecord, LateRecordListener,
+    OutputRecord, Partitioning, TaskConfig, TaskCounters, TaskId,
 };
 pub use context::Context;
 pub use punctuation::{PunctuationType, Schedule};
@@ -151,6 +151,7 @@ impl Task {
             commit_requested: false,
             counters: TaskCounters::default(),
             skipped: Vec::new(),
+            first_late: None,
             failure: None,
         };
         let source = |t: &SourceTopic| Some((t.clone(), plan.nodes[t.node].source()?.clone()));
@@ -356,6 +357,11 @@ impl Task {
     /// The first 16 errors that handlers have skipped since the last call, for the log.
     pub fn take_skipped(&mut self) -> Vec<Error> {
         std::mem::take(&mut self.state.skipped)
+    }
+
+    /// Describes the first late record since the last call, for the log.
+    pub fn take_first_late(&mut self) -> Option<String> {
+        self.state.first_late.take()
     }
 
     /// A store, including its uncommitted updates.

@@ -54,6 +54,7 @@ pub(crate) struct State {
     pub commit_requested: bool,
     pub counters: TaskCounters,
     pub skipped: Vec<Error>,
+    pub first_late: Option<String>,
     pub failure: Option<Error>,
 }
 

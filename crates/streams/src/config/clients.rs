@@ -72,6 +72,7 @@ impl ClientProperties {
             batch_size: 128 << 10,
             buffer_memory: 8 << 20,
             transaction_timeout: Duration::from_secs(10),
+            may_create_topics: false,
             ..ProducerConfig::default()
         };
         for (name, value) in self.under(&["", "producer."]) {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{ClientConfig, ConsumerConfig, Isolation, OffsetReset, ProducerConfig};
-use streams_core::{ErrorHandler, TaskConfig};
+use streams_core::{ErrorHandler, LateRecord, TaskConfig};
 
 use crate::{HostInfo, StreamsError};
 use clients::{ClientProperties, TOPIC_PREFIX};
@@ -61,6 +61,7 @@ pub struct StreamsConfig {
     pub(crate) initial_delay: Option<Duration>,
     pub(crate) assignment_interval: Option<Duration>,
     pub(crate) may_update_topology: bool,
+    pub(crate) may_create_outputs: bool,
     pub(crate) task: TaskConfig,
     clients: ClientProperties,
 }
@@ -99,6 +100,7 @@ impl StreamsConfig {
             initial_delay: None,
             assignment_interval: None,
             may_update_topology: false,
+            may_create_outputs: true,
             task: TaskConfig {
                 outer_join_emit_interval_ms: 1_000,
                 window_emit_interval_ms: 1_000,
@@ -163,9 +165,20 @@ impl StreamsConfig {
         self
     }
 
-    /// Sets what decides about results that cannot be serialized, or are too large.
+    /// Sets what decides about results that cannot be serialized or are too large, or whose topic
+    /// was chosen per record and cannot be written.
     pub fn set_production_handler(&mut self, handler: impl ErrorHandler + 'static) -> &mut Self {
         self.task.production_handler = Arc::new(handler);
+        self
+    }
+
+    /// Sets a function that sees each record that is dropped because it is late. It runs on the
+    /// stream thread, and sees a record again after a rollback.
+    pub fn set_late_record_listener(
+        &mut self,
+        listener: impl Fn(&LateRecord<'_>) + Send + Sync + 'static,
+    ) -> &mut Self {
+        self.task.late_record_listener = Some(Arc::new(listener));
         self
     }
 

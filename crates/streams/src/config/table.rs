@@ -16,6 +16,7 @@ const THREADS_MAX: usize = 1_024;
 const MEMORY_MIN: usize = 1 << 10;
 
 pub(super) const SETTINGS: &[(&str, Setter)] = &[
+    ("allow.auto.create.topics", |c, v| put(&mut c.may_create_outputs, flag(v))),
     ("application.id", |c, v| put(&mut c.application_id, Ok(v.to_owned()))),
     ("application.server", |c, v| put(&mut c.endpoint, optional(v).map(str::parse).transpose())),
     ("buffered.records.per.partition", |c, v| put(&mut c.buffered_max, within(v, 1, usize::MAX))),
@@ -59,9 +60,7 @@ pub(super) const SETTINGS: &[(&str, Setter)] = &[
     ("streams.initial.rebalance.delay.ms", |c, v| put(&mut c.initial_delay, millis(v).map(Some))),
     ("task.timeout.ms", |c, v| put(&mut c.task_timeout, millis(v))),
     ("topology.optimization", |_, v| one_of(v, &[("none", ())])),
-    ("topology.update.enable", |c, v| {
-        put(&mut c.may_update_topology, one_of(v, &[("true", true), ("false", false)]))
-    }),
+    ("topology.update.enable", |c, v| put(&mut c.may_update_topology, flag(v))),
     ("__emit.interval.ms.kstreams.outer.join.spurious.results.fix__", |c, v| {
         put(&mut c.task.outer_join_emit_interval_ms, within(v, 0, i64::MAX))
     }),
@@ -80,7 +79,7 @@ const NO_RACKS: &str = "task assignment is not rack-aware";
 /// Properties of Kafka Streams or its clients, and why each is rejected.
 pub(super) const UNSUPPORTED: &[(&str, &str)] = &[
     ("acceptable.recovery.lag", NO_WARM_UP),
-    ("allow.auto.create.topics", MANAGED),
+    ("allow.auto.create.topics", "without a prefix it applies to output topics"),
     ("auto.commit.interval.ms", "use commit.interval.ms"),
     ("built.in.metrics.version", METRICS),
     ("default.dsl.store", ONE_STORE),
@@ -146,6 +145,10 @@ fn one_of<T: Copy>(value: &str, choices: &[(&str, T)]) -> Result<T, String> {
     let found = choices.iter().find(|(name, _)| *name == value).map(|(_, choice)| *choice);
     let names = || choices.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(" or ");
     found.ok_or_else(|| format!("expected {}", names()))
+}
+
+fn flag(value: &str) -> Result<bool, String> {
+    one_of(value, &[("true", true), ("false", false)])
 }
 
 fn handler(value: &str) -> Result<Arc<dyn ErrorHandler>, String> {

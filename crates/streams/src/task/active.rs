@@ -14,6 +14,9 @@ use crate::sync::lock;
 use crate::thread::{Output, TaskOutput};
 use crate::{PartitionLag, TaskRole};
 
+/// The least time between two warnings of a task about late records.
+const LATE_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
 /// Where an active task continues.
 pub(crate) struct Start {
     /// The index of the source, its partition, and the offset.
@@ -49,6 +52,8 @@ pub(crate) struct ActiveTask {
     advanced: Instant,
     /// What the instance's metrics include.
     counted: TaskCounters,
+    /// When it last warned about late records, and how many there had been.
+    warned_late: Option<(Instant, u64)>,
 }
 
 impl ActiveTask {
@@ -75,6 +80,7 @@ impl ActiveTask {
             waits_since: None,
             advanced: instance.env().now(),
             counted: TaskCounters::default(),
+            warned_late: None,
             stores,
         })
     }
@@ -236,6 +242,7 @@ impl ActiveTask {
         instance.count(|metrics| {
             metrics.process_total += now.processed - before.processed;
             metrics.dropped_records_total += now.dropped - before.dropped;
+            metrics.late_records_total += now.late - before.late;
             metrics.deserialization_errors_total +=
                 now.deserialization_errors - before.deserialization_errors;
             metrics.processing_errors_total += now.processing_errors - before.processing_errors;
@@ -247,6 +254,13 @@ impl ActiveTask {
         });
         for error in self.task.take_skipped() {
             tracing::warn!("application {} skipped a record: {error}", instance.id());
+        }
+        if self.warned_late.is_none_or(|(last, _)| clock.now - last >= LATE_WARNING_INTERVAL)
+            && let Some(first) = self.task.take_first_late()
+        {
+            let warned = self.warned_late.replace((clock.now, now.late));
+            let (id, count) = (instance.id(), now.late - warned.map_or(0, |(_, count)| count));
+            tracing::warn!("application {id} dropped {count} late records; the first: {first}");
         }
     }
 

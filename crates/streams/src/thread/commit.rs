@@ -100,8 +100,7 @@ impl StreamThread {
         }
         self.schedule.is_committing = true;
         tasks.iter_mut().try_for_each(|task| task.flush(clock, output, &mut offsets))?;
-        output.ready().await?;
-        output.producer.flush_checked().await?;
+        output.flush().await?;
         if instance.is_transactional() {
             // Every transaction has offsets: with them the group fences a member that it replaced.
             self.member.send_offsets(&output.producer, &offsets).await?;

@@ -7,6 +7,7 @@
 mod assignment;
 mod commit;
 mod output;
+mod output_topics;
 mod start;
 mod tasks;
 
@@ -17,6 +18,7 @@ use client::{BoxFuture, Consumer, PartitionRecords};
 use env::{Backoff, Instant, watch};
 
 pub(crate) use output::{Output, TaskOutput};
+pub(crate) use output_topics::OutputTopic;
 
 use crate::error::Fault;
 use crate::group::{Member, TaskSets};
@@ -126,7 +128,10 @@ impl StreamThread {
     async fn step(&mut self) -> Result<(), Fault> {
         self.follow_layout().await?;
         if self.output.is_none() {
-            let opened = Box::pin(Output::open(&self.session, self.index));
+            let opened = Box::pin(async {
+                let mut output = Output::open(&self.session, self.index).await?;
+                output.add_failed_topics().await.map(|()| output)
+            });
             let Some(output) = self.instance.unless_stopping(opened).await else { return Ok(()) };
             self.output = Some(output?);
         }
@@ -226,6 +231,7 @@ impl StreamThread {
                 if failing < instance.config.task_timeout && instance.has_group() =>
             {
                 tracing::warn!("{self} resumes from its committed offsets: {error}");
+                instance.lifecycle.set_transient_error(self.index, Some(error));
             }
             Fault::Transient(error) | Fault::Fatal(error) => Box::pin(self.handle(error)).await?,
         }
@@ -245,6 +251,7 @@ impl StreamThread {
         };
         if response == UncaughtErrorResponse::ReplaceThread {
             tracing::error!("{self} is replaced: {error}");
+            self.instance.lifecycle.set_transient_error(self.index, Some(error));
             self.failing_since = None;
             if self.member.has_failed() {
                 (self.member, self.target) = (Member::join(&self.session, self.index), None);

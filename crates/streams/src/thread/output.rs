@@ -2,24 +2,33 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use client::{Producer, ProducerConfig, Str, TopicPartition, TopicWriter};
 use env::Instant;
-use streams_core::{BoxError, Collector, OutputRecord, Partitioning};
+use streams_core::{BoxError, Collector, DeferredPartitioner, OutputRecord, Partitioning};
 
+use super::output_topics::{self, OutputTopic};
 use crate::StreamsError;
 use crate::config::is_legal_name;
-use crate::error::Fault;
+use crate::error::{Fault, kafka};
 use crate::group;
 use crate::instance::Instance;
 use crate::supervisor::Session;
+use crate::sync::lock;
+
+/// How often a thread that waits for acknowledgements looks for the reason.
+const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// It warns at every such check.
+const STALL_WARNING_CHECKS: u32 = 10;
 
 pub(crate) struct Output {
     instance: Arc<Instance>,
+    thread: usize,
     pub(super) producer: Producer,
     writers: BTreeMap<Arc<str>, TopicWriter>,
-    /// When the writers learn about added partitions.
+    /// When the writers learn about added partitions and changed limits.
     refresh_due: Instant,
     /// Records for topics that have no writer yet, such as those that are chosen per record.
     deferred: Vec<Deferred>,
@@ -37,6 +46,7 @@ struct Deferred {
     value: Option<Vec<u8>>,
     timestamp: i64,
     headers: streams_core::Headers,
+    partitioner: Option<DeferredPartitioner>,
 }
 
 impl Output {
@@ -54,38 +64,73 @@ impl Output {
             producer.begin_transaction()?;
         }
         let (writers, deferred) = (BTreeMap::new(), Vec::new());
-        Ok(Self { instance, producer, writers, refresh_due, deferred, failure: None, produced: 0 })
+        Ok(Self {
+            instance,
+            thread,
+            producer,
+            writers,
+            refresh_due,
+            deferred,
+            failure: None,
+            produced: 0,
+        })
     }
 
-    /// Gets the writer of a topic, if it is missing.
+    /// Gets the writer of a topic of the topology, if it is missing.
     pub(super) async fn add_topic(&mut self, topic: &Arc<str>) -> Result<(), Fault> {
+        Ok(self.try_add_topic(topic).await??)
+    }
+
+    /// The inner error says why the topic cannot be written.
+    async fn try_add_topic(&mut self, topic: &Arc<str>) -> Result<Result<(), StreamsError>, Fault> {
         if !self.writers.contains_key(topic) {
-            let writer = match self.producer.writer(&Str::copy_from(topic)).await {
+            if let Err(error) = output_topics::find(&self.instance, self.thread, topic).await? {
+                return Ok(Err(error));
+            }
+            let writer = match output_topics::writer(&self.instance, &self.producer, topic).await {
+                // It was there a moment ago, so no broker may answer.
                 Err(error @ client::Error::NotInMetadata { .. }) => {
-                    // It may as well be that no broker answers.
-                    self.instance.cluster.metadata(Some(&[])).await?;
-                    let message = format!("the output topic {topic} does not exist: {error}");
-                    return Err(StreamsError::MissingTopic(message).into());
+                    return Err(Fault::Transient(kafka(&error)));
                 }
-                Err(error) if !error.may_pass() => return Err(unwritable(topic, &error)),
                 other => other?,
             };
             self.writers.insert(Arc::clone(topic), writer);
         }
+        Ok(Ok(()))
+    }
+
+    /// Gets the writers for the records that have caused a rollback; see [`OutputTopic::Failed`].
+    pub(super) async fn add_failed_topics(&mut self) -> Result<(), Fault> {
+        let outputs = lock(&self.instance.outputs).clone();
+        for (topic, known) in outputs {
+            if matches!(known, OutputTopic::Failed(None))
+                && let Err(error) = self.try_add_topic(&topic).await?
+            {
+                lock(&self.instance.outputs).insert(topic, OutputTopic::Failed(Some(error)));
+            }
+        }
         Ok(())
     }
 
-    fn write(&mut self, record: &OutputRecord<'_>) -> Result<(), client::Error> {
-        let Some(writer) = self.writers.get(record.topic) else {
-            let topic = &**record.topic;
-            if !is_legal_name(topic) {
-                let message = format!("{topic:?} is not a valid topic name");
-                let code = client::ErrorCode::InvalidTopicException.code();
-                return Err(client::Error::refused(code, Some(&message)));
-            }
-            self.deferred.push(Deferred::of(record));
-            return Ok(());
-        };
+    #[cold]
+    fn defer(
+        &mut self,
+        record: &OutputRecord<'_>,
+        partitioner: Option<DeferredPartitioner>,
+    ) -> Result<(), BoxError> {
+        let topic = &**record.topic;
+        if !is_legal_name(topic) {
+            return Err(format!("{topic:?} is not a valid topic name").into());
+        }
+        if let Some(OutputTopic::Failed(Some(error))) = lock(&self.instance.outputs).get(topic) {
+            return Err(error.clone().into());
+        }
+        self.deferred.push(Deferred::of(record, partitioner));
+        Ok(())
+    }
+
+    fn write(&mut self, record: &OutputRecord<'_>) -> Result<(), BoxError> {
+        let Some(writer) = self.writers.get(record.topic) else { return self.defer(record, None) };
         let partition = match record.partition {
             Partitioning::Exact(partition) => Some(partition),
             Partitioning::Hash(key) => {
@@ -103,25 +148,96 @@ impl Output {
         Ok(())
     }
 
+    fn write_deferred(&mut self, mut deferred: Deferred) -> Result<(), BoxError> {
+        let count = self.writers.get(&deferred.topic).map(TopicWriter::partition_count);
+        if let Some((partitioner, count)) = deferred.partitioner.take().zip(count) {
+            deferred.partition = partitioner(count as i32)?;
+        }
+        self.write(&deferred.record())
+    }
+
     /// Hands all records to the producer, and waits while its buffer is full.
     pub(super) async fn ready(&mut self) -> Result<(), Fault> {
         for deferred in std::mem::take(&mut self.deferred) {
-            self.add_topic(&deferred.topic).await?;
-            self.write(&deferred.record()).map_err(|error| unwritable(&deferred.topic, &error))?;
+            let topic = Arc::clone(&deferred.topic);
+            let (error, of_topic) = match Box::pin(self.try_add_topic(&topic)).await? {
+                Err(error) => (error.clone(), Some(error)),
+                Ok(()) => match self.write_deferred(deferred) {
+                    Err(error) => (unwritable(&topic, &error), None),
+                    Ok(()) => continue,
+                },
+            };
+            lock(&self.instance.outputs).insert(topic, OutputTopic::Failed(of_topic));
+            return Err(Fault::Transient(error));
         }
         if let Some(failure) = self.failure.take() {
             return Err(failure);
         }
-        let now = self.instance.env().now();
-        if now >= self.refresh_due {
-            self.refresh_due = now + self.instance.config.producer().metadata_age_max;
-            for (topic, writer) in &mut self.writers {
-                if let Ok(fresh) = self.producer.writer(&Str::copy_from(topic)).await {
-                    *writer = fresh;
+        if self.instance.env().now() >= self.refresh_due {
+            Box::pin(self.refresh()).await;
+        }
+        self.watching(self.producer.ready()).await
+    }
+
+    /// Waits until all records are acknowledged.
+    pub(super) async fn flush(&mut self) -> Result<(), Fault> {
+        self.ready().await?;
+        self.watching(self.producer.flush_checked()).await
+    }
+
+    /// Waits for the producer, tells why that takes long, and gives up on a topic that is gone.
+    async fn watching(
+        &self,
+        delivery: impl Future<Output = Result<(), client::Error>>,
+    ) -> Result<(), Fault> {
+        let mut stalls = 0;
+        let result = tokio::select! {
+            biased;
+            result = delivery => result.map_err(Fault::from),
+            error = self.deleted_topic(&mut stalls) => Err(Fault::Transient(error)),
+        };
+        if stalls > 0 {
+            self.instance.lifecycle.set_transient_error(self.thread, None);
+        }
+        result
+    }
+
+    async fn deleted_topic(&self, stalls: &mut u32) -> StreamsError {
+        let instance = &self.instance;
+        loop {
+            instance.env().sleep(STALL_CHECK_INTERVAL).await;
+            let Some(error) = self.producer.take_retry_error() else { continue };
+            *stalls += 1;
+            if stalls.is_multiple_of(STALL_WARNING_CHECKS) {
+                tracing::warn!("application {} waits for acknowledgements: {error}", instance.id());
+            }
+            instance.lifecycle.set_transient_error(self.thread, Some(kafka(&error)));
+            let topics = self.writers.keys().map(|topic| Str::copy_from(topic)).collect();
+            for (topic, count) in Box::pin(output_topics::partition_counts(instance, topics)).await
+            {
+                if self.writers.get(&topic).is_some_and(|own| count < own.partition_count()) {
+                    return StreamsError::MissingTopic(format!("the topic {topic} was deleted"));
                 }
             }
         }
-        Ok(self.producer.ready().await?)
+    }
+
+    /// Renews the writers of the topics that exist, and gives those that had failed another try.
+    async fn refresh(&mut self) {
+        let instance = Arc::clone(&self.instance);
+        self.refresh_due = instance.env().now() + instance.config.producer().metadata_age_max;
+        let topics = lock(&instance.outputs).keys().map(|topic| Str::copy_from(topic)).collect();
+        let counts = output_topics::partition_counts(&instance, topics).await;
+        for (topic, _) in counts.into_iter().filter(|(_, count)| *count > 0) {
+            if let Some(OutputTopic::Failed(error)) = lock(&instance.outputs).get_mut(&topic) {
+                *error = None;
+            }
+            if let Some(writer) = self.writers.get_mut(&topic)
+                && let Ok(fresh) = output_topics::writer(&instance, &self.producer, &topic).await
+            {
+                *writer = fresh;
+            }
+        }
     }
 
     /// Returns the offset of the last acknowledged record.
@@ -130,12 +246,12 @@ impl Output {
     }
 }
 
-fn unwritable(topic: &str, error: &client::Error) -> Fault {
-    StreamsError::Kafka(format!("cannot write to {topic}: {error}")).into()
+fn unwritable(topic: &str, error: &BoxError) -> StreamsError {
+    StreamsError::Kafka(format!("cannot write to {topic}: {error}"))
 }
 
 impl Deferred {
-    fn of(record: &OutputRecord<'_>) -> Self {
+    fn of(record: &OutputRecord<'_>, partitioner: Option<DeferredPartitioner>) -> Self {
         let (partition, hashed) = match record.partition {
             Partitioning::Exact(partition) => (Some(partition), None),
             Partitioning::Hash(key) => (None, Some(key.to_vec())),
@@ -149,6 +265,7 @@ impl Deferred {
             value: record.value.map(<[u8]>::to_vec),
             timestamp: record.timestamp,
             headers: record.headers.clone(),
+            partitioner,
         }
     }
 
@@ -180,11 +297,11 @@ impl<'a> TaskOutput<'a> {
 
 impl Collector for TaskOutput<'_> {
     fn send(&mut self, record: OutputRecord<'_>) -> Result<(), BoxError> {
-        let Some(store) = record.changelog_of else { return Ok(self.output.write(&record)?) };
+        let Some(store) = record.changelog_of else { return self.output.write(&record) };
         if self.output.instance.has_group() {
             self.has_logged[store] = true;
             if let Err(error) = self.output.write(&record) {
-                self.output.failure.get_or_insert_with(|| unwritable(record.topic, &error));
+                self.output.failure.get_or_insert_with(|| unwritable(record.topic, &error).into());
             }
         }
         Ok(())
@@ -192,5 +309,13 @@ impl Collector for TaskOutput<'_> {
 
     fn partition_count(&self, topic: &str) -> Option<i32> {
         Some(self.output.writers.get(topic)?.partition_count() as i32)
+    }
+
+    fn defer(
+        &mut self,
+        record: OutputRecord<'_>,
+        partitioner: DeferredPartitioner,
+    ) -> Result<(), BoxError> {
+        self.output.defer(&record, Some(partitioner))
     }
 }
