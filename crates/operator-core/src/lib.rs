@@ -1,1 +1,45 @@
 //! The decisions of the Kubernetes operator, as pure state machines.
+//!
+//! A [`Controller`] reconciles one kind of resource. Its function reads cached objects through a
+//! [`Pass`], and asks it for writes and [`Call`]s. Whatever has no answer yet stops the function
+//! with [`Stop::Pending`]; the driver performs it and runs the function again from its start, with
+//! the answers so far. So the function reads as straight-line code, does no I/O, and cannot tell a
+//! restart of the operator from its next round.
+
+mod call;
+pub mod cluster;
+pub mod json;
+pub mod kinds;
+pub mod labels;
+mod object;
+mod pass;
+pub mod pki;
+pub mod pod;
+pub mod properties;
+mod queue;
+mod round;
+mod spec;
+mod status;
+mod store;
+#[cfg(test)]
+mod testing;
+
+pub use call::{Answers, Call, Effect, Failure, Random, Write};
+pub use kinds::Kind;
+pub use object::{Key, Object};
+pub use pass::{Pass, Settings, Step, Stop};
+pub use queue::Queue;
+pub use round::{Controller, Done, Event, Round, run};
+pub use spec::{Field, Reader};
+pub use status::timestamp;
+pub use store::{Dependency, Store};
+
+/// Every kind of resource that the operator reconciles.
+pub static CONTROLLERS: &[Controller] = &[
+    // One line for each kind.
+];
+
+/// Returns the controller of a kind.
+pub fn controller(kind: Kind) -> Option<&'static Controller> {
+    CONTROLLERS.iter().find(|controller| controller.kind == kind)
+}

@@ -1,0 +1,73 @@
+//! Runs the transcripts in `transcripts/`. `UPDATE_TRANSCRIPTS=1` rewrites their output.
+//!
+//! A command begins with `> ` and continues on indented lines. `#` begins a comment, and all other
+//! lines are output. A name is `NAME` in the namespace `ns`, or `NAMESPACE/NAME`.
+//!
+//! | Command | Effect |
+//! |---|---|
+//! | `put KIND NAME JSON` | Creates or replaces an object. A Secret may have `stringData`. |
+//! | `patch KIND NAME JSON` | Merges into an object, also into its status. |
+//! | `delete KIND NAME` | Deletes an object, or marks it if it has finalizers. |
+//! | `cluster NAME [JSON]` | Puts a running Kafka with its CAs; JSON is merged into it. |
+//! | `reply CALL [PATTERN =>] JSON` | Answers from now on the calls that contain the pattern. |
+//! | `fail CALL [PATTERN =>] "MESSAGE"` | Fails them. `write` stands for writes, as `{"name":..}`. |
+//! | `advance SECONDS` | Moves the clock. |
+//! | `strimzi` | Installs Strimzi. |
+//! | `ready` | Makes all pods ready. |
+//! | `reconcile KIND NAME` | Runs a pass, and prints its effects and changes of the status. |
+//! | `quietly KIND NAME` | The same, and prints only the changed conditions. |
+//! | `show KIND NAME [POINTER]` | Prints a part of an object; Secrets are decoded. |
+
+mod pki;
+mod world;
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+pub(crate) use world::World;
+
+fn run(transcript: &str) -> String {
+    let (mut world, mut output) = (World::new(), String::new());
+    let mut lines = transcript.lines().peekable();
+    while let Some(line) = lines.next() {
+        if line.is_empty() || line.starts_with('#') {
+            output.extend([line, "\n"]);
+        } else if let Some(command) = line.strip_prefix("> ") {
+            let mut command = command.to_owned();
+            while let Some(more) = lines.next_if(|line| line.starts_with(' ')) {
+                command.extend(["\n", more]);
+            }
+            output.extend(["> ", &command, "\n", &world.command(&command)]);
+        }
+    }
+    output
+}
+
+fn parse(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+#[test]
+fn transcripts_match() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("transcripts");
+    let mut differing = Vec::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        let expected = fs::read_to_string(&path).unwrap();
+        let actual = run(&expected);
+        if actual == expected {
+            continue;
+        }
+        if std::env::var_os("UPDATE_TRANSCRIPTS").is_some() {
+            fs::write(&path, actual).unwrap();
+            continue;
+        }
+        let lines = expected.lines().chain(["(end)"]).zip(actual.lines().chain(["(end)"]));
+        if let Some((at, (expected, actual))) = lines.enumerate().find(|(_, (e, a))| e != a) {
+            let place = format!("{}:{}", path.display(), at + 1);
+            differing.push(format!("{place}\n  expected: {expected}\n  actual:   {actual}"));
+        }
+    }
+    assert!(differing.is_empty(), "{}", differing.join("\n"));
+}
