@@ -36,6 +36,11 @@ appuser:x:$user:$user:appuser:/var/lib/kafka:/bin/sh" > "$root/etc/passwd"
 echo "root:x:0:
 appuser:x:$user:" > "$root/etc/group"
 printf 'hosts: files dns\n' > "$root/etc/nsswitch.conf"
+# The system trust store, for TLS connections to object stores and identity providers.
+if [ -f /etc/ssl/certs/ca-certificates.crt ]; then
+    mkdir -p "$root/etc/ssl/certs"
+    cp /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs"
+fi
 # Container engines replace this file.
 printf '127.0.0.1 localhost\n::1 localhost\n' > "$root/etc/hosts"
 # Some platforms run containers as an arbitrary user in group 0, as does `user: "1001:0"`.

@@ -9,6 +9,7 @@ mod codegen;
 mod docs;
 mod features;
 mod fuzz;
+mod image;
 mod interop;
 mod layers;
 mod licenses;
@@ -82,6 +83,11 @@ const TASKS: &[Task] = &[
         run: optimize::run,
     },
     Task { name: "package", about: "build the Debian package", run: package::run },
+    Task {
+        name: "image",
+        about: "build the container images in target/image [--only NAME] [--tag TAG]",
+        run: image::run,
+    },
 ];
 
 fn run_codegen(arguments: &[String]) -> Outcome {

@@ -1,0 +1,61 @@
+# The image of brokers, controllers, Connect workers and backup jobs. `cargo xtask image` builds both images; no
+# registry has them, so load them into your nodes or push them and set the repositories.
+image:
+  repository: ottla
+  tag: "" # The chart's appVersion, if empty.
+  pullPolicy: IfNotPresent # For both images.
+  pullSecrets: [] # Names of Secrets, which have to exist in each namespace that runs pods.
+
+# The operator always watches the release's namespace, and these too. They have to exist.
+watchNamespaces: []
+watchAnyNamespace: false
+clusterDomain: cluster.local
+
+operator:
+  image:
+    repository: ottla-operator
+    tag: "" # The chart's appVersion, if empty.
+  replicas: 1 # One is the leader; others stand by.
+  logLevel: info
+  logFormat: text
+  resyncSeconds: 0 # If positive, how often to revert changes that were made directly in Kafka.
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+
+crds:
+  install: true # Definitions that exist and belong to Strimzi or another release are never changed.
+
+rbac:
+  create: true
+  readNodes: true # A ClusterRole to get Nodes, which only racks and nodeport listeners need.
+
+# A Kafka cluster in the release's namespace. It stays when the release is uninstalled or the plan is set to none.
+cluster:
+  plan: none # none, standard (one node) or ha (three nodes). Changing standard to ha causes no downtime.
+  name: my-cluster
+  replicas: 0 # If positive, the number of nodes instead of the plan's.
+  storage:
+    size: 10Gi
+    class: "" # The default StorageClass, if empty.
+    deleteClaim: false
+  resources: {}
+  # Strimzi's listeners. These two have no authentication: any pod can connect.
+  listeners:
+    - {name: plain, port: 9092, type: internal, tls: false}
+    - {name: tls, port: 9093, type: internal, tls: true}
+  config: {} # Broker settings. Replication factors and min.insync.replicas follow the number of nodes.
+  services: {console: false, schemaRegistry: false, restProxy: false, sql: false}
+  spec: {} # Merged into the spec of the Kafka, such as {kafka: {authorization: {type: simple}}}.
+
+# Resources of the Prometheus Operator, whose CRDs have to be installed.
+monitoring:
+  podMonitors: false
+  rules: false
+  labels: {} # What your Prometheus selects monitors and rules by.
+  interval: 30s
