@@ -9,7 +9,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::{Outcome, workspace};
+use crate::{Outcome, image, workspace};
 
 /// Suites that have their own script.
 pub(crate) const SCRIPTS: &[(&str, &str)] = &[
@@ -43,6 +43,11 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
 /// Runs the scenarios of `interop/`.
 pub(crate) fn run(arguments: &[String]) -> Outcome {
     if let Some((first, rest)) = arguments.split_first()
+        && first.trim_start_matches("--") == "kubernetes"
+    {
+        return kubernetes(rest);
+    }
+    if let Some((first, rest)) = arguments.split_first()
         && let Some((_, script)) = SCRIPTS.iter().find(|(flag, _)| flag == first)
     {
         return python("python3".into(), script, rest, &build(false)?);
@@ -53,6 +58,16 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     let quick = arguments.iter().any(|argument| argument == "--quick");
     let binary = build(!quick)?;
     python("python3".into(), "interop/run.py", arguments, &binary)
+}
+
+/// Runs the operator's scenarios. The variable `OTTLA_OPERATOR` may name its binary.
+fn kubernetes(arguments: &[String]) -> Outcome {
+    let given = std::env::var_os("OTTLA_OPERATOR").map(|binary| workspace::root().join(binary));
+    let operator = given.map_or_else(image::build_operator, Ok)?;
+    let script = "interop/kubernetes/run.py";
+    let mut command = script_command("python3".into(), script, arguments, &build(true)?)?;
+    let status = command.env("OTTLA_OPERATOR", operator).status()?;
+    if status.success() { Ok(()) } else { Err(format!("{script} failed").into()) }
 }
 
 /// Runs the scenarios for TLS and authentication; the first argument may name one. Kerberos has to be named:
@@ -124,12 +139,18 @@ fn build_with(options: &[&str]) -> Result<PathBuf, Box<dyn std::error::Error>> {
 }
 
 fn python(interpreter: PathBuf, script: &str, arguments: &[String], binary: &PathBuf) -> Outcome {
-    let status = Command::new(interpreter)
-        .arg(workspace::root().join(script))
-        .args(arguments)
-        .env("OTTLA", binary)
-        .env("XTASK", std::env::current_exe()?)
-        .current_dir(workspace::root())
-        .status()?;
+    let status = script_command(interpreter, script, arguments, binary)?.status()?;
     if status.success() { Ok(()) } else { Err(format!("{script} failed").into()) }
+}
+
+fn script_command(
+    interpreter: PathBuf,
+    script: &str,
+    arguments: &[String],
+    binary: &PathBuf,
+) -> std::io::Result<Command> {
+    let mut command = Command::new(interpreter);
+    command.arg(workspace::root().join(script)).args(arguments).current_dir(workspace::root());
+    command.env("OTTLA", binary).env("XTASK", std::env::current_exe()?);
+    Ok(command)
 }

@@ -86,6 +86,8 @@ const KERBEROS: &[Requirement] = &[
     Commands("krb5kdc kdb5_util kadmin.local kinit"),
     File { path: "/usr/include/gssapi/gssapi.h", package: "libkrb5-dev" },
 ];
+const KUBERNETES: &[Requirement] =
+    &[PYTHON, CONDA, OPENSSL, Commands("busybox ip nft nsenter setpriv"), NetworkNamespaces, Root];
 const SINKS: &[Requirement] =
     &[KAFKA, Postgres, MARIADB, CONDA, CLICKHOUSE, ZOOKEEPER, KCAT, OPENSSL, Commands("zstd")];
 
@@ -166,6 +168,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("tiered", "interop --tiered", &[KAFKA, NODE, CONDA]),
     suite("pipeline", "interop --pipeline", &[KAFKA, Postgres, CONDA]),
     suite("sql", "interop --sql", &[KAFKA, Postgres, OPENSSL]),
+    suite("kubernetes", "interop --kubernetes", KUBERNETES),
     suite("syslog", "interop --syslog", &[PYTHON, Commands("logger"), OPENSSL, Root]),
     suite("prometheus", "interop --prometheus", &[PYTHON, Commands("prometheus")]),
     suite("console-apache", "interop --console apache", &[KAFKA, NODE, Chromium]),

@@ -1,0 +1,123 @@
+"""A Kubernetes cluster without a container engine, for scenarios and for trying things by hand. It needs root.
+
+    testbed.py up STATE                          starts it, and writes STATE/enter
+    testbed.py load STATE ARCHIVE [NAME:TAG]...  adds an image of `cargo xtask image`, under its own or other names
+    testbed.py account STATE NAMESPACE NAME      prints a kubeconfig for a ServiceAccount
+    testbed.py down STATE                        stops it
+
+`STATE/enter COMMAND...` runs a command in the cluster's network, with its DNS, kubectl and helm.
+"""
+
+import contextlib
+import json
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from urllib.parse import quote
+
+from control_plane import kubeconfig
+from kube_api import GATEWAY
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
+CACHE = Path(os.environ.get("OTTLA_INTEROP_CACHE", ROOT / "target" / "interop"))
+PACKAGES = "kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd bubblewrap"
+ENTER = """#!/bin/sh
+# Runs a command in the test bed's network.
+state={state}
+export PATH={tools}/bin:"$PATH" KUBECONFIG="${{TESTBED_KUBECONFIG:-$state/kubeconfig}}" KUBECACHEDIR="$state/cache"
+exec nsenter --net=/proc/{pid}/ns/net unshare --mount sh -c \\
+    'mount --bind "$0/resolv.conf" /etc/resolv.conf && exec "$@"' "$state" "$@"
+"""
+
+
+def tools() -> Path:
+    prefix = (CACHE / "kubernetes-tools").resolve()
+    if not (prefix / "bin/kube-apiserver").exists():
+        install = ["micromamba", "create", "-y", "-q", "-p", str(prefix), "-c", "conda-forge", *PACKAGES.split()]
+        subprocess.run(install, check=True)
+    return prefix
+
+
+def up(state: Path) -> None:
+    if os.geteuid() != 0:
+        sys.exit("the test bed needs root, to run pods as their own users")
+    if state.exists() and any(state.iterdir()):
+        sys.exit(f"{state} is not empty")
+    for directory in ("logs/pods", "hold", "images", "pods", "volumes"):
+        (state / directory).mkdir(parents=True)
+    state.chmod(0o755)
+    (state / "resolv.conf").write_text(f"nameserver {GATEWAY}\nsearch svc.cluster.local cluster.local\noptions ndots:5\n")
+    prefix = tools()
+    isolated = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    with (state / "logs/control-plane.log").open("w") as log:
+        command = [*isolated, sys.executable, "-B", str(HERE / "control_plane.py"), str(state), str(prefix)]
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+    deadline = time.monotonic() + 240
+    while not (state / "ready").exists():
+        if process.poll() is not None or time.monotonic() > deadline:
+            process.kill()
+            sys.exit(f"the control plane did not start: see {state}/logs")
+        time.sleep(0.2)
+    script = ENTER.format(state=shlex.quote(str(state)), tools=shlex.quote(str(prefix)), pid=process.pid)
+    (state / "enter").write_text(script)
+    (state / "enter").chmod(0o755)
+
+
+def kill(state: Path, name: str) -> None:
+    """Kills one program of the control plane, which is then restarted unless `hold/NAME` exists."""
+    pipe = os.open(state / "kill", os.O_WRONLY | os.O_NONBLOCK)
+    os.write(pipe, name.encode())
+    os.close(pipe)
+
+
+def down(state: Path) -> None:
+    (state / "enter").unlink()
+    with contextlib.suppress(OSError):  # Nothing reads the pipe if it has ended already.
+        kill(state, "all")
+
+
+def load(state: Path, archive: Path, names: list[str]) -> Path:
+    """Unpacks an archive as `docker load` reads it. Running containers keep the image that they started from."""
+    image = Path(tempfile.mkdtemp(dir=state / "images", prefix="unpacked-"))
+    image.chmod(0o755)
+    for directory in ("archive", "root"):
+        (image / directory).mkdir()
+    subprocess.run(["tar", "-xf", archive, "-C", image / "archive"], check=True)
+    (manifest,) = json.loads((image / "archive/manifest.json").read_text())
+    for layer in manifest["Layers"]:
+        subprocess.run(["tar", "--numeric-owner", "-xpf", image / "archive" / layer, "-C", image / "root"], check=True)
+    shutil.copy(image / "archive" / manifest["Config"], image / "config.json")
+    shutil.rmtree(image / "archive")
+    for name in names or manifest["RepoTags"]:
+        (image / "link").symlink_to(image.name)
+        (image / "link").replace(state / "images" / quote(name, safe=""))
+    return image
+
+
+def account(state: Path, namespace: str, name: str) -> str:
+    command = [str(state / "enter"), "kubectl", "-n", namespace, "create", "token", name, "--duration", "24h"]
+    return kubeconfig(state, subprocess.check_output(command, text=True).strip(), namespace)
+
+
+def main() -> None:
+    match sys.argv[1:]:
+        case ["up", state]:
+            up(Path(state).resolve())
+        case ["down", state]:
+            down(Path(state))
+        case ["load", state, archive, *names]:
+            load(Path(state), Path(archive), names)
+        case ["account", state, namespace, name]:
+            print(account(Path(state).resolve(), namespace, name))
+        case _:
+            sys.exit(__doc__)
+
+
+if __name__ == "__main__":
+    main()
