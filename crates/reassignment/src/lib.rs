@@ -3,6 +3,7 @@
 //! [`Survey`] asks a cluster what it holds. From its [`Layout`], [`raise`], [`resize`], [`drain`] and
 //! [`balance`] compute [`Move`]s without asking anybody. [`throttle`] limits their copies.
 
+mod advance;
 mod balance;
 mod layout;
 mod leaders;
@@ -13,6 +14,7 @@ mod survey;
 mod testing;
 pub mod throttle;
 
+pub use advance::{CHANGES_MAX, COPIES_MAX, advance};
 pub use balance::balance;
 pub use layout::{Broker, Cost, Layout, Move, Partition, topics_of};
 pub use replicas::{Drained, drain, raise, resize};

@@ -7,7 +7,7 @@ use client::{Admin, Partitions};
 use env::{Env, Instant};
 use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;
-use reassignment::{Move, Survey, is_unknown_topic, throttle};
+use reassignment::{CHANGES_MAX, COPIES_MAX, Move, Survey, is_unknown_topic, throttle};
 use wire::Str;
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -19,11 +19,6 @@ use super::inflow::Inflow;
 use super::pace::{Pace, Signs};
 use super::{RETRY_TIMEOUT, size, span};
 
-/// Partitions whose records are copied at the same time. Few, so that an interrupted command leaves
-/// little behind.
-const COPIES_MAX: usize = 20;
-/// Changes without copies in one request.
-const CHANGES_MAX: usize = 500;
 /// Pause between two looks at the moves.
 const PAUSE: Duration = Duration::from_millis(200);
 /// The throttle is adapted so often.
