@@ -1,29 +1,94 @@
 //! Three instances on three brokers, under crashes, network partitions and scaling.
 //!
-//! `STREAMS_SEEDS=FROM..TO` runs other seeds.
+//! `STREAMS_SEEDS=FROM..TO` runs other seeds, and `FROM..TO/STEP` some of them.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use env::Random;
 use ottla_streams::serdes::StringSerde;
 use ottla_streams::{
-    EmitStrategy, Grouped, KafkaStreams, LocalState, Materialized, SessionWindows, State,
-    StreamsBuilder, TimeWindows, Topology, Windowed,
+    BoxError, Context, EmitStrategy, FixedKeyContext, FixedKeyProcessor, Grouped, KStream,
+    KafkaStreams, LocalState, Materialized, Repartitioned, SessionWindows, State, StreamsBuilder,
+    TimeWindows, Topology, Windowed,
 };
 
 use crate::world::{
-    ByKey, EXACTLY_ONCE, Host, NO_CACHE, REPARTITION, World, count_values, sleep_ms, strings, write,
+    ByKey, EXACTLY_ONCE, Host, NO_CACHE, REPARTITION, World, sleep_ms, strings, write,
 };
 
 const OUTPUTS: [&str; 4] = ["copies", "counts", "windows", "sessions"];
 const ROUNDS: i64 = 60;
+
+const CHANGELOG: &str = "app-counts-changelog";
+
+/// Replaces each value by a number that grows with each start of a task.
+#[derive(Default)]
+struct Owner(u64);
+
+impl FixedKeyProcessor<String, String> for Owner {
+    type Value = String;
+
+    fn init(&mut self, _: &mut Context<'_>) -> Result<(), BoxError> {
+        static STARTS: AtomicU64 = AtomicU64::new(1_000_000);
+        self.0 = STARTS.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn process(
+        &mut self,
+        _: Option<&String>,
+        _: Option<String>,
+        context: &mut FixedKeyContext<'_, String>,
+    ) -> Result<(), BoxError> {
+        Ok(context.forward(Some(self.0.to_string()))?)
+    }
+}
+
+fn count_and_owner(entry: &str) -> (usize, u64) {
+    entry.split_once(' ').map_or((0, 0), |(a, b)| (a.parse().unwrap(), b.parse().unwrap()))
+}
+
+/// Counts words. The changelog also tells which owner of the task has written each count.
+fn count_words(input: &KStream<String, String>) {
+    let add = |_: &String, owner: &String, entry: String| {
+        format!("{} {owner}", count_and_owner(&entry).0 + 1)
+    };
+    let counts = input
+        .select_key(|_, word| word.cloned())
+        .repartition(Repartitioned::with(StringSerde, StringSerde).with_name("words"))
+        .process_values(Owner::default, &[])
+        .group_by_key(Grouped::with(StringSerde, StringSerde))
+        .aggregate(
+            String::new,
+            add,
+            Materialized::with(StringSerde, StringSerde).with_name("counts"),
+        );
+    write(&counts.to_stream().map_values(|entry| count_and_owner(&entry).0.to_string()), "counts");
+}
+
+/// Without transactions nothing fences a zombie, in Kafka Streams neither. If its count follows its
+/// successor's in the changelog, whoever restores the store continues from there. Returns by how
+/// much such records have set a count back, which is all that may be lost.
+fn set_back_by_zombies(changelog: &[String]) -> usize {
+    let (mut latest, mut lowest, mut total) = ((0, 0), 0, 0);
+    for (count, owner) in changelog.iter().map(|entry| count_and_owner(entry)) {
+        if owner >= latest.1 {
+            (latest, lowest) = ((count, owner), count);
+        } else if count < lowest {
+            total += lowest - count;
+            lowest = count;
+        }
+    }
+    total
+}
 
 /// Each output has, for each key, values that do not depend on timing.
 fn topology() -> Topology {
     let builder = StreamsBuilder::new();
     let input = strings(&builder, "input");
     write(&input, "copies");
-    count_values(&input, "counts");
+    count_words(&input);
     let grouped = input.group_by_key(Grouped::with(StringSerde, StringSerde));
     let name = |key: Option<&Windowed<String>>, _: Option<&String>| {
         key.map(|own| format!("{} {}..{}", own.key, own.window.start, own.window.end))
@@ -58,7 +123,7 @@ async fn feed(world: &World, seed: u64, pause_ms: u64) {
 async fn results(world: &World) -> Vec<ByKey> {
     world.processed(&["input", REPARTITION]).await;
     let mut all = Vec::new();
-    for topic in OUTPUTS {
+    for topic in OUTPUTS.into_iter().chain([CHANGELOG]) {
         all.push(world.read(topic).await);
     }
     all
@@ -126,8 +191,7 @@ async fn disturb(world: &World, instances: &mut [Instance], seed: u64) {
                 (host.state, *streams) = (LocalState::simulated(), None);
             }
             3 => streams.take().unwrap().close().await.unwrap(),
-            // Only transactions fence a zombie, whose old counts could replace newer ones.
-            4 | 5 if properties(seed).contains(&EXACTLY_ONCE) => {
+            4 | 5 => {
                 // For the others this is a pause; with one broker left it is a zombie that writes.
                 for broker in &world.brokers[..if fault == 4 { 3 } else { 2 }] {
                     world.sim.network().cut(host.node.address(), broker.address());
@@ -169,7 +233,8 @@ fn disturbed(seed: u64) -> Vec<ByKey> {
 
 fn check(seed: u64) {
     let (expected, found) = (undisturbed(seed), disturbed(seed));
-    for ((topic, expected), found) in OUTPUTS.iter().zip(expected).zip(found) {
+    let changelog = &found[OUTPUTS.len()];
+    for ((topic, expected), found) in OUTPUTS.iter().zip(expected).zip(&found) {
         assert!(expected.len() >= 12, "{topic} has too few keys to show anything");
         for (key, values) in &expected {
             let own = found.get(key).cloned().unwrap_or_default();
@@ -179,8 +244,15 @@ fn check(seed: u64) {
                 let mut rest = own.iter();
                 assert!(values.iter().all(|value| rest.any(|own| own == value)), "seed {seed}");
             } else if *topic == "counts" {
-                let counts = own.iter().map(|count| count.parse::<usize>().unwrap());
-                assert!(counts.max() >= Some(values.len()), "seed {seed}: {key} lost records");
+                let highest = own.iter().map(|count| count.parse().unwrap()).max().unwrap_or(0);
+                let (lost, log) = (values.len().saturating_sub(highest), &changelog[key]);
+                assert!(
+                    lost <= set_back_by_zombies(log),
+                    "seed {seed}: {key} lost {lost}: {log:?}"
+                );
+                if lost > 0 {
+                    eprintln!("a zombie has set {key} back by {lost}");
+                }
             }
         }
         let is_exact = properties(seed).contains(&EXACTLY_ONCE);
@@ -190,9 +262,10 @@ fn check(seed: u64) {
 
 #[test]
 fn results_equal_those_of_an_undisturbed_run() {
-    let range = std::env::var("STREAMS_SEEDS").unwrap_or_else(|_| "1..2".to_owned());
+    let range = std::env::var("STREAMS_SEEDS").unwrap_or_else(|_| "1..4/2".to_owned());
+    let (range, step) = range.split_once('/').unwrap_or((&range, "1"));
     let (from, to) = range.split_once("..").expect("FROM..TO");
-    for seed in from.parse().unwrap()..to.parse().unwrap() {
+    for seed in (from.parse::<u64>().unwrap()..to.parse().unwrap()).step_by(step.parse().unwrap()) {
         eprintln!("seed {seed}");
         tracing::info!("{:?}", properties(seed));
         check(seed);

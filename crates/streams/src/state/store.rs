@@ -1,8 +1,8 @@
 //! One partition of a store on this instance: transactions, checkpoints and eviction.
 //!
 //! Only the thread that owns the store writes, commits and checkpoints, one after the other. A
-//! table therefore holds a committed state together with its changelog offset, whenever the process
-//! may crash.
+//! table therefore holds a committed state together with the offset from which its changelog
+//! completes it, whenever the process may crash.
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;

@@ -214,14 +214,19 @@ impl ActiveTask {
 
     /// Commits the stores. Their changelog records must be acknowledged, and committed if they are
     /// transactional.
-    pub(crate) fn commit_stores(&mut self, output: &Output) {
-        let mut offsets = vec![None; self.has_logged.len()];
-        for (store, at) in self.stores.changelogs().filter(|(store, _)| self.has_logged[*store]) {
-            offsets[store] = output.last_offset(&at).map(|last| (at.1, last + 1));
-        }
-        self.stores.local.iter().zip(offsets).for_each(|(store, offset)| store.commit(offset));
-        self.has_logged.fill(false);
+    pub(crate) fn commit_stores(&mut self) {
+        self.stores.local.iter().for_each(|store| store.commit(None));
         self.needs_commit = false;
+    }
+
+    /// Notes that the stores have all of their changelogs. That is known only once the group has
+    /// accepted the offsets: a zombie's last record can follow records of its successor, which it
+    /// must not skip when it restores again.
+    pub(crate) fn advance_changelogs(&mut self, output: &Output) {
+        for (store, at) in self.stores.changelogs().filter(|(store, _)| self.has_logged[*store]) {
+            self.stores.local[store].commit(output.last_offset(&at).map(|last| (at.1, last + 1)));
+        }
+        self.has_logged.fill(false);
     }
 
     /// Updates the instance's metrics and lags, and logs the skipped records.

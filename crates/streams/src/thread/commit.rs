@@ -108,12 +108,15 @@ impl StreamThread {
             output.producer.begin_transaction()?;
         }
         for task in tasks {
-            task.commit_stores(output);
+            task.commit_stores();
             task.stores.checkpoint_unlogged().await?;
         }
         self.publish();
         if !instance.is_transactional() {
             self.member.commit(&offsets).await?;
+        }
+        if let Some(output) = &self.output {
+            self.tasks.active.values_mut().for_each(|task| task.advance_changelogs(output));
         }
         self.schedule.is_committing = false;
         instance.count(|metrics| metrics.commit_total += 1);
