@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ottla_streams::serdes::StringSerde;
 use ottla_streams::{
-    Consumed, EmitStrategy, Grouped, Joined, Materialized, Mode, State, StreamsBuilder,
-    TimeWindows, Topology,
+    Consumed, EmitStrategy, Grouped, Joined, Materialized, Mode, Produced, State, StreamsBuilder,
+    TableJoined, TimeWindows, Topology,
 };
 use tokio::time::Instant;
 
@@ -58,10 +58,16 @@ fn the_first_results_come_within_a_second_and_repartition_topics_are_purged() {
 
 #[test]
 fn a_crash_under_exactly_once_keeps_the_local_state_and_waits_for_no_timeout() {
+    crash("streams");
+    crash("classic");
+}
+
+fn crash(protocol: &str) {
     World::run(1, 1, async |world| {
         word_topics(world).await;
         let never_compacted = ("topic.segment.ms", "9000000000000");
-        let (host, properties) = (world.host("app"), [EXACTLY_ONCE, NO_CACHE, never_compacted]);
+        let properties = [EXACTLY_ONCE, NO_CACHE, never_compacted, ("group.protocol", protocol)];
+        let host = world.host("app");
         let first = host.start(word_count(), &properties);
         sleep_ms(31_000).await;
         world.produce("input", &[("4", "a", 4)]).await;
@@ -258,5 +264,33 @@ fn windows_close_when_the_input_is_idle_if_that_is_set() {
         assert_eq!(show(&world.read("closed").await), "");
         sleep_ms(4_000).await;
         assert_eq!(show(&world.read("closed").await), "k=2");
+    });
+}
+
+#[test]
+fn a_foreign_key_join_finds_keys_that_a_custom_partitioner_has_placed() {
+    let join = |joined: TableJoined| {
+        let builder = StreamsBuilder::new();
+        let last =
+            Produced::with(StringSerde, StringSerde).with_partitioner(|_, _, _, n| Some(n - 1));
+        strings(&builder, "input").to("right", last);
+        let [left, right] = ["left", "right"]
+            .map(|name| builder.table(name, Consumed::with(StringSerde, StringSerde)));
+        let result = Materialized::with(StringSerde, StringSerde);
+        let both =
+            left.join_foreign_key(&right, |_, v| Some(v.clone()), |_, b| b.clone(), joined, result);
+        write(&both.to_stream(), "output");
+        builder.build()
+    };
+    let wrong = TableJoined::default().with_other_partitioner(|_, _: &i64, _| None);
+    assert!(join(wrong).err().unwrap().to_string().contains("must take alloc::string::String"));
+    World::run(1, 1, async |world| {
+        world.create(&[("input", 1), ("left", 2), ("right", 3), ("output", 1)]).await;
+        world.produce("input", &[("a", "1", 1), ("b", "2", 1), ("c", "3", 1)]).await;
+        world.produce("left", &[("x", "a", 2), ("y", "b", 2), ("z", "c", 2)]).await;
+        let joined = TableJoined::default().with_other_partitioner(|_, _: &String, n| Some(n - 1));
+        let _streams = world.host("app").start(join(joined).unwrap(), &[NO_CACHE]);
+        until("all rows are joined", async || world.read("output").await.len() == 3).await;
+        assert_eq!(show(&world.read("output").await), "x=1 y=2 z=3");
     });
 }

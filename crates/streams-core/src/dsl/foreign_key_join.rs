@@ -1,5 +1,6 @@
 //! Joins of two tables by a foreign key.
 
+use std::any::{TypeId, type_name};
 use std::sync::Arc;
 
 use super::materialized::StoreOptions;
@@ -70,8 +71,15 @@ impl<K: Data, V: Data> KTable<K, V> {
         let select: KeySelector =
             Arc::new(move |key, value| foreign_key(key?.get(), value.get()).map(Object::new));
         let joiner = joiner(move |_: Option<&K>, left, right| join(left?, right));
-        let left = Handle { named: joined.0.or_else(|| self.0.named.clone()), ..self.0.clone() };
-        KTable::new(left.join_by_foreign_key(&other.0, kind, select, joiner, materialized.0))
+        let left = Handle { named: joined.name.or_else(|| self.0.named.clone()), ..self.0.clone() };
+        let (key_type, partitioner) = joined.other_partitioner.unzip();
+        if key_type.is_some_and(|key_type| key_type != TypeId::of::<K2>()) {
+            let expected = type_name::<K2>();
+            left.graph()
+                .fail(format!("the partitioner of a foreign-key join must take {expected}"));
+        }
+        let right = (&other.0, partitioner.unwrap_or_default());
+        KTable::new(left.join_by_foreign_key(right, kind, select, joiner, materialized.0))
     }
 }
 
@@ -97,7 +105,7 @@ const OUTPUT: &str = "KTABLE-FK-JOIN-OUTPUT-";
 impl Handle {
     fn join_by_foreign_key(
         &self,
-        right: &Self,
+        (right, partitioner): (&Self, Partitioner),
         kind: JoinKind,
         select: KeySelector,
         joiner: Joiner,
@@ -131,7 +139,8 @@ impl Handle {
             graph.processor(subscribe, &[self.node], move |w| wired.wire(w).subscribe());
         let (topic, key) = (join.topic.clone(), join.foreign_key.clone());
         let value = AnySerde::unset::<Subscription>().with(SubscriptionSerde);
-        let channel = Channel { topic, sink, source, key, value, options: Default::default() };
+        let repartitioning = Repartitioning { partitioner, partitions: None };
+        let channel = Channel { topic, sink, source, key, value, options: repartitioning };
         let subscriptions = graph.channel(&[subscribe], channel);
         let senders =
             right_side(&mut graph, &join, [subscriptions, right.node], [receive, respond, publish]);

@@ -2,6 +2,7 @@
 //!
 //! A serde that is not set is inherited from upstream, or else is the default of its type.
 
+use std::any::TypeId;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -174,13 +175,30 @@ impl<K: Data, V: Data> Joined<K, V> {
 }
 
 /// The options of a foreign-key join.
-#[derive(Clone, Debug, Default)]
-pub struct TableJoined(pub(super) Option<String>);
+#[derive(Clone, Default)]
+pub struct TableJoined {
+    pub(super) name: Option<String>,
+    /// With the type of its keys.
+    pub(super) other_partitioner: Option<(TypeId, Partitioner)>,
+}
 
 impl TableJoined {
     /// Names the join's nodes, topics and subscription store.
     pub fn with_name(self, name: impl Into<String>) -> Self {
-        Self(Some(name.into()))
+        Self { name: Some(name.into()), ..self }
+    }
+
+    /// Tells the join where the other table's keys are, if that is not where the default partitioner
+    /// puts them. `choose` gets the topic, the foreign key and the partition count. The first table
+    /// needs no partitioner, since a response returns to the partition that has asked for it.
+    pub fn with_other_partitioner<K: Data>(
+        self,
+        choose: impl Fn(&str, &K, i32) -> Option<i32> + Send + Sync + 'static,
+    ) -> Self {
+        let partitioner = Partitioner::Custom(Arc::new(move |topic, record, count| {
+            choose(topic, super::key(record)?, count)
+        }));
+        Self { other_partitioner: Some((TypeId::of::<K>(), partitioner)), ..self }
     }
 }
 

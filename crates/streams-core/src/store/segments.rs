@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 
-use super::{Key, PROGRESS_KEY, StateStore, StoreKind, Stored, TimeCursor, concat};
+use super::{Key, PROGRESS_KEY, StateStore, StoreKind, Stored, concat};
 use crate::Window;
 use crate::bytes_reader::{Reader, i64_at};
 use crate::error::Result;
@@ -181,16 +181,6 @@ impl StateStore {
             }
         }
         Ok(())
-    }
-
-    /// The entries of all keys with `from <= time <= to`, by time and key, including those that
-    /// are expired but not deleted.
-    pub(crate) fn fetch_all(&mut self, from: i64, to: i64) -> Result<Vec<(Bytes, Bytes)>> {
-        let (mut cursor, mut entries) = (TimeCursor::new(from, to), Vec::new());
-        while let Some((key, value)) = cursor.next(self)? {
-            entries.push((key, value.0));
-        }
-        Ok(entries)
     }
 
     /// The sessions of a serialized key that end at or after one time and start by another.

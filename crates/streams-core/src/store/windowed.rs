@@ -1,10 +1,11 @@
 //! The typed views of window and session stores.
 
 use std::marker::PhantomData;
+use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
 
-use super::{PROGRESS_KEY, StateStore, StoreKind, Stored, concat};
+use super::{PROGRESS_KEY, StateStore, StoreKind, Stored, TimeCursor, concat};
 use crate::error::Result;
 use crate::object::AnyData;
 use crate::record::RecordContext;
@@ -74,14 +75,26 @@ impl StateStore {
         Ok(values)
     }
 
+    /// The entries whose serialized keys are in `keys`, by time and key.
     fn all_between<K: Data, V: Data>(
         &mut self,
-        from: i64,
-        to: i64,
+        keys: (Bound<&K>, Bound<&K>),
+        (from, to): (i64, i64),
     ) -> Result<Vec<(Windowed<K>, Timestamped<V>)>> {
-        let mut all = Vec::new();
-        for (key, value) in self.fetch_all(from.max(self.live_from()), to)? {
-            if let Some((value, timestamp)) = self.decode_timestamped(&Stored(value))? {
+        let mut encode = |bound: Bound<&K>| {
+            Ok::<_, Error>(match bound {
+                Bound::Included(key) => Bound::Included(self.encode_key(&[], key)?),
+                Bound::Excluded(key) => Bound::Excluded(self.encode_key(&[], key)?),
+                Bound::Unbounded => Bound::Unbounded,
+            })
+        };
+        let (lower, upper) = (encode(keys.0)?, encode(keys.1)?);
+        let keys = (lower.as_ref().map(|key| &key[..]), upper.as_ref().map(|key| &key[..]));
+        let (mut cursor, mut all) = (TimeCursor::new(from.max(self.live_from()), to), Vec::new());
+        while let Some((key, value)) = cursor.next(self)? {
+            if RangeBounds::<[u8]>::contains(&keys, self.plain_key(&key))
+                && let Some((value, timestamp)) = self.decode_timestamped(&value)?
+            {
                 let window = self.window_of(&key);
                 let key = self.decode_key(self.plain_key(&key))?.take();
                 all.push((
@@ -168,7 +181,19 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
         from: i64,
         to: i64,
     ) -> Result<Vec<(Windowed<K>, Timestamped<V>)>> {
-        self.store.all_between(from, to)
+        self.store.all_between((Bound::Unbounded, Bound::Unbounded), (from, to))
+    }
+
+    /// The windows that start from `from` to `to`, of the keys whose bytes are in a range. It reads
+    /// as much of the store as [`fetch_all`](Self::fetch_all).
+    pub fn fetch_range(
+        &mut self,
+        keys: impl RangeBounds<K>,
+        from: i64,
+        to: i64,
+    ) -> Result<Vec<(Windowed<K>, V)>> {
+        let keys = (keys.start_bound(), keys.end_bound());
+        self.store.all_between(keys, (from, to)).map(without_timestamps)
     }
 }
 
@@ -232,6 +257,17 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
 
     /// The sessions of all keys that end from `from_end` to `to_end`, both included.
     pub fn fetch_all(&mut self, from_end: i64, to_end: i64) -> Result<Vec<(Windowed<K>, V)>> {
-        self.store.all_between(from_end, to_end).map(without_timestamps)
+        self.fetch_range(.., from_end, to_end)
+    }
+
+    /// The same for the keys whose bytes are in a range. It reads as much of the store.
+    pub fn fetch_range(
+        &mut self,
+        keys: impl RangeBounds<K>,
+        from_end: i64,
+        to_end: i64,
+    ) -> Result<Vec<(Windowed<K>, V)>> {
+        let keys = (keys.start_bound(), keys.end_bound());
+        self.store.all_between(keys, (from_end, to_end)).map(without_timestamps)
     }
 }

@@ -395,3 +395,23 @@ fn tasks_and_topologies_can_move_between_threads() {
     fn is_send<T: Send>() {}
     is_send::<(Task, Prepared, TopologyTestDriver, Arc<Topology>, Arc<TopologyMetadata>)>();
 }
+
+#[test]
+fn windows_and_sessions_are_fetched_by_a_range_of_keys() {
+    let mut driver = driver(TaskConfig::default(), |_, input| {
+        let grouped = input.group_by_key(Grouped::default());
+        let windows = grouped.windowed_by(TimeWindows::of_size(ms(10)).grace(ms(100)));
+        windows.count_materialized(Materialized::named("windows"));
+        let gap = SessionWindows::of_inactivity_gap(ms(2)).grace(ms(100));
+        grouped.windowed_by_session(gap).count_materialized(Materialized::named("sessions"));
+    });
+    pipe(&mut driver, &[("a", "", 1), ("c", "", 2), ("bb", "", 3), ("d", "", 4), ("b", "", 15)]);
+    let keys =
+        |all: Vec<(Windowed<String>, i64)>| Vec::from_iter(all.into_iter().map(|it| it.0.key));
+    let [b, c] = ["b", "c"].map(str::to_owned);
+    let mut windows = driver.store("windows").unwrap().window().unwrap();
+    assert_eq!(keys(windows.fetch_range(b.clone()..=c.clone(), 0, 99).unwrap()), ["bb", "c", "b"]);
+    assert_eq!(keys(windows.fetch_range(..c, 0, 9).unwrap()), ["a", "bb"]);
+    let mut sessions = driver.store("sessions").unwrap().session().unwrap();
+    assert_eq!(keys(sessions.fetch_range(b.., 3, 99).unwrap()), ["bb", "d", "b"]);
+}

@@ -90,6 +90,13 @@ async fn fence(instance: &Instance, note: &str, protocol: GroupProtocol) -> Resu
         return Ok(());
     };
     let (cluster, group) = (&instance.cluster, Str::copy_from(instance.id()));
+    let unless_transient = |result: Result<(), client::Error>| match result {
+        Err(error) if !error.may_pass() => {
+            tracing::debug!("fencing the previous instance of {group}: {error}");
+            Ok(())
+        }
+        other => other,
+    };
     for thread in 0..threads.parse::<u16>().map_or(0, usize::from) {
         let mut result = Ok(());
         if exactly_once == "true" {
@@ -101,11 +108,10 @@ async fn fence(instance: &Instance, note: &str, protocol: GroupProtocol) -> Resu
             let member = member_id(process_id, thread);
             result = result.and(client::remove_streams_member(cluster, &group, member).await);
         }
-        match result {
-            Err(error) if error.may_pass() => return Err(error.into()),
-            Err(error) => tracing::debug!("fencing the previous instance of {group}: {error}"),
-            Ok(()) => {}
-        }
+        unless_transient(result)?;
+    }
+    if protocol == GroupProtocol::Classic {
+        unless_transient(classic::remove_process(cluster, &group, process_id).await)?;
     }
     Ok(())
 }

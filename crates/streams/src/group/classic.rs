@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use client::{
-    Cluster, CommittedOffsets, ErrorCode, GroupChange, GroupConfig, GroupMetadata, JoinedMembers,
-    Membership, Str, TopicPartition,
+    Admin, Cluster, CommittedOffsets, ErrorCode, GroupChange, GroupConfig, GroupMetadata,
+    JoinedMembers, Membership, Str, TopicPartition,
 };
 use env::{Instant, Task};
 use tokio::sync::Notify;
@@ -203,6 +203,23 @@ impl Shared {
         self.tell(Ok(Event::Assigned(own.tasks.clone())));
         Ok(())
     }
+}
+
+/// Removes the members of a process that has ended. The coordinator chose their ids, and shows
+/// their subscriptions only between rebalances; during one, their sessions have to expire.
+pub(super) async fn remove_process(
+    cluster: &Cluster,
+    group: &Str,
+    process_id: &str,
+) -> Result<(), client::Error> {
+    for member in Admin::new(cluster).describe_classic_group(group).await?.members {
+        let seat = std::str::from_utf8(&member.member_metadata).ok().and_then(Seat::decode);
+        if seat.is_some_and(|seat| seat.process_id == process_id) {
+            client::remove_member(cluster, group, member.member_id, "its process has ended")
+                .await?;
+        }
+    }
+    Ok(())
 }
 
 fn malformed() -> client::Error {
