@@ -282,9 +282,12 @@ def table(columns: dict[str, Figures], queries: list[str]) -> str:
     ratios = []
     for query in queries:
         cells = [f"{it.rates[query] / 1000:,.0f}" if query in it.rates else "" for it in columns.values()]
-        if ours and others:
-            ratios.append(ours.rates[query] / max(it.rates[query] for it in others))
-        lines.append(f"| {query} | {' | '.join(cells)} | {f'{ratios[-1]:.1f}' if ratios else ''} |")
+        # Figures that an earlier run has kept may lack the query.
+        best, ratio = max((it.rates.get(query, 0) for it in others), default=0), ""
+        if ours and best and query in ours.rates:
+            ratios.append(ours.rates[query] / best)
+            ratio = f"{ratios[-1]:.1f}"
+        lines.append(f"| {query} | {' | '.join(cells)} | {ratio} |")
     if ratios:
         lines.append(f"| geometric mean {'| ' * len(columns)}| {math.prod(ratios) ** (1 / len(ratios)):.1f} |")
     for label, name, digits in ((f"peak memory in {queries[0]}, MiB", "first_peak_mib", 0),
@@ -324,12 +327,12 @@ def main() -> None:
         bench.generate("main", options.events)
         kept = json.loads(options.figures.read_text()) if options.figures.exists() else {}
         columns = kept.setdefault(str(options.events), {})
-        for name in options.engines:
+        for name in options.engines if queries else []:
             columns[name] = asdict(bench.measure(ENGINES[name], queries))
             options.figures.write_text(json.dumps(kept))
-        text = table({ENGINES[name].name: Figures(**columns[name]) for name in ENGINES if name in columns}, queries)
-        if "keys" in options.queries:
-            text += "\n\n" + bench.many_keys()
+        measured = {ENGINES[name].name: Figures(**columns[name]) for name in ENGINES if name in columns}
+        parts = [table(measured, queries)] if queries else []
+        text = "\n\n".join(parts + ([bench.many_keys()] if "keys" in options.queries else []))
     finally:
         bench.broker.stop(kill=True)
         nodes.fresh(FOLDER / "broker" / "data")
