@@ -21,6 +21,7 @@ ln -sf ../../../usr/bin/ottla "$root/etc/confluent/docker/run"
     ln -sf ottla "$root/usr/bin/$tool"
 done
 
+cp "$(dirname "$0")/../../LICENSE" "$root/opt/kafka/LICENSE"
 cp "$busybox" "$root/bin/busybox"
 "$busybox" --list | while read -r applet; do
     case $applet in busybox | bash | nc) continue ;; esac

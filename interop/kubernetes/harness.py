@@ -189,6 +189,11 @@ class Namespace:
     def operator_pods(self) -> list[Object]:
         return self.all("pods", "app.kubernetes.io/name=ottla-operator")
 
+    def ask_node(self, action: str, pod: Object) -> bytes:
+        """Asks the stand-in kubelet to `kill` a pod's container, or for its `memory`."""
+        container = f"{self.name}/{pod['metadata']['name']}/{pod['spec']['containers'][0]['name']}"
+        return self.api.raw("GET", f"/api/v1/nodes/{pod['spec']['nodeName']}/proxy/{action}/{container}")
+
     def requests(self) -> list[Object]:
         """Returns the API server's audit events about this namespace's operator."""
         with (self.bed.state / "logs/audit.jsonl").open("rb") as log:

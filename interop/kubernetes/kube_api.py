@@ -130,7 +130,8 @@ class Informer:
     def watch(self, version: str) -> None:
         connection = self.api.connect(7200)
         try:
-            connection.request("GET", f"{self.path}?watch=1&resourceVersion={version}", None, self.api.authorization)
+            query = f"{'&' if '?' in self.path else '?'}watch=1&resourceVersion={version}"
+            connection.request("GET", self.path + query, None, self.api.authorization)
             for line in connection.getresponse():
                 event = json.loads(line)
                 if self.is_stopped or event.get("type") not in ("ADDED", "MODIFIED", "DELETED"):

@@ -1,8 +1,12 @@
-"""The kubelet's endpoints behind `kubectl logs` and `kubectl exec`. There is no terminal, attach or port forwarding."""
+"""The kubelet's endpoints behind `kubectl logs` and `kubectl exec`. There is no terminal, attach or port forwarding.
+
+For scenarios, `/kill/NAMESPACE/POD/CONTAINER` sends SIGKILL, and `/memory/...` returns the resident memory in KiB.
+"""
 
 import base64
 import hashlib
 import json
+import signal
 import ssl
 import struct
 import subprocess
@@ -43,6 +47,10 @@ class Handler(BaseHTTPRequestHandler):
                 self.logs(worker, container, query)
             elif container and action == "exec" and self.headers["Sec-WebSocket-Key"]:
                 self.execute(container, query)
+            elif container and container.process and action in ("kill", "memory"):
+                if action == "kill":
+                    container.process.signal(signal.SIGKILL)
+                self.reply(200, "" if action == "kill" else container.process.memory())
             else:
                 self.refuse("the test bed supports only logs and exec, for pods that exist")
         except OSError:
@@ -51,7 +59,10 @@ class Handler(BaseHTTPRequestHandler):
     do_POST = do_GET
 
     def refuse(self, message: str) -> None:
-        self.send_response(400)
+        self.reply(400, message)
+
+    def reply(self, status: int, message: str) -> None:
+        self.send_response(status)
         self.send_header("Content-Length", str(len(message)))
         self.end_headers()
         self.wfile.write(message.encode())

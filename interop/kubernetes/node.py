@@ -31,12 +31,16 @@ def register(api: Api) -> None:
             api.patch(f"/api/v1/nodes/{name}", {"spec": {"taints": None}})
     for name, is_default in (("standard", True), ("fixed-size", False)):
         annotations = {"storageclass.kubernetes.io/is-default-class": str(is_default).lower()}
-        api.call("POST", "/apis/storage.k8s.io/v1/storageclasses", {
-            "metadata": {"name": name, "annotations": annotations},
-            "provisioner": PROVISIONER,
-            "volumeBindingMode": "WaitForFirstConsumer",
-            "allowVolumeExpansion": is_default,
-        })
+        api.call(
+            "POST",
+            "/apis/storage.k8s.io/v1/storageclasses",
+            {
+                "metadata": {"name": name, "annotations": annotations},
+                "provisioner": PROVISIONER,
+                "volumeBindingMode": "WaitForFirstConsumer",
+                "allowVolumeExpansion": is_default,
+            },
+        )
 
 
 class Cloud:
@@ -55,18 +59,22 @@ class Cloud:
         if not spec.get("volumeName"):
             (STATE / "volumes" / name).mkdir(mode=0o755, exist_ok=True)
             on_node = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
-            self.api.call("POST", "/api/v1/persistentvolumes", {
-                "metadata": {"name": name, "annotations": {"pv.kubernetes.io/provisioned-by": PROVISIONER}},
-                "spec": {
-                    "capacity": size,
-                    "accessModes": spec["accessModes"],
-                    "storageClassName": spec["storageClassName"],
-                    "persistentVolumeReclaimPolicy": "Delete",
-                    "local": {"path": str(STATE / "volumes" / name)},
-                    "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}},
-                    "claimRef": {key: metadata[key] for key in ("namespace", "name", "uid")},
+            self.api.call(
+                "POST",
+                "/api/v1/persistentvolumes",
+                {
+                    "metadata": {"name": name, "annotations": {"pv.kubernetes.io/provisioned-by": PROVISIONER}},
+                    "spec": {
+                        "capacity": size,
+                        "accessModes": spec["accessModes"],
+                        "storageClassName": spec["storageClassName"],
+                        "persistentVolumeReclaimPolicy": "Delete",
+                        "local": {"path": str(STATE / "volumes" / name)},
+                        "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}},
+                        "claimRef": {key: metadata[key] for key in ("namespace", "name", "uid")},
+                    },
                 },
-            })
+            )
         elif claim["status"].get("phase") == "Bound" and claim["status"].get("capacity") != size:
             self.api.patch(f"/api/v1/persistentvolumes/{name}", {"spec": {"capacity": size}})
             self.api.patch(core_path("persistentvolumeclaims", claim) + "/status", {"status": {"capacity": size}})
@@ -82,7 +90,9 @@ class Cloud:
     def service_changed(self, service: Object, is_deleted: bool) -> None:
         if not is_deleted and service["spec"]["type"] == "LoadBalancer" and not service["status"]["loadBalancer"]:
             ingress = [{"ip": service["spec"]["clusterIP"].replace("10.96.", "10.245.", 1)}]
-            self.api.patch(core_path("services", service) + "/status", {"status": {"loadBalancer": {"ingress": ingress}}})
+            self.api.patch(
+                core_path("services", service) + "/status", {"status": {"loadBalancer": {"ingress": ingress}}}
+            )
 
 
 class Kubelet:

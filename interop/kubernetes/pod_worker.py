@@ -168,7 +168,7 @@ class PodWorker:
 
     def supervise(self, container: Container, process: Process, exited: threading.Event) -> None:
         """Probes a running container, and stops it if the pod is deleted or a probe demands it."""
-        probes = {kind: container.spec.get(f"{kind}Probe") for kind in ("startup", "readiness", "liveness")}
+        probes = {kind: container.spec.get(f"{kind}Probe", {}) for kind in ("startup", "readiness", "liveness")}
         due = {kind: time.monotonic() + probe.get("initialDelaySeconds", 0) for kind, probe in probes.items() if probe}
         failures = dict.fromkeys(due, 0)
         is_ready, kill_at = "readiness" not in due, float("inf")
@@ -269,14 +269,18 @@ class PodWorker:
         namespace, name = self.key
         subject = {"kind": "Pod", "namespace": namespace, "name": name, "uid": self.pod["metadata"]["uid"]}
         try:
-            self.api.call("POST", f"/api/v1/namespaces/{namespace}/events", {
-                "metadata": {"generateName": f"{name}."},
-                "involvedObject": subject,
-                "type": "Warning",
-                "reason": reason,
-                "message": message,
-                "lastTimestamp": now(),
-                "source": {"component": "kubelet"},
-            })
+            self.api.call(
+                "POST",
+                f"/api/v1/namespaces/{namespace}/events",
+                {
+                    "metadata": {"generateName": f"{name}."},
+                    "involvedObject": subject,
+                    "type": "Warning",
+                    "reason": reason,
+                    "message": message,
+                    "lastTimestamp": now(),
+                    "source": {"component": "kubelet"},
+                },
+            )
         except ApiError as error:
             print(f"{now()} event of {self.key}: {error}", flush=True)

@@ -18,7 +18,9 @@ from pathlib import Path
 import testbed
 from harness import Bed, Failure, Skipped
 from kube_api import Api
-from testbed import CACHE, HERE, ROOT
+from testbed import CACHE, HERE
+
+PACKAGES = "confluent-kafka==2.16.1 pyyaml==6.*"
 
 
 def parse() -> argparse.Namespace:
@@ -54,38 +56,48 @@ def run_inside(options: argparse.Namespace) -> int:
     return 1 if failed else 0
 
 
-def load_images(state: Path, tag: str) -> list[Path]:
+def interpreter() -> Path:
+    directory = CACHE / "kubernetes-python"
+    stamp = directory / ".installed"
+    if not stamp.exists() or stamp.read_text() != PACKAGES:
+        subprocess.run([sys.executable, "-m", "venv", directory], check=True)
+        subprocess.run([directory / "bin/pip", "install", "-q", *PACKAGES.split()], check=True)
+        stamp.write_text(PACKAGES)
+    return directory / "bin/python"
+
+
+def load_images(state: Path, tag: str) -> None:
+    """Builds the images, unless a running test bed has them from the same binaries."""
     xtask = [os.environ["XTASK"]] if "XTASK" in os.environ else ["cargo", "xtask"]
-    binaries = ["--ottla", os.environ["OTTLA"], "--operator", os.environ["OTTLA_OPERATOR"]]
-    with tempfile.TemporaryDirectory() as out:
-        subprocess.run([*xtask, "image", "--out", out, "--tag", tag, *binaries], check=True, stdout=subprocess.DEVNULL)
-        return [
-            testbed.load(state, Path(out, "ottla.tar"), [f"ottla:{tag}", f"ottla:{tag}-next"]),
-            testbed.load(state, Path(out, "ottla-operator.tar"), []),
-        ]
+    for name, option, variable in (("ottla", "--ottla", "OTTLA"), ("ottla-operator", "--operator", "OTTLA_OPERATOR")):
+        binary = Path(os.environ[variable])
+        build = f"{name}-{binary.stat().st_size}-{binary.stat().st_mtime_ns}"
+        if not (state / "images" / build).exists():
+            with tempfile.TemporaryDirectory() as out:
+                subprocess.run([*xtask, "image", "--only", name, option, binary, "--out", out], check=True)
+                testbed.load(state, Path(out, f"{name}.tar"), [build])
+        testbed.name_image((state / "images" / build).resolve(), [f"{name}:{tag}", f"{name}:{tag}-next"])
 
 
 def main() -> int:
     options = parse()
     if options.inside:
         return run_inside(options)
-    subprocess.run([sys.executable, ROOT / "interop/run.py", "--prepare"], check=True)
+    python = interpreter()
     state, tag = (options.bed or CACHE / "run/kubernetes").resolve(), f"run{os.getpid()}"
     if not options.bed:
         if (state / "enter").exists():
             sys.exit(f"a test bed may be running: stop it with `testbed.py down {state}`")
         shutil.rmtree(state, ignore_errors=True)
         testbed.up(state)
-    images = []
     try:
-        images = load_images(state, tag)
-        python = CACHE / "venv/bin/python"
+        load_images(state, tag)
         return subprocess.call([state / "enter", python, "-B", __file__, *sys.argv[1:], "--inside", state, tag])
     finally:
         if not options.bed:
             testbed.down(state)
-        for image in [] if options.keep else images:
-            shutil.rmtree(image)
+            for directory in ("images", "volumes", "etcd"):
+                shutil.rmtree(state / directory, ignore_errors=True)
 
 
 if __name__ == "__main__":

@@ -162,6 +162,9 @@ class Process:
         except ProcessLookupError:
             pass
 
+    def memory(self) -> str:
+        return Path(f"/proc/{self.pid()}/status").read_text().split("VmRSS:")[1].split()[0]
+
     def execute(self, words: list[str], stdin: int = subprocess.DEVNULL) -> subprocess.Popen[bytes]:
         """Starts another command in the container."""
         line = ["nsenter", f"--target={self.pid()}", "--net", "--mount", "--pid", "--uts", "--ipc"]

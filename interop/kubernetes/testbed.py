@@ -52,7 +52,9 @@ def up(state: Path) -> None:
     for directory in ("logs/pods", "hold", "images", "pods", "volumes"):
         (state / directory).mkdir(parents=True)
     state.chmod(0o755)
-    (state / "resolv.conf").write_text(f"nameserver {GATEWAY}\nsearch svc.cluster.local cluster.local\noptions ndots:5\n")
+    (state / "resolv.conf").write_text(
+        f"nameserver {GATEWAY}\nsearch svc.cluster.local cluster.local\noptions ndots:5\n"
+    )
     prefix = tools()
     isolated = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     with (state / "logs/control-plane.log").open("w") as log:
@@ -82,7 +84,7 @@ def down(state: Path) -> None:
         kill(state, "all")
 
 
-def load(state: Path, archive: Path, names: list[str]) -> Path:
+def load(state: Path, archive: Path, names: list[str]) -> None:
     """Unpacks an archive as `docker load` reads it. Running containers keep the image that they started from."""
     image = Path(tempfile.mkdtemp(dir=state / "images", prefix="unpacked-"))
     image.chmod(0o755)
@@ -94,10 +96,14 @@ def load(state: Path, archive: Path, names: list[str]) -> Path:
         subprocess.run(["tar", "--numeric-owner", "-xpf", image / "archive" / layer, "-C", image / "root"], check=True)
     shutil.copy(image / "archive" / manifest["Config"], image / "config.json")
     shutil.rmtree(image / "archive")
-    for name in names or manifest["RepoTags"]:
-        (image / "link").symlink_to(image.name)
-        (image / "link").replace(state / "images" / quote(name, safe=""))
-    return image
+    name_image(image, names or manifest["RepoTags"])
+
+
+def name_image(image: Path, names: list[str]) -> None:
+    link = image / f"link-{os.getpid()}"
+    for name in names:
+        link.symlink_to(image.name)
+        link.replace(image.parent / quote(name, safe=""))
 
 
 def account(state: Path, namespace: str, name: str) -> str:

@@ -217,7 +217,11 @@ impl Image {
         });
         let mut manifest = self.add_json(&manifest, "manifest.v1+json")?;
         let reference = format!("{}:{tag}", self.name);
-        manifest["annotations"] = json!({ "org.opencontainers.image.ref.name": reference });
+        manifest["annotations"] = json!({
+            "org.opencontainers.image.ref.name": reference,
+            // containerd finds an image only under the long form of its name.
+            "io.containerd.image.name": format!("docker.io/library/{reference}"),
+        });
         let path = |blob: &Value| {
             format!("blobs/{}", blob["digest"].as_str().unwrap_or_default().replace(':', "/"))
         };

@@ -62,7 +62,6 @@ kafka.strimzi.io:
       plural: kafkaconnects
       shortNames: [kc]
       description: A cluster of Kafka Connect workers.
-      required: [bootstrapServers]
       spec: {replicas: *count, bootstrapServers: *text, config: *open}
       scale: *replicas
       columns: [*desired]
@@ -130,8 +129,7 @@ ottla.io:
       description: Which namespaces may bind to a cluster, and with which permissions.
       required: [namespaces]
       spec:
-        namespaces: &texts {type: array, items: *text}
-        listeners: *texts
+        namespaces: {type: array, items: *text}
         acls: *objects
         quotas: *open
       columns:

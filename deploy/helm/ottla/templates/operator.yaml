@@ -25,42 +25,10 @@ spec:
       {{- end }}
     spec:
       serviceAccountName: {{ include "ottla.operator" . | quote }}
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        seccompProfile: {type: RuntimeDefault}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- range $field, $value := pick .Values.operator "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
-      {{- if $value }}
-      {{ $field }}: {{ toJson $value }}
-      {{- end }}
-      {{- end }}
+      {{- include "ottla.podSettings" . | nindent 6 }}
       containers:
         - name: operator
-          image: {{ printf "%s:%s" .Values.operator.image.repository (.Values.operator.image.tag | default .Chart.AppVersion) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args:
-            - {{ printf "--image=%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-            - --image-pull-policy={{ .Values.image.pullPolicy }}
-            {{- with .Values.image.pullSecrets }}
-            - {{ print "--image-pull-secrets=" (join "," .) | quote }}
-            {{- end }}
-            {{- if not .Values.watchAnyNamespace }}
-            - {{ print "--watch-namespaces=" (include "ottla.namespaces" . | fromJsonArray | join ",") | quote }}
-            {{- end }}
-            - {{ print "--namespace=" .Release.Namespace | quote }}
-            - {{ print "--lease=" (include "ottla.operator" .) | quote }}
-            - {{ print "--cluster-domain=" .Values.clusterDomain | quote }}
-            {{- with int .Values.operator.resyncSeconds }}
-            - --resync-seconds={{ . }}
-            {{- end }}
-            - {{ print "--log=" .Values.operator.logLevel | quote }}
-            - --log-format={{ .Values.operator.logFormat }}
+          {{- include "ottla.container" . | nindent 10 }}
           ports:
             - {name: http, containerPort: 8080}
           startupProbe:
@@ -72,9 +40,3 @@ spec:
           livenessProbe:
             httpGet: {path: /live, port: http}
             timeoutSeconds: 5
-          resources: {{ toJson .Values.operator.resources }}
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}

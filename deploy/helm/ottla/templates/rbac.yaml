@@ -17,6 +17,10 @@
 - apiGroups: [kafka.strimzi.io]
   resources: [kafkausers]
   verbs: [create, delete]
+# The first connector of a cluster gets a KafkaConnect.
+- apiGroups: [kafka.strimzi.io]
+  resources: [kafkaconnects]
+  verbs: [create]
 {{- $owned := dict
   "" (list "configmaps" "persistentvolumeclaims" "pods" "secrets" "serviceaccounts" "services")
   "apps" (list "deployments" "statefulsets")
@@ -33,38 +37,18 @@
   verbs: [create]
 {{- end }}
 
-{{/* A role and its binding to the operator. Without a namespace, they are cluster-wide. */}}
-{{- define "ottla.grant" -}}
-{{- $kind := ternary "ClusterRole" "Role" (empty .namespace) }}
-{{- $metadata := dict "name" .name "labels" (include "ottla.labels" .root | fromYaml) }}
-{{- with .namespace }}{{ $_ := set $metadata "namespace" . }}{{ end }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: {{ $kind }}
-metadata: {{ toJson $metadata }}
-rules:
-{{ trim .rules }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: {{ $kind }}Binding
-metadata: {{ toJson $metadata }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ $kind }}, name: {{ quote .name }}}
-subjects:
-  - kind: ServiceAccount
-    name: {{ include "ottla.operator" .root | quote }}
-    namespace: {{ quote .root.Release.Namespace }}
-{{- end }}
-
 {{- if .Values.rbac.create }}
 {{- $name := include "ottla.clusterWide" . }}
-{{- range ternary (list "") (include "ottla.namespaces" . | fromJsonArray) .Values.watchAnyNamespace }}
+{{- range include "ottla.roleScopes" . | fromJsonArray }}
 {{ include "ottla.grant" (dict "root" $ "name" $name "namespace" . "rules" (include "ottla.rules" $)) }}
 {{- end }}
 
 {{- $lease := dict "apiGroups" (list "coordination.k8s.io") "resources" (list "leases") }}
 {{- $create := merge (dict "verbs" (list "create")) $lease }}
 {{- $renew := merge (dict "verbs" (list "get" "update") "resourceNames" (list (include "ottla.operator" .))) $lease }}
-{{ include "ottla.grant" (dict "root" . "name" (print $name ".lease") "namespace" .Release.Namespace "rules" (list $create $renew | toYaml)) }}
+{{- /* When its own namespace is deleted, the operator removes its finalizers there before it exits. */}}
+{{- $own := dict "apiGroups" (list "") "resources" (list "namespaces") "verbs" (list "get") }}
+{{ include "ottla.grant" (dict "root" . "name" (print $name ".own") "namespace" .Release.Namespace "rules" (list $create $renew $own | toYaml)) }}
 
 {{- if .Values.rbac.readNodes }}
 {{ include "ottla.grant" (dict "root" . "name" (print $name ".nodes") "rules" `- {apiGroups: [""], resources: [nodes], verbs: [get]}`) }}

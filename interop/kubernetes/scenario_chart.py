@@ -1,0 +1,108 @@
+"""The chart: a first install, an upgrade from `standard` to `ha`, uninstalling, its values and its RBAC."""
+
+import json
+import subprocess
+
+import workload
+import yaml
+from harness import CHART, CLUSTER, Bed, command, expect, resource, until
+from kube_api import Object
+from scenario_day_two import expect_highly_available
+from workload import client, incarnations, under_load, wait_for_nodes
+
+
+def delete_crds() -> None:
+    command("kubectl", "delete", "crd", "--all", "--timeout=120s")
+
+
+def install(bed: Bed) -> None:
+    bed.require_exclusive()
+    delete_crds()
+    cluster = {"plan": "standard", "services": {"schemaRegistry": True}}
+    with bed.namespace("install", {"cluster": cluster, "watchAnyNamespace": True}) as space:
+        space.wait("kafkas", CLUSTER)
+        space.apply(resource("KafkaTopic", "kept", {}))
+        space.wait("kafkatopics", "kept")
+        command(
+            "curl", "--fail", "--silent", "--max-time", 30, f"{CLUSTER}-schema-registry.{space.name}.svc:8081/subjects"
+        )
+        with under_load(client(space)):
+            space.install({"cluster": {"plan": "ha"}})
+            wait_for_nodes(space, 3)
+            expect_highly_available(space)
+            before = incarnations(space)
+            space.check_operator()
+            command("helm", "uninstall", "ottla", "-n", space.name)
+            until("the operator is gone", lambda: not space.operator_pods())
+            topic = space.get("kafkatopics", "kept")
+            expect(topic and not topic["metadata"].get("finalizers"), f"after uninstalling, the topic is {topic}")
+            space.is_installed, space.audit_start = False, (bed.state / "logs/audit.jsonl").stat().st_size
+            space.install({"cluster": cluster | {"plan": "ha"}})
+            workload.expect_quiet(space)
+            space.wait("kafkas", CLUSTER)
+            expect(incarnations(space) == before, "uninstalling and installing restarted nodes")
+        # As `kubectl replace` with Strimzi's file would leave it.
+        crd = "crd/kafkatopics.kafka.strimzi.io"
+        space.kubectl("annotate", crd, "helm.sh/resource-policy-", "meta.helm.sh/release-name-")
+        refusal = helm_error("upgrade", "ottla", CHART, "-n", space.name, "--reuse-values")
+        expect("would delete it" in refusal, f"an upgrade over a replaced CRD said: {refusal}")
+        space.kubectl("annotate", crd, "helm.sh/resource-policy=keep")
+        space.install({})
+        expect(space.get("kafkatopics", "kept"), "an upgrade deleted a CRD")
+
+
+def helm_error(*words: object) -> str:
+    done = subprocess.run(["helm", *map(str, words)], capture_output=True, text=True, check=False)
+    return done.stderr if done.returncode else ""
+
+
+def render(values: Object) -> list[Object]:
+    text = command("helm", "template", "ottla", CHART, "-n", "123", "--values", "-", stdin=json.dumps(values))
+    return [item for item in yaml.load_all(text, yaml.CSafeLoader) if item]
+
+
+def values(_bed: Bed) -> None:
+    """The schema rejects mistakes, and text in values arrives unchanged."""
+    command("helm", "lint", "--strict", CHART)
+    for wrong in (
+        "cluster.plan=huge",
+        "watchNamespace=a",
+        "cluster.storage.size=10",
+        "image.tag=a b",
+        "cluster.name=A",
+    ):
+        expect("schema" in helm_error("template", CHART, "--set", wrong), f"{wrong} was accepted")
+    text = 'a": {{ fail "x" }}\n---\nkind: Injected\n# $(HOME) é'
+    plain = {"cluster": {"plan": "ha"}, "monitoring": {"podMonitors": True, "rules": True}}
+    rendered = render({
+        "cluster": {"plan": "ha", "config": {"x": text, "bytes": 107374182400}, "storage": {"class": text}},
+        "operator": {"podAnnotations": {"x": text}, "nodeSelector": {"x": text}, "priorityClassName": text},
+        "monitoring": {"podMonitors": True, "rules": True, "labels": {"x": text}},
+    })
+    expect([it["kind"] for it in rendered] == [it["kind"] for it in render(plain)], "a value changed the objects")
+    expect(json.dumps(rendered).count(json.dumps(text)) == 10, "a value did not arrive unchanged")
+    by_kind = {it["kind"]: it for it in rendered}
+    expect(repr(by_kind["Kafka"]["spec"]["kafka"]["config"]["bytes"]) == "107374182400", "a number was changed")
+    expect(by_kind["Deployment"]["metadata"]["namespace"] == "123", "the namespace is not a string")
+
+
+def permissions(bed: Bed) -> None:
+    """Outside the namespaces that it watches, the operator may only get Nodes."""
+    with bed.namespace("rbac") as space:
+        for namespace, verb, group, target, is_allowed in (
+            (space.name, "get", "", "secrets", True),
+            ("", "get", "", "nodes", True),
+            ("default", "get", "", "secrets", False),
+            ("default", "list", "kafka.strimzi.io", "kafkas", False),
+            ("", "patch", "", "nodes", False),
+            (space.name, "delete", "kafka.strimzi.io", "kafkas", False),
+            (space.name, "create", "rbac.authorization.k8s.io", "rolebindings", False),
+            ("", "patch", "apiextensions.k8s.io", "customresourcedefinitions", False),
+        ):
+            attributes = {"namespace": namespace, "verb": verb, "group": group, "resource": target}
+            review = {"spec": {"user": space.account, "resourceAttributes": attributes}}
+            answer = bed.api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", review)
+            expect(answer["status"]["allowed"] == is_allowed, f"{attributes}: {answer['status']}")
+
+
+SCENARIOS = {"install": install, "values": values, "permissions": permissions}

@@ -1,0 +1,154 @@
+"""Strimzi's examples become Ready or name what they lack, over the chart's CRDs and over Strimzi's own.
+
+`--strimzi DIRECTORY` has `examples/VERSION/**/*.yaml`, and for each set of CRDs a directory in `crds`.
+"""
+
+import json
+import re
+import time
+from pathlib import Path
+
+import workload
+import yaml
+from harness import CLUSTER, Bed, Failure, Namespace, Skipped, command, condition, expect, kafka, pool, until
+from kube_api import Object
+from scenario_chart import delete_crds
+
+#: By kind, what a resource may name instead of becoming Ready.
+MAY_LACK = {
+    "Kafka": r"keycloak|oauth|custom",
+    "KafkaBridge": r"REST Proxy",
+    "KafkaConnect": r"groupId",
+    "KafkaUser": r"authorization",
+    "KafkaRebalance": r"[Bb]roker",
+}
+Examples = dict[Path, list[Object]]
+
+
+def read_examples(directory: Path) -> Examples:
+    files = sorted(directory.rglob("*.yaml"))
+    expect(files, f"{directory} has no examples")
+    return {file: [it for it in yaml.load_all(file.read_text(), yaml.CSafeLoader) if it] for file in files}
+
+
+def prerequisites(file: Path, examples: Examples) -> list[Path]:
+    """Returns the examples that define the clusters that one refers to: a neighbour, or else the smallest."""
+
+    def defined(other: Path) -> set[str]:
+        return {it["metadata"]["name"] for it in examples[other] if it["kind"] in ("Kafka", "KafkaConnect")}
+
+    def cost(other: Path) -> tuple[bool, int, int]:
+        nodes = sum(it.get("spec", {}).get("replicas", 0) for it in examples[other])
+        return other.parent != file.parent, nodes, len(json.dumps(examples[other]))
+
+    text = json.dumps(examples[file])
+    wanted = set(re.findall(r'strimzi.io/cluster": "([\w-]+)', text) + re.findall(r"([\w-]+)-kafka-bootstrap", text))
+    found: list[Path] = []
+    for name in sorted(wanted - defined(file)):
+        if candidates := [other for other in examples if name in defined(other)]:
+            best = min(candidates, key=cost)
+            found += [*prerequisites(best, examples), best]
+    return list(dict.fromkeys(found))
+
+
+def verdict(space: Namespace, example: Object) -> str | None:
+    kind, name = example["kind"], example["metadata"]["name"]
+    item = space.get(f"{kind.lower()}s", name)
+    if "strimzi.io/rebalance-template" in example["metadata"].get("annotations", {}):
+        return "a template"
+    for state in ("Ready", "ProposalReady"):
+        if condition(item, state).get("status") == "True":
+            return state
+    message = condition(item, "NotReady").get("message", "")
+    return f"lacks: {message}" if kind in MAY_LACK and re.search(MAY_LACK[kind], message) else None
+
+
+def apply(space: Namespace, items: list[Object]) -> list[str]:
+    """Applies an example, and returns what became of each resource."""
+    for item in items:
+        if item["kind"].startswith("Kafka") and space.bed.api.get("/apis/core.strimzi.io"):
+            item["metadata"].setdefault("labels", {})["ottla.io/managed"] = "true"
+    try:
+        space.apply(*items)
+    except Failure as error:
+        expect("Required value" in str(error), str(error))
+        return ["rejected by the API server for a required field"]
+    resources = [it for it in items if it["kind"].startswith("Kafka") and it["kind"] != "KafkaNodePool"]
+    until(f"{[it['kind'] for it in resources]} settle", lambda: all(verdict(space, it) for it in resources))
+    return [f"{it['kind']} {verdict(space, it)}" for it in resources]
+
+
+def remove(space: Namespace, items: list[Object]) -> None:
+    listed = json.dumps({"apiVersion": "v1", "kind": "List", "items": items[::-1]})
+    space.kubectl("delete", "-f", "-", "--ignore-not-found", "--cascade=background", "--timeout=60s", stdin=listed)
+    for name in [
+        it["metadata"]["name"] for it in items if it["kind"] in ("Kafka", "KafkaConnect", "KafkaMirrorMaker2")
+    ]:
+        selector = f"?labelSelector=strimzi.io/cluster={name}"
+        space.api.call("DELETE", space.path("pods") + selector, {"gracePeriodSeconds": 0})
+        space.api.call("DELETE", space.path("persistentvolumeclaims") + selector)
+
+        def is_gone(selector: str = selector) -> bool:
+            return not any(
+                space.api.get(space.path(it) + selector)["items"] for it in ("pods", "persistentvolumeclaims")
+            )
+
+        until(f"the pods and claims of {name} are gone", is_gone)
+
+
+def run_examples(space: Namespace, directory: Path) -> None:
+    examples = read_examples(directory)
+    # A cluster's example comes just before those that need it.
+    chains = sorted([*prerequisites(file, examples), file] for file in examples)
+    applied: list[Path] = []
+    for chain in chains:
+        while applied != chain[: len(applied)]:
+            remove(space, examples[applied.pop()])
+        for file in chain[len(applied) :]:
+            applied.append(file)
+            try:
+                results = apply(space, examples[file])
+            except Failure as error:
+                raise Failure(f"{file}: {error}") from None
+        print(f"  {chain[-1].relative_to(directory.parent)}: {'; '.join(results)}"[:260], flush=True)
+    workload.expect_quiet(space)
+    while applied:
+        remove(space, examples[applied.pop()])
+
+
+def directories(bed: Bed, name: str) -> list[Path]:
+    if not bed.strimzi:
+        raise Skipped("it needs --strimzi DIRECTORY")
+    return sorted(path for path in (bed.strimzi / name).iterdir() if path.is_dir())
+
+
+def examples(bed: Bed) -> None:
+    for directory in directories(bed, "examples"):
+        with bed.namespace("examples") as space:
+            run_examples(space, directory)
+
+
+def strimzi_crds(bed: Bed) -> None:
+    """The chart leaves Strimzi's CRDs alone, and the operator the resources that are not labelled for it."""
+    bed.require_exclusive()
+    for crds in directories(bed, "crds"):
+        delete_crds()
+        command("kubectl", "create", "-f", crds)
+        command("kubectl", "wait", "--for=condition=Established", "crd", "--all")
+        versions = ["kubectl", "get", "crd", "--selector=app=strimzi", "-o=jsonpath={..metadata.resourceVersion}"]
+        before = command(*versions)
+        try:
+            with bed.namespace("strimzi") as space:
+                expect(command(*versions) == before, "the chart changed Strimzi's CRDs")
+                space.apply(pool("nodes", 1), kafka())
+                time.sleep(3)
+                expect(not space.nodes() and "status" not in space.get("kafkas", CLUSTER), "it took Strimzi's Kafka")
+                space.kubectl("delete", "kafka,kafkanodepool", "--all")
+                # The oldest version that these CRDs serve.
+                served = {it["version"] for it in bed.api.get("/apis/kafka.strimzi.io")["versions"]}
+                run_examples(space, max(it for it in directories(bed, "examples") if it.name in served))
+        finally:
+            delete_crds()
+
+
+SCENARIOS = {"examples": examples, "strimzi-crds": strimzi_crds}

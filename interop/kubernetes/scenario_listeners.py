@@ -1,0 +1,128 @@
+"""Listeners of every type, racks, certificates of the user's own, and resources that are invalid."""
+
+import base64
+import json
+import tempfile
+from pathlib import Path
+
+import workload
+from harness import CLUSTER, PLAIN, TLS, Bed, Namespace, command, condition, expect, kafka, pool, resource, until
+from kube_api import Object
+from workload import client, tls_client, under_load
+
+
+def addresses(space: Namespace) -> dict[str, str]:
+    return {it["name"]: it["bootstrapServers"] for it in space.get("kafkas", CLUSTER)["status"]["listeners"]}
+
+
+def listeners(bed: Bed) -> None:
+    """A client with only the address in the status and the CA reaches all three brokers, which are in three racks."""
+    hosts = {"bootstrap": {"host": "kafka.example"}, "hostTemplate": "broker-{nodeId}.example"}
+    outer = [
+        {"name": "ports", "port": 9094, "type": "nodeport", "tls": True},
+        {"name": "balanced", "port": 9095, "type": "loadbalancer", "tls": True},
+        {"name": "services", "port": 9096, "type": "cluster-ip", "tls": True},
+        {"name": "web", "port": 9097, "type": "ingress", "tls": True, "configuration": hosts},
+    ]
+    with bed.namespace("listeners") as space:
+        space.start_cluster(3, listeners=[PLAIN, TLS, *outer], rack={"topologyKey": "topology.kubernetes.io/zone"})
+        for name in ("tls", "ports", "balanced", "services"):
+            with under_load(tls_client(space, bootstrap_servers=addresses(space)[name]), name):
+                pass
+        admin = workload.AdminClient(client(space))
+        racks = {node.rack for node in admin.describe_cluster(request_timeout=30).result().nodes}
+        expect(racks == {"zone-0", "zone-1", "zone-2"}, f"the racks are {racks}")
+        # There is no ingress controller, so only the objects are checked.
+        rules = [it["spec"]["rules"][0] for it in json.loads(space.kubectl("get", "ingress", "-ojson"))["items"]]
+        expect(
+            {it["host"] for it in rules} == {"kafka.example", *(f"broker-{n}.example" for n in range(3))}, str(rules)
+        )
+        for rule in rules:
+            expect(space.get("services", rule["http"]["paths"][0]["backend"]["service"]["name"]), f"no Service: {rule}")
+        space.apply(kafka(rack={"topologyKey": "topology.kubernetes.io/zone"}))
+        space.wait("kafkas", CLUSTER, seconds=180)
+        names = {it["metadata"]["name"] for it in space.all("services")}
+        expect(names == {f"{CLUSTER}-kafka-bootstrap", f"{CLUSTER}-kafka-brokers"}, f"Services are left: {names}")
+
+
+def secret(name: str, files: dict[str, bytes]) -> Object:
+    data = {key: base64.b64encode(value).decode() for key, value in files.items()}
+    metadata = {"name": name, "labels": {"strimzi.io/cluster": CLUSTER, "strimzi.io/kind": "Kafka"}}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data}
+
+
+def self_signed(*extensions: str) -> tuple[bytes, bytes]:
+    with tempfile.TemporaryDirectory() as directory:
+        certificate, key = Path(directory, "crt"), Path(directory, "key")
+        request = "openssl req -x509 -newkey rsa:2048 -nodes -days 400 -subj /CN=own".split()
+        command(*request, "-out", certificate, "-keyout", key, *(word for it in extensions for word in ("-addext", it)))
+        return certificate.read_bytes(), key.read_bytes()
+
+
+def own_certificates(bed: Bed) -> None:
+    """The user's CA signs the nodes' certificates, and a listener follows a Secret such as cert-manager renews."""
+    with bed.namespace("certificates") as space:
+        authority, authority_key = self_signed()
+        domain = f"{space.name}.svc"
+        names = f"subjectAltName=DNS:{CLUSTER}-kafka-bootstrap.{domain},DNS:*.{CLUSTER}-kafka-brokers.{domain}"
+        configuration = {"brokerCertChainAndKey": {"secretName": "issued", "certificate": "tls.crt", "key": "tls.key"}}
+        cluster = kafka(listeners=[TLS, TLS | {"name": "issued", "port": 9094, "configuration": configuration}])
+        cluster["spec"]["clusterCa"] = {"generateCertificateAuthority": False}
+        space.apply(pool("nodes", 1), cluster)
+        space.wait("kafkas", CLUSTER, "NotReady", f"{CLUSTER}-cluster-ca")
+        space.apply(secret(f"{CLUSTER}-cluster-ca-cert", {"ca.crt": authority}))
+        space.apply(secret(f"{CLUSTER}-cluster-ca", {"ca.key": authority_key}))
+        before = None
+        for topic in ("first", "renewed"):
+            certificate, key = self_signed(names, "basicConstraints=CA:FALSE")
+            space.apply(secret("issued", {"tls.crt": certificate, "tls.key": key}))
+            space.wait("kafkas", CLUSTER)
+            with under_load(tls_client(space, 9094, ssl_ca_pem=certificate.decode()), topic):
+                before = before or workload.incarnations(space)
+        expect(workload.incarnations(space) == before, "a new certificate restarted the node")
+        expect(all(workload.read_all(tls_client(space, ssl_ca_pem=authority.decode()), "first").values()), "no records")
+
+
+#: Fields of `spec.kafka`, and what the Kafka's conditions have to name.
+INVALID: list[tuple[Object, str]] = [
+    ({"listeners": [PLAIN, PLAIN | {"name": "twice"}]}, "port"),
+    ({"listeners": [PLAIN | {"port": "x"}]}, "port"),
+    ({"listeners": [PLAIN | {"name": "a,B://:1"}]}, "name"),
+    ({"listeners": [PLAIN | {"type": "pigeon"}]}, "pigeon"),
+    ({"listeners": [PLAIN | {"authentication": {"type": "tls"}}]}, "authentication"),
+    ({"authorization": {"type": "opa"}}, "authorization"),
+    ({"config": {"num.partitions": "many"}}, "num.partitions"),
+    ({"config": {"log.dirs": "/tmp"}}, "log.dirs"),
+    ({"config": {"num.partitions": "1\nlog.dirs=/tmp"}}, "num.partitions"),
+    ({"config": {"no.such.setting": 1}}, "no.such.setting"),
+    ({"jvmOptions": {"-Xmx": "1g"}}, "jvmOptions"),
+    ({"confg": {}}, "confg"),
+]
+
+
+def invalid(bed: Bed) -> None:
+    """Each mistake in a running cluster's resources is named in a condition, and does no harm."""
+    with bed.namespace("invalid") as space:
+        space.apply(kafka())
+        space.wait("kafkas", CLUSTER, "NotReady", "KafkaNodePool")
+        space.start_cluster(1)
+        before = workload.incarnations(space)
+        with under_load(client(space)):
+            for fields, name in INVALID:
+                space.apply(kafka(**fields))
+
+                def is_named(name: str = name) -> bool:
+                    item = space.get("kafkas", CLUSTER)
+                    return bool(condition(item, "Ready")) and name in json.dumps(item["status"]["conditions"])
+
+                until(f"a condition names {name} for {fields}", is_named, 30)
+                expect(workload.incarnations(space) == before, f"{fields} restarted the node")
+            space.apply(kafka(), pool("nodes", 0))
+            space.wait("kafkas", CLUSTER, "NotReady")
+            space.apply(pool("nodes", 1), resource("KafkaTopic", "stray", {}, "no-such-cluster"))
+            space.wait("kafkatopics", "stray", "NotReady", "no-such-cluster")
+            space.wait("kafkas", CLUSTER)
+        expect(workload.incarnations(space) == before, "the node was restarted")
+
+
+SCENARIOS = {"listeners": listeners, "own-certificates": own_certificates, "invalid": invalid}
