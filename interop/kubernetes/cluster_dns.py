@@ -2,6 +2,7 @@
 
 import socket
 import struct
+from collections.abc import Callable
 
 from kube_api import GATEWAY, Informer, spawn
 
@@ -29,19 +30,19 @@ def resolve(name: str, services: Informer, slices: Informer) -> list[str]:
     ]
 
 
-def answer(query: bytes, services: Informer, slices: Informer) -> bytes:
+def answer(query: bytes, lookup: Callable[[str], list[str]]) -> bytes:
     at, labels = 12, []
     while query[at]:
         labels.append(query[at + 1 : at + 1 + query[at]].decode().lower())
         at += 1 + query[at]
-    addresses = resolve(".".join(labels), services, slices)
+    addresses = lookup(".".join(labels))
     records = addresses if query[at + 1 : at + 3] == b"\0\1" else []
     header = query[:2] + struct.pack(">5H", 0x8580 | (0 if addresses else NAME_ERROR), 1, len(records), 0, 0)
     record = struct.pack(">3HIH", 0xC00C, 1, 1, 5, 4)
     return header + query[12 : at + 5] + b"".join(record + socket.inet_aton(address) for address in records)
 
 
-def start(services: Informer, slices: Informer) -> None:
+def start(lookup: Callable[[str], list[str]]) -> None:
     server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     server.bind((GATEWAY, 53))
 
@@ -49,7 +50,7 @@ def start(services: Informer, slices: Informer) -> None:
         while True:
             query, client = server.recvfrom(2048)
             try:
-                server.sendto(answer(query, services, slices), client)
+                server.sendto(answer(query, lookup), client)
             except (IndexError, UnicodeError, OSError) as error:
                 print(f"DNS query from {client}: {error!r}", flush=True)
 

@@ -194,6 +194,20 @@ class Namespace:
         container = f"{self.name}/{pod['metadata']['name']}/{pod['spec']['containers'][0]['name']}"
         return self.api.raw("GET", f"/api/v1/nodes/{pod['spec']['nodeName']}/proxy/{action}/{container}")
 
+    def run_pod(self, name: str, *words: str) -> str:
+        """Runs a command in a pod of the broker's image, and returns its output."""
+        security = {
+            "runAsNonRoot": True,
+            "allowPrivilegeEscalation": False,
+            "capabilities": {"drop": ["ALL"]},
+            "seccompProfile": {"type": "RuntimeDefault"},
+        }
+        container = {"name": name, "image": f"ottla:{self.bed.tag}", "command": words, "securityContext": security}
+        spec = {"restartPolicy": "Never", "containers": [container]}
+        self.api.raw("POST", self.path("pods"), {"metadata": {"name": name}, "spec": spec})
+        until(f"the pod {name} ends", lambda: self.get("pods", name)["status"]["phase"] in ("Succeeded", "Failed"))
+        return self.kubectl("logs", name)
+
     def requests(self) -> list[Object]:
         """Returns the API server's audit events about this namespace's operator."""
         with (self.bed.state / "logs/audit.jsonl").open("rb") as log:

@@ -1,4 +1,4 @@
-"""Stands in for three nodes and what a cloud adds to them: kubelets, DNS, a volume provisioner and load balancers."""
+"""Stands in for three nodes and what a cloud adds to them: kubelets, networking, volumes and load balancers."""
 
 import shutil
 import subprocess
@@ -6,7 +6,9 @@ import threading
 from pathlib import Path
 
 import cluster_dns
+import ingress
 import kubelet_server
+import network_policy
 from control_plane import NODES, STATE
 from kube_api import Api, Informer, Object, core_path
 from pod_worker import PodWorker
@@ -89,9 +91,9 @@ class Cloud:
 
     def service_changed(self, service: Object, is_deleted: bool) -> None:
         if not is_deleted and service["spec"]["type"] == "LoadBalancer" and not service["status"]["loadBalancer"]:
-            ingress = [{"ip": service["spec"]["clusterIP"].replace("10.96.", "10.245.", 1)}]
+            balancer = [{"ip": service["spec"]["clusterIP"].replace("10.96.", "10.245.", 1)}]
             self.api.patch(
-                core_path("services", service) + "/status", {"status": {"loadBalancer": {"ingress": ingress}}}
+                core_path("services", service) + "/status", {"status": {"loadBalancer": {"ingress": balancer}}}
             )
 
 
@@ -102,6 +104,9 @@ class Kubelet:
         self.api = api
         self.workers: dict[str, PodWorker] = {}
         self.sources = Sources(api, self.source_changed)
+        self.policies = network_policy.Enforcer(
+            api, lambda: [(it.pod, it.sandbox.address) for it in list(self.workers.values())]
+        )
 
     def source_changed(self, source: Object, _is_deleted: bool) -> None:
         for worker in list(self.workers.values()):
@@ -114,6 +119,7 @@ class Kubelet:
             (self.workers.pop(uid) if is_deleted else self.workers[uid]).update(pod, is_deleted)
         elif not is_deleted and pod["spec"].get("nodeName") in NODES:
             self.workers[uid] = PodWorker(self.api, self.sources, pod)
+        self.policies.changed(pod, is_deleted)
 
     def find(self, namespace: str, name: str) -> PodWorker | None:
         return next((worker for worker in list(self.workers.values()) if worker.key == (namespace, name)), None)
@@ -135,7 +141,11 @@ def main() -> None:
     Informer(api, "/api/v1/persistentvolumeclaims", cloud.claim_changed).start()
     Informer(api, "/api/v1/persistentvolumes", cloud.volume_changed).start()
     services = Informer(api, "/api/v1/services", cloud.service_changed).start()
-    cluster_dns.start(services, Informer(api, "/apis/discovery.k8s.io/v1/endpointslices").start())
+    slices = Informer(api, "/apis/discovery.k8s.io/v1/endpointslices").start()
+    routes = ingress.Controller(api, services)
+    cluster_dns.start(
+        lambda name: [ingress.ADDRESS] if routes.backend(name) else cluster_dns.resolve(name, services, slices)
+    )
     kubelet_server.start(kubelet.find)
     Informer(api, "/api/v1/pods", kubelet.pod_changed).start()
     threading.Event().wait()

@@ -26,19 +26,14 @@ def listeners(bed: Bed) -> None:
     ]
     with bed.namespace("listeners") as space:
         space.start_cluster(3, listeners=[PLAIN, TLS, *outer], rack={"topologyKey": "topology.kubernetes.io/zone"})
-        for name in ("tls", "ports", "balanced", "services"):
+        for name in ("tls", "ports", "balanced", "services", "web"):
             with under_load(tls_client(space, bootstrap_servers=addresses(space)[name]), name):
                 pass
         admin = workload.AdminClient(client(space))
         racks = {node.rack for node in admin.describe_cluster(request_timeout=30).result().nodes}
         expect(racks == {"zone-0", "zone-1", "zone-2"}, f"the racks are {racks}")
-        # There is no ingress controller, so only the objects are checked.
-        rules = [it["spec"]["rules"][0] for it in json.loads(space.kubectl("get", "ingress", "-ojson"))["items"]]
-        expect(
-            {it["host"] for it in rules} == {"kafka.example", *(f"broker-{n}.example" for n in range(3))}, str(rules)
-        )
-        for rule in rules:
-            expect(space.get("services", rule["http"]["paths"][0]["backend"]["service"]["name"]), f"no Service: {rule}")
+        reach = f"for port in 9092 9091; do timeout 2 nc -z {CLUSTER}-kafka-bootstrap $port && echo $port; done; true"
+        expect(space.run_pod("stranger", "sh", "-c", reach).split() == ["9092"], "the NetworkPolicy is wrong")
         space.apply(kafka(rack={"topologyKey": "topology.kubernetes.io/zone"}))
         space.wait("kafkas", CLUSTER, seconds=180)
         names = {it["metadata"]["name"] for it in space.all("services")}
