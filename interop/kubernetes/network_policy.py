@@ -71,8 +71,6 @@ class Enforcer:
             self.dirty.clear()
             if (rules := self.rules(self.pods())) != applied:
                 chain = "\n".join(["type filter hook forward priority 0;", *rules])
-                script = (
-                    f"table ip policy\ndelete table ip policy\ntable ip policy {{\nchain forward {{\n{chain}\n}}\n}}\n"
-                )
+                script = f"table ip pods\ndelete table ip pods\ntable ip pods {{\nchain rules {{\n{chain}\n}}\n}}\n"
                 subprocess.run(["nft", "-f", "-"], input=script, text=True, check=False)
                 applied = rules
