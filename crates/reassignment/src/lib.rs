@@ -5,6 +5,7 @@
 
 mod advance;
 mod balance;
+mod cordon;
 mod layout;
 mod leaders;
 mod replicas;
@@ -16,7 +17,8 @@ pub mod throttle;
 
 pub use advance::{CHANGES_MAX, COPIES_MAX, advance};
 pub use balance::balance;
+pub use cordon::{set_cordon, uncordon_absent};
 pub use layout::{Broker, Cost, Layout, Move, Partition, topics_of};
 pub use replicas::{Drained, drain, raise, resize};
-pub use restart::{InSync, RestartCheck, Voter};
+pub use restart::{InSync, RestartCheck, RestartSurvey, Voter};
 pub use survey::{MIN_IN_SYNC, Survey, is_unknown_topic, min_in_sync, names, topic_settings};

@@ -1,9 +1,15 @@
 //! Judges whether a node may be stopped without harm to clients. `ottla cluster restart-safe` and a
 //! node's `/ready` ask this.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use wire::messages::describe_quorum_response::PartitionData;
+use client::{Admin, Error};
+use wire::Str;
+use wire::messages::describe_quorum_response::{PartitionData, ReplicaState};
+use wire::messages::metadata_response::MetadataResponseTopic;
+
+use crate::survey::{min_in_sync, names};
 
 /// A voter that has not had all of the leader's log for this long counts as lagging
 /// (`controller.quorum.fetch.timeout.ms`).
@@ -33,15 +39,59 @@ pub struct Voter {
 impl Voter {
     /// Returns the voters as the leader of the quorum describes them.
     pub fn all(quorum: &PartitionData) -> Vec<Self> {
-        let voters = &quorum.current_voters;
+        quorum.current_voters.iter().map(|voter| Self::of(quorum, voter)).collect()
+    }
+
+    /// Judges a voter or an observer.
+    pub fn of(quorum: &PartitionData, replica: &ReplicaState) -> Self {
         // The leader is always caught up; its time is the present.
-        let now = voters.iter().map(|voter| voter.last_caught_up_timestamp).max().unwrap_or(-1);
-        let all = voters.iter().map(|voter| Self {
-            id: voter.replica_id,
-            is_caught_up: voter.replica_id == quorum.leader_id
-                || now - voter.last_caught_up_timestamp < LAG_MAX_MS,
-        });
-        all.collect()
+        let times = quorum.current_voters.iter().map(|voter| voter.last_caught_up_timestamp);
+        let lag_ms = times.max().unwrap_or(-1) - replica.last_caught_up_timestamp;
+        let id = replica.replica_id;
+        Self { id, is_caught_up: id == quorum.leader_id || lag_ms < LAG_MAX_MS }
+    }
+}
+
+/// What restarts are judged by.
+pub struct RestartSurvey {
+    pub topics: Vec<MetadataResponseTopic>,
+    /// Empty if the cluster does not describe its quorum.
+    pub voters: Vec<Voter>,
+    minimums: BTreeMap<Str, usize>,
+}
+
+impl RestartSurvey {
+    /// Asks the cluster.
+    ///
+    /// # Errors
+    /// It refuses or does not answer.
+    pub async fn of(admin: &Admin) -> Result<Self, Error> {
+        let topics = admin.list_topics().await?;
+        let minimums = min_in_sync(admin, &names(&topics)).await?;
+        let voters = match admin.describe_quorum().await {
+            Err(Error::Unsupported(_)) => Vec::new(),
+            quorum => Voter::all(&quorum?.state),
+        };
+        Ok(Self { topics, voters, minimums })
+    }
+
+    /// Judges a stop of one node.
+    pub fn check(&self, node: i32) -> RestartCheck {
+        let mut check = RestartCheck::of(Some(node));
+        check.quorum(&self.voters);
+        for topic in &self.topics {
+            let name = topic.name.clone().unwrap_or_default();
+            for partition in &topic.partitions {
+                check.partition(&InSync {
+                    topic: &name,
+                    index: partition.partition_index,
+                    replicas: partition.replica_nodes.len(),
+                    isr: &partition.isr_nodes,
+                    min_in_sync: self.minimums.get(&name).copied().unwrap_or(1),
+                });
+            }
+        }
+        check
     }
 }
 

@@ -1,21 +1,18 @@
 //! `ottla cluster drain`: a node leaves the cluster for good.
 
 use clap::Args;
-use client::{Admin, ConfigChange, Partitions};
+use client::{Admin, Partitions};
 use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;
 use reassignment::{Drained, Layout, Move, Partition, Survey, throttle, topics_of};
-use wire::{ErrorCode, Str, Uuid};
+use wire::{ErrorCode, Uuid};
 
 use super::super::Context;
 use super::super::show::{Cell, counted, titled_table};
 use super::moving::carry_out_while_led;
 use super::{PAUSE, Speed, cost_of, listed, patiently, quorum_of, say, size};
 
-const BROKER: i8 = 4;
 const NEW_VOTER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
-/// Keeps new replicas away from a broker (KIP-1066).
-const CORDONED: Str = Str::from_static("cordoned.log.dirs");
 
 /// The options of `ottla cluster drain`.
 #[derive(Debug, Args)]
@@ -231,8 +228,7 @@ fn show(context: &mut Context<'_>, drained: &Drained) -> Result<(), Error> {
 /// Has the controller place no new replicas on a node. One that is down gets none anyway. Servers before
 /// Kafka 4.3 cannot do that.
 async fn cordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
-    let change = vec![(CORDONED, ConfigChange::Set(Str::from_static("*")))];
-    match admin.alter_configs(BROKER, &Str::from(node.to_string()), change).await {
+    match reassignment::set_cordon(admin, node, true).await {
         Ok(()) => {}
         Err(client::Error::Refused { code: ErrorCode::BrokerNotAvailable, .. }) => {}
         Err(client::Error::Refused { message, .. }) => terminal.complain(format!(
@@ -246,14 +242,11 @@ async fn cordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
 
 /// Removes what [`cordon`] has set, so that a node with this id gets replicas if there is one again.
 async fn uncordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
-    let change = vec![(CORDONED, ConfigChange::Delete)];
-    match admin.alter_configs_of_absent_broker(node, change).await {
-        // Servers that refuse this have not cordoned it either.
-        Ok(()) | Err(client::Error::Refused { code: ErrorCode::InvalidConfig, .. }) => {}
-        Err(error) => terminal.complain(format!(
+    if let Err(error) = reassignment::uncordon_absent(admin, node).await {
+        terminal.complain(format!(
             "could not uncordon node {node}: {error}. Before you reuse its ID, run `ottla config \
              unset broker {node} cordoned.log.dirs`"
-        )),
+        ));
     }
 }
 

@@ -1,41 +1,19 @@
 //! `ottla cluster restart-safe`: which nodes may be stopped now.
 
 use kafka_tools::error::Error;
-use reassignment::{InSync, RestartCheck, Voter};
-use reassignment::{min_in_sync, names};
+use reassignment::RestartSurvey;
 
 use super::super::Context;
 use super::super::show::{Cell, Tint, titled_table};
-use super::quorum_of;
 
 pub(super) async fn run(node: Option<i32>, context: &mut Context<'_>) -> Result<(), Error> {
     let admin = &context.admin;
     let brokers = admin.describe_cluster(true).await?.brokers;
-    let topics = admin.list_topics().await?;
-    let minimums = min_in_sync(admin, &names(&topics)).await?;
-    let quorum = quorum_of(admin).await?;
-    let voters = quorum.map(|quorum| Voter::all(&quorum.state)).unwrap_or_default();
-    let judge = |node: i32| {
-        let mut check = RestartCheck::of(Some(node));
-        check.quorum(&voters);
-        for topic in &topics {
-            let name = topic.name.clone().unwrap_or_default();
-            for partition in &topic.partitions {
-                check.partition(&InSync {
-                    topic: &name,
-                    index: partition.partition_index,
-                    replicas: partition.replica_nodes.len(),
-                    isr: &partition.isr_nodes,
-                    min_in_sync: minimums.get(&name).copied().unwrap_or(1),
-                });
-            }
-        }
-        check
-    };
+    let survey = RestartSurvey::of(admin).await?;
     let mut nodes: Vec<(i32, bool)> =
         brokers.iter().map(|broker| (broker.broker_id, broker.is_fenced)).collect();
     // Nodes that are only controllers.
-    let others = voters.iter().filter(|voter| !nodes.iter().any(|(id, _)| *id == voter.id));
+    let others = survey.voters.iter().filter(|voter| !nodes.iter().any(|(id, _)| *id == voter.id));
     let others: Vec<(i32, bool)> = others.map(|voter| (voter.id, !voter.is_caught_up)).collect();
     nodes.extend(others);
     nodes.sort_unstable();
@@ -49,7 +27,7 @@ pub(super) async fn run(node: Option<i32>, context: &mut Context<'_>) -> Result<
     }
     let (mut rows, mut obstacles) = (Vec::new(), 0);
     for (id, is_down) in nodes {
-        let check = judge(id);
+        let check = survey.check(id);
         let (word, tint, why) = match check.obstacle() {
             _ if is_down => ("down", Tint::Bad, None),
             Some(obstacle) => ("wait", Tint::Warning, Some(obstacle)),

@@ -1,0 +1,31 @@
+//! Keeps new replicas away from a broker (KIP-1066).
+
+use client::{Admin, ConfigChange, Error};
+use wire::{ErrorCode, Str};
+
+const BROKER: i8 = 4;
+const CORDONED: Str = Str::from_static("cordoned.log.dirs");
+
+/// Cordons all directories of a running broker, or lifts that.
+///
+/// # Errors
+/// The broker is down, or older than Kafka 4.3.
+pub async fn set_cordon(admin: &Admin, node: i32, is_cordoned: bool) -> Result<(), Error> {
+    let change = match is_cordoned {
+        true => ConfigChange::Set(Str::from_static("*")),
+        false => ConfigChange::Delete,
+    };
+    admin.alter_configs(BROKER, &Str::from(node.to_string()), vec![(CORDONED, change)]).await
+}
+
+/// Lifts the cordon of a broker that has stopped, so that a later one with its id gets replicas.
+///
+/// # Errors
+/// The cluster refuses or does not answer.
+pub async fn uncordon_absent(admin: &Admin, node: i32) -> Result<(), Error> {
+    match admin.alter_configs_of_absent_broker(node, vec![(CORDONED, ConfigChange::Delete)]).await {
+        // Servers that refuse this have not cordoned it either.
+        Err(Error::Refused { code: ErrorCode::InvalidConfig, .. }) => Ok(()),
+        result => result,
+    }
+}
