@@ -40,6 +40,11 @@ impl Failure {
     /// The reason of a write that was based on an outdated object. It is repeated without a report.
     pub const OUTDATED: &'static str = "Outdated";
 
+    /// Tells whether the API server has refused a write, and would do so again.
+    pub fn is_refusal(&self) -> bool {
+        matches!(self.reason.as_str(), "Forbidden" | "InvalidResource")
+    }
+
     pub fn new(reason: &str, message: impl fmt::Display) -> Self {
         Self { reason: reason.to_owned(), message: message.to_string() }
     }

@@ -146,7 +146,8 @@ impl<'a> Cluster<'a> {
         };
         let identity = Identity {
             certificate: entry(&format!("{name}-cert"), "ca.crt")?,
-            key: entry(&name, "ca.key")?,
+            // cert-manager has another name for it.
+            key: entry(&name, "tls.key").or_else(|_| entry(&name, "ca.key"))?,
         };
         let spec = &self.kafka.spec()[ca.field()];
         Ok(Authority {

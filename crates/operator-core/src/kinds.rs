@@ -99,7 +99,7 @@ const BUILT_IN: &[Kind] = &[
 /// Returns every kind that the operator knows.
 pub fn all() -> Vec<Kind> {
     let custom = crate::CONTROLLERS.iter().map(|controller| controller.kind);
-    let mut all: Vec<Kind> = custom.chain([KAFKA, NODE_POOL]).collect();
+    let mut all: Vec<Kind> = custom.collect();
     all.extend(BUILT_IN);
     all.sort_unstable();
     all.dedup();

@@ -9,6 +9,7 @@
 mod call;
 pub mod cluster;
 pub mod json;
+pub mod kafka;
 pub mod kinds;
 pub mod labels;
 mod object;
@@ -27,7 +28,7 @@ mod testing;
 pub use call::{Answers, Call, Effect, Failure, Random, Write};
 pub use kinds::Kind;
 pub use object::{Key, Object};
-pub use pass::{Pass, Settings, Step, Stop};
+pub use pass::{Pass, Settings, Step, Stop, all};
 pub use queue::Queue;
 pub use round::{Controller, Done, Event, Round, run};
 pub use spec::{Field, Reader};
@@ -37,6 +38,8 @@ pub use store::{Dependency, Store};
 /// Every kind of resource that the operator reconciles.
 pub static CONTROLLERS: &[Controller] = &[
     // One line for each kind.
+    kafka::CONTROLLER,
+    kafka::node_pool::CONTROLLER,
 ];
 
 /// Returns the controller of a kind.

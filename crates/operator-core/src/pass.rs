@@ -43,6 +43,17 @@ impl Stop {
     }
 }
 
+/// Takes all steps, so that their effects are performed together, and returns the most pressing
+/// stop: a pending effect, then a failure, then the first other.
+pub fn all(steps: impl IntoIterator<Item = Step>) -> Step {
+    let rank = |stop: &Stop| match stop {
+        Stop::Pending => 0,
+        Stop::Failed(_) => 1,
+        Stop::NotReady(_) => 2,
+    };
+    steps.into_iter().filter_map(Result::err).min_by_key(rank).map_or(Ok(()), Err)
+}
+
 /// The operator's own settings.
 #[derive(Debug, Clone, Default)]
 pub struct Settings {

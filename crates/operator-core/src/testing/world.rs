@@ -288,7 +288,14 @@ impl World {
         match write {
             Write::Apply(json) => {
                 let verb = if self.objects.contains_key(key) { "update" } else { "create" };
-                self.put(key, json.clone());
+                let mut json = json.clone();
+                // As in server-side apply, annotations that were patched in stay.
+                if let Some(old) = self.objects.get(key) {
+                    let mut annotations = old.metadata()["annotations"].clone();
+                    json::merge(&mut annotations, &json["metadata"]["annotations"]);
+                    json["metadata"]["annotations"] = annotations;
+                }
+                self.put(key, json);
                 format!("{verb} {}", short(key))
             }
             Write::Patch(patch) | Write::PatchStatus(patch) => {

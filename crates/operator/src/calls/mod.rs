@@ -1,6 +1,8 @@
 //! The handlers of the calls that controllers make.
 
+mod kafka;
 mod pki;
+mod reassign;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,6 +12,7 @@ use client::{Admin, ClientConfig, Cluster};
 use env::Env;
 use futures_util::future::BoxFuture;
 use operator_core::cluster::ClusterRef;
+use operator_core::pki::Identity;
 use operator_core::{Failure, Key, kinds};
 use serde_json::Value;
 
@@ -49,6 +52,14 @@ macro_rules! handler {
 }
 
 static HANDLERS: &[Handler] = &[
+    handler!(each, operator_core::kafka::calls::Describe, kafka::describe),
+    handler!(each, operator_core::kafka::calls::Configure, kafka::configure),
+    handler!(each, operator_core::kafka::calls::AddVoter, kafka::add_voter),
+    handler!(each, operator_core::kafka::calls::RemoveVoter, kafka::remove_voter),
+    handler!(each, operator_core::kafka::calls::CheckRestart, kafka::check_restart),
+    handler!(each, operator_core::kafka::calls::Release, kafka::release),
+    handler!(each, operator_core::kafka::calls::Handshake, kafka::handshake),
+    handler!(each, operator_core::kafka::calls::Reassign, reassign::step),
     handler!(each, operator_core::Random, pki::random),
     handler!(each, operator_core::pki::NewAuthority, pki::new_authority),
     handler!(each, operator_core::pki::Issue, pki::issue),
@@ -111,21 +122,33 @@ impl Io {
         let missing = || Failure::new("ClusterNotReady", format!("{key} is missing"));
         let secret = state.store.get(&key).ok_or_else(missing)?;
         let entry = |name| secret.secret_text(name).ok_or_else(missing);
+        let identity = Identity { certificate: entry("tls.crt")?, key: entry("tls.key")? };
+        let client = self.client(cluster.internal_bootstrap(), identity, entry("ca.crt")?)?;
+        let admin = Admin::new(&client);
+        admins.insert(key.clone(), (secret.resource_version().to_owned(), admin.clone()));
+        Ok(admin)
+    }
+
+    /// Returns a client that authenticates with a certificate.
+    fn client(
+        &self,
+        servers: String,
+        identity: Identity,
+        trusted: String,
+    ) -> Result<Cluster, Failure> {
         let properties = [
-            ("bootstrap.servers", cluster.internal_bootstrap()),
+            ("bootstrap.servers", servers),
             ("request.timeout.ms", "10000".to_owned()),
             ("default.api.timeout.ms", "15000".to_owned()),
             ("security.protocol", "SSL".to_owned()),
             ("ssl.keystore.type", "PEM".to_owned()),
-            ("ssl.keystore.key", entry("tls.key")?),
-            ("ssl.keystore.certificate.chain", entry("tls.crt")?),
+            ("ssl.keystore.key", identity.key),
+            ("ssl.keystore.certificate.chain", identity.certificate),
             ("ssl.truststore.type", "PEM".to_owned()),
-            ("ssl.truststore.certificates", entry("ca.crt")?),
+            ("ssl.truststore.certificates", trusted),
         ];
         let properties = properties.map(|(name, value)| (name.to_owned(), value)).into();
         let config = ClientConfig::from_properties(&properties, "ottla-operator");
-        let admin = Admin::new(&Cluster::new(&self.env, config.map_err(kafka_error)?));
-        admins.insert(key.clone(), (secret.resource_version().to_owned(), admin.clone()));
-        Ok(admin)
+        Ok(Cluster::new(&self.env, config.map_err(kafka_error)?))
     }
 }

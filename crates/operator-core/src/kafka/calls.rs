@@ -1,0 +1,152 @@
+//! What the controller of a Kafka asks its cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::Call;
+use crate::cluster::ClusterRef;
+use crate::pki::Identity;
+
+macro_rules! calls {
+    ($($call:ident: $name:literal => $reply:ty;)*) => {$(
+        impl Call for $call {
+            const NAME: &'static str = $name;
+            type Reply = $reply;
+        }
+    )*};
+}
+
+calls! {
+    Describe: "kafka.describe" => Description;
+    Configure: "kafka.configure" => ();
+    AddVoter: "kafka.add-voter" => ();
+    RemoveVoter: "kafka.remove-voter" => ();
+    CheckRestart: "kafka.check-restart" => RestartVerdict;
+    Reassign: "kafka.reassign" => Progress;
+    Release: "kafka.release" => ();
+    Handshake: "kafka.handshake" => ();
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Describe {
+    pub cluster: ClusterRef,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Description {
+    pub cluster_id: String,
+    /// The level of the feature `metadata.version`.
+    pub metadata_version: i16,
+    /// The brokers that are registered and not fenced.
+    pub brokers: BTreeSet<i32>,
+    /// The active controller.
+    pub leader: i32,
+    pub voters: Vec<Replica>,
+    pub observers: Vec<Replica>,
+    /// Partitions without a leader, as `topic-index`.
+    pub offline: Vec<String>,
+}
+
+/// A replica of the metadata log.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Replica {
+    pub id: i32,
+    pub directory: String,
+    pub is_caught_up: bool,
+}
+
+/// Changes the dynamic settings of all brokers. `None` removes one.
+#[derive(Serialize, Deserialize)]
+pub struct Configure {
+    pub cluster: ClusterRef,
+    pub changes: BTreeMap<String, Option<String>>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct AddVoter {
+    pub cluster: ClusterRef,
+    pub id: i32,
+    pub directory: String,
+    /// The name, host and port of its controller listener.
+    pub endpoint: (String, String, u16),
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct RemoveVoter {
+    pub cluster: ClusterRef,
+    pub id: i32,
+    pub directory: String,
+}
+
+/// Asks what `ottla cluster restart-safe` asks.
+#[derive(Serialize, Deserialize)]
+pub struct CheckRestart {
+    pub cluster: ClusterRef,
+    pub node: i32,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RestartVerdict {
+    /// What has to change first.
+    pub obstacle: Option<String>,
+    /// A partition that has no other replica in sync, and would be lost with the node's volume.
+    pub only_replica: Option<String>,
+}
+
+/// Takes the next step towards a goal.
+#[derive(Serialize, Deserialize)]
+pub struct Reassign {
+    pub cluster: ClusterRef,
+    pub goal: Goal,
+    /// The brokers that may get replicas. Nothing moves unless all of them are up.
+    pub brokers: BTreeSet<i32>,
+    /// Bytes per second and broker.
+    pub throttle: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Goal {
+    /// Raises replication factors; none is lowered.
+    Grow {
+        /// Internal topics with their replication factor, and `min.insync.replicas` if they have
+        /// their own.
+        internal: BTreeMap<String, (usize, Option<usize>)>,
+        /// The replication factor of the other topics, if theirs is raised too.
+        others: Option<usize>,
+        except: BTreeSet<String>,
+    },
+    /// Cordons these brokers and moves all their replicas away.
+    Drain(BTreeSet<i32>),
+    Balance,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Progress {
+    /// The partitions that are moving or have yet to.
+    pub remaining: usize,
+    /// Why the goal is not reached although nothing may remain.
+    pub obstacle: Option<String>,
+    /// Topics that lose a replica, because too few brokers remain.
+    pub reduced: Vec<String>,
+}
+
+/// Removes the cordon of a broker, and with `unregister` the stopped broker itself.
+#[derive(Serialize, Deserialize)]
+pub struct Release {
+    pub cluster: ClusterRef,
+    pub node: i32,
+    pub unregister: bool,
+}
+
+/// Connects to a node with TLS, which shows what certificates it has loaded.
+#[derive(Serialize, Deserialize)]
+pub struct Handshake {
+    pub address: String,
+    pub identity: Identity,
+    pub trusted: String,
+}

@@ -1,0 +1,55 @@
+//! Decides whether a cluster may be formed. An empty volume is no evidence that there is none.
+
+use super::plan::Plan;
+use crate::{Step, Stop, all};
+
+/// Returns the id of the cluster, once it has formed. Until then the state has a founder.
+pub(super) fn reconcile<'a>(plan: &'a Plan<'a>) -> Step<Option<&'a str>> {
+    let (pass, nodes) = (plan.pass, plan.nodes());
+    let marked = nodes.iter().find_map(|node| node.cluster_id(plan));
+    let Some(cluster_id) = pass.object.status()["clusterId"].as_str().or(marked) else {
+        return choose_founder(plan).map(|()| None);
+    };
+    let mut controllers = nodes.iter().filter(|node| node.member.roles.controller);
+    if controllers.any(|node| node.cluster_id(plan).is_some()) {
+        return plan.save(|state| state.founder = None).map(|()| Some(cluster_id));
+    }
+    if nodes.iter().any(|node| node.pool.volumes.iter().any(|volume| volume.is_persistent)) {
+        return Err(Stop::not_ready(
+            "MetadataLost",
+            format!(
+                "no controller has a volume of cluster {cluster_id}; restore their claims, or \
+                 delete the Kafka and its remaining claims to start an empty cluster"
+            ),
+        ));
+    }
+    // Nothing was meant to outlive the pods, so a new cluster takes the place of the lost one.
+    pass.event(
+        "ClusterLost",
+        format!("ephemeral cluster {cluster_id} has lost all controllers; forming a new one"),
+    );
+    all(nodes.iter().filter_map(|node| node.pod).map(|pod| pass.delete(pod)))?;
+    if nodes.iter().any(|node| node.pod.is_some()) {
+        return Err(Stop::not_ready("Creating", "the pods of the lost cluster are stopping"));
+    }
+    plan.save(|state| state.dynamic.clear())?;
+    pass.patch_status(pass.object, &serde_json::json!({"clusterId": null}))?;
+    choose_founder(plan).map(|()| None)
+}
+
+fn choose_founder(plan: &Plan<'_>) -> Step {
+    let nodes = plan.nodes();
+    // A founder that is ready may have formed the cluster, so it stays even if it is to leave.
+    let founder = nodes.iter().find(|node| plan.state.founder == Some(node.id));
+    let founder = founder.filter(|node| node.wanted.controller || node.is_ready());
+    let founder = founder.or_else(|| nodes.iter().find(|node| node.wanted.controller));
+    plan.save(|state| {
+        state.founder = founder.map(|node| node.id);
+        for node in nodes.iter().filter(|node| state.founder != Some(node.id)) {
+            state.nodes.entry(node.id).or_default().roles = node.wanted;
+        }
+        // Topics that are created from now on have the right replicas from the start.
+        state.factors = plan.factors.clone();
+        state.balanced = plan.wanted(|roles| roles.broker);
+    })
+}

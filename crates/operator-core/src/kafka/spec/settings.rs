@@ -1,0 +1,159 @@
+//! Reads `spec.kafka.config`, and derives the replication factors that it leaves open.
+
+use std::collections::BTreeMap;
+
+use config::{Effect, Mode, table};
+use serde::{Deserialize, Serialize};
+
+use super::PRODUCTS;
+use crate::Field;
+
+/// The beginnings of the settings that follow from other fields.
+const RESERVED: &[&str] = &[
+    "advertised.",
+    "authorizer.",
+    "auto.replication.factor.enable",
+    "broker.id",
+    "broker.rack",
+    "cluster.bootstrap.",
+    "connect.listeners",
+    "controller.listener.names",
+    "controller.quorum.auto.join.enable",
+    "controller.quorum.bootstrap.servers",
+    "controller.quorum.voters",
+    "cordoned.log.dirs",
+    "inter.broker.listener.name",
+    "listener.",
+    "listeners",
+    "log.dir",
+    "metadata.log.dir",
+    "metrics.listeners",
+    "node.id",
+    "process.roles",
+    "sasl.",
+    "security.",
+    "ssl.",
+    "super.users",
+];
+
+/// Settings with one of those beginnings that are free.
+const FREE: &[&str] = &[
+    "log.dir.failure.timeout.ms",
+    "log.dirs.min.free.bytes",
+    "sasl.server.max.receive.size",
+    "ssl.cipher.suites",
+    "ssl.enabled.protocols",
+    "ssl.protocol",
+];
+
+pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
+    let mut settings = BTreeMap::new();
+    for (name, field) in config.entries() {
+        let is_reserved = RESERVED.iter().any(|prefix| name.starts_with(prefix))
+            || PRODUCTS.iter().any(|product| product.setting == name);
+        if is_reserved && !FREE.contains(&name) {
+            field.ignore("the operator sets it");
+            continue;
+        }
+        let Some(value) = value(&field) else { continue };
+        let row = table::find(table::BROKER, name);
+        if let Some(Err(error)) = row.map(|row| row.parse(&value)) {
+            field.error(format!("is invalid: {error}"));
+        }
+        // A policy or a principal builder that is skipped would let through what it should stop.
+        let is_class = name.ends_with(".class") || name.ends_with(".class.name");
+        if is_class && row.is_some_and(|row| row.effect != Effect::Works) {
+            field.reject("Ottla cannot load Java classes");
+        } else if row.is_some_and(|row| row.effect == Effect::Never) {
+            field.ignore("it has no effect in Ottla");
+            continue;
+        }
+        settings.insert(name.to_owned(), value);
+    }
+    settings
+}
+
+/// Reads the value of a setting.
+pub(super) fn value(field: &Field<'_>) -> Option<String> {
+    let value = field.scalar()?;
+    let reference = value.split_once("${").and_then(|(_, rest)| rest.split_once('}'));
+    if reference.is_some_and(|(inside, _)| inside.contains(':')) {
+        field.reject("config providers are not resolved in broker settings");
+    }
+    Some(value)
+}
+
+/// Tells whether a setting can change for all brokers while they run.
+pub(crate) fn is_dynamic(name: &str) -> bool {
+    table::find(table::BROKER, name)
+        .is_some_and(|row| row.mode == Mode::ClusterWide && row.effect == Effect::Works)
+}
+
+/// The replication factors and minimum ISRs, by the name of their setting.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Factors(BTreeMap<String, usize>);
+
+const DEFAULT: &str = "default.replication.factor";
+
+/// A topic, the setting of its replication factor, and that of its minimum ISR.
+const TOPICS: &[(Option<&str>, &str, Option<&str>)] = &[
+    (None, DEFAULT, Some("min.insync.replicas")),
+    (Some("__consumer_offsets"), "offsets.topic.replication.factor", None),
+    (
+        Some("__transaction_state"),
+        "transaction.state.log.replication.factor",
+        Some("transaction.state.log.min.isr"),
+    ),
+    (
+        Some("__share_group_state"),
+        "share.coordinator.state.topic.replication.factor",
+        Some("share.coordinator.state.topic.min.isr"),
+    ),
+    (
+        Some("__remote_log_metadata"),
+        "rlmm.config.remote.log.metadata.topic.replication.factor",
+        Some("rlmm.config.remote.log.metadata.topic.min.isr"),
+    ),
+];
+
+impl Factors {
+    /// What the settings leave open follows the number of brokers: up to three replicas, of which
+    /// one may be missing.
+    pub(crate) fn of(config: &BTreeMap<String, String>, brokers: usize) -> Result<Self, String> {
+        let given = |name: &str| config.get(name).and_then(|value| value.trim().parse().ok());
+        let mut factors = BTreeMap::new();
+        for (_, factor_name, min_name) in TOPICS {
+            let factor = given(factor_name).unwrap_or_else(|| brokers.min(3));
+            if factor > brokers {
+                return Err(format!(
+                    "spec.kafka.config.{factor_name} is {factor}, but the number of brokers is \
+                     {brokers}"
+                ));
+            }
+            factors.insert((*factor_name).to_owned(), factor);
+            if let Some(name) = min_name {
+                let min = given(name).unwrap_or(if factor < 3 { 1 } else { 2 });
+                factors.insert((*name).to_owned(), min);
+            }
+        }
+        Ok(Self(factors))
+    }
+
+    pub(crate) fn settings(&self) -> impl Iterator<Item = (String, String)> {
+        self.0.iter().map(|(name, value)| (name.clone(), value.to_string()))
+    }
+
+    /// The replication factor of new topics.
+    pub(crate) fn of_new_topics(&self) -> usize {
+        self.0.get(DEFAULT).copied().unwrap_or(1)
+    }
+
+    /// Returns the internal topics with their replication factor and minimum ISR.
+    pub(crate) fn internal(&self) -> BTreeMap<String, (usize, Option<usize>)> {
+        let get = |name: &str| self.0.get(name).copied();
+        let topics = TOPICS.iter().filter_map(|(topic, factor, min)| {
+            Some(((*topic)?.to_owned(), (get(factor)?, min.and_then(get))))
+        });
+        topics.collect()
+    }
+}
