@@ -157,7 +157,7 @@ def volumes(bed: Bed) -> None:
             def conditions() -> str:
                 return str([it["status"].get("conditions") for it in space.all("kafkas") + space.all("kafkanodepools")])
 
-            until("a condition names the size", lambda: "size" in conditions())
+            until("a condition says that claims cannot shrink", lambda: "shrink" in conditions())
             space.patch("kafkanodepools", "nodes", {"spec": {"storage": {"size": "2Gi"}}})
         space.kubectl("delete", "kafka,kafkanodepool", "--all")
         until("the pods are gone", lambda: not space.nodes())

@@ -39,6 +39,7 @@ rbac:
 cluster:
   plan: none # none, standard (one node) or ha (three nodes). Changing standard to ha causes no downtime.
   name: my-cluster
+  poolName: node # Of its KafkaNodePool. Pods are named NAME-POOL-ID.
   replicas: 0 # If positive, the number of nodes instead of the plan's.
   storage:
     size: 10Gi

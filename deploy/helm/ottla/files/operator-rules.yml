@@ -7,3 +7,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The Ottla operator is not running, so deleted Kafka pods are not replaced"}
+      - alert: ResourcesNotReady
+        expr: max by (namespace, kind) (ottla_operator_resources{ready="false"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} resources of kind {{ $labels.kind }} are not ready"}

@@ -31,7 +31,7 @@ meta.helm.sh/release-namespace: {{ quote .root.Release.Namespace }}
 apiVersion: kafka.strimzi.io/{{ $version }}
 kind: KafkaNodePool
 metadata:
-  name: {{ print .name "-nodes" | quote }}
+  name: {{ quote .poolName }}
   namespace: {{ quote $.Release.Namespace }}
   labels: {{ merge (dict "strimzi.io/cluster" .name) $labels | toJson }}
   annotations: {{- $annotations | nindent 4 }}
