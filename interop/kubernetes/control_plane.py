@@ -32,6 +32,7 @@ AUDIT = {
     "omitStages": ["RequestReceived"],
     "rules": [{"level": "Metadata", "userGroups": ["system:serviceaccounts"]}],
 }
+RUNNING: dict[str, subprocess.Popen[bytes]] = {}
 
 
 def run(line: str) -> None:
@@ -104,7 +105,7 @@ CLIENTS = (
 
 
 def supervise(name: str, command: list[str]) -> None:
-    """Keeps a program running. Creating the file `hold/NAME` and writing to `kill` stops it for a while."""
+    """Keeps a program running. It is not restarted while the file `hold/NAME` exists."""
     environment = {"PATH": f"{TOOLS}/bin:/usr/sbin:/usr/bin:/sbin:/bin", "GOGC": "300"}
     while True:
         while (STATE / "hold" / name).exists():
@@ -113,9 +114,6 @@ def supervise(name: str, command: list[str]) -> None:
             RUNNING[name] = subprocess.Popen(command, cwd=STATE, env=environment, stdout=log, stderr=log)
         RUNNING[name].wait()
         time.sleep(1)
-
-
-RUNNING: dict[str, subprocess.Popen[bytes]] = {}
 
 
 def is_ready(api: Api) -> bool:
@@ -133,6 +131,8 @@ def main() -> None:
     create_network()
     write_credentials()
     os.mkfifo(STATE / "kill")
+    # Open for writing too, so that the pipe never ends.
+    requests = os.fdopen(os.open(STATE / "kill", os.O_RDWR))
     for line in (ETCD, API_SERVER):
         spawn(supervise, line.split()[0], line.split())
     api = Api(STATE)
@@ -146,7 +146,7 @@ def main() -> None:
     while not api.get("/api/v1/namespaces/default/serviceaccounts/default"):
         time.sleep(0.3)
     (STATE / "ready").touch()
-    while (name := (STATE / "kill").read_text().strip()) != "all":
+    while (name := requests.readline().strip()) != "all":
         if name in RUNNING:
             RUNNING[name].kill()
 

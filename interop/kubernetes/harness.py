@@ -124,8 +124,11 @@ class Namespace:
     def __init__(self, bed: Bed, name: str) -> None:
         self.bed, self.name, self.api = bed, name, bed.api
         self.account = f"system:serviceaccount:{name}:ottla-operator"
-        self.audit_start = (bed.state / "logs/audit.jsonl").stat().st_size
         self.is_installed = False
+        self.forget_requests()
+
+    def forget_requests(self) -> None:
+        self.audit_start = (self.bed.state / "logs/audit.jsonl").stat().st_size
 
     def kubectl(self, *words: object, stdin: str | None = None) -> str:
         return command("kubectl", "--namespace", self.name, *words, stdin=stdin)

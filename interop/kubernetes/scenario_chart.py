@@ -36,7 +36,8 @@ def install(bed: Bed) -> None:
             until("the operator is gone", lambda: not space.operator_pods())
             topic = space.get("kafkatopics", "kept")
             expect(topic and not topic["metadata"].get("finalizers"), f"after uninstalling, the topic is {topic}")
-            space.is_installed, space.audit_start = False, (bed.state / "logs/audit.jsonl").stat().st_size
+            space.is_installed = False
+            space.forget_requests()
             space.install({"cluster": cluster | {"plan": "ha"}})
             workload.expect_quiet(space)
             space.wait("kafkas", CLUSTER)

@@ -92,6 +92,11 @@ def api_server_away(bed: Bed) -> None:
             finally:
                 hold.unlink()
             until("the API server is back", lambda: is_api_ready(bed))
+            # An API server denies requests until it has loaded its roles.
+            space.forget_requests()
+            # These would take minutes to resume their watches, and leave Services with old addresses meanwhile.
+            for name in ("kube-controller-manager", "kube-scheduler", "kube-proxy"):
+                testbed.kill(bed.state, name)
             wait_for_nodes(space, 3, "-next")
             wait_in_sync(space, 3)
 
@@ -175,7 +180,7 @@ def namespace_deleted(bed: Bed) -> None:
                 bed.api.call("DELETE", f"/api/v1/namespaces/{space.name}")
                 space.kubectl("wait", "--for=delete", f"namespace/{space.name}", "--timeout=90s")
             # Its roles were deleted under it.
-            own.audit_start = (bed.state / "logs/audit.jsonl").stat().st_size
+            own.forget_requests()
 
 
 SCENARIOS = {

@@ -74,7 +74,7 @@ def up(state: Path) -> None:
 def kill(state: Path, name: str) -> None:
     """Kills one program of the control plane, which is then restarted unless `hold/NAME` exists."""
     pipe = os.open(state / "kill", os.O_WRONLY | os.O_NONBLOCK)
-    os.write(pipe, name.encode())
+    os.write(pipe, f"{name}\n".encode())
     os.close(pipe)
 
 
