@@ -63,7 +63,7 @@ pub const NODE_POOL: Kind = &KindInfo::strimzi("KafkaNodePool", "kafkanodepools"
 
 pub const CLAIM: Kind = &KindInfo::managed("", "PersistentVolumeClaim", "persistentvolumeclaims");
 pub const CONFIG_MAP: Kind = &KindInfo::referenced("ConfigMap", "configmaps");
-pub const DEPLOYMENT: Kind = &KindInfo::managed("apps", "Deployment", "deployments");
+pub const CRON_JOB: Kind = &KindInfo::managed("batch", "CronJob", "cronjobs");
 pub const DISRUPTION_BUDGET: Kind =
     &KindInfo::managed("policy", "PodDisruptionBudget", "poddisruptionbudgets");
 pub const INGRESS: Kind = &KindInfo::managed("networking.k8s.io", "Ingress", "ingresses");
@@ -79,12 +79,13 @@ pub const POD: Kind = &KindInfo::managed("", "Pod", "pods");
 pub const SECRET: Kind = &KindInfo::referenced("Secret", "secrets");
 pub const SERVICE: Kind = &KindInfo::managed("", "Service", "services");
 pub const SERVICE_ACCOUNT: Kind = &KindInfo::managed("", "ServiceAccount", "serviceaccounts");
+pub const STATEFUL_SET: Kind = &KindInfo::managed("apps", "StatefulSet", "statefulsets");
 
 /// The kinds that have no controller here.
 const BUILT_IN: &[Kind] = &[
     CLAIM,
     CONFIG_MAP,
-    DEPLOYMENT,
+    CRON_JOB,
     DISRUPTION_BUDGET,
     INGRESS,
     JOB,
@@ -94,6 +95,7 @@ const BUILT_IN: &[Kind] = &[
     SECRET,
     SERVICE,
     SERVICE_ACCOUNT,
+    STATEFUL_SET,
 ];
 
 /// Returns every kind that the operator knows.

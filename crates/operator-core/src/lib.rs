@@ -6,24 +6,33 @@
 //! the answers so far. So the function reads as straight-line code, does no I/O, and cannot tell a
 //! restart of the operator from its next round.
 
+pub mod backup;
+pub mod binding;
 mod call;
+mod clients;
 pub mod cluster;
+pub mod connect;
+pub mod finalizers;
 pub mod json;
 pub mod kafka;
 pub mod kinds;
 pub mod labels;
 mod object;
+mod outage;
 mod pass;
 pub mod pki;
 pub mod pod;
 pub mod properties;
 mod queue;
+pub mod rebalance;
 mod round;
 mod spec;
 mod status;
 mod store;
 #[cfg(test)]
 mod testing;
+pub mod topic;
+pub mod user;
 
 pub use call::{Answers, Call, Effect, Failure, Random, Write};
 pub use kinds::Kind;
@@ -40,6 +49,16 @@ pub static CONTROLLERS: &[Controller] = &[
     // One line for each kind.
     kafka::CONTROLLER,
     kafka::node_pool::CONTROLLER,
+    topic::CONTROLLER,
+    user::CONTROLLER,
+    connect::CONTROLLER,
+    connect::connector::CONTROLLER,
+    connect::mirror::CONTROLLER,
+    rebalance::CONTROLLER,
+    binding::CONTROLLER,
+    binding::policy::CONTROLLER,
+    backup::CONTROLLER,
+    backup::restore::CONTROLLER,
 ];
 
 /// Returns the controller of a kind.

@@ -127,6 +127,23 @@ impl Object {
         conditions.find(|condition| condition["type"] == kind && condition["status"] == "True")
     }
 
+    /// Tells whether the status is about the present spec.
+    pub fn is_observed(&self) -> bool {
+        self.status()["observedGeneration"] == self.generation()
+    }
+
+    /// Returns the entry of `ownerReferences` that makes Kubernetes delete an object with this one.
+    pub fn owner_reference(&self) -> Value {
+        let api_version = self.json["apiVersion"].as_str();
+        serde_json::json!({
+            "apiVersion": api_version.map_or_else(|| self.kind.api_version(), str::to_owned),
+            "kind": self.kind.name,
+            "name": self.name(),
+            "uid": self.uid(),
+            "controller": true,
+        })
+    }
+
     pub fn is_ready(&self) -> bool {
         self.condition("Ready").is_some() && !self.is_deleting()
     }

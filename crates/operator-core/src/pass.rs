@@ -203,14 +203,7 @@ impl Pass<'_> {
     /// Creates or updates an object, unless it is as wanted. Kubernetes deletes it with the
     /// resource. It needs `metadata.name`; fields that are null are left out.
     pub fn apply(&self, kind: Kind, mut object: Value) -> Step {
-        let api_version = self.object.json["apiVersion"].as_str();
-        object["metadata"]["ownerReferences"] = json!([{
-            "apiVersion": api_version.map_or_else(|| self.object.kind.api_version(), str::to_owned),
-            "kind": self.object.kind.name,
-            "name": self.name(),
-            "uid": self.object.uid(),
-            "controller": true,
-        }]);
+        object["metadata"]["ownerReferences"] = json!([self.object.owner_reference()]);
         self.apply_retained(kind, object)
     }
 

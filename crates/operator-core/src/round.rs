@@ -65,7 +65,7 @@ pub fn run(store: &Store, settings: &Settings, key: &Key, answers: &Answers, now
     let pass = Pass { object, settings, now_ms, store, answers, output: RefCell::default() };
     let is_ours = is_ours(&pass);
     let result = if !is_ours {
-        Ok(())
+        crate::finalizers::release(&pass)
     } else if object.is_annotated(labels::PAUSE) && !object.is_deleting() {
         pass.state("ReconciliationPaused", "");
         Ok(())

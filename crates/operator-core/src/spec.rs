@@ -32,6 +32,11 @@ impl<'a> Reader<'a> {
         Self { spec, marks: RefCell::default() }
     }
 
+    /// Returns the spec as it is, and counts none of it as read.
+    pub fn spec(&self) -> &'a Value {
+        self.spec
+    }
+
     /// Returns the field `spec`.
     pub fn root(&self) -> Field<'_> {
         self.marks.borrow_mut().entered.insert(self.spec);

@@ -113,7 +113,7 @@ impl Api {
         }
     }
 
-    async fn send(&self, request: Built) -> Result<Value, Failure> {
+    pub(crate) async fn send(&self, request: Built) -> Result<Value, Failure> {
         let _permit = self.room.acquire().await;
         self.requests.fetch_add(1, Ordering::Relaxed);
         self.send_now(request, TIMEOUT).await

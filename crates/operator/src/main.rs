@@ -3,6 +3,7 @@
 mod api;
 mod calls;
 mod driver;
+mod finalizers;
 mod health;
 mod lease;
 mod options;
@@ -36,6 +37,8 @@ enum Error {
     Config(#[from] kube::config::InferConfigError),
     #[error("cannot create a client for the API server: {0}")]
     Client(#[from] kube::Error),
+    #[error("cannot remove the finalizers: {0}")]
+    Finalizers(String),
     #[error("task \"{0}\" panicked; please report this bug in Ottla")]
     Panicked(String),
 }
@@ -64,6 +67,11 @@ async fn run(options: Options) -> Result<(), Error> {
     let config = kube::Config::infer().await?;
     let settings = options.settings(&config.default_namespace);
     let api = Arc::new(Api::new(&env, kube::Client::try_from(config)?));
+    if options.remove_finalizers {
+        let removed = finalizers::remove(&api, &options.watch_namespaces).await;
+        return removed.map_err(|failure| Error::Finalizers(failure.message));
+    }
+    let namespace = settings.namespace.clone();
     let lease = Lease::new(&env, &api, &settings.namespace, &options.lease);
     let shared = Arc::new(Shared::new(&env, settings));
     health::serve(&env, options.listen, &shared, &api)?;
@@ -91,5 +99,8 @@ async fn run(options: Options) -> Result<(), Error> {
         never = Box::pin(work) => never,
     };
     lease.release().await;
+    if let Err(failure) = finalizers::remove_if_terminating(&api, &namespace).await {
+        tracing::warn!("cannot tell whether finalizers remain: {}", failure.message);
+    }
     result
 }

@@ -46,6 +46,10 @@ pub(crate) struct Options {
     #[arg(long, env = "OTTLA_OPERATOR_RESYNC_SECONDS", value_name = "SECONDS")]
     #[arg(default_value_t = 0)]
     pub(crate) resync_seconds: u32,
+    /// Removes the operator's finalizers in the watched namespaces, and exits. Run it after the
+    /// operator has been uninstalled.
+    #[arg(long)]
+    pub(crate) remove_finalizers: bool,
     /// The log levels, such as `debug` or `info,kube=debug`.
     #[arg(long, env = "OTTLA_OPERATOR_LOG", value_name = "FILTER", default_value = "info")]
     log: String,

@@ -1,8 +1,12 @@
 //! The handlers of the calls that controllers make.
 
+mod connect;
 mod kafka;
 mod pki;
 mod reassign;
+mod rebalance;
+mod topics;
+mod users;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -65,6 +69,17 @@ static HANDLERS: &[Handler] = &[
     handler!(each, operator_core::pki::Issue, pki::issue),
     handler!(each, operator_core::pki::Inspect, pki::inspect),
     handler!(each, operator_core::pki::Pkcs12, pki::pkcs12),
+    handler!(batch, operator_core::topic::calls::Describe, topics::describe),
+    handler!(batch, operator_core::topic::calls::Create, topics::create),
+    handler!(batch, operator_core::topic::calls::Configure, topics::configure),
+    handler!(batch, operator_core::topic::calls::AddPartitions, topics::add_partitions),
+    handler!(batch, operator_core::topic::calls::ChangeReplicas, topics::change_replicas),
+    handler!(batch, operator_core::topic::calls::Delete, topics::delete),
+    handler!(batch, operator_core::user::calls::Describe, users::describe),
+    handler!(each, operator_core::user::calls::Alter, users::alter),
+    handler!(each, operator_core::rebalance::calls::Propose, rebalance::propose),
+    handler!(each, operator_core::rebalance::calls::Advance, rebalance::advance),
+    handler!(each, operator_core::connect::rest::Request, connect::send),
 ];
 
 fn internal(error: impl std::fmt::Display) -> Failure {
