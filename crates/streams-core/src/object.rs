@@ -30,6 +30,15 @@ impl Object {
         cast(self.any())
     }
 
+    /// Reuses the allocation unless another branch of the topology still holds the value.
+    pub(crate) fn map_copy<T: Data + Copy>(mut self, map: impl FnOnce(T) -> T) -> Self {
+        let Some(value) = Arc::get_mut(&mut self.0).and_then(|any| any.downcast_mut()) else {
+            return Self::new(map(*self.get()));
+        };
+        *value = map(*value);
+        self
+    }
+
     /// Clones only if another branch of the topology still holds the value.
     pub(crate) fn take<T: Data>(self) -> T {
         self.0.downcast().map_or_else(|_| wrong_type(), Arc::unwrap_or_clone)

@@ -48,7 +48,7 @@ pub(super) fn reducer<V: Data>(reduce: impl Fn(V, &V) -> V + Send + Sync + 'stat
 }
 
 pub(super) fn counter(step: i64) -> Aggregator {
-    Arc::new(move |_, _, count| Some(Object::new(count?.get::<i64>() + step)))
+    Arc::new(move |_, _, count| Some(count?.map_copy(|count: i64| count + step)))
 }
 
 pub(super) fn nullable_merger<K: Data, A: Data>(

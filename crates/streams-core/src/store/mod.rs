@@ -46,16 +46,26 @@ use crate::object::{AnyData, Object};
 use crate::record::RecordContext;
 use crate::{Error, Headers, RawRecord};
 
-pub(crate) type Key = SmallVec<[u8; 48]>;
+const KEY_INLINE_BYTES: usize = 48;
+
+pub(crate) type Key = SmallVec<[u8; KEY_INLINE_BYTES]>;
 
 const INDEX: u8 = 0;
 pub(crate) const DATA: u8 = 1;
 const PROGRESS_KEY: &[u8] = &[255];
 
+/// Inlined, so that parts of a fixed size are copied without a call.
+#[inline(always)]
 pub(crate) fn concat(parts: &[&[u8]]) -> Key {
-    let mut key = Key::new();
-    parts.iter().for_each(|part| key.extend_from_slice(part));
-    key
+    let (mut inline, mut length) = ([0; KEY_INLINE_BYTES], 0);
+    for part in parts {
+        let Some(room) = inline.get_mut(length..length + part.len()) else {
+            return Key::from_vec(parts.concat());
+        };
+        room.copy_from_slice(part);
+        length += part.len();
+    }
+    Key::from_buf_and_len(inline, length)
 }
 
 /// A timestamp and a serialized value.

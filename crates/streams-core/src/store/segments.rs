@@ -34,6 +34,7 @@ impl StateStore {
         time - time % self.progress.segment_interval
     }
 
+    #[inline(always)]
     fn segment_key(&self, segment: i64, key: &[u8], time: i64, rest: &[u8]) -> Key {
         let length = (key.len() as u32).to_be_bytes();
         concat(&[&segment.to_be_bytes(), &length, key, &time.to_be_bytes(), rest])

@@ -5,15 +5,15 @@
 
 use std::collections::{BTreeMap, btree_map};
 
-use bytes::Bytes;
-
 use super::key::Key;
 
 /// The memory of an entry beside its value and a long key: its share of a B-tree node, and the
-/// allocator's and the reference count's overhead for the value.
-const ENTRY_BYTES: usize = 176;
+/// allocator's overhead for the value.
+const ENTRY_BYTES: usize = 136;
 /// The same for an item of the undo log.
-const UNDO_BYTES: usize = 96;
+const UNDO_BYTES: usize = 48;
+/// The undo index of an entry that the open transaction has added.
+const ADDED: u32 = u32::MAX;
 
 /// Which writes a reader sees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,43 +24,42 @@ pub(super) enum Isolation {
 }
 
 /// What the buffer knows about a key.
-#[derive(Debug, Clone, Default)]
-pub(super) enum Slot {
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Slot<'a> {
     /// Nothing; the table decides.
-    #[default]
     Unknown,
     Deleted,
-    Value(Bytes),
+    Value(&'a [u8]),
 }
 
-impl Slot {
-    fn bytes(&self) -> usize {
-        match self {
-            Self::Value(value) => value.len(),
-            Self::Unknown | Self::Deleted => 0,
-        }
-    }
+/// `None` is a tombstone. Readers get copies, since shared bytes would cost 48 more for each entry.
+type Value = Option<Box<[u8]>>;
+
+fn value_bytes(value: &Value) -> usize {
+    value.as_ref().map_or(0, |value| value.len())
 }
 
 #[derive(Debug)]
 struct Entry {
-    slot: Slot,
-    /// The transaction that wrote the slot.
+    value: Value,
+    /// The transaction that wrote the value.
     transaction: u64,
-    /// The index of the committed slot in the undo log, while that transaction is open.
+    /// The index of the committed value in the undo log, while that transaction is open.
     undo: u32,
 }
 
 #[derive(Debug)]
 pub(super) struct WriteBuffer {
     entries: BTreeMap<Key, Entry>,
-    undo: Vec<Slot>,
+    undo: Vec<Value>,
     /// Keys that the open transaction deleted and that the table does not have.
     deleted: Vec<Key>,
     /// The open transaction.
     transaction: u64,
-    /// The last transaction that is in the table.
+    /// The last transaction that has written, and the last that is in the table.
+    written: u64,
     checkpointed: u64,
+    may_have_tombstones: bool,
     entry_bytes: usize,
     undo_bytes: usize,
 }
@@ -72,15 +71,17 @@ impl Default for WriteBuffer {
             undo: Vec::new(),
             deleted: Vec::new(),
             transaction: 1,
+            written: 0,
             checkpointed: 0,
+            may_have_tombstones: false,
             entry_bytes: 0,
             undo_bytes: 0,
         }
     }
 }
 
-fn entry_bytes(key: &[u8], slot: &Slot) -> usize {
-    ENTRY_BYTES + Key::heap_bytes(key) + slot.bytes()
+fn entry_bytes(key: &[u8], value: &Value) -> usize {
+    ENTRY_BYTES + Key::heap_bytes(key) + value_bytes(value)
 }
 
 impl WriteBuffer {
@@ -98,17 +99,19 @@ impl WriteBuffer {
         self.undo_bytes
     }
 
-    fn visible<'a>(&'a self, entry: &'a Entry, isolation: Isolation) -> &'a Slot {
-        if isolation == Isolation::Committed && entry.transaction == self.transaction {
-            &self.undo[entry.undo as usize]
-        } else {
-            &entry.slot
-        }
+    fn visible<'a>(&'a self, entry: &'a Entry, isolation: Isolation) -> Slot<'a> {
+        let is_hidden = isolation == Isolation::Committed && entry.transaction == self.transaction;
+        let value = match entry.undo {
+            _ if !is_hidden => &entry.value,
+            ADDED => return Slot::Unknown,
+            index => &self.undo[index as usize],
+        };
+        value.as_deref().map_or(Slot::Deleted, Slot::Value)
     }
 
-    pub(super) fn get(&self, key: &[u8], isolation: Isolation) -> &Slot {
+    pub(super) fn get(&self, key: &[u8], isolation: Isolation) -> Slot<'_> {
         let entry = self.entries.get::<Key>(&Key::new(key));
-        entry.map_or(&Slot::Unknown, |entry| self.visible(entry, isolation))
+        entry.map_or(Slot::Unknown, |entry| self.visible(entry, isolation))
     }
 
     /// Returns the slots from `from` up to but excluding `to`, which must be greater.
@@ -116,22 +119,22 @@ impl WriteBuffer {
         &self,
         (from, to): (&[u8], &[u8]),
         isolation: Isolation,
-    ) -> impl DoubleEndedIterator<Item = (&[u8], &Slot)> {
+    ) -> impl DoubleEndedIterator<Item = (&[u8], Slot<'_>)> {
         let entries = self.entries.range::<Key, _>(Key::new(from)..Key::new(to));
         entries.map(move |(key, entry)| (&**key, self.visible(entry, isolation)))
     }
 
-    pub(super) fn put(&mut self, key: &[u8], value: Bytes) {
-        self.write(key, Slot::Value(value));
+    pub(super) fn put(&mut self, key: &[u8], value: Box<[u8]>) {
+        self.write(key, Some(value));
     }
 
     /// Deletes a key. It leaves a tombstone only as long as one is needed, because stores that are
     /// used as queues would scan ever more of them.
     pub(super) fn delete(&mut self, key: &[u8], is_in_table: bool) {
         if is_in_table {
-            self.write(key, Slot::Deleted);
+            self.write(key, None);
         } else if matches!(self.get(key, Isolation::Committed), Slot::Value(_)) {
-            self.write(key, Slot::Deleted);
+            self.write(key, None);
             self.deleted.push(Key::new(key));
         } else {
             self.remove(&Key::new(key));
@@ -140,25 +143,29 @@ impl WriteBuffer {
 
     fn remove(&mut self, key: &Key) {
         if let Some(entry) = self.entries.remove::<Key>(key) {
-            self.entry_bytes -= entry_bytes(key, &entry.slot);
+            self.entry_bytes -= entry_bytes(key, &entry.value);
         }
     }
 
-    fn write(&mut self, key: &[u8], slot: Slot) {
+    fn write(&mut self, key: &[u8], value: Value) {
+        let transaction = self.transaction;
+        self.written = transaction;
+        self.may_have_tombstones |= value.is_none();
         let entry = match self.entries.entry(Key::new(key)) {
             btree_map::Entry::Occupied(entry) => entry.into_mut(),
             btree_map::Entry::Vacant(vacant) => {
-                self.entry_bytes += entry_bytes(key, &Slot::Unknown);
-                vacant.insert(Entry { slot: Slot::Unknown, transaction: 0, undo: 0 })
+                self.entry_bytes += entry_bytes(key, &value);
+                vacant.insert(Entry { value, transaction, undo: ADDED });
+                return;
             }
         };
-        self.entry_bytes = self.entry_bytes + slot.bytes() - entry.slot.bytes();
-        let before = std::mem::replace(&mut entry.slot, slot);
-        if entry.transaction != self.transaction {
-            entry.transaction = self.transaction;
+        self.entry_bytes = self.entry_bytes + value_bytes(&value) - value_bytes(&entry.value);
+        let before = std::mem::replace(&mut entry.value, value);
+        if entry.transaction != transaction {
+            entry.transaction = transaction;
             // The memory budget forces a commit long before the index could overflow.
             entry.undo = self.undo.len() as u32;
-            self.undo_bytes += UNDO_BYTES + before.bytes();
+            self.undo_bytes += UNDO_BYTES + value_bytes(&before);
             self.undo.push(before);
         }
     }
@@ -177,14 +184,14 @@ impl WriteBuffer {
     /// Undoes the writes since the last commit.
     pub(super) fn rollback(&mut self) {
         let mut undo = std::mem::take(&mut self.undo);
-        if !undo.is_empty() {
-            let open = self.transaction;
+        let open = self.transaction;
+        if std::mem::take(&mut self.written) == open {
             self.retain(|entry| {
-                if entry.transaction == open {
-                    entry.slot = std::mem::take(&mut undo[entry.undo as usize]);
+                if entry.transaction == open && entry.undo != ADDED {
+                    entry.value = undo[entry.undo as usize].take();
                     entry.transaction = open - 1;
                 }
-                !matches!(entry.slot, Slot::Unknown)
+                entry.transaction != open
             });
         }
         self.deleted = Vec::new();
@@ -195,7 +202,7 @@ impl WriteBuffer {
         let mut bytes = 0;
         self.entries.retain(|key, entry| {
             let is_kept = keep(entry);
-            bytes += if is_kept { entry_bytes(key, &entry.slot) } else { 0 };
+            bytes += if is_kept { entry_bytes(key, &entry.value) } else { 0 };
             is_kept
         });
         self.entry_bytes = bytes;
@@ -205,12 +212,14 @@ impl WriteBuffer {
     pub(super) fn remove_below(&mut self, floor: &[u8]) {
         let kept = self.entries.split_off::<Key>(&Key::new(floor));
         for (key, entry) in std::mem::replace(&mut self.entries, kept) {
-            self.entry_bytes -= entry_bytes(&key, &entry.slot);
+            self.entry_bytes -= entry_bytes(&key, &entry.value);
         }
     }
 
     /// Returns the committed changes that the table lacks, in order; `None` deletes.
-    pub(super) fn changes(&self) -> impl Iterator<Item = (&[u8], Option<&Bytes>)> + Clone {
+    pub(super) fn changes(
+        &self,
+    ) -> impl DoubleEndedIterator<Item = (&[u8], Option<&[u8]>)> + Clone {
         let changed =
             self.entries.iter().filter(|(_, entry)| entry.transaction > self.checkpointed);
         changed.filter_map(|(key, entry)| match self.visible(entry, Isolation::Committed) {
@@ -224,6 +233,8 @@ impl WriteBuffer {
     pub(super) fn mark_checkpointed(&mut self) {
         debug_assert!(self.undo.is_empty());
         self.checkpointed = self.transaction - 1;
-        self.retain(|entry| matches!(entry.slot, Slot::Value(_)));
+        if std::mem::take(&mut self.may_have_tombstones) {
+            self.retain(|entry| entry.value.is_some());
+        }
     }
 }

@@ -56,7 +56,7 @@ impl Contents {
             return Ok(None);
         }
         match self.buffer.get(key, isolation) {
-            Slot::Value(value) => Ok(Some(value.clone())),
+            Slot::Value(value) => Ok(Some(Bytes::copy_from_slice(value))),
             Slot::Unknown if self.is_evicted => {
                 self.table_for(key, key).map_or(Ok(None), |table| table.get(key))
             }
@@ -67,9 +67,7 @@ impl Contents {
     pub(super) fn put(&mut self, key: &[u8], value: Bytes) {
         if key >= &self.floor[..] {
             self.has_uncommitted = true;
-            // A slice would keep a whole fetch response in memory.
-            let value = if value.is_unique() { value } else { Bytes::copy_from_slice(&value) };
-            self.buffer.put(key, value);
+            self.buffer.put(key, Vec::from(value).into());
         }
     }
 
@@ -117,7 +115,7 @@ impl Contents {
             };
             let hidden = match buffered.filter(|_| order.is_le()) {
                 Some((key, Slot::Value(value))) => {
-                    out.push((Bytes::copy_from_slice(key), value.clone()));
+                    out.push((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
                     true
                 }
                 Some((_, Slot::Deleted)) => true,

@@ -9,6 +9,9 @@ use crate::StreamsError;
 /// The maximum length of a key in a table, in bytes.
 pub(super) const KEY_BYTES_MAX: usize = 65_534;
 
+/// A batch of this size is worth a file of its own.
+pub(super) const LARGE_BATCH_BYTES: usize = 256 << 10;
+
 pub(super) type Entries<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), StreamsError>> + 'a>;
 
 /// The database that the applications of a process share. All calls may block.
@@ -61,8 +64,8 @@ pub(super) trait Table: Send + Sync {
 
 pub(super) struct Batch<'a, 'b> {
     /// In ascending order; `None` deletes.
-    pub(super) changes: &'b mut dyn Iterator<Item = (&'a [u8], Option<&'a Bytes>)>,
-    /// The size of the changes.
-    pub(super) bytes: usize,
+    pub(super) changes: &'b mut dyn Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+    /// True if the changes have at least [`LARGE_BATCH_BYTES`].
+    pub(super) is_large: bool,
     pub(super) checkpoint: Bytes,
 }

@@ -4,7 +4,8 @@ use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::ops::Deref;
 
-const INLINE_MAX: usize = 30;
+/// Enough for the window and session keys of an `i64`.
+const INLINE_MAX: usize = 38;
 
 /// Most keys lie in the B-tree's nodes, so a search follows no pointer to compare them.
 #[derive(Debug, Clone)]
@@ -61,16 +62,18 @@ impl PartialOrd for Key {
 }
 
 impl Ord for Key {
+    #[inline(always)]
     fn cmp(&self, other: &Self) -> Ordering {
         let (Self::Inline(length, bytes), Self::Inline(other_length, other_bytes)) = (self, other)
         else {
             return (**self).cmp(other);
         };
-        // The padding is zero, so two integers and the length give the order without `memcmp`.
-        let head = |bytes: &[u8; INLINE_MAX]| bytes.first_chunk().map(|b| u128::from_be_bytes(*b));
-        let tail = |bytes: &[u8; INLINE_MAX]| bytes.last_chunk().map(|b| u128::from_be_bytes(*b));
-        head(bytes)
-            .cmp(&head(other_bytes))
+        // The padding is zero, so three integers and the length give the order without `memcmp`.
+        let wide = |bytes: &[u8]| bytes.first_chunk().map_or(0, |b| u128::from_be_bytes(*b));
+        let tail = |bytes: &[u8]| bytes.last_chunk().map_or(0, |b| u64::from_be_bytes(*b));
+        wide(bytes)
+            .cmp(&wide(other_bytes))
+            .then_with(|| wide(&bytes[16..]).cmp(&wide(&other_bytes[16..])))
             .then_with(|| tail(bytes).cmp(&tail(other_bytes)))
             .then(length.cmp(other_length))
     }
@@ -84,7 +87,7 @@ mod tests {
     fn keys_are_ordered_as_their_bytes() {
         let random = env::Random::seeded(1);
         let bytes = || -> Vec<u8> {
-            (0..random.below(34)).map(|_| if random.chance(1, 12) { 255 } else { 0 }).collect()
+            (0..random.below(42)).map(|_| if random.chance(1, 12) { 255 } else { 0 }).collect()
         };
         for _ in 0..20_000 {
             let (a, b) = (bytes(), bytes());

@@ -9,7 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use fjall::compaction::Leveled;
 use fjall::compaction::filter::{self, CompactionFilter, ItemAccessor, Verdict};
 use fjall::config::{
@@ -25,8 +25,8 @@ use crate::sync::lock;
 
 const DATA: u8 = 0;
 const CHECKPOINT: &[u8] = &[1];
-/// A batch of this size is written as a file of its own, past the journal and the memtable.
-const INGEST_BYTES_MIN: usize = 256 << 10;
+/// The values of an ingestion share allocations of this size.
+const CHUNK_BYTES: usize = 16 << 10;
 /// With this many files in level 0, a writer waits for compaction.
 const LEVEL_0_FILES_MAX: usize = 12;
 /// The smallest limit that fjall accepts.
@@ -177,7 +177,7 @@ impl Keyspace {
         for (key, value) in batch.changes {
             let key = Slice::fused(&[DATA], key);
             match value {
-                Some(value) => journal.insert(&self.keyspace, key, value.clone()),
+                Some(value) => journal.insert(&self.keyspace, key, value),
                 None => journal.remove(&self.keyspace, key),
             }
         }
@@ -185,12 +185,20 @@ impl Keyspace {
         journal.commit()
     }
 
+    /// Writes a file, past the journal and the memtable.
     fn ingest(&self, batch: Batch<'_, '_>) -> fjall::Result<()> {
         let mut ingestion = self.keyspace.start_ingestion()?;
+        let mut chunk = BytesMut::new();
         for (key, value) in batch.changes {
             let key = Slice::fused(&[DATA], key);
             match value {
-                Some(value) => ingestion.write(key, value.clone())?,
+                Some(value) => {
+                    if chunk.capacity() < value.len() {
+                        chunk = BytesMut::with_capacity(CHUNK_BYTES.max(value.len()));
+                    }
+                    chunk.extend_from_slice(value);
+                    ingestion.write(key, chunk.split().freeze())?;
+                }
                 None => ingestion.write_tombstone(key)?,
             }
         }
@@ -219,8 +227,7 @@ impl Table for Keyspace {
     }
 
     fn write(&self, batch: Batch<'_, '_>) -> Result<(), StreamsError> {
-        let is_large = batch.bytes >= INGEST_BYTES_MIN;
-        let written = if is_large { self.ingest(batch) } else { self.append(batch) };
+        let written = if batch.is_large { self.ingest(batch) } else { self.append(batch) };
         written.map_err(|error| self.all.error(error))?;
         self.all.bound_memtables()
     }

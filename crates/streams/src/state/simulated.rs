@@ -81,7 +81,9 @@ impl Table for SimulatedTable {
         let mut entries = lock(&self.entries);
         for (key, value) in batch.changes {
             match value {
-                Some(value) => entries.insert(Bytes::copy_from_slice(key), value.clone()),
+                Some(value) => {
+                    entries.insert(Bytes::copy_from_slice(key), Bytes::copy_from_slice(value))
+                }
                 None => entries.remove(key),
             };
         }

@@ -14,7 +14,7 @@ use streams_core::{Error, Storage};
 use super::buffer::{Isolation, WriteBuffer};
 use super::checkpoint::Checkpoint;
 use super::contents::{Contents, TAIL};
-use super::database::{Batch, Database, KEY_BYTES_MAX, Table};
+use super::database::{Batch, Database, KEY_BYTES_MAX, LARGE_BATCH_BYTES, Table};
 use crate::StreamsError;
 
 /// The pause while compaction catches up.
@@ -151,13 +151,14 @@ impl LocalStore {
     fn write_changes(&self, table: &dyn Table, now_ms: i64) -> Result<Bytes, StreamsError> {
         let contents = self.read();
         let mut changes = contents.buffer.changes();
-        let (mut bytes, mut last) = (0, &[][..]);
-        for (key, value) in changes.clone() {
-            bytes += key.len() + value.map_or(0, Bytes::len);
-            last = if key < TAIL { key } else { last };
-        }
+        let last = changes.clone().map(|(key, _)| key).rfind(|key| *key < TAIL).unwrap_or_default();
+        let mut bytes = 0;
+        let is_large = changes.clone().any(|(key, value)| {
+            bytes += key.len() + value.map_or(0, <[u8]>::len);
+            bytes >= LARGE_BATCH_BYTES
+        });
         let checkpoint = Checkpoint { written_ms: now_ms, ..contents.committed.clone() }.encode();
-        table.write(Batch { changes: &mut changes, bytes, checkpoint })?;
+        table.write(Batch { changes: &mut changes, is_large, checkpoint })?;
         Ok(Bytes::copy_from_slice(last))
     }
 

@@ -160,13 +160,14 @@ impl StreamThread {
         self.account.report(self.tasks.local_stores().map(|store| store.evictable_bytes()).sum())
     }
 
-    /// Moves the largest write buffers to disk, until three quarters of the memory are free.
+    /// Moves the largest write buffers to disk, until three eighths of the memory are free. The
+    /// others grow on, which makes fewer and larger files than emptying all of them would.
     async fn evict(&mut self) -> Result<(), Fault> {
         let sized = self.tasks.local_stores().map(|store| (store.evictable_bytes(), store.clone()));
         let mut stores: Vec<_> = sized.collect();
         stores.sort_by_key(|(bytes, _)| *bytes);
         let mut used: usize = stores.iter().map(|(bytes, _)| bytes).sum();
-        let goal = used / 4;
+        let goal = used / 8 * 5;
         while let Some((bytes, store)) = stores.pop().filter(|_| used > goal) {
             store.checkpoint(self.instance.env()).await?;
             store.evict();
