@@ -4,6 +4,8 @@ runtime.py [--apache] [--rounds N] [--keys N] [--seed N] [--protocols classic,st
 
 faults      three instances on three brokers, with kill -9, SIGSTOP and scaling, give the results of an undisturbed run
 takeover    Kafka Streams for Java and ottla-streams continue each other's state, in both group protocols
+reset       kafka-streams-application-reset refuses active members, or removes them; then everything is counted again
+outputs     batches are split for a topic with a small max.message.bytes; a deleted output topic is named in the error
 memory      ten times the keys, far beyond the memory budget: the counts are right, and memory stays bounded
 directory   a corrupt or full state directory gives a clear error, and nothing is lost
 many        a hundred idle applications in one process

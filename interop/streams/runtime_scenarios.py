@@ -144,6 +144,61 @@ def expect_counts(stage: Stage, application: str, keys: int, count: int) -> None
     expect(len(found) == keys and not wrong, f"{len(found)} of {keys} keys, {len(wrong)} wrong counts")
 
 
+def reset(folder: pathlib.Path, options: argparse.Namespace) -> None:
+    """The forced reset removes a paused instance, which must not go on with its old state when it wakes."""
+    keys = 200
+    with Stage(folder, 1, options.apache) as stage:
+
+        def run_tool(application: str, *flags: str) -> subprocess.CompletedProcess[str]:
+            command = [nodes.Ottla.binary(), "kafka-streams-application-reset", "--application-id", application,
+                       "--bootstrap-server", stage.brokers[0].bootstrap, "--input-topics", f"{application}-input"]
+            return subprocess.run([*command, *flags], capture_output=True, text=True, check=False)
+
+        for protocol in options.protocols.split(","):
+            settings = {**EVERY_UPDATE, "group.protocol": protocol, "state.checkpoint.interval.ms": 100}
+            stage.create(protocol, ["counts"])
+            stage.produce(protocol, keyed(options.seed, keys, 2))
+            instance = stage.start("count", protocol, protocol, settings).wait_running()
+            stage.wait_processed(protocol, [instance])
+            refused = run_tool(protocol)
+            expect(refused.returncode == 1 and "is still active" in refused.stderr, f"not refused: {refused}")
+            stage.produce(protocol, keyed(options.seed, keys, 1))
+            stage.wait_processed(protocol, [instance])
+            instance.process.send_signal(signal.SIGSTOP)
+            forced = run_tool(protocol, "--force")
+            expect(forced.returncode == 0 and "-changelog]" in forced.stdout, f"not reset: {forced}")
+            instance.process.send_signal(signal.SIGCONT)
+            expect(instance.process.wait(120) == 1 and "changelog" in instance.output(), instance.output())
+            print(f"  {protocol}: {instance.output().splitlines()[-1][:200]}")
+            began = time.monotonic()
+            instance = stage.start("count", protocol, protocol, settings).wait_running()
+            expect(time.monotonic() - began < 30, "the new instance has waited for a session to expire")
+            stage.wait_processed(protocol, [instance])
+            instance.close()
+            found = stage.read(f"{protocol}-counts")
+            wrong = {key: values for key, values in found.items() if "".join(map(str, values)) != "123123"}
+            expect(len(found) == keys and not wrong, f"{len(found)} keys; wrong: {list(wrong.items())[:3]}")
+
+
+def outputs(folder: pathlib.Path, options: argparse.Namespace) -> None:
+    """With compression, only the broker can tell that a batch is too large."""
+    keys = 5000
+    with Stage(folder, 1, options.apache) as stage:
+        for guarantee in ("at_least_once", "exactly_once_v2"):
+            application = guarantee.replace("_", "")
+            stage.create(application, ["counts"], {"max.message.bytes": "2000"})
+            stage.produce(application, keyed(options.seed, keys, 3))
+            settings = {"processing.guarantee": guarantee, "compression.type": "lz4", "max.block.ms": 3000}
+            instance = stage.start("count", application, application, settings)
+            stage.wait_processed(application, [instance])
+            expect_counts(stage, application, keys, 3)
+            stage.admin.delete_topics([f"{application}-counts"])[f"{application}-counts"].result()
+            stage.produce(application, keyed(options.seed, keys, 1))
+            error = f"error: the output topic {application}-counts does not exist; was it deleted?"
+            expect(instance.process.wait(60) == 1 and error in instance.output(), instance.output())
+            expect(instance.output().count(" WARN ") <= 3, f"too many warnings:\n{instance.output()}")
+
+
 def memory(folder: pathlib.Path, options: argparse.Namespace) -> None:
     """Both runs have the same number of records. The write buffers just hold the smaller set of keys."""
     peaks, budget = [], options.keys * 450
@@ -222,4 +277,4 @@ def simulation(_: pathlib.Path, options: argparse.Namespace) -> None:
     subprocess.run(command, check=True, cwd=nodes.ROOT, env={**os.environ, "STREAMS_SEEDS": seeds})
 
 
-ALL = {scenario.__name__: scenario for scenario in (faults, takeover, memory, directory, many, simulation)}
+ALL = {scenario.__name__: scenario for scenario in (faults, takeover, reset, outputs, memory, directory, many, simulation)}

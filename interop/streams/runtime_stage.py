@@ -129,8 +129,9 @@ class Stage:
         self.instances.append(Instance([*wrapper, *command, *arguments], log))
         return self.instances[-1]
 
-    def create(self, application: str, outputs: Iterable[str]) -> None:
-        topics = [NewTopic(f"{application}-{name}", PARTITIONS) for name in ("input", *outputs)]
+    def create(self, application: str, outputs: Iterable[str], output_config: dict[str, str] | None = None) -> None:
+        topics = [NewTopic(f"{application}-{name}", PARTITIONS, config=output_config or {}) for name in outputs]
+        topics.append(NewTopic(f"{application}-input", PARTITIONS))
         for created in self.admin.create_topics(topics).values():
             created.result()
 

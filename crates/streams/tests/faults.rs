@@ -14,7 +14,7 @@ use ottla_streams::{
 };
 
 use crate::world::{
-    ByKey, EXACTLY_ONCE, Host, NO_CACHE, REPARTITION, World, sleep_ms, strings, write,
+    ByKey, EXACTLY_ONCE, Host, NO_CACHE, REPARTITION, World, show, sleep_ms, strings, write,
 };
 
 const OUTPUTS: [&str; 4] = ["copies", "counts", "windows", "sessions"];
@@ -270,4 +270,37 @@ fn results_equal_those_of_an_undisturbed_run() {
         tracing::info!("{:?}", properties(seed));
         check(seed);
     }
+}
+
+#[test]
+fn a_zombie_restores_what_its_successor_has_written_before_its_own_last_record() {
+    let count = || {
+        let builder = StreamsBuilder::new();
+        let counts = strings(&builder, "input").group_by_key(Grouped::default()).count();
+        write(&counts.to_stream().map_values(|count| count.to_string()), "counts");
+        builder.build().unwrap()
+    };
+    let properties = [
+        ("session.timeout.ms", "3000"),
+        ("heartbeat.interval.ms", "500"),
+        ("commit.interval.ms", "2000"),
+    ];
+    World::run(1, 1, async |world| {
+        world.create(&[("input", 1), ("counts", 1)]).await;
+        let host = world.host("zombie");
+        let zombie = host.start(count(), &properties);
+        zombie.running().await.unwrap();
+        world.produce("input", &[("a", "", 1)]).await;
+        sleep_ms(200).await;
+        // The count of `a` is still in the record cache.
+        world.sim.network().cut(host.node.address(), world.brokers[0].address());
+        world.produce("input", &[("b", "", 2)]).await;
+        let successor = world.host("successor").start(count(), &properties);
+        world.processed(&["input"]).await;
+        successor.close().await.unwrap();
+        world.sim.network().heal();
+        world.produce("input", &[("b", "", 3)]).await;
+        world.processed(&["input"]).await;
+        assert_eq!(show(&world.read("counts").await), "a=1,1 b=1,2");
+    });
 }

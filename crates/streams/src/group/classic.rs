@@ -156,6 +156,8 @@ impl Shared {
                 continue;
             }
             if let Err(error) = joined.and_then(|joined| self.accept(&membership, &joined.bytes)) {
+                // The thread does not know the id that this join was given.
+                _ = membership.leave("the instance has failed").await;
                 return self.tell(Err(error));
             }
             let event = loop {
