@@ -58,11 +58,9 @@ impl Machine {
         if let Role::Leader(leader) = &mut self.role {
             leader.replica_fetched(&request.replica, request.offset, end_offset, ctx.now);
         }
-        // A replica has only one fetch at a time, so an earlier one is not needed any more.
-        self.release_parked(ctx, |parked| {
-            parked.replica.id >= 0 && parked.replica == request.replica
-        });
         self.advance_leader_high_watermark(ctx);
+        // An earlier fetch of this replica keeps waiting. Two processes with one identity, such as a
+        // node and its clone, would otherwise release each other's fetches without a pause.
         let wait_ms = request.max_wait_ms.min(FETCH_WAIT_MAX_MS);
         let deadline = ctx.now.ms + Millis::from(wait_ms);
         let must_answer = self.has_news_for(&request) || wait_ms == 0;
@@ -99,17 +97,6 @@ impl Machine {
             leader.parked = waiting;
         }
         for fetch in ready {
-            self.answer_with_records(fetch.token, &fetch.request, ctx);
-        }
-    }
-
-    fn release_parked(&mut self, ctx: &mut Context<'_>, is_meant: impl Fn(&FetchRequest) -> bool) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        let parked = std::mem::take(&mut leader.parked);
-        let (released, kept): (Vec<_>, Vec<_>) =
-            parked.into_iter().partition(|p| is_meant(&p.request));
-        leader.parked = kept;
-        for fetch in released {
             self.answer_with_records(fetch.token, &fetch.request, ctx);
         }
     }

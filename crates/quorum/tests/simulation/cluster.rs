@@ -145,7 +145,8 @@ impl Cluster {
             };
             replicas.insert(id, replica);
         }
-        let network = Network { loss: rng.below(15), ..Network::default() };
+        let network =
+            Network { loss: rng.below(15), is_instant: seed % 8 >= 6, ..Network::default() };
         Self {
             seed,
             plan,

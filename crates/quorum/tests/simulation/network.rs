@@ -46,6 +46,8 @@ pub(crate) struct Network {
     pub(crate) island: BTreeSet<NodeId>,
     /// The percentage of messages that are lost.
     pub(crate) loss: u64,
+    /// Messages take no time, so that an exchange without a pause never ends, and is noticed.
+    pub(crate) is_instant: bool,
 }
 
 impl Network {
@@ -62,6 +64,6 @@ impl Network {
             return None;
         }
         let slow = if rng.chance(5) { 150 } else { 10 };
-        Some(now + 1 + rng.below(slow))
+        Some(if self.is_instant { now } else { now + 1 + rng.below(slow) })
     }
 }
