@@ -27,6 +27,7 @@ fuzz_target!(|data: &[u8]| {
             _ = (layout.parse(&key), Layout::Apache.parse(&key));
         }
         3 => {
+            _ = tier::owner::Marker::decode(input);
             let Ok(manifest) = Manifest::decode(input) else { return };
             _ = manifest.indexes(&bytes);
             _ = manifest.compressed.map(|it| (it.stored(&(5..99)), it.extract(&(5..99), input)));

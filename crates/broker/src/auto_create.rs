@@ -150,7 +150,9 @@ fn creatable(config: &ServerConfig, name: &Str, automatic: Option<i16>) -> Creat
                 ("cleanup.policy", "delete".to_owned()),
                 ("min.insync.replicas", min_isr(topic.min_isr)),
                 ("remote.storage.enable", "false".to_owned()),
-                ("retention.ms", topic.retention_ms.to_string()),
+                ("retention.bytes", "-1".to_owned()),
+                ("retention.ms", "-1".to_owned()),
+                ("unclean.leader.election.enable", "false".to_owned()),
             ];
             (topic.partitions, topic.replication_factor, settings)
         }

@@ -10,12 +10,11 @@ pub struct RemoteMetadataTopic {
     pub(crate) partitions: i32,
     pub(crate) replication_factor: i16,
     pub(crate) min_isr: i32,
-    pub(crate) retention_ms: i64,
 }
 
 impl Default for RemoteMetadataTopic {
     fn default() -> Self {
-        Self { partitions: 50, replication_factor: 3, min_isr: 2, retention_ms: -1 }
+        Self { partitions: 50, replication_factor: 3, min_isr: 2 }
     }
 }
 
@@ -24,13 +23,24 @@ impl RemoteMetadataTopic {
     /// A message that names the invalid setting.
     pub fn of(config: &ServerConfig) -> Result<Self, String> {
         let default = Self::default();
+        // A cluster that is too small for three replicas has lowered this one already.
+        let of_groups = config.group_coordinator.offsets_topic_replication_factor;
+        let replicas = default.replication_factor.min(of_groups);
+        let replication_factor = setting(config, "replication.factor", 1)?.unwrap_or(replicas);
+        let min_isr = default.min_isr.min(replication_factor.into());
         Ok(Self {
             partitions: setting(config, "num.partitions", 1)?.unwrap_or(default.partitions),
-            replication_factor: setting(config, "replication.factor", 1)?
-                .unwrap_or(default.replication_factor),
-            min_isr: setting(config, "min.isr", 1)?.unwrap_or(default.min_isr),
-            retention_ms: setting(config, "retention.ms", -1)?.unwrap_or(default.retention_ms),
+            replication_factor,
+            min_isr: setting(config, "min.isr", 1)?.unwrap_or(min_isr),
         })
+    }
+
+    /// Whether `remote.log.metadata.topic.retention.ms` sets a limit, which has no effect.
+    ///
+    /// # Errors
+    /// A message that names the invalid setting.
+    pub fn has_retention(config: &ServerConfig) -> Result<bool, String> {
+        Ok(setting(config, "retention.ms", -1_i64)?.is_some_and(|ms| ms >= 0))
     }
 }
 

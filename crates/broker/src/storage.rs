@@ -10,6 +10,7 @@ use crate::state::Broker;
 ///
 /// - [`STORAGE`]: Ottla's version.
 /// - `remote.NAME`, for each tiered topic with partitions led here: `BYTES LAG_BYTES LAG_MS`.
+/// - `tiering.error`, while this broker refuses to use its store.
 /// - With scheduled backups, `backups`: `INTERVAL_MS AGE_MS COUNT IS_RUNNING LOCATION`;
 ///   `backups.error`; and `backup.ID` for the newest: `TIME_MS BYTES NEW_BYTES LACKS_SECRETS`.
 pub(crate) const STORAGE: &str = "ottla.storage";
@@ -67,6 +68,8 @@ pub(crate) fn report(broker: &Broker, may_see: &dyn Fn(&Str) -> bool) -> Vec<(St
     for (topic, [bytes, lag_bytes, lag_ms]) in remote.into_iter().filter(|it| may_see(&it.0)) {
         entries.push((format!("remote.{topic}"), format!("{bytes} {lag_bytes} {lag_ms}")));
     }
+    let refusal = broker.replicas.tiering().and_then(|tiering| tiering.refusal());
+    entries.extend(refusal.map(|refusal| ("tiering.error".to_owned(), refusal)));
     if let Some(figures) = broker.backups() {
         let BackupFigures { location, interval, age, backups, is_running, error, .. } = figures;
         let (interval, age, count) = (interval.as_millis(), age.as_millis(), backups.len());

@@ -236,6 +236,11 @@ pub(crate) fn disks(picture: &ClusterSnapshot, room_min: f64, problems: &mut Vec
 
 /// Uploads to tiered storage, and scheduled backups, that are behind.
 pub(crate) fn storage(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    if let Some(refusal) = &picture.storage.refusal {
+        let title = "A broker cannot use the store of tiered storage".to_owned();
+        let (subject, advice) = ((Kind::Storage, "owner"), format!("Its log says: {refusal}."));
+        problems.push(Problem::new(subject, Level::Error, title, advice, "/storage"));
+    }
     let behind = || picture.storage.remote.iter().filter(|(_, remote)| remote.is_behind());
     if let Some(lag_ms) = behind().map(|(_, remote)| remote.lag_ms).max() {
         let title = format!("Uploads to tiered storage are {} behind", duration(lag_ms));

@@ -498,15 +498,20 @@ fn settings_of<'a>(
     overrides: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> Arc<TopicSettings> {
     let log_manager = &config.log_manager;
+    let describes_tier = topic == tier::METADATA_TOPIC && config.remote_log.is_enabled();
     let broker = BrokerDefaults {
         producer_id_expiration_ms: i64::from(log_manager.producer_id_expiration_ms),
         // Local segments are deleted once their copy is recorded, so a power loss must not undo
         // that record.
-        flush_before_ack: log_manager.flush_before_ack
-            || topic == tier::METADATA_TOPIC && config.remote_log.is_enabled(),
+        flush_before_ack: log_manager.flush_before_ack || describes_tier,
     };
     let (mut log_config, unusable) = config.topic_defaults.log_config_of_stored(overrides);
     log_config.remote_storage_enable &= crate::tiered::may_be_tiered(topic);
+    if describes_tier {
+        // Whatever it was created with or inherits: remote records are lost with their metadata.
+        (log_config.retention_ms, log_config.retention_bytes) = (-1, -1);
+        log_config.cleanup_policy.compact = false;
+    }
     for error in unusable {
         tracing::warn!(topic, "ignoring an invalid stored topic setting: {error}");
     }

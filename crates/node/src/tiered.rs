@@ -70,7 +70,7 @@ impl<'a> PluginSettings<'a> {
         for (name, value) in &self.values {
             let is = |expected: &str| value.eq_ignore_ascii_case(expected);
             let is_supported = match (layout, name.as_str()) {
-                (_, "chunk.size") => true,
+                (_, "chunk.size" | "adopt") => true,
                 (Layout::Apache, name) => name == "dir" || name == "delete.on.close" && is("false"),
                 (_, "key.prefix") => true,
                 (_, "encryption.enabled") => is("false"),
@@ -121,6 +121,12 @@ fn open_bucket(env: &Env, config: &ServerConfig, given: Option<Store>) -> Result
         return Err(format!("remote.log.metadata.manager.class.name={class} is not supported"));
     }
     RemoteMetadataTopic::of(config)?;
+    if RemoteMetadataTopic::has_retention(config)? {
+        tracing::warn!(
+            "ignoring remote.log.metadata.topic.retention.ms: remote records would be lost with \
+             their metadata"
+        );
+    }
     let url = Some(remote.storage_url.as_str()).filter(|url| !url.is_empty());
     let aiven = Layout::Aiven { prefix: plugin.get("key.prefix").unwrap_or_default().to_owned() };
     let layout = match (remote.storage_manager_class_name.as_deref(), url) {
@@ -151,7 +157,8 @@ fn open_bucket(env: &Env, config: &ServerConfig, given: Option<Store>) -> Result
         }
     };
     let store = store.map_err(|error| error.to_string())?;
-    Ok(Bucket { store, layout, chunk_bytes: plugin.chunk_bytes()? })
+    let adoption_code = plugin.get("adopt").map(str::to_owned);
+    Ok(Bucket { store, layout, chunk_bytes: plugin.chunk_bytes()?, adoption_code })
 }
 
 /// An opened store, with the thread that works on it.

@@ -38,7 +38,7 @@ async fn heartbeat(cluster: &Cluster, member: &str, epoch: i32) -> ShareGroupHea
 }
 
 /// Joins and waits for a partition: the topic's id and the member's epoch.
-async fn join(cluster: &Cluster, env: &Env, member: &str) -> (Uuid, i32) {
+pub(crate) async fn join(cluster: &Cluster, env: &Env, member: &str) -> (Uuid, i32) {
     let find = FindCoordinatorRequest {
         coordinator_keys: vec![GROUP],
         ..FindCoordinatorRequest::default()

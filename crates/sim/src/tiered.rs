@@ -139,8 +139,8 @@ pub(crate) async fn check_settled(
     history: &History,
 ) {
     let Some(StorePlan { store, .. }) = &plan.store else { return };
-    // A corrupt segment is never copied. With a clock that jumped, an object can seem older than the
-    // metadata, and the sweep leaves it.
+    // A corrupt segment is never copied. With a clock that jumped, an object can seem to be from the
+    // future, and the sweep leaves it.
     let is_excused = |(_, fault): &(_, faults::Fault)| {
         matches!(fault, faults::Fault::BitRot(_) | faults::Fault::Clock(_))
     };
@@ -170,18 +170,13 @@ fn uncopied(plan: &Plan, nodes: &[SimNode]) -> Option<String> {
 fn left_over(store: &SimStore, kept: &[StoredPartition]) -> Option<String> {
     let keys = store.keys();
     let mut objects: BTreeMap<&str, usize> = BTreeMap::new();
-    for (stem, _) in keys.iter().filter_map(|key| key.rsplit_once('.')) {
+    let of_segments = keys.iter().filter(|key| !key.starts_with("ottla-owners/"));
+    for (stem, _) in of_segments.filter_map(|key| key.rsplit_once('.')) {
         *objects.entry(stem).or_default() += 1;
     }
-    // The sweep spares what lies beyond the last complete segment of a partition.
-    let is_last = |stem: &str| {
-        let (directory, _) = stem.rsplit_once('/').unwrap_or_default();
-        let mut later = objects.range(stem..).take_while(|(other, _)| other.starts_with(directory));
-        !later.any(|(_, count)| *count == 3)
-    };
     objects.iter().find_map(|(&stem, &count)| {
         if count != 3 {
-            return (!is_last(stem)).then(|| format!("segment {stem} has {count} objects"));
+            return Some(format!("segment {stem} has {count} objects"));
         }
         let kept = kept.iter().find(|StoredPartition { partition: (topic, index), .. }| {
             stem.starts_with(&format!("{topic}-")) && stem.contains(&format!("/{index}/"))

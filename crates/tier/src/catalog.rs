@@ -1,16 +1,19 @@
 //! The remote segments of all partitions, as a replay of `__remote_log_metadata` gives them.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use records::crc32c;
 use wire::{EncodeError, Reader, Uuid, Writer};
 
-use crate::event::encode_add;
+use crate::event::{encode_add, encode_claim};
+use crate::owner::Claim;
 use crate::{Error, Event, PartitionId, RemoteSegment, SegmentState, Update};
 
-const SNAPSHOT_VERSION: i16 = 1;
+/// Version 1 had a time for each partition, and no claim.
+const SNAPSHOT_VERSION: i16 = 2;
 
 /// How far one partition of the metadata topic has been replayed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,8 +30,6 @@ pub struct Segments {
     by_id: BTreeMap<Uuid, Arc<RemoteSegment>>,
     /// The partition of the metadata topic.
     source: i32,
-    /// When the first known copy started. Older objects are not described by this metadata.
-    first_event_ms: Option<i64>,
 }
 
 impl Segments {
@@ -43,18 +44,6 @@ impl Segments {
 
     pub fn finished(&self) -> impl Iterator<Item = &Arc<RemoteSegment>> {
         self.iter().filter(|segment| segment.is_finished())
-    }
-
-    /// Whether an object of segment `id` belongs to this metadata's history, but to no segment any
-    /// more. A copy is recorded before its first object is written, so this is reliable if the
-    /// metadata was read after the object was listed.
-    pub fn is_orphan(&self, id: Uuid, modified_ms: i64) -> bool {
-        self.first_event_ms.is_some_and(|first| first <= modified_ms) && self.get(id).is_none()
-    }
-
-    /// Whether an offset lies beyond all that this metadata knows to be in the store.
-    pub fn ends_before(&self, offset: i64) -> bool {
-        self.finished().map(|segment| segment.next_offset).max().is_some_and(|end| end <= offset)
     }
 
     /// Ignores repeated and invalid transitions, which retries and deposed leaders write.
@@ -82,6 +71,8 @@ pub struct Catalog {
     positions: BTreeMap<i32, Position>,
     /// Copied on write: a reader that holds one keeps a consistent state.
     partitions: BTreeMap<PartitionId, Arc<Segments>>,
+    /// The claim that names the store, with its partition of the metadata topic.
+    binding: Option<(i32, Claim)>,
 }
 
 impl Catalog {
@@ -107,6 +98,12 @@ impl Catalog {
     pub fn reset(&mut self, source: i32, offset: i64) {
         self.set_position(source, Position { offset, epoch: -1 });
         self.partitions.retain(|_, segments| segments.source != source);
+        self.binding.take_if(|(bound_in, _)| *bound_in == source);
+    }
+
+    /// The claim that names the location of the store.
+    pub fn binding(&self) -> Option<&Claim> {
+        self.binding.as_ref().map(|(_, claim)| claim)
     }
 
     pub fn segments(&self, partition: PartitionId) -> Option<&Arc<Segments>> {
@@ -115,8 +112,7 @@ impl Catalog {
 
     /// The partitions that have segments.
     pub fn partitions(&self) -> impl Iterator<Item = (PartitionId, &Arc<Segments>)> {
-        let all = self.partitions.iter().map(|(id, segments)| (*id, segments));
-        all.filter(|(_, segments)| !segments.by_id.is_empty())
+        self.partitions.iter().map(|(id, segments)| (*id, segments))
     }
 
     /// Applies an event from partition `source` of the metadata topic.
@@ -125,12 +121,20 @@ impl Catalog {
             Event::Add(segment) => {
                 let segments = Arc::make_mut(self.partitions.entry(segment.partition).or_default());
                 segments.source = source;
-                segments.first_event_ms.get_or_insert(segment.event_timestamp_ms);
                 segments.by_id.entry(segment.id).or_insert_with(|| Arc::new(segment));
             }
             Event::Update(update) => {
-                if let Some(segments) = self.partitions.get_mut(&update.partition) {
-                    Arc::make_mut(segments).update(update);
+                let Entry::Occupied(mut entry) = self.partitions.entry(update.partition) else {
+                    return;
+                };
+                Arc::make_mut(entry.get_mut()).update(update);
+                if entry.get().by_id.is_empty() {
+                    entry.remove();
+                }
+            }
+            Event::Claim(claim) => {
+                if claim.location.is_some() && (claim.is_adoption || self.binding.is_none()) {
+                    self.binding = Some((source, claim));
                 }
             }
         }
@@ -152,11 +156,14 @@ impl Catalog {
             writer.uuid(*topic_id);
             writer.i32(*index);
             writer.i32(segments.source);
-            writer.i64(segments.first_event_ms.unwrap_or(i64::MAX));
             writer.u32(segments.by_id.len() as u32);
             for segment in segments.iter() {
                 writer.bytes(&encode_add(segment)?, true)?;
             }
+        }
+        writer.i32(self.binding.as_ref().map_or(-1, |(source, _)| *source));
+        if let Some(claim) = self.binding() {
+            writer.bytes(&encode_claim(claim)?, true)?;
         }
         let mut bytes = writer.into_bytes().to_vec();
         bytes.extend(crc32c(&bytes).to_be_bytes());
@@ -169,26 +176,31 @@ impl Catalog {
         let checked = checked.filter(|(body, crc)| crc32c(body).to_be_bytes() == **crc);
         let (body, _) = checked.ok_or_else(|| Error::corrupt("wrong checksum"))?;
         let mut reader = Reader::new(Bytes::copy_from_slice(body));
-        match reader.i16()? {
-            SNAPSHOT_VERSION => {}
-            version => return Err(Error::Unsupported(format!("snapshot version {version}"))),
+        let version = reader.i16()?;
+        if !(1..=SNAPSHOT_VERSION).contains(&version) {
+            return Err(Error::Unsupported(format!("snapshot version {version}")));
         }
         let mut catalog = Self::new(reader.uuid()?);
         for _ in 0..reader.u32()? {
             let (source, offset, epoch) = (reader.i32()?, reader.i64()?, reader.i32()?);
             catalog.set_position(source, Position { offset, epoch });
         }
+        let event = |reader: &mut Reader| {
+            Event::decode(reader.bytes(true)?)?.ok_or_else(|| Error::corrupt("unexpected record"))
+        };
         for _ in 0..reader.u32()? {
-            let partition = (reader.uuid()?, reader.i32()?);
-            let (source, first_event_ms) = (reader.i32()?, Some(reader.i64()?));
-            let mut segments = Segments { by_id: BTreeMap::new(), source, first_event_ms };
-            for _ in 0..reader.u32()? {
-                let Some(Event::Add(segment)) = Event::decode(reader.bytes(true)?)? else {
-                    return Err(Error::corrupt("unexpected record type"));
-                };
-                segments.by_id.insert(segment.id, Arc::new(segment));
+            let (_topic_id, _index, source) = (reader.uuid()?, reader.i32()?, reader.i32()?);
+            if version == 1 {
+                reader.i64()?;
             }
-            catalog.partitions.insert(partition, Arc::new(segments));
+            for _ in 0..reader.u32()? {
+                catalog.apply(source, event(&mut reader)?);
+            }
+        }
+        if version > 1
+            && let source @ 0.. = reader.i32()?
+        {
+            catalog.apply(source, event(&mut reader)?);
         }
         reader.finish()?;
         Ok(catalog)

@@ -4,11 +4,14 @@ use bytes::Bytes;
 use replica::EpochEntry;
 use wire::stored::remote::remote_log_segment_metadata_record as add;
 use wire::stored::remote::remote_log_segment_metadata_update_record as update;
+use wire::stored::remote::remote_partition_delete_metadata_record as delete;
 use wire::stored::remote::{
     RemoteLogRecord, RemoteLogSegmentMetadataRecord, RemoteLogSegmentMetadataUpdateRecord,
+    RemotePartitionDeleteMetadataRecord,
 };
 use wire::{EncodeError, Reader, Str, TaggedFields, Uuid, Writer};
 
+use crate::owner::Claim;
 use crate::{Cleaned, Error, PartitionId, RemoteSegment, SegmentState};
 
 /// The topic that holds the metadata of all remote segments.
@@ -18,12 +21,19 @@ pub const METADATA_TOPIC: &str = "__remote_log_metadata";
 const IMAGE_OFFSET: u32 = 10_000;
 const CLEANED: u32 = 10_001;
 const UNLESS_FINISHED: u32 = 10_000;
+const LOCATION: u32 = 10_000;
+const IS_ADOPTION: u32 = 10_001;
 
-/// A change of the segments of a partition.
+/// A claim is stored as the deletion of a topic with this name, which no topic can have, and with
+/// the token as its ID. Apache Kafka skips the records of partitions that it has no replica of.
+const CLAIM_TOPIC: &str = "ottla:claim";
+
+/// A change of the segments of a partition, or of the owner of the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
     Add(RemoteSegment),
     Update(Update),
+    Claim(Claim),
 }
 
 /// Moves a segment to another state.
@@ -67,6 +77,7 @@ impl Event {
         match self {
             Self::Add(segment) => encode_add(segment),
             Self::Update(update) => encode_update(update),
+            Self::Claim(claim) => encode_claim(claim),
         }
     }
 
@@ -87,10 +98,49 @@ impl Event {
                     unless_finished: tag(&record.unknown_tagged_fields, UNLESS_FINISHED).is_some(),
                 })
             }
+            RemoteLogRecord::RemotePartitionDeleteMetadata(record)
+                if &*record.topic_id_partition.name == CLAIM_TOPIC =>
+            {
+                Self::Claim(decode_claim(&record)?)
+            }
             RemoteLogRecord::RemotePartitionDeleteMetadata(_)
             | RemoteLogRecord::RemoteLogSegmentMetadataSnapshot(_) => return Ok(None),
         }))
     }
+}
+
+pub(crate) fn encode_claim(claim: &Claim) -> Result<Bytes, EncodeError> {
+    let mut tags = TaggedFields::new();
+    if let Some(location) = &claim.location {
+        tags.push(LOCATION, Bytes::copy_from_slice(location.as_bytes()));
+    }
+    if claim.is_adoption {
+        tags.push(IS_ADOPTION, Bytes::from_static(&[1]));
+    }
+    let record = RemotePartitionDeleteMetadataRecord {
+        topic_id_partition: delete::TopicIdPartitionEntry {
+            name: Str::from_static(CLAIM_TOPIC),
+            id: claim.token,
+            ..Default::default()
+        },
+        broker_id: claim.broker_id,
+        event_timestamp_ms: claim.event_timestamp_ms,
+        remote_partition_delete_state: 0,
+        unknown_tagged_fields: tags,
+    };
+    RemoteLogRecord::from(record).encode(0)
+}
+
+fn decode_claim(record: &RemotePartitionDeleteMetadataRecord) -> Result<Claim, Error> {
+    let tags = &record.unknown_tagged_fields;
+    let location = tag(tags, LOCATION).map(|mut field| String::from_utf8(field.rest().to_vec()));
+    Ok(Claim {
+        token: record.topic_id_partition.id,
+        broker_id: record.broker_id,
+        event_timestamp_ms: record.event_timestamp_ms,
+        location: location.transpose().map_err(Error::corrupt)?,
+        is_adoption: tag(tags, IS_ADOPTION).is_some(),
+    })
 }
 
 fn encode_update(event: &Update) -> Result<Bytes, EncodeError> {

@@ -87,9 +87,20 @@ impl Layout {
         }
     }
 
-    /// The start offset in the name of an object, in either layout.
-    pub fn start_offset(key: &str) -> Option<i64> {
-        key.rsplit('/').next()?.get(..20)?.parse().ok()
+    /// What all keys of segments begin with.
+    pub fn prefix(&self) -> &str {
+        match self {
+            Self::Aiven { prefix } => prefix,
+            Self::Apache => "kafka-tiered-storage/",
+        }
+    }
+
+    /// The keys of the [marker](crate::owner::Marker) and of the challenge. They are named after the
+    /// ID of the metadata topic, so that clusters that share a prefix do not meet. `LocalTieredStorage`
+    /// reads all of its directory, so they are beside it.
+    pub fn owner_keys(&self, metadata_topic: Uuid) -> [String; 2] {
+        let prefix = if *self == Self::Apache { "" } else { self.prefix() };
+        ["json", "challenge"].map(|it| format!("{prefix}ottla-owners/{metadata_topic}.{it}"))
     }
 
     /// The partition and segment of an object; `None` for a key that is not of this layout.

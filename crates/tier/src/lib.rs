@@ -3,6 +3,7 @@
 //! - [`Catalog`] replays `__remote_log_metadata` ([`Event`]) into the [`Segments`] of each partition.
 //! - [`RemoteLog`] is what of those belongs to one replica's leader epoch history.
 //! - [`retention`] and [`compaction`] decide what to delete and what to rewrite.
+//! - [`owner`] decides whether a store is this cluster's.
 //! - [`Layout`] names the objects, [`Manifest`] and [`Indexes`] are their formats, and
 //!   [`ChunkIndex`] divides a segment into chunks of whole batches that are verified one by one.
 //!
@@ -16,6 +17,8 @@ mod event;
 mod indexes;
 mod layout;
 mod manifest;
+pub mod owner;
+pub mod read_failure;
 mod remote_log;
 pub mod retention;
 mod segment;

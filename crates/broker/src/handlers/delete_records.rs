@@ -82,7 +82,9 @@ fn find(request: &Request, topic: &Str, index: i32) -> Result<Arc<Partition>, Er
     }
     let replica =
         request.broker.replicas.get(topic, index).map_err(|error| error_map::lookup(&error))?;
-    if !replica.settings().deletable {
+    let describes_tier =
+        **topic == *tier::METADATA_TOPIC && request.broker.replicas.tiering().is_some();
+    if !replica.settings().deletable || describes_tier {
         return Err(ErrorCode::PolicyViolation);
     }
     Ok(replica)

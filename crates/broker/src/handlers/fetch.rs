@@ -10,6 +10,7 @@ use env::{Instant, watch};
 use net::Connection;
 use replication::{Changes, Parked, Visibility};
 use requests::{Handled, Reply};
+use tier::read_failure;
 use wire::ErrorCode;
 use wire::messages::{FetchRequest, FetchResponse};
 
@@ -52,6 +53,7 @@ pub(crate) fn handle(
     let limits = Limits::new(&request, &message, follower.is_some());
     let wait = Wait::new(&request, message.max_wait_ms, follower.is_some());
     let rack = message.rack_id.detach();
+    let explains = read_failure::from_tags(&message.unknown_tagged_fields).is_some();
     let ask = plan::ask(request.version, message, follower.is_some());
     let now_ms = request.broker.env.clock().wall_ms();
     let context = match request.broker.fetch_sessions.begin(ask, now_ms) {
@@ -63,7 +65,7 @@ pub(crate) fn handle(
         }
     };
     let changes = context.changes();
-    let mut fetch = Fetch { request, context, limits, wait };
+    let mut fetch = Fetch { request, context, limits, wait, explains };
     let (plan, outcomes) = match &changes {
         Some(_) => fetch.read_changes(follower),
         None => {
@@ -170,6 +172,8 @@ struct Fetch {
     context: FetchContext,
     limits: Limits,
     wait: Wait,
+    /// Whether the client has asked why remote records cannot be read.
+    explains: bool,
 }
 
 impl Fetch {
@@ -261,7 +265,12 @@ impl Fetch {
                 return Reply::Throttled(respond::throttled(context), wait);
             }
         }
-        Reply::Send(respond::to_wire(request, context, plan, outcomes))
+        let failure = self.explains.then(|| plan.remote_read_failure()).flatten();
+        let mut response = respond::to_wire(request, context, plan, outcomes);
+        if let Some(failure) = failure {
+            response.unknown_tagged_fields = read_failure::to_tags(&failure);
+        }
+        Reply::Send(response)
     }
 }
 

@@ -20,6 +20,8 @@ pub(crate) const BACKUP_GRACE_MS: u64 = 300_000;
 pub(crate) struct Storage {
     /// The tiered topics.
     pub(crate) remote: BTreeMap<Str, Remote>,
+    /// Why a broker refuses to use its store.
+    pub(crate) refusal: Option<String>,
     /// `None` if no broker has a schedule.
     pub(crate) backups: Option<Backups>,
 }
@@ -112,6 +114,8 @@ impl Storage {
                     is_running,
                     ..Backups::default()
                 });
+            } else if name == "tiering.error" {
+                self.refusal = Some(value.to_owned());
             } else if name == "backups.error" {
                 own.as_mut()?.error = Some(value.to_owned());
             }

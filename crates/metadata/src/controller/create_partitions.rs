@@ -71,6 +71,7 @@ impl Controller {
         let unknown = || Error::without_text(Reason::UnknownTopicOrPartition);
         let topic = self.image.topics.by_name(&request.name).ok_or_else(unknown)?;
         let added = added_count(topic, request)?;
+        self.protect_remote_metadata(&topic.name, "get more partitions")?;
         quota(added)?;
         let replication_factor = topic.partitions().next().map_or(0, |(_, p)| p.replicas.len());
         let start = topic.partition_count() as i32;

@@ -60,7 +60,7 @@ impl Controller {
         quota: &PartitionQuota<'_>,
     ) -> Result<Decision<Vec<DeletedTopic>>> {
         let mut sorted = self.sort_references(references, rights);
-        self.refuse_above_quota(&mut sorted, quota);
+        self.refuse_protected_or_above_quota(&mut sorted, quota);
         let records: Vec<MetadataRecord> = sorted
             .topics
             .keys()
@@ -80,10 +80,10 @@ impl Controller {
         Ok(Decision::atomic(records, results))
     }
 
-    fn refuse_above_quota(&self, sorted: &mut Sorted, quota: &PartitionQuota<'_>) {
+    fn refuse_protected_or_above_quota(&self, sorted: &mut Sorted, quota: &PartitionQuota<'_>) {
         for (id, name) in std::mem::take(&mut sorted.topics) {
             let count = self.image.topics.by_id(id).map_or(0, |topic| topic.partition_count());
-            match quota(count) {
+            match self.protect_remote_metadata(&name, "be deleted").and_then(|()| quota(count)) {
                 Ok(()) => _ = sorted.topics.insert(id, name),
                 Err(error) => sorted.refuse(Some(name), id, error),
             }

@@ -10,9 +10,11 @@ use super::*;
 /// Aiven #820 and #596, KAFKA-19530 and KAFKA-17062.
 #[test]
 fn while_uploads_fail_producers_go_on_and_the_lag_grows() {
-    for fault in [Fault::Hang, Fault::Fail(ErrorKind::Denied), Fault::LostResponse] {
+    let errors = [ErrorKind::Denied, ErrorKind::Full, ErrorKind::Throttled, ErrorKind::Unavailable];
+    for fault in errors.map(Fault::Fail).into_iter().chain([Fault::Hang, Fault::LostResponse]) {
         on_cluster(1, &[], async |world| {
             world.create(&[&[1]], &[("retention.bytes", "3000")]).await;
+            world.env.sleep(Duration::from_secs(2)).await;
             world.store.inject(Operation::Write, fault, 100);
             world.produce(0..12).await;
             world.env.sleep(Duration::from_secs(10)).await;
@@ -23,7 +25,7 @@ fn while_uploads_fail_producers_go_on_and_the_lag_grows() {
             assert_eq!(world.local_segments(1), [0, 5, 10, 15]);
             world.store.heal();
             world.until_offset(EARLIEST_LOCAL, 15).await;
-            assert_eq!((world.read().await, world.store.keys().len()), (numbers(0..17), 9));
+            assert_eq!((world.read().await, world.objects().len()), (numbers(0..17), 9));
             assert_eq!(world.metric("ottla_remote_copy_lag_seconds").await, 0.0);
         });
     }
@@ -40,9 +42,11 @@ fn a_hanging_store_holds_as_many_uploads_and_requests_as_long_as_configured() {
         world.create(&[&[1], &[1]], &[]).await;
         world.produce(0..6).await;
         world.until_offset(EARLIEST_LOCAL, 5).await;
-        world.store.inject(Operation::Any, Fault::Hang, 100);
+        world.store.inject(Operation::Write, Fault::Hang, 100);
         world.produce(6..11).await;
         world.produce_to(1, 0..6).await;
+        world.env.sleep(Duration::from_secs(1)).await;
+        world.store.inject(Operation::Any, Fault::Hang, 100);
         let began = world.env.now();
         assert_eq!(bytes_of(&world.fetch(&[0], 9_999, 0).await[0]), 0);
         assert_eq!((world.env.now() - began).as_secs(), 2);
@@ -143,7 +147,7 @@ fn read_committed_needs_no_later_index_once_its_transactions_have_ended() {
             world.end_transaction(producer, producer < 5).await;
         }
         world.until(async || world.local_segments(1).len() == 1).await;
-        let later = world.store.keys().into_iter().filter(|key| key.ends_with(".indexes")).skip(2);
+        let later = world.objects().into_iter().filter(|key| key.ends_with(".indexes")).skip(2);
         later.for_each(|key| drop(world.store.remove(&key)));
         for (offset, aborted) in [(0, vec![]), (8, vec![8])] {
             let data = world.fetch(&[offset], 1, 1).await.remove(0);
@@ -154,20 +158,19 @@ fn read_committed_needs_no_later_index_once_its_transactions_have_ended() {
     });
 }
 
-/// KAFKA-19265 and KAFKA-19858.
+/// KAFKA-19265.
 #[test]
 fn a_restart_continues_from_the_snapshot_of_the_metadata() {
     on_cluster(1, &[], async |world| {
         world.create(&[&[1]], &[]).await;
         world.produce(0..201).await;
         world.until_offset(EARLIEST_LOCAL, 200).await;
-        let name = Str::from("__remote_log_metadata");
-        // Only the snapshot can tell of the first ten segments now.
-        for index in 0..2 {
-            world.admin.delete_records([((name.clone(), index), 20)].into()).await.unwrap();
-        }
         world.env.sleep(Duration::from_secs(1)).await;
-        world.hosts[0].power_loss();
+        world.stop(1).await;
+        // Only the snapshot can tell of the first segments now.
+        for path in world.metadata_files() {
+            _ = world.hosts[0].disk().corrupt(&path, 70);
+        }
         world.restart(1).await;
         assert_eq!(world.read().await[..200], numbers(0..200));
     });
@@ -181,7 +184,7 @@ fn a_topic_that_is_deleted_while_its_leader_is_away_leaves_nothing() {
         world.until_offset(EARLIEST_LOCAL, 10).await;
         world.hosts[1].kill();
         world.admin.delete_topics(&[TOPIC]).await.unwrap();
-        world.until(async || world.store.keys().is_empty()).await;
+        world.until(async || world.objects().is_empty()).await;
     });
 }
 
@@ -243,30 +246,62 @@ fn a_corrupt_local_segment_is_neither_copied_nor_deleted() {
         world.hosts[0].disk().corrupt(&path, 100).unwrap();
         world.produce(4..12).await;
         world.until(async || world.metric("remotecopyerrors_total").await > 1.0).await;
-        assert_eq!((world.store.keys(), world.local_segments(1)), (vec![], vec![0, 5, 10]));
+        assert_eq!((world.objects(), world.local_segments(1)), (vec![], vec![0, 5, 10]));
+    });
+}
+
+/// KAFKA-19858.
+#[test]
+fn the_metadata_topic_has_as_many_replicas_as_that_of_the_groups_and_a_minimum_isr() {
+    for (count, min_isr) in [(1, "1"), (3, "2")] {
+        on_cluster(count, &[], async |world| {
+            world.create(&[&[1]], &[]).await;
+            world.produce(0..7).await;
+            world.until_offset(EARLIEST_LOCAL, 5).await;
+            let metadata = world.cluster.metadata(Some(&[METADATA])).await.unwrap();
+            assert_eq!(metadata.topics[0].partitions[0].replica_nodes.len(), count);
+            let settings = world.admin.describe_config_synonyms(TOPIC_RESOURCE, &METADATA).await;
+            let found = settings.unwrap().into_iter().find(|it| &*it.name == "min.insync.replicas");
+            assert_eq!(found.unwrap().value.as_deref(), Some(min_isr));
+        });
+    }
+}
+
+#[test]
+fn a_copy_that_the_store_has_lost_is_uploaded_again_before_the_local_segment_goes() {
+    on_cluster(2, &[], async |world| {
+        world.create(&[&[1, 2]], &[("local.retention.bytes", "-2")]).await;
+        world.produce(0..17).await;
+        world.until_offset(LATEST_TIERED, 14).await;
+        let segments = world.remote_segments();
+        world.store.remove(&segments[1]);
+        world.store.remove(&segments[2].replace(".log", ".indexes"));
+        world.set(&[("local.retention.bytes", "1")]).await;
+        world.until(async || [1, 2].iter().all(|id| world.local_segments(*id) == [15])).await;
+        assert_eq!((world.read().await, world.objects().len()), (numbers(0..17), 9));
     });
 }
 
 #[test]
-fn the_sweep_deletes_only_orphans_of_this_cluster() {
+fn the_sweep_deletes_only_objects_whose_segment_is_recorded_as_deleted() {
     let settings =
         &[("remote.log.sweep.interval.ms", "1000"), ("remote.log.sweep.grace.ms", "10000")];
     on_cluster(1, settings, async |world| {
         world.create(&[&[1]], &[]).await;
-        world.produce(0..7).await;
-        world.until_offset(EARLIEST_LOCAL, 5).await;
-        let (key, other) = (world.remote_segments().remove(0), "AAAAAAAAAAAAAAAAAAAAAg");
-        let orphan = format!("{}{other}.log", &key[..key.len() - 26]);
-        let foreign = format!("t-{other}{}", &orphan[24..]);
-        // What the original uploads while this cluster runs on an older copy of its disk.
-        let newer = format!("{}{:020}-{other}.log", &key[..key.len() - 47], 7);
-        for key in [&orphan, &foreign, &newer, "backups/1.log"] {
+        world.produce(0..12).await;
+        world.until_offset(EARLIEST_LOCAL, 10).await;
+        let (orphan, other) = (world.remote_segments().remove(0), "AAAAAAAAAAAAAAAAAAAAAg");
+        world.admin.delete_records([((TOPIC, 0), 5)].into()).await.unwrap();
+        world.until(async || world.objects().len() == 3).await;
+        let unknown = format!("{}{other}.log", &orphan[..orphan.len() - 26]);
+        let foreign = format!("t-{other}{}", &unknown[24..]);
+        for key in [&orphan, &unknown, &foreign, "backups/1.log"] {
             world.store.store(&world.env).put(key, Bytes::new()).await.unwrap();
         }
         world.env.sleep(Duration::from_secs(8)).await;
-        assert_eq!(world.store.keys().len(), 7);
+        assert_eq!(world.objects().len(), 7);
         world.env.sleep(Duration::from_secs(8)).await;
-        assert_eq!((world.store.keys().len(), world.store.object(&orphan)), (6, None));
-        assert_eq!(world.read().await, numbers(0..7));
+        assert_eq!((world.objects().len(), world.store.object(&orphan)), (6, None));
+        assert_eq!(world.read().await, numbers(5..12));
     });
 }

@@ -1,16 +1,21 @@
 //! Tiered storage on simulated clusters with a simulated object store (kafka-semantics 230 to 235).
 //!
-//! `scenarios` follows the life of a tiered topic, `replicas` moves and rebuilds it, and `faults`
-//! has the failures that are known from Apache Kafka and its plugins.
+//! `scenarios` follows the life of a tiered topic, `replicas` moves and rebuilds it, `faults`
+//! has the failures that are known from Apache Kafka and its plugins, and `owners` has wrong URLs,
+//! copied disks and lost metadata. The tests name the scenarios of Apache Kafka's
+//! `tiered.storage.integration` that they cover.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod faults;
+mod owners;
 mod replicas;
 mod scenarios;
+mod share_groups;
 
 use std::net::SocketAddr;
 use std::ops::Range;
+use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -31,6 +36,8 @@ use wire::{Records, Str};
 
 use crate::support::{FETCH, LIMIT, PRODUCE, TOPIC, configuration, http, start_together};
 
+const METADATA: Str = Str::from_static("__remote_log_metadata");
+
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
@@ -41,9 +48,6 @@ const PENDING_UPLOAD: i64 = -6;
 const BATCH_BYTES: usize = 168;
 
 const SETTINGS: &[(&str, &str)] = &[
-    // One voter, so that any other node can be stopped.
-    ("controller.quorum.voters", "1@n1:9093"),
-    ("controller.quorum.bootstrap.servers", "n1:9093"),
     ("metrics.listeners", "http://0.0.0.0:9404"),
     ("log.dirs", "/data,/more"),
     ("broker.heartbeat.interval.ms", "500"),
@@ -58,10 +62,23 @@ const SETTINGS: &[(&str, &str)] = &[
 
 type Settings = &'static [(&'static str, &'static str)];
 
+/// How a node is started.
+#[derive(Clone)]
+struct Start {
+    /// The hosts are `<site>1` to `<site><count>`.
+    site: &'static str,
+    count: usize,
+    settings: Settings,
+    /// The directory of the store that the URL names.
+    prefix: &'static str,
+    adoption_code: Option<String>,
+}
+
 struct World {
+    sim: Rc<Sim>,
     hosts: Vec<SimNode>,
     nodes: Vec<Option<Node>>,
-    settings: Settings,
+    start: Start,
     store: SimStore,
     env: Env,
     cluster: Cluster,
@@ -69,45 +86,45 @@ struct World {
 }
 
 fn on_cluster(count: usize, settings: Settings, test: impl AsyncFnOnce(&mut World)) {
-    let sim = Sim::new(40);
-    sim.network().set_latency(Duration::from_millis(1)..=Duration::from_millis(1));
-    let hosts: Vec<SimNode> = (1..=count).map(|id| sim.node(&format!("n{id}"))).collect();
-    let (user, store) = (sim.node("user"), SimStore::new());
+    let sim = Rc::new(Sim::new(40));
     sim.block_on(Box::pin(async {
-        let start = |env, id| {
-            let starting = start_node(env, (id, count), settings, store.clone());
-            async move { starting.await.expect("the node starts") }
-        };
-        let nodes = start_together(&hosts, start).await.into_iter().map(Some).collect();
-        let env = user.start();
-        let cluster = Cluster::new(&env, ClientConfig::new("n1:9092", "test").expect("an address"));
-        let admin = Admin::new(&cluster);
-        test(&mut World { hosts, nodes, settings, store, env, cluster, admin }).await;
+        let start = Start { site: "n", count, settings, prefix: "", adoption_code: None };
+        let mut world = World::new(&sim, start, SimStore::new());
+        world.start_all().await;
+        test(&mut world).await;
     }));
 }
 
 async fn start_node(
     env: Env,
-    (id, count): (usize, usize),
-    more: Settings,
+    id: usize,
+    start: Start,
     store: SimStore,
 ) -> Result<Node, StartError> {
+    let Start { site, count, settings: more, prefix, adoption_code } = start;
     let (node_id, replicas) = (id.to_string(), count.to_string());
-    let controller = if id == 1 { ",CONTROLLER://n1:9093" } else { "" };
-    let address = format!("PLAINTEXT://n{id}:9092{controller}");
+    // One voter, so that any other node can be stopped.
+    let (controller, voter) = (format!("{site}1:9093"), format!("1@{site}1:9093"));
+    let mut address = format!("PLAINTEXT://{site}{id}:9092");
+    address.extend((id == 1).then(|| format!(",CONTROLLER://{controller}")));
     let mut settings = [SETTINGS, more].concat();
     settings.extend([
         ("node.id", &*node_id),
         ("advertised.listeners", &*address),
-        ("rlmm.config.remote.log.metadata.topic.replication.factor", &*replicas),
-        ("rlmm.config.remote.log.metadata.topic.min.isr", "1"),
+        ("controller.quorum.voters", &*voter),
+        ("controller.quorum.bootstrap.servers", &*controller),
+        ("offsets.topic.replication.factor", &*replicas),
     ]);
+    settings.extend(adoption_code.as_deref().map(|code| ("rsm.config.adopt", code)));
+    if count == 2 {
+        settings.push(("rlmm.config.remote.log.metadata.topic.min.isr", "1"));
+    }
     if id > 1 {
         settings.extend([("process.roles", "broker"), ("listeners", "PLAINTEXT://:9092")]);
     }
     let (config, cluster_id) = (configuration(&settings), Some("cluster".to_owned()));
     let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
-    Box::pin(Node::start_with_store(&env, options, Some(store.store(&env)))).await
+    Box::pin(Node::start_with_store(&env, options, Some(store.store(&env).child(prefix)))).await
 }
 
 fn value(number: i64) -> String {
@@ -119,9 +136,28 @@ fn numbers(range: Range<i64>) -> Vec<i64> {
 }
 
 impl World {
+    /// With empty disks, and no running node.
+    fn new(sim: &Rc<Sim>, start: Start, store: SimStore) -> Self {
+        let Start { site, count, .. } = start;
+        let hosts = (1..=count).map(|id| sim.node(&format!("{site}{id}"))).collect();
+        let env = sim.node(&format!("user-of-{site}")).start();
+        let config = ClientConfig::new(&format!("{site}1:9092"), "test").expect("an address");
+        let cluster = Cluster::new(&env, config);
+        let (sim, admin) = (Rc::clone(sim), Admin::new(&cluster));
+        World { sim, hosts, nodes: Vec::new(), start, store, env, cluster, admin }
+    }
+
+    async fn start_all(&mut self) {
+        let start = |env, id| {
+            let starting = start_node(env, id, self.start.clone(), self.store.clone());
+            async move { starting.await.expect("the node starts") }
+        };
+        self.nodes = start_together(&self.hosts, start).await.into_iter().map(Some).collect();
+    }
+
     async fn try_restart(&mut self, id: usize) -> Result<(), StartError> {
-        let (env, count) = (self.hosts[id - 1].start(), self.hosts.len());
-        let starting = start_node(env.clone(), (id, count), self.settings, self.store.clone());
+        let env = self.hosts[id - 1].start();
+        let starting = start_node(env.clone(), id, self.start.clone(), self.store.clone());
         self.nodes[id - 1] = Some(env.spawn("start", starting).await.expect("no panic")?);
         Ok(())
     }
@@ -322,6 +358,11 @@ impl World {
         };
         let response = self.leader(0).await.call_version(&request, FETCH, LIMIT).await;
         response.unwrap().responses.remove(0).partitions
+    }
+
+    /// The keys of all objects but those that name the owner.
+    fn objects(&self) -> Vec<String> {
+        self.store.keys().into_iter().filter(|key| !key.contains("ottla-owners/")).collect()
     }
 
     /// The keys of the objects that have records.

@@ -15,6 +15,7 @@ impl World {
     }
 }
 
+/// ReassignReplicaExpand, ReassignReplicaShrink and ReassignReplicaMove.
 #[test]
 fn kafka_semantics_232_a_new_replica_takes_its_state_from_the_store() {
     on_cluster(3, &[], async |world| {
@@ -51,6 +52,7 @@ fn with_kip_1023_a_new_replica_copies_only_what_is_not_uploaded() {
     }
 }
 
+/// AlterLogDir.
 #[test]
 fn a_replica_moves_to_another_log_directory() {
     on_cluster(1, &[], async |world| {
@@ -67,6 +69,7 @@ fn a_replica_moves_to_another_log_directory() {
     });
 }
 
+/// FetchFromLeaderWithCorruptedCheckpoint.
 #[test]
 fn corrupt_checkpoints_and_snapshots_lose_nothing() {
     on_cluster(1, &[], async |world| {
@@ -118,12 +121,103 @@ fn a_leader_that_is_replaced_during_an_upload_leaves_no_objects() {
     on_cluster(3, &[], async |world| {
         use object_storage::{Fault, Operation};
         world.create(&[&[2, 3]], &[]).await;
+        // Until the brokers own the store.
+        world.env.sleep(Duration::from_secs(3)).await;
         world.store.inject(Operation::Write, Fault::Slow(Duration::from_secs(10)), 100);
         world.produce(0..12).await;
-        world.until(async || !world.store.keys().is_empty()).await;
+        world.until(async || !world.objects().is_empty()).await;
         world.store.heal();
         world.reassign(&[3]).await;
         world.env.sleep(Duration::from_secs(15)).await;
-        assert_eq!((world.store.keys().len(), world.read().await), (6, numbers(0..12)));
+        assert_eq!((world.objects().len(), world.read().await), (6, numbers(0..12)));
+    });
+}
+
+/// ListOffsets.
+#[test]
+fn offsets_in_both_tiers_have_the_leader_epoch_of_their_record() {
+    on_cluster(2, &[], async |world| {
+        world.create(&[&[1]], &[]).await;
+        world.produce(0..7).await;
+        world.reassign(&[2]).await;
+        let moved_ms = world.env.clock().wall_ms();
+        world.produce(7..17).await;
+        world.env.sleep(Duration::from_millis(1)).await;
+        world.produce(17..18).await;
+        world.until_offset(EARLIEST_LOCAL, 15).await;
+        let metadata = world.cluster.metadata(Some(&[TOPIC])).await.unwrap();
+        let second = metadata.topics[0].partitions[0].leader_epoch;
+        world.reassign(&[1]).await;
+        world.until_offset(LATEST_TIERED, 14).await;
+        for (timestamp, expected) in [
+            (EARLIEST, (0, 0)),
+            (0, (0, 0)),
+            (moved_ms, (7, second)),
+            (LATEST_TIERED, (14, second)),
+            (EARLIEST_LOCAL, (15, second)),
+            (PENDING_UPLOAD, (15, second)),
+            (MAX_TIMESTAMP, (17, second)),
+        ] {
+            let found = world.admin.list_offsets([((TOPIC, 0), timestamp)].into(), false).await;
+            let found = found.unwrap().pop_first().unwrap().1.unwrap();
+            assert_eq!((found.offset, found.leader_epoch), expected, "{timestamp}");
+        }
+    });
+}
+
+/// DeleteSegmentsDueToLogStartOffsetBreach.
+#[test]
+fn a_replica_that_lost_its_log_is_rebuilt_above_deleted_records() {
+    on_cluster(3, &[], async |world| {
+        world.create(&[&[2, 3]], &[]).await;
+        world.produce(0..23).await;
+        world.until_offset(EARLIEST_LOCAL, 20).await;
+        world.admin.delete_records([((TOPIC, 0), 7)].into()).await.unwrap();
+        world.until(async || world.remote_segments().len() == 3).await;
+        world.stop(2).await;
+        world.hosts[1].disk().files().remove_dir_all(world.replica_dir(2).unwrap()).unwrap();
+        world.restart(2).await;
+        world.until(async || world.placement(0).await.1 == 2).await;
+        world.stop(3).await;
+        assert_eq!((world.offset(EARLIEST).await, world.read().await), (7, numbers(7..23)));
+    });
+}
+
+/// TransactionsWithTieredStore.
+#[test]
+fn a_new_leader_serves_only_the_committed_transactions_of_fenced_producers() {
+    const ONE_SHARD: Settings = &[
+        ("transaction.state.log.num.partitions", "1"),
+        ("transaction.state.log.replication.factor", "1"),
+        ("transaction.state.log.min.isr", "1"),
+    ];
+    on_cluster(2, ONE_SHARD, async |world| {
+        world.create(&[&[1]], &[]).await;
+        let mut committed = Vec::new();
+        for turn in 0..9 {
+            let transactional_id = Some("id".into());
+            let config = client::ProducerConfig { transactional_id, ..Default::default() };
+            let producer = client::Producer::new(&world.cluster, config);
+            producer.init_transactions().await.unwrap();
+            producer.begin_transaction().unwrap();
+            for number in turn * 7..turn * 7 + 7 {
+                let value = Some(value(number).into());
+                let record = client::ProducerRecord { topic: TOPIC, value, ..Default::default() };
+                producer.send(record).await.unwrap().settled().await.unwrap();
+            }
+            match turn % 3 {
+                // The next producer fences this one.
+                0 => {}
+                1 => producer.abort_transaction().await.unwrap(),
+                _ => {
+                    producer.commit_transaction().await.unwrap();
+                    committed.extend(turn * 7..turn * 7 + 7);
+                }
+            }
+        }
+        world.until(async || world.local_segments(1).len() == 1).await;
+        world.reassign(&[2]).await;
+        assert_eq!(world.read_from(0, Isolation::ReadCommitted).await, committed);
+        assert_eq!(world.read().await, numbers(0..63));
     });
 }

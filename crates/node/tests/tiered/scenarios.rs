@@ -2,6 +2,7 @@
 
 use super::*;
 
+/// OffloadAndConsumeFromLeader.
 #[test]
 fn kafka_semantics_230_records_are_read_from_both_tiers_also_after_a_crash() {
     const APACHE: &str = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
@@ -12,15 +13,12 @@ fn kafka_semantics_230_records_are_read_from_both_tiers_also_after_a_crash() {
             world.create(&[&[1]], &[]).await;
             world.produce(0..33).await;
             world.until_offset(EARLIEST_LOCAL, 30).await;
-            assert_eq!(
-                (world.store.keys().len(), world.local_segments(1)),
-                (6 * objects, vec![30])
-            );
+            assert_eq!((world.objects().len(), world.local_segments(1)), (6 * objects, vec![30]));
             assert_eq!(world.read().await, numbers(0..33));
             world.hosts[0].kill();
             world.restart(1).await;
             assert_eq!(world.read().await, numbers(0..33));
-            assert_eq!(world.store.keys().len(), 6 * objects, "nothing is copied twice");
+            assert_eq!(world.objects().len(), 6 * objects, "nothing is copied twice");
             assert_eq!(world.metric("remotelogsizebytes").await, (30 * BATCH_BYTES) as f64);
             let page = world.metrics(1).await;
             for row in metrics::table::rows().filter(|row| row.name.contains("remote")) {
@@ -65,6 +63,7 @@ fn kafka_semantics_233_offsets_are_found_in_both_tiers() {
     });
 }
 
+/// RollAndOffloadActiveSegment.
 #[test]
 fn an_idle_active_segment_is_rolled_and_copied() {
     on_cluster(1, &[], async |world| {
@@ -81,6 +80,7 @@ fn an_idle_active_segment_is_rolled_and_copied() {
     });
 }
 
+/// DeleteSegmentsByRetentionSize and DeleteSegmentsByRetentionTime.
 #[test]
 fn retention_and_delete_records_reach_the_store() {
     on_cluster(1, &[], async |world| {
@@ -96,11 +96,12 @@ fn retention_and_delete_records_reach_the_store() {
         world.until(async || world.remote_segments().len() == 3).await;
         assert_eq!(world.read().await, numbers(15..33));
         world.set(&[("retention.ms", "20000")]).await;
-        world.until(async || world.store.keys().is_empty()).await;
+        world.until(async || world.objects().is_empty()).await;
         world.until_offset(EARLIEST, 33).await;
     });
 }
 
+/// EnableRemoteLogOnTopic and DisableRemoteLogOnTopic.
 #[test]
 fn kafka_semantics_234_tiering_is_enabled_made_read_only_and_disabled() {
     on_cluster(1, &[], async |world| {
@@ -115,7 +116,7 @@ fn kafka_semantics_234_tiering_is_enabled_made_read_only_and_disabled() {
         world
             .set(&[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")])
             .await;
-        world.until(async || world.store.keys().is_empty()).await;
+        world.until(async || world.objects().is_empty()).await;
         assert_eq!(world.read().await, numbers(10..22));
         let again = [
             ("remote.storage.enable", "true"),
@@ -130,6 +131,7 @@ fn kafka_semantics_234_tiering_is_enabled_made_read_only_and_disabled() {
     });
 }
 
+/// PartitionsExpand and DeleteTopic.
 #[test]
 fn new_partitions_are_tiered_and_a_deleted_topic_leaves_nothing() {
     on_cluster(1, &[], async |world| {
@@ -139,10 +141,11 @@ fn new_partitions_are_tiered_and_a_deleted_topic_leaves_nothing() {
         world.until(async || world.offset_in(1, EARLIEST_LOCAL).await == 10).await;
         assert_eq!(world.read_from(1, Isolation::ReadUncommitted).await, numbers(0..12));
         world.admin.delete_topics(&[TOPIC]).await.unwrap();
-        world.until(async || world.store.keys().is_empty()).await;
+        world.until(async || world.objects().is_empty()).await;
     });
 }
 
+/// OffloadAndTxnConsumeFromLeader.
 #[test]
 fn read_committed_skips_transactions_that_end_in_later_segments_of_either_tier() {
     on_cluster(1, &[], async |world| {
@@ -155,7 +158,7 @@ fn read_committed_skips_transactions_that_end_in_later_segments_of_either_tier()
         world.produce(12..24).await;
         world.end_transaction(2, true).await;
         world.env.sleep(Duration::from_secs(3)).await;
-        assert!(world.store.keys().is_empty(), "an open transaction holds back the copy");
+        assert!(world.objects().is_empty(), "an open transaction holds back the copy");
         world.end_transaction(3, false).await;
         world.until(async || world.local_segments(1).len() == 1).await;
         let committed = [vec![102], numbers(0..24)].concat();
@@ -285,7 +288,7 @@ fn settings_that_cannot_work_are_rejected_by_name() {
             ),
         ];
         for (settings, expected) in cases {
-            world.settings = settings;
+            world.start.settings = settings;
             let error = world.try_restart(1).await.unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
             world.hosts[0].kill();

@@ -1,10 +1,14 @@
 //! The objects of segments in a store, in either layout.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use object_storage::Store;
 use tier::{CompressedChunks, Indexes, Layout, Manifest, ObjectKind, RemoteSegment};
 
 use super::Failure;
+
+const QUICK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where remote segments are.
 #[derive(Debug, Clone)]
@@ -13,9 +17,21 @@ pub struct Bucket {
     pub layout: Layout,
     /// About this many bytes are downloaded and cached together.
     pub chunk_bytes: u32,
+    /// The operator's permission to take over a store that is not provably this cluster's.
+    pub adoption_code: Option<String>,
 }
 
 impl Bucket {
+    /// The URL that the keys of all segments begin with.
+    pub(super) fn location(&self) -> String {
+        format!("{}/{}", self.store, self.layout.prefix()).trim_end_matches('/').to_owned()
+    }
+
+    /// The store for requests that transfer next to nothing, and that other work waits for.
+    pub(super) fn quick(&self) -> Store {
+        self.store.clone().with_timeout(QUICK_TIMEOUT).with_attempts(2)
+    }
+
     pub(super) fn key(&self, segment: &RemoteSegment, kind: ObjectKind) -> String {
         self.layout.key(segment, kind)
     }
@@ -91,6 +107,14 @@ impl Bucket {
             checksums: None,
         };
         Ok((indexes, None))
+    }
+
+    /// Fails with `NotFound` if an object of the segment is missing.
+    pub(super) async fn check_present(&self, segment: &RemoteSegment) -> Result<(), Failure> {
+        for kind in self.layout.kinds().iter().filter(|kind| **kind != ObjectKind::TxnIndex) {
+            self.quick().size(&self.key(segment, *kind)).await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn delete(&self, segment: &RemoteSegment) -> Result<(), Failure> {

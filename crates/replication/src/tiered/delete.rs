@@ -1,11 +1,10 @@
-//! Deletes remote segments: obsolete ones, those of deleted topics, and orphaned objects.
+//! Deletes remote segments: obsolete ones, and those of deleted topics.
 
 use std::sync::Arc;
 
-use object_storage::Object;
-use tier::{Event, Layout, PartitionId, RemoteSegment, SegmentState};
+use tier::{Event, PartitionId, RemoteSegment, SegmentState};
 
-use super::{Failure, Tiering, milliseconds};
+use super::{Failure, Tiering};
 use crate::replicas::Replicas;
 
 /// Keeps a batch of events well below `max.message.bytes`.
@@ -92,66 +91,14 @@ impl Tiering {
             };
             let tiering = Arc::clone(self);
             self.start_task(id, async move {
-                if let Err(failure) = tiering.delete(id, dropped).await {
+                let purge = async {
+                    tiering.confirm_ownership().await?;
+                    tiering.delete(id, dropped).await
+                };
+                if let Err(failure) = purge.await {
                     failure.report(format_args!("delete the remote segments of {topic}-{}", id.1));
                 }
             });
         }
-    }
-
-    /// One broker of the cluster sweeps. The first time is random, so that frequent restarts do not
-    /// prevent it.
-    pub(super) async fn sweep_periodically(self: Arc<Self>) {
-        let Ok(interval_ms @ 1..) = u64::try_from(self.config.load().remote_log.sweep_interval_ms)
-        else {
-            return;
-        };
-        self.env.sleep(milliseconds(self.env.random().below(interval_ms) as i64)).await;
-        loop {
-            if self
-                .source_of(PartitionId::default())
-                .is_ok_and(|source| source.leader == self.node_id)
-                && let Err(failure) = self.sweep().await
-            {
-                failure.report(format_args!("sweep {}", self.bucket.store));
-            }
-            self.env.sleep(milliseconds(interval_ms as i64)).await;
-        }
-    }
-
-    async fn sweep(&self) -> Result<(), Failure> {
-        let mut next = None;
-        loop {
-            let page = self.bucket.store.list_page(self.bucket.layout.directory(), next).await?;
-            for object in &page.objects {
-                self.delete_if_orphan(object).await?;
-            }
-            next = page.next;
-            if next.is_none() {
-                return Ok(());
-            }
-        }
-    }
-
-    /// Leaves alone what this cluster has not written: other keys, unknown partitions, and objects
-    /// that are older than its metadata. Objects beyond its last segment stay too: if it runs on a
-    /// copy of a data directory, they are the original's newer segments.
-    async fn delete_if_orphan(&self, object: &Object) -> Result<(), Failure> {
-        let Some((partition, id)) = self.bucket.layout.parse(&object.key) else { return Ok(()) };
-        let age_ms = self.now_ms().saturating_sub(object.modified_ms);
-        if age_ms < self.config.load().remote_log.sweep_grace_ms
-            || !self.metadata.segments(partition).is_orphan(id, object.modified_ms)
-        {
-            return Ok(());
-        }
-        let (known, start) = (self.sync(partition).await?, Layout::start_offset(&object.key));
-        if !known.is_orphan(id, object.modified_ms) || start.is_some_and(|it| known.ends_before(it))
-        {
-            return Ok(());
-        }
-        self.bucket.store.delete(&object.key).await?;
-        self.counters.swept_objects.add(1);
-        tracing::info!("deleted the orphaned object {}/{}", self.bucket.store, object.key);
-        Ok(())
     }
 }

@@ -30,6 +30,14 @@ pub(super) enum Failure {
     Invalid { name: String, error: tier::Error },
     #[error("__remote_log_metadata is not available: {0}")]
     Metadata(String),
+    #[error("the store is not confirmed as this cluster's: {0}")]
+    Unconfirmed(String),
+    #[error(
+        "tiered storage in {location} is read-only, and local segments are kept, because {refusal}. \
+         Correct the store's URL. If this store has all objects and no other cluster needs them, \
+         restart one broker with {setting} (see \"Move the store\" in the tiered storage guide)"
+    )]
+    Refused { location: String, refusal: tier::owner::Refusal, setting: String },
     #[error("the leader did not tell {0}")]
     Leader(&'static str),
     #[error("no remote segment has offset {0}")]
@@ -70,6 +78,8 @@ impl Failure {
         matches!(
             self,
             Self::Superseded
+                // Its cause is logged once, and not for each partition.
+                | Self::Unconfirmed(_)
                 | Self::CacheFull
                 | Self::Log(Closed { .. } | MovedToTieredStorage { .. })
         )

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use replica::EpochEntry;
 use tier::retention::{self, Bounds, Limits, LocalPlan, Span};
-use tier::{RemoteLog, RemoteSegment, Segments, compaction};
+use tier::{Piece, RemoteLog, RemoteSegment, Segments, compaction};
 use tokio::sync::SemaphorePermit;
 
 use super::{Failure, Tiering, id_of, locked};
@@ -84,13 +84,25 @@ impl Tiering {
             return Ok(false);
         }
         let segments = self.sync(id).await?;
-        let (term, work) = self.plan(partition, &segments, may_roll).await?;
+        let (term, mut work) = self.plan(partition, &segments, may_roll).await?;
         if let Some(epochs) = work.restored_epochs {
             return restore_epochs(partition, term, epochs).map(|()| true);
         }
         if let Some(offset) = work.log_start {
             return self.advance_log_start(partition, term, offset).await.map(|()| true);
         }
+        if work == Work::default() || self.ownership.is_pending() {
+            return Ok(false);
+        }
+        if let Err(failure) = self.confirm_ownership().await {
+            let failed = u64::from(work.copy_from.is_some());
+            self.counters.add(partition.topic(), |counts| {
+                counts.copy_requests += failed;
+                counts.copy_errors += failed;
+            });
+            return Err(failure);
+        }
+        self.keep_what_the_store_lacks(partition, term, &segments, &mut work).await?;
         let (local, now_ms) = (Arc::clone(partition), self.now_ms());
         let mut has_worked =
             self.env.blocking(move || retain_locally(&local, term, work.local, now_ms)).await?;
@@ -116,6 +128,36 @@ impl Tiering {
             has_worked = true;
         }
         Ok(has_worked)
+    }
+
+    /// Limits local retention to the segments whose objects are in the store. A leader that still
+    /// has all records of a lost copy deletes it, and so uploads them again.
+    async fn keep_what_the_store_lacks(
+        &self,
+        partition: &Partition,
+        term: Term,
+        segments: &Arc<Segments>,
+        work: &mut Work,
+    ) -> Result<(), Failure> {
+        let Some(end) = work.local.delete_below else { return Ok(()) };
+        let (log, start) =
+            (self.remote_log_of(partition, segments), partition.local_log_start_offset());
+        for Piece { offsets, segment } in log.pieces_in(start..end) {
+            let failure = match self.bucket.check_present(segment).await {
+                Ok(()) => continue,
+                Err(failure) if failure.is_missing() => failure,
+                Err(failure) => return Err(failure),
+            };
+            failure.report(format_args!("delete the local segments of {partition:?}"));
+            work.local = LocalPlan { delete_below: Some(offsets.start), roll: false };
+            let copies = term.is_leader && partition.settings().tiered.is_some_and(|it| it.copies);
+            if copies && segment.cleaned.is_none() && segment.start_offset >= start {
+                work.obsolete.push(Arc::clone(segment));
+                work.cleaning = None;
+            }
+            break;
+        }
+        Ok(())
     }
 
     /// Like DeleteRecords, so that the new start is on the disk before a client sees it.
@@ -156,6 +198,13 @@ impl Tiering {
             let log = tiering.remote_log_of(&partition, &segments);
             let mut work = decide(&partition, term, &segments, &log, tiering.now_ms())?;
             work.local.roll &= may_roll;
+            // Records that no segment has were deleted, unless the metadata has lost their segments.
+            let start = partition.log_start_offset();
+            if log.first_available(start, partition.local_log_start_offset()) > start
+                && !tiering.ownership.is_owner()
+            {
+                work.log_start = None;
+            }
             tiering.note_copy_lag(&partition, &log)?;
             Ok((term, work))
         };

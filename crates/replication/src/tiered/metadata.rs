@@ -4,11 +4,13 @@
 //! the first log directory lets a restart continue where the last run ended.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use env::{Task, watch};
 use records::{BatchBuilder, BatchView, batches};
+use tier::owner::Claim;
 use tier::{Catalog, Event, METADATA_TOPIC, PartitionId, Position, Segments};
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::fetch_response::PartitionData;
@@ -29,6 +31,7 @@ const POLL_WAIT: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// A batch of the metadata topic is small; this bounds one that a client wrote.
 const DECOMPRESSED_MAX: usize = 16 << 20;
+const PARTITION_BYTES: i32 = 1 << 20;
 const CONSUMER: i32 = -1;
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -57,6 +60,10 @@ impl MetadataTopic {
         Arc::clone(locked(&self.catalog).segments(partition).unwrap_or(&self.no_segments))
     }
 
+    pub(super) fn binding(&self) -> Option<Claim> {
+        locked(&self.catalog).binding().cloned()
+    }
+
     pub(super) fn all(&self) -> Vec<(PartitionId, Arc<Segments>)> {
         locked(&self.catalog)
             .partitions()
@@ -68,8 +75,8 @@ impl MetadataTopic {
 /// A partition of the metadata topic and its leader.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Source {
-    topic_id: Uuid,
-    index: i32,
+    pub(super) topic_id: Uuid,
+    pub(super) index: i32,
     pub(super) leader: i32,
     leader_epoch: i32,
 }
@@ -135,8 +142,16 @@ impl Tiering {
     /// leader of the metadata partition rejects the request until its high watermark is reliable.
     pub(super) async fn sync(&self, partition: PartitionId) -> Result<Arc<Segments>, Failure> {
         let source = self.source_of(partition)?;
-        let end_offset = self.offset_of(source, LATEST).await?;
-        self.replayed(partition, source, end_offset).await
+        self.replayed(source, self.offset_of(source, LATEST).await?).await?;
+        Ok(self.metadata.segments(partition))
+    }
+
+    /// The same for all partitions.
+    pub(super) async fn sync_all(&self) -> Result<(), Failure> {
+        for source in self.sources() {
+            self.replayed(source, self.offset_of(source, LATEST).await?).await?;
+        }
+        Ok(())
     }
 
     /// Commits events of one partition, and returns its segments after them. An error leaves open
@@ -146,7 +161,13 @@ impl Tiering {
         partition: PartitionId,
         events: &[Event],
     ) -> Result<Arc<Segments>, Failure> {
-        let (source, mut batch) = (self.source_of(partition)?, BatchBuilder::new(0));
+        self.commit(self.source_of(partition)?, events).await?;
+        Ok(self.metadata.segments(partition))
+    }
+
+    /// Returns the offset of the first event, once all are replayed.
+    pub(super) async fn commit(&self, source: Source, events: &[Event]) -> Result<i64, Failure> {
+        let mut batch = BatchBuilder::new(0);
         for event in events {
             let value = event.encode().map_err(|error| Failure::Metadata(error.to_string()))?;
             batch.push_key_value(self.now_ms(), None, Some(&value));
@@ -172,17 +193,45 @@ impl Tiering {
         let written =
             response.responses.first().and_then(|topic| topic.partition_responses.first());
         let base_offset = checked(written.map(|written| (written.error_code, written.base_offset)));
-        let end_offset =
-            base_offset.map_err(Failure::Metadata)?.saturating_add(events.len() as i64);
-        self.replayed(partition, source, end_offset).await
+        let base_offset = base_offset.map_err(Failure::Metadata)?;
+        self.replayed(source, base_offset.saturating_add(events.len() as i64)).await?;
+        Ok(base_offset)
     }
 
-    async fn replayed(
+    /// Reads again the committed events in a range of offsets, as far as the topic has them.
+    pub(super) async fn read_events(
         &self,
-        partition: PartitionId,
         source: Source,
-        end_offset: i64,
-    ) -> Result<Arc<Segments>, Failure> {
+        offsets: Range<i64>,
+        visit: &mut (dyn FnMut(Event) + Send),
+    ) -> Result<(), Failure> {
+        let mut offset = offsets.start.max(self.offset_of(source, EARLIEST).await?);
+        let end = offsets.end.min(self.offset_of(source, LATEST).await?);
+        while offset < end {
+            let bytes_max = if end - offset == 1 { 1 } else { PARTITION_BYTES };
+            let request = fetch_request(&[(source, Position { offset, epoch: -1 })], bytes_max);
+            let response = self.call(source.leader, request.into()).await;
+            let Response::Fetch(response) = response.map_err(Failure::Metadata)? else {
+                return Err(Failure::Metadata("unexpected response type".to_owned()));
+            };
+            let data = response.responses.first().and_then(|topic| topic.partitions.first());
+            checked(data.map(|data| (data.error_code, offset))).map_err(Failure::Metadata)?;
+            let from = offset;
+            let read = batches(data.map_or(&[][..], bytes_of)).try_for_each(|batch| {
+                let batch = batch?;
+                decode(&batch, source.index, from..end, visit)?;
+                offset = batch.next_offset();
+                Ok::<_, records::Error>(())
+            });
+            read.map_err(|error| Failure::Metadata(error.to_string()))?;
+            if offset <= from {
+                return Err(Failure::Metadata(format!("no records at offset {from}")));
+            }
+        }
+        Ok(())
+    }
+
+    async fn replayed(&self, source: Source, end_offset: i64) -> Result<(), Failure> {
         let (mut applied, deadline) = (self.metadata.applied.subscribe(), self.env.now() + TIMEOUT);
         loop {
             applied.borrow_and_update();
@@ -191,9 +240,7 @@ impl Tiering {
                 if catalog.topic_id() == source.topic_id
                     && catalog.position(source.index).offset >= end_offset
                 {
-                    return Ok(Arc::clone(
-                        catalog.segments(partition).unwrap_or(&self.metadata.no_segments),
-                    ));
+                    return Ok(());
                 }
             }
             tokio::select! {
@@ -241,7 +288,11 @@ impl Tiering {
         loop {
             let mut sources = self.sources();
             sources.retain(|source| source.leader == leader);
-            let Some((request, positions)) = self.fetch_request(&sources) else { return };
+            let positions = self.positions(&sources);
+            if positions.is_empty() {
+                return;
+            }
+            let request = fetch_request(&positions, PARTITION_BYTES);
             let connection = FetcherId { leader, number: POLL_CONNECTION };
             let Ok(Response::Fetch(response)) =
                 self.brokers.send(connection, request.into(), TIMEOUT).await
@@ -250,8 +301,7 @@ impl Tiering {
             };
             let mut is_healthy = response.error_code == 0;
             for data in response.responses.into_iter().flat_map(|topic| topic.partitions) {
-                let asked =
-                    sources.iter().zip(&positions).find(|(it, _)| it.index == data.partition_index);
+                let asked = positions.iter().find(|(it, _)| it.index == data.partition_index);
                 if let Some((source, position)) = asked {
                     is_healthy &= self.take_in(*source, *position, &data).await;
                 }
@@ -262,33 +312,11 @@ impl Tiering {
         }
     }
 
-    fn fetch_request(&self, sources: &[Source]) -> Option<(FetchRequest, Vec<Position>)> {
+    /// Empty if the catalog is that of another topic.
+    fn positions(&self, sources: &[Source]) -> Vec<(Source, Position)> {
         let catalog = locked(&self.metadata.catalog);
-        let topic_id =
-            sources.first().map(|it| it.topic_id).filter(|id| *id == catalog.topic_id())?;
-        let positions: Vec<Position> =
-            sources.iter().map(|it| catalog.position(it.index)).collect();
-        let partitions = sources.iter().zip(&positions).map(|(source, position)| FetchPartition {
-            partition: source.index,
-            current_leader_epoch: source.leader_epoch,
-            fetch_offset: position.offset,
-            last_fetched_epoch: position.epoch,
-            partition_max_bytes: 1 << 20,
-            ..Default::default()
-        });
-        let request = FetchRequest {
-            max_wait_ms: POLL_WAIT.as_millis() as i32,
-            min_bytes: 1,
-            max_bytes: 8 << 20,
-            session_epoch: -1,
-            topics: vec![FetchTopic {
-                topic_id,
-                partitions: partitions.collect(),
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        Some((request, positions))
+        let sources = sources.iter().filter(|source| source.topic_id == catalog.topic_id());
+        sources.map(|source| (*source, catalog.position(source.index))).collect()
     }
 
     /// Applies the response for a partition that was fetched from `asked`; returns whether that
@@ -311,10 +339,15 @@ impl Tiering {
             );
             catalog.reset(source.index, offset);
         }
-        let bytes = data.records.as_ref().and_then(Records::as_bytes).map_or(&[][..], |it| it);
         let mut count = 0;
-        let result = batches(bytes).try_for_each(|batch| {
-            count += replay(&mut catalog, source.index, &batch?)?;
+        let result = batches(bytes_of(data)).try_for_each(|batch| {
+            let (batch, from) = (batch?, catalog.position(source.index).offset);
+            decode(&batch, source.index, from..i64::MAX, &mut |event: Event| {
+                catalog.apply(source.index, event);
+                count += 1;
+            })?;
+            let (offset, epoch) = (batch.next_offset(), batch.partition_leader_epoch());
+            catalog.set_position(source.index, Position { offset, epoch });
             Ok::<_, records::Error>(())
         });
         let has_moved = catalog.position(source.index) != asked;
@@ -357,32 +390,56 @@ impl Tiering {
     }
 }
 
-/// Applies the events of a batch, and returns their number.
-fn replay(
-    catalog: &mut Catalog,
-    source: i32,
+/// For partitions of one topic.
+fn fetch_request(positions: &[(Source, Position)], partition_max_bytes: i32) -> FetchRequest {
+    let partitions = positions.iter().map(|(source, position)| FetchPartition {
+        partition: source.index,
+        current_leader_epoch: source.leader_epoch,
+        fetch_offset: position.offset,
+        last_fetched_epoch: position.epoch,
+        partition_max_bytes,
+        ..Default::default()
+    });
+    let topic_id = positions.first().map_or(Uuid::ZERO, |(source, _)| source.topic_id);
+    FetchRequest {
+        max_wait_ms: POLL_WAIT.as_millis() as i32,
+        min_bytes: 1,
+        max_bytes: 8 << 20,
+        session_epoch: -1,
+        topics: vec![FetchTopic {
+            topic_id,
+            partitions: partitions.collect(),
+            ..Default::default()
+        }],
+        ..Default::default()
+    }
+}
+
+fn bytes_of(data: &PartitionData) -> &[u8] {
+    data.records.as_ref().and_then(Records::as_bytes).map_or(&[][..], |it| it)
+}
+
+/// Visits the events of a batch that are in a range of offsets.
+fn decode(
     batch: &BatchView<'_>,
-) -> Result<u64, records::Error> {
+    source: i32,
+    offsets: Range<i64>,
+    visit: &mut dyn FnMut(Event),
+) -> Result<(), records::Error> {
     batch.verify_crc()?;
-    let (from, mut count) = (catalog.position(source).offset, 0);
     for record in &batch.records(DECOMPRESSED_MAX)? {
         let record = record?;
-        let Some(value) = record.value.filter(|_| record.offset >= from && !batch.is_control())
-        else {
-            continue;
-        };
+        let is_wanted = offsets.contains(&record.offset) && !batch.is_control();
+        let Some(value) = record.value.filter(|_| is_wanted) else { continue };
         match Event::decode(bytes::Bytes::copy_from_slice(value)) {
-            Ok(event) => event.into_iter().for_each(|event| catalog.apply(source, event)),
+            Ok(event) => event.into_iter().for_each(&mut *visit),
             Err(error) => tracing::error!(
                 "skipping offset {} of {METADATA_TOPIC}-{source}: {error}",
                 record.offset
             ),
         }
-        count += 1;
     }
-    let position = Position { offset: batch.next_offset(), epoch: batch.partition_leader_epoch() };
-    catalog.set_position(source, position);
-    Ok(count)
+    Ok(())
 }
 
 /// The offset in a partition's response, or its error.

@@ -6,14 +6,16 @@
 //! |---|---|
 //! | `metadata` | follows and writes `__remote_log_metadata` |
 //! | `bucket` | reads and writes the objects of a segment |
+//! | `owner` | makes sure that the store is this cluster's |
 //! | `maintain` | one task per partition: retention, then `delete`, `copy` and `clean` on the leader |
-//! | `read`, `cache`, `aborted` | serve fetches from chunks on the local disk |
+//! | `read`, `cache`, `aborted`, `read_failures` | serve fetches from chunks on the local disk |
+//! | `sweep` | deletes objects that were written after their segment was deleted |
 //! | `search` | finds offsets by time |
 //! | `rebuild` | starts a follower at the end of a remote segment |
 //!
-//! **Invariants.** A local segment is deleted only after its copy is recorded as finished. Nothing
-//! is deleted on the basis of metadata that was read before the decision began. No byte from the
-//! store is served before its checksum is verified.
+//! **Invariants.** A local segment is deleted only after its copy is recorded as finished and found
+//! in the store. Nothing is uploaded or deleted on the basis of metadata or ownership that was read
+//! before the decision began. No byte from the store is served before its checksum is verified.
 
 mod aborted;
 mod bucket;
@@ -25,10 +27,13 @@ mod error;
 mod figures;
 mod maintain;
 mod metadata;
+mod owner;
 mod quota;
 mod read;
+mod read_failures;
 mod rebuild;
 mod search;
+mod sweep;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -68,6 +73,7 @@ pub struct Tiering {
     bucket: Bucket,
     brokers: Arc<dyn ToLeaders>,
     metadata: MetadataTopic,
+    ownership: owner::Ownership,
     cache: Cache,
     loads: read::Loads,
     partitions: Mutex<BTreeMap<PartitionId, Tracked>>,
@@ -92,6 +98,7 @@ struct Tracked {
     log: Option<(Arc<Segments>, Arc<RemoteLog>)>,
     /// When the oldest closed segment that is not copied was last written.
     uncopied_since_ms: Option<i64>,
+    read_failures: read_failures::ReadFailures,
 }
 
 impl Replicas {
@@ -109,6 +116,7 @@ impl Replicas {
         let copiers = usize::try_from(config.load().remote_log.copier_thread_pool_size);
         let tiering = Tiering {
             metadata: MetadataTopic::default(),
+            ownership: owner::Ownership::default(),
             cache: Cache::default(),
             loads: read::Loads::default(),
             partitions: Mutex::default(),
@@ -156,6 +164,7 @@ impl Tiering {
     ) {
         let _running = Running(Arc::clone(&self));
         self.spawn("remote log metadata", Arc::clone(&self).follow_metadata());
+        self.spawn("remote store owner", Arc::clone(&self).keep_ownership());
         self.spawn("remote sweep", Arc::clone(&self).sweep_periodically());
         self.spawn("remote log tasks", Arc::clone(&self).make_passes(replicas, create_topic));
         let task = self.env.task_panicked().await;

@@ -177,7 +177,10 @@ impl Tiering {
         drop(running);
         let tiering = Arc::clone(self);
         self.spawn("remote read", async move {
-            if let Err(failure) = tiering.load(&partition, offset, is_committed).await {
+            let began = tiering.env.now();
+            let result = tiering.load(&partition, offset, is_committed).await;
+            tiering.note_load(&partition, offset, began, result.as_ref().err());
+            if let Err(failure) = result {
                 failure.report(format_args!(
                     "read offset {offset} of {partition:?} from remote storage"
                 ));

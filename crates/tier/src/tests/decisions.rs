@@ -38,7 +38,8 @@ fn a_race_between_finishing_and_abandoning_has_one_winner() {
             let stored = Event::update(&started, state, 1, 0).encode().unwrap();
             catalog.apply(0, Event::decode(stored).unwrap().unwrap());
         }
-        let state = catalog.segments(PARTITION).unwrap().get(started.id).map(|it| it.state);
+        let state =
+            catalog.segments(PARTITION).and_then(|it| it.get(started.id)).map(|it| it.state);
         assert_eq!(state, expected);
     }
 }

@@ -7,6 +7,7 @@ use records::{BatchBuilder, batches};
 use serde_json::{Value, json};
 
 use super::{PARTITION, below, segment};
+use crate::owner::Marker;
 use crate::{
     Catalog, ChunkIndex, Error, Event, IndexWriter, Indexes, Layout, Manifest, ObjectKind,
     RemoteSegment,
@@ -145,6 +146,7 @@ fn damaged_input_never_panics() {
     };
     for _ in 0..2_000 {
         _ = Event::decode(damage(&event));
+        _ = Marker::decode(&damage(super::owners::MARKER.as_bytes()));
         _ = Catalog::decode(&damage(&event));
         _ = Manifest::decode(&damage(&manifest)).map(|it| it.indexes(&event));
         let (offsets, times) = (damage(&indexes.offsets), damage(&indexes.times));

@@ -2,6 +2,7 @@
 
 mod decisions;
 mod formats;
+mod owners;
 
 use replica::EpochEntry;
 use wire::{Str, Uuid};

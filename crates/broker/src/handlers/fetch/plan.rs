@@ -146,6 +146,14 @@ impl Plan {
         self.follower.is_some()
     }
 
+    /// Of the first partition that has one.
+    #[cold]
+    pub(super) fn remote_read_failure(&self) -> Option<String> {
+        let of =
+            |it: &Entry| it.replica.as_ref().ok()?.remote_read_failure(it.interest.fetch_offset);
+        self.entries.iter().find_map(of)
+    }
+
     pub(super) fn len(&self) -> usize {
         self.entries.len()
     }

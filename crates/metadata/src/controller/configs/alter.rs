@@ -212,6 +212,9 @@ impl Controller {
         let mut all = existing.clone();
         for record in altered.iter().chain(deleted) {
             self.check_min_isr_change(record)?;
+            if !target.is_new && existing.get(&record.name) != record.value.as_ref() {
+                self.check_remote_metadata_change(target.resource, record)?;
+            }
             self.check_cordoned_log_dirs(target, record, existing)?;
             match &record.value {
                 None => {

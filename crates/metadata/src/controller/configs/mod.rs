@@ -3,6 +3,7 @@
 mod alter;
 mod effective;
 mod min_isr;
+mod remote_metadata;
 mod remote_storage;
 mod validate;
 

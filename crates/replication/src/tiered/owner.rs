@@ -1,0 +1,268 @@
+//! Establishes and checks that the store is this cluster's, as `tier::owner` decides.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::Instant;
+use object_storage::ErrorKind;
+use tier::owner::{self, CHECK_INTERVAL_MAX, Claim, Marker, Refusal, Standing, Step, Verdict};
+use tier::{Event, ObjectKind, PartitionId};
+use wire::Uuid;
+
+use super::{Failure, Tiering, locked};
+
+/// Claims are in the partition of the metadata topic that this one would have.
+pub(super) const CLAIMS: PartitionId = (Uuid::ZERO, 0);
+/// The pause between checks until the broker owns the store, unless the usual one is shorter.
+const STARTING_INTERVAL: Duration = Duration::from_secs(1);
+/// For so many partitions, the newest segment is looked up in a store without a marker.
+const PROBES: usize = 8;
+/// A problem that lasts is logged again after this time.
+const REMINDER: Duration = Duration::from_secs(600);
+
+#[derive(Default)]
+pub(super) struct Ownership {
+    standing: Mutex<Standing>,
+    /// The message for operators while the standing is `Refused`.
+    refusal: Mutex<Option<String>>,
+    /// Whether the store was used since this broker's last claim.
+    has_changed: AtomicBool,
+    /// The last claim that was found in the metadata: the topic's ID, the offset and the token.
+    known: Mutex<Option<(Uuid, i64, Uuid)>>,
+    /// When the last confirmation began, and its result. Locked during a confirmation.
+    confirmed: tokio::sync::Mutex<Option<(Instant, Result<(), String>)>>,
+}
+
+/// The store and the metadata at one check.
+struct Observed {
+    verdict: Verdict,
+    is_bound: bool,
+    adoption_code: String,
+    keys: [String; 2],
+}
+
+impl Ownership {
+    /// Whether it is not known yet whose the store is.
+    pub(super) fn is_pending(&self) -> bool {
+        matches!(*locked(&self.standing), Standing::Starting | Standing::Challenging(..))
+    }
+
+    /// As of the last check.
+    pub(super) fn is_owner(&self) -> bool {
+        *locked(&self.standing) == Standing::Owner
+    }
+}
+
+impl Tiering {
+    /// Why this broker neither changes the store nor deletes local segments, and what to do.
+    pub fn refusal(&self) -> Option<String> {
+        locked(&self.ownership.refusal).clone()
+    }
+
+    /// Must precede all that changes the store or relies on it. The marker is read after this call
+    /// began; callers that wait together share one read.
+    pub(super) async fn confirm_ownership(&self) -> Result<(), Failure> {
+        let (asked, mut confirmed) = (self.env.now(), self.ownership.confirmed.lock().await);
+        let result = match &*confirmed {
+            Some((began, result)) if *began > asked => result.clone(),
+            _ => confirmed.insert((self.env.now(), self.verify().await)).1.clone(),
+        };
+        self.ownership.has_changed.fetch_or(result.is_ok(), Ordering::Relaxed);
+        result.map_err(Failure::Unconfirmed)
+    }
+
+    async fn verify(&self) -> Result<(), String> {
+        if !self.ownership.is_owner() {
+            return Err("this broker does not own it".to_owned());
+        }
+        match Box::pin(self.observe()).await.map_err(|failure| failure.to_string())? {
+            Observed { verdict: Verdict::Claimed(_), is_bound: true, .. } => Ok(()),
+            Observed { verdict: Verdict::Refused(refusal), .. } => Err(refusal.to_string()),
+            _ => Err("it is not claimed".to_owned()),
+        }
+    }
+
+    /// Claims the store, answers challenges, and logs why either fails.
+    pub(super) async fn keep_ownership(self: Arc<Self>) {
+        let (origin, mut previous) = (self.env.now(), None);
+        let mut logged: Option<(String, Instant)> = None;
+        loop {
+            let was_owner = self.ownership.is_owner();
+            let problem = match self.source_of(CLAIMS) {
+                Ok(_) => Box::pin(self.check_ownership(origin)).await.err(),
+                Err(_) => None,
+            };
+            let (text, now) = (problem.as_ref().map(Failure::to_string), self.env.now());
+            // One failed or damaged read is not worth a message.
+            if let Some(text) = text.as_ref().filter(|_| text == previous)
+                && logged.as_ref().is_none_or(|(last, at)| last != text || now > *at + REMINDER)
+            {
+                match problem {
+                    Some(Failure::Refused { .. }) => {
+                        tracing::error!("{text}");
+                        *locked(&self.ownership.refusal) = Some(text.clone());
+                    }
+                    _ => tracing::warn!("cannot check the owner of {}: {text}", self.bucket.store),
+                }
+                logged = Some((text.clone(), now));
+            }
+            if *locked(&self.ownership.standing) != Standing::Refused {
+                *locked(&self.ownership.refusal) = None;
+            }
+            logged = logged.filter(|_| text.is_some());
+            previous = text;
+            if !was_owner && self.ownership.is_owner() {
+                tracing::info!("this cluster owns {}", self.bucket.location());
+                self.due.notify_one();
+            }
+            let is_new = previous.is_some() && logged.is_none();
+            let pause = match self.ownership.is_pending() || is_new {
+                true => self.check_interval().min(STARTING_INTERVAL),
+                false => self.check_interval(),
+            };
+            self.env.sleep(pause).await;
+        }
+    }
+
+    fn check_interval(&self) -> Duration {
+        self.task_interval().min(CHECK_INTERVAL_MAX)
+    }
+
+    /// `origin` is where the clock of [`Standing`] begins.
+    async fn check_ownership(&self, origin: Instant) -> Result<(), Failure> {
+        let Observed { verdict, is_bound, adoption_code, keys } = self.observe().await?;
+        let [marker_key, challenge_key] = &keys;
+        let challenge = self.read_small(challenge_key, true).await?;
+        let challenge = challenge.and_then(|bytes| str::from_utf8(&bytes).ok()?.parse().ok());
+        let (standing, now) = (*locked(&self.ownership.standing), self.env.now() - origin);
+        let has_changed = self.ownership.has_changed.load(Ordering::Relaxed);
+        let step = match verdict {
+            Verdict::Claimed(marker) => Ok(standing.next(&marker, challenge, has_changed, now)),
+            Verdict::Unclaimed => self.probe().await?.map(|()| Step::Claim),
+            Verdict::Refused(refusal) => Err(refusal),
+        };
+        let is_adoption = step.is_err();
+        match step {
+            Err(refusal) if self.bucket.adoption_code.as_ref() != Some(&adoption_code) => {
+                *locked(&self.ownership.standing) = Standing::Refused;
+                let location = self.bucket.location();
+                let prefix = self.config.load().remote_log.storage_manager_impl_prefix.clone();
+                let setting = format!("{prefix}adopt={adoption_code}");
+                return Err(Failure::Refused { location, refusal, setting });
+            }
+            Ok(Step::Challenge) => {
+                let own = Uuid(self.env.random().uuid());
+                self.bucket.quick().put(challenge_key, own.to_string().into()).await?;
+                let since = self.env.now() - origin;
+                *locked(&self.ownership.standing) = Standing::Challenging(own, since);
+                return Ok(());
+            }
+            Ok(Step::Wait) => return Ok(()),
+            Ok(Step::Claim) | Err(_) => self.claim(marker_key, challenge).await?,
+            Ok(Step::Own) => {}
+        }
+        // After the marker, so that a store that cannot be written never becomes the cluster's.
+        if is_adoption || !is_bound {
+            self.append_claim(Some(self.bucket.location()), is_adoption).await?;
+        }
+        *locked(&self.ownership.standing) = Standing::Owner;
+        Ok(())
+    }
+
+    async fn observe(&self) -> Result<Observed, Failure> {
+        let source = self.source_of(CLAIMS)?;
+        self.sync(CLAIMS).await?;
+        let (binding, location) = (self.metadata.binding(), self.bucket.location());
+        let keys = self.bucket.layout.owner_keys(source.topic_id);
+        let bytes = self.read_small(&keys[0], binding.is_none()).await?;
+        let marker = match bytes.as_deref().map(Marker::decode) {
+            Some(Ok(marker)) => Some(Ok((marker.clone(), self.has_claim(&marker).await?))),
+            Some(Err(error)) => Some(Err(error)),
+            None => None,
+        };
+        let bound = binding.as_ref().and_then(|claim| claim.location.as_deref());
+        Ok(Observed {
+            verdict: Verdict::of(&location, bound, marker),
+            is_bound: bound.is_some(),
+            adoption_code: owner::adoption_code(
+                &location,
+                binding.as_ref(),
+                &bytes.unwrap_or_default(),
+            ),
+            keys,
+        })
+    }
+
+    async fn has_claim(&self, marker: &Marker) -> Result<bool, Failure> {
+        let source = self.source_of(CLAIMS)?;
+        let wanted = Some((source.topic_id, marker.offset, marker.token));
+        if *locked(&self.ownership.known) == wanted {
+            return Ok(true);
+        }
+        let mut is_found = false;
+        let mut look = |event: Event| {
+            is_found = matches!(event, Event::Claim(claim) if claim.token == marker.token);
+        };
+        self.read_events(source, marker.offset..marker.offset + 1, &mut look).await?;
+        if is_found {
+            *locked(&self.ownership.known) = wanted;
+        }
+        Ok(is_found)
+    }
+
+    /// Checks that a store without a marker is the one that Apache Kafka, or an earlier version, has
+    /// uploaded this cluster's segments to.
+    async fn probe(&self) -> Result<Result<(), Refusal>, Failure> {
+        self.sync_all().await?;
+        let all = self.metadata.all();
+        let newest = all.iter().filter_map(|(_, it)| it.finished().max_by_key(|it| it.next_offset));
+        let mut newest: Vec<_> = newest.collect();
+        newest.sort_by_key(|segment| std::cmp::Reverse(segment.event_timestamp_ms));
+        let mut result = Ok(());
+        for segment in newest.into_iter().take(PROBES) {
+            let key = self.bucket.key(segment, ObjectKind::Log);
+            match self.bucket.quick().size(&key).await {
+                Ok(_) => return Ok(Ok(())),
+                Err(error) if error.is_not_found() => result = result.and(Err(key)),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(result.map_err(Refusal::NoSegments))
+    }
+
+    async fn claim(&self, key: &str, answers: Option<Uuid>) -> Result<(), Failure> {
+        let has_changed = self.ownership.has_changed.swap(false, Ordering::Relaxed);
+        let write = async {
+            let (token, offset) = self.append_claim(None, false).await?;
+            let marker = Marker { token, offset, answers, check_interval: self.check_interval() };
+            Ok::<_, Failure>(self.bucket.quick().put(key, marker.encode()).await?)
+        };
+        let result = write.await;
+        self.ownership.has_changed.fetch_or(has_changed && result.is_err(), Ordering::Relaxed);
+        result
+    }
+
+    /// Returns its token and its offset.
+    async fn append_claim(
+        &self,
+        location: Option<String>,
+        is_adoption: bool,
+    ) -> Result<(Uuid, i64), Failure> {
+        let (token, broker_id) = (Uuid(self.env.random().uuid()), self.node_id);
+        let event_timestamp_ms = self.now_ms();
+        let claim = Claim { token, broker_id, event_timestamp_ms, location, is_adoption };
+        Ok((token, self.commit(self.source_of(CLAIMS)?, &[Event::Claim(claim)]).await?))
+    }
+
+    /// S3 denies the read of a missing object to a user who may not list the bucket, which Aiven's
+    /// plugin does not need. That counts as missing if the object `is_optional`.
+    async fn read_small(&self, key: &str, is_optional: bool) -> Result<Option<Bytes>, Failure> {
+        match self.bucket.quick().get(key).await {
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) if error.kind == ErrorKind::Denied && is_optional => Ok(None),
+            result => Ok(Some(result?)),
+        }
+    }
+}
