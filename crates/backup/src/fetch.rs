@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use client::{Cluster, check};
+use client::{BoxFuture, Cluster, Partitions, check};
 use futures_util::future::join_all;
+use tier::read_failure;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchRequest, FetchResponse};
@@ -101,6 +102,7 @@ impl<K: Copy + Ord> Reader<K> {
         for (response, (leader, keys)) in join_all(fetches).await.into_iter().zip(led) {
             let topics = match response {
                 Ok(response) => response.responses,
+                Err(error @ Error::Rejected(_)) => return Err(error),
                 Err(error) => {
                     result = result.and(Err(error));
                     continue;
@@ -235,6 +237,7 @@ fn request<'a>(cursors: impl Iterator<Item = &'a Cursor>) -> FetchRequest {
         min_bytes: 1,
         max_bytes: RESPONSE_BYTES,
         topics,
+        unknown_tagged_fields: read_failure::to_tags(""),
         ..Default::default()
     }
 }
@@ -246,5 +249,35 @@ async fn fetch(
 ) -> Result<FetchResponse, Error> {
     let response = cluster.broker(leader).await?.call(&request).await?;
     check(response.error_code, None)?;
-    Ok(response)
+    match read_failure::from_tags(&response.unknown_tagged_fields) {
+        Some(reason) => Err(Error::Rejected(reason)),
+        None => Ok(response),
+    }
+}
+
+/// Asks the leaders why a consumer does not get the records at these offsets. There is an answer if
+/// tiered storage cannot serve one of them, and waiting is in vain.
+pub fn why_unreadable(
+    cluster: &Cluster,
+    offsets: Partitions<i64>,
+) -> BoxFuture<'_, Option<String>> {
+    Box::pin(async move {
+        let names: BTreeSet<Str> = offsets.keys().map(|(topic, _)| topic.clone()).collect();
+        let layout = Layout::of(cluster, Some(&Vec::from_iter(names))).await.ok()?;
+        let mut led = BTreeMap::<i32, Vec<Cursor>>::new();
+        for ((topic, index), offset) in offsets {
+            let topic_id = layout.topics.get(&topic)?.id;
+            let Some(leader) = layout.leader(&topic, topic_id, index) else { continue };
+            let cursor = Cursor { topic, topic_id, index, offset, end: offset, last_epoch: None };
+            led.entry(leader).or_default().push(cursor);
+        }
+        for (leader, cursors) in led {
+            if let Err(Error::Rejected(reason)) =
+                fetch(cluster, leader, request(cursors.iter())).await
+            {
+                return Some(reason);
+            }
+        }
+        None
+    })
 }

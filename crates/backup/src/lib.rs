@@ -32,6 +32,7 @@ mod verify;
 pub use branch::{Branched, branch};
 pub use create::{CreateOptions, Created, create};
 pub use error::Error;
+pub use fetch::why_unreadable;
 pub use manifest::{Summary, format_time};
 pub use progress::Progress;
 pub use prune::{Pruned, Retention, prune};

@@ -196,3 +196,49 @@ fn a_backup_notices_that_the_log_was_truncated_since_the_last() {
         assert_eq!(site.read("copy", 0).await, site.read("orders", 0).await);
     });
 }
+
+#[test]
+fn records_that_tiered_storage_cannot_serve_are_an_error_that_names_the_object() {
+    run(11, async |world| {
+        let settings = [
+            ("remote.log.storage.url", "sim://store"),
+            ("remote.log.manager.task.interval.ms", "500"),
+            ("remote.log.metadata.topic.num.partitions", "1"),
+        ];
+        let site = world.site("site", 1, &settings).await;
+        let tiered = [
+            ("remote.storage.enable", "true"),
+            ("internal.segment.bytes", "2000"),
+            ("local.retention.bytes", "1"),
+        ];
+        site.create("orders", 1, &tiered).await;
+        fill(&site.producer(None), "orders", 4, 4, 1_200).await;
+        world
+            .until("three segments are remote", async || site.offset("orders", 0, -4).await == 3)
+            .await;
+        let key =
+            site.tier.keys().into_iter().find(|key| key.ends_with(".log")).expect("an object");
+        let fails_within = async |seconds: u32, cause: &str| {
+            let (began, options) = (world.env.now(), CreateOptions::default());
+            let result =
+                backup::create(&site.cluster, &world.store, &options, &Progress::default()).await;
+            let text = result.expect_err("a failure").to_string();
+            let start = "offset 0 of orders-0 cannot be read: ";
+            assert!(text.starts_with(start) && text.contains(cause), "{text}");
+            assert!(world.env.now() - began < SECOND * seconds, "{text}");
+            let stalled = [((wire::Str::from("orders"), 0), 0)].into();
+            assert!(backup::why_unreadable(&site.cluster, stalled).await.is_some());
+            world.env.sleep(SECOND * 10).await;
+        };
+        site.tier.corrupt(&key, 100);
+        fails_within(2, &format!("{key} cannot be used")).await;
+        site.tier.corrupt(&key, 100);
+        let body = site.tier.remove(&key).expect("the object");
+        fails_within(6, &format!("{key}: not found")).await;
+        site.tier.store(&world.env).put(&key, body).await.expect("a write");
+        site.tier.inject(Operation::Read, Fault::Fail(ErrorKind::Unavailable), 100);
+        fails_within(40, "Unavailable").await;
+        site.tier.heal();
+        world.backup(&site).await;
+    });
+}

@@ -28,6 +28,8 @@ pub(crate) struct World {
 pub(crate) struct Site {
     name: &'static str,
     settings: Vec<(&'static str, String)>,
+    /// Of tiered storage, if the settings enable it.
+    pub(crate) tier: SimStore,
     pub(crate) hosts: Vec<SimNode>,
     pub(crate) nodes: Vec<Option<Node>>,
     pub(crate) cluster: Cluster,
@@ -82,8 +84,8 @@ impl World {
             &self.env,
             ClientConfig::new(&servers.join(","), "test").expect("addresses"),
         );
-        let mut site =
-            Site { name, settings, hosts, nodes: (0..size).map(|_| None).collect(), cluster };
+        let nodes = (0..size).map(|_| None).collect();
+        let mut site = Site { name, settings, tier: SimStore::new(), hosts, nodes, cluster };
         site.start(&Vec::from_iter(0..size)).await;
         site
     }
@@ -146,10 +148,9 @@ impl Site {
             let options =
                 NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
             let env = self.hosts[index].start();
-            starting.push((
-                index,
-                env.clone().spawn("start", async move { Node::start(&env, options).await }),
-            ));
+            let (own, tier) = (env.clone(), Some(self.tier.store(&env)));
+            let start = async move { Node::start_with_store(&own, options, tier).await };
+            starting.push((index, env.spawn("start", start)));
         }
         for (index, node) in starting {
             self.nodes[index] = Some(node.await.expect("no panic").expect("the node starts"));

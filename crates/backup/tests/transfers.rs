@@ -172,3 +172,30 @@ fn transfers_are_whole_at_any_earlier_time_and_in_branches() {
         assert!(sizes.is_sorted() && sizes[0] < sizes[23], "{sizes:?}");
     });
 }
+
+/// As librdkafka does, these producers keep their epoch from one transaction to the next.
+#[test]
+fn without_transaction_version_2_a_time_that_may_tear_a_transfer_is_rejected() {
+    run(8, async |world| {
+        let site = world.site("site", 1, &[]).await;
+        let version_1 =
+            client::FeatureChange { feature: "transaction.version".into(), level: 1, kind: 2 };
+        site.admin().update_features(&[version_1], false).await.expect("a downgrade");
+        site.create("ledger", PARTITIONS, &[]).await;
+        let tellers = begin(world, &site).await;
+        let busy_ms = world.env.clock().wall_ms() - 200;
+        end(tellers);
+        world.env.sleep(SECOND * 90).await;
+        let quiet_ms = world.env.clock().wall_ms();
+        end(begin(world, &site).await);
+        world.backup(&site).await;
+
+        let at = |at_ms, name| RestoreOptions { at_ms: Some(at_ms), ..renamed("ledger", name) };
+        let error = world.restore(&site, &at(busy_ms, "busy")).await.expect_err("a doubt");
+        assert!(error.to_string().contains("--allow-torn-transactions"), "{error}");
+        let forced = RestoreOptions { allow_torn_transactions: true, ..at(busy_ms, "busy") };
+        assert_eq!(world.restore(&site, &forced).await.expect("a restore").len(), 1);
+        assert_eq!(world.restore(&site, &at(quiet_ms, "quiet")).await.expect("a restore"), [""; 0]);
+        audit(&site, "quiet").await;
+    });
+}

@@ -6,11 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::Env;
 
-use crate::{ErrorKind, Fault, Operation, SimStore, Store, self_test};
+use crate::{Error, ErrorKind, Fault, Operation, SimStore, Store, self_test};
 
 const KEYS: &[(&str, &str)] = &[("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "hidden")];
 
-fn open(env: &Env, url: &str, variables: &[(&str, &str)]) -> Result<Store, crate::Error> {
+fn open(env: &Env, url: &str, variables: &[(&str, &str)]) -> Result<Store, Error> {
     let variable = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
     Store::from_url(env, url, &variable)
 }
@@ -151,4 +151,38 @@ fn settings_of_aivens_plug_in_work_or_are_rejected_by_name() {
         open(&[("storage.s3.bucket.name", "")]).unwrap_err(),
         "storage.s3.bucket.name is required"
     );
+}
+
+#[test]
+fn no_error_of_s3_passes_for_a_complete_upload() {
+    for (fails, status, code, kind) in [
+        ("POST", 200, "InternalError", ErrorKind::Unavailable),
+        ("POST", 200, "SlowDown", ErrorKind::Throttled),
+        ("POST", 200, "InvalidPart", ErrorKind::Invalid),
+        ("PUT", 400, "ExpiredToken", ErrorKind::Unavailable),
+        ("PUT", 503, "SlowDown", ErrorKind::Throttled),
+        ("PUT", 507, "XMinioStorageFull", ErrorKind::Full),
+        ("PUT", 403, "AccessDenied", ErrorKind::Denied),
+    ] {
+        // As often as a request is sent, and then once.
+        let mut failures = if Error::new(kind, "").is_transient() { 5 } else { 1 };
+        let server = connector_testkit::Server::new(move |request| match &request.line {
+            line if line.ends_with("?uploads=") => (200, "<R><UploadId>u</UploadId></R>".into()),
+            line if line.starts_with(fails) && failures > 0 => {
+                failures -= 1;
+                (status, format!("<Error><Code>{code}</Code><Message>because</Message></Error>"))
+            }
+            _ => (200, "<R><ETag>2</ETag></R>".to_owned()),
+        });
+        server.run(async |env| {
+            let store = open(&env, "s3://lake/a?endpoint=http://server", KEYS).unwrap();
+            let upload = async || {
+                let mut upload = store.upload("key").with_part_bytes(2);
+                upload.write(b"abc").await?;
+                upload.finish().await
+            };
+            assert_eq!(upload().await.map_err(|error| error.kind), Err(kind), "{code}");
+            assert_eq!(upload().await, Ok(3), "{code}");
+        });
+    }
 }

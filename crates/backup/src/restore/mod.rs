@@ -28,6 +28,8 @@ pub struct RestoreOptions {
     pub backup: Option<String>,
     /// Leaves out records after this time, in milliseconds since 1970.
     pub at_ms: Option<i64>,
+    /// Accepts an `at_ms` at which a transaction may be restored in only some partitions.
+    pub allow_torn_transactions: bool,
     /// Topics of the backup with their new names. If empty, everything is restored.
     pub topics: Vec<(String, String)>,
     pub excluded: Vec<String>,
@@ -100,7 +102,7 @@ impl Plan {
             plan.select(options, layout.brokers.len())?;
             plan.unlock(options).await?;
             if let Some(at_ms) = options.at_ms.filter(|at_ms| *at_ms < plan.backup.time_ms) {
-                plan.cut_at(at_ms).await?;
+                plan.cut_at(at_ms, options.allow_torn_transactions).await?;
             }
             plan.select_groups(earlier.as_ref());
             plan.drop_tiering(layout.brokers.first().copied()).await?;

@@ -1,9 +1,9 @@
 //! Cuts a backup at an earlier time.
 //!
 //! A partition ends before its first batch with a later timestamp. A transaction with commit
-//! markers on both sides of that cut is aborted everywhere. Its markers are recognized by producer
-//! ID and epoch, which name one transaction only from transaction version 2 on. The log does not say
-//! which markers of older producers belong together, so for them there is a warning.
+//! markers on both sides of that cut is aborted everywhere. Its markers have the same producer ID and
+//! epoch, which name one transaction only from transaction version 2 on. The log does not say which
+//! markers of older producers belong together, so a cut between two that might is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use client::BoxFuture;
 use records::{BatchView, EndTxnMarker};
 
 use super::Plan;
-use crate::manifest::{Chunk, Partition, Topic};
+use crate::manifest::{Chunk, Partition, Topic, format_time};
 use crate::repository::{self, damaged, pack_key};
 use crate::{Error, topics};
 
@@ -21,33 +21,87 @@ const MARKERS_MS: i64 = 60_000;
 /// And its records within this time before them: the default of `transaction.max.timeout.ms`.
 const TRANSACTION_MS: i64 = 900_000;
 
+/// A producer ID and the epoch of its markers.
+type Producer = (i64, i16);
+
 /// What a partition has around the time.
 #[derive(Debug, Default)]
 struct Scanned {
     end: i64,
-    /// Commits above the end, by producer ID and the epoch of their markers.
-    later: BTreeSet<(i64, i16)>,
-    /// Producers whose epochs do not name their transactions, with a commit just above the end.
-    unnamed_later: BTreeSet<i64>,
-    /// Producers with a commit just below the end.
-    earlier: BTreeSet<i64>,
+    /// The time of each producer's last commit below the end.
+    earlier: BTreeMap<Producer, i64>,
+    /// The time of each producer's first commit above the end.
+    later: BTreeMap<Producer, i64>,
+    /// Those that have bumped their epoch to commit, so that it names one transaction.
+    named: BTreeSet<Producer>,
+}
+
+/// Two commit markers that may be of one transaction: one below the cut, and one above it.
+#[derive(Debug, PartialEq, Eq)]
+struct Doubt {
+    producer_id: i64,
+    /// Their partitions, by position.
+    below: usize,
+    above: usize,
+    time_ms: i64,
+}
+
+/// Returns the transactions to abort, and a transaction that may be torn all the same.
+fn decide(scanned: &[Scanned]) -> (BTreeSet<Producer>, Option<Doubt>) {
+    let named: BTreeSet<&Producer> = scanned.iter().flat_map(|it| &it.named).collect();
+    let mut earlier = BTreeMap::<&Producer, Vec<(usize, i64)>>::new();
+    for (below, it) in scanned.iter().enumerate() {
+        it.earlier.iter().for_each(|(key, ms)| earlier.entry(key).or_default().push((below, *ms)));
+    }
+    let (mut aborted, mut doubt) = (BTreeSet::new(), None);
+    for (above, it) in scanned.iter().enumerate() {
+        for (producer, &time_ms) in &it.later {
+            if named.contains(producer) {
+                aborted.insert(*producer);
+                continue;
+            }
+            let is_near = |(below, ms): &&(usize, i64)| {
+                *below != above && time_ms.saturating_sub(*ms) <= MARKERS_MS
+            };
+            let near = earlier.get(producer).into_iter().flatten().find(is_near);
+            if let Some(&(below, _)) = near {
+                doubt.get_or_insert(Doubt { producer_id: producer.0, below, above, time_ms });
+            }
+        }
+    }
+    (aborted, doubt)
 }
 
 impl Plan {
-    pub(super) async fn cut_at(&mut self, at_ms: i64) -> Result<(), Error> {
-        let (mut places, mut scans) =
-            (Vec::new(), Vec::<BoxFuture<'_, Result<Scanned, Error>>>::new());
+    pub(super) async fn cut_at(&mut self, at_ms: i64, may_tear: bool) -> Result<(), Error> {
         // Later schemas do no harm, and their IDs must not be given out again.
-        for (nth, topic) in
-            self.topics.iter().enumerate().filter(|(_, it)| it.source != topics::SCHEMAS)
-        {
-            let source = self.source(topic);
-            for (index, partition) in source.partitions.iter().enumerate() {
-                places.push((nth, index));
-                scans.push(Box::pin(self.scan(source, partition, at_ms)));
-            }
+        let topics = self.topics.iter().enumerate().filter(|(_, it)| it.source != topics::SCHEMAS);
+        let places = topics.flat_map(|(nth, it)| (0..it.ends.len()).map(move |index| (nth, index)));
+        let places: Vec<(usize, usize)> = places.collect();
+        let mut scanned = self.scan_all(&places, at_ms, at_ms).await?;
+        // A record with a timestamp in the future ends its partition early.
+        let first_ms = scanned.iter().flat_map(|it| it.later.values()).min().copied();
+        if let Some(first_ms) = first_ms.filter(|first_ms| *first_ms < at_ms) {
+            scanned = self.scan_all(&places, first_ms, at_ms).await?;
         }
-        let scanned = repository::all(scans).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let doubt;
+        (self.aborted, doubt) = decide(&scanned);
+        if let Some(Doubt { producer_id, below, above, time_ms }) = doubt {
+            let [below, above] = [places[below], places[above]]
+                .map(|(nth, index)| format!("{}-{index}", self.topics[nth].source));
+            let risk = format!(
+                "a transaction may be restored in {below} but not in {above}: producer {producer_id} \
+                 does not use transaction version 2, and committed at {}",
+                format_time(time_ms)
+            );
+            if !may_tear {
+                return Err(Error::Rejected(format!(
+                    "{risk}. Restore a whole backup with --backup, choose a time at which the \
+                     producer paused for a minute, or add --allow-torn-transactions"
+                )));
+            }
+            self.warnings.push(risk);
+        }
         let mut compacted = BTreeSet::new();
         for ((nth, index), scanned) in places.into_iter().zip(&scanned) {
             let topic = &mut self.topics[nth];
@@ -59,40 +113,42 @@ impl Plan {
                 compacted.insert(source.name.clone());
             }
             topic.ends[index] = scanned.end;
-            self.aborted.extend(&scanned.later);
         }
         self.warnings.extend(compacted.iter().map(|name| {
             format!("{name} is compacted: a key that was written after that time may have lost its earlier value")
         }));
-        let is_elsewhere = |nth, id: &i64| {
-            scanned.iter().enumerate().any(|(other, it)| other != nth && it.earlier.contains(id))
-        };
-        if scanned
-            .iter()
-            .enumerate()
-            .any(|(nth, it)| it.unnamed_later.iter().any(|id| is_elsewhere(nth, id)))
-        {
-            self.warnings.push(
-                "a producer without transaction version 2 committed around that time, and one of its \
-                 transactions may be restored in only some partitions; without --at, none is"
-                    .to_owned(),
-            );
-        }
         Ok(())
+    }
+
+    /// `places` are positions in `topics`, with a partition. Commits are found from `from_ms` on.
+    async fn scan_all(
+        &self,
+        places: &[(usize, usize)],
+        from_ms: i64,
+        at_ms: i64,
+    ) -> Result<Vec<Scanned>, Error> {
+        let mut scans = Vec::<BoxFuture<'_, Result<Scanned, Error>>>::new();
+        for &(nth, index) in places {
+            let source = self.source(&self.topics[nth]);
+            scans.push(Box::pin(self.scan(source, &source.partitions[index], from_ms, at_ms)));
+        }
+        repository::all(scans).await.into_iter().collect()
     }
 
     async fn scan(
         &self,
         topic: &Topic,
         partition: &Partition,
+        from_ms: i64,
         at_ms: i64,
     ) -> Result<Scanned, Error> {
         let mut scanned = Scanned { end: partition.end, ..Scanned::default() };
         let (mut is_cut, mut offset) = (false, partition.start);
-        // The epoch of each producer's open transaction, and the producers that bump it at each end.
-        let (mut open, mut bumping) = (BTreeMap::new(), BTreeSet::new());
+        // The epoch of each producer's open transaction.
+        let mut open = BTreeMap::new();
         for chunk in &partition.chunks {
-            let is_near = chunk.max_timestamp >= at_ms.saturating_sub(TRANSACTION_MS + MARKERS_MS);
+            let is_near =
+                chunk.max_timestamp >= from_ms.saturating_sub(TRANSACTION_MS + MARKERS_MS);
             if !((!is_cut && chunk.max_timestamp > at_ms)
                 || (chunk.has_transactions && (is_cut || is_near)))
             {
@@ -114,19 +170,14 @@ impl Plan {
                 if is_cut && time > at_ms.saturating_add(MARKERS_MS) {
                     return Ok(scanned);
                 }
-                let of_records = open.remove(&id);
-                let is_named = of_records.is_some_and(|of_records| epoch > of_records);
-                bumping.extend((is_named && marker.committed).then_some(id));
-                match (marker.committed, is_cut) {
-                    (true, true) if is_named => _ = scanned.later.insert((id, epoch)),
-                    // A marker without records ends nothing here.
-                    (true, true) if of_records.is_some() || !bumping.contains(&id) => {
-                        _ = scanned.unnamed_later.insert(id)
-                    }
-                    (true, false) if time >= at_ms.saturating_sub(MARKERS_MS) => {
-                        _ = scanned.earlier.insert(id)
-                    }
-                    _ => {}
+                let is_named = open.remove(&id).is_some_and(|of_records| epoch > of_records);
+                if !marker.committed || time < from_ms.saturating_sub(MARKERS_MS) && !is_cut {
+                    continue;
+                }
+                scanned.named.extend(is_named.then_some((id, epoch)));
+                match is_cut {
+                    true => _ = scanned.later.entry((id, epoch)).or_insert(time),
+                    false => _ = scanned.earlier.insert((id, epoch), time),
                 }
             }
         }

@@ -19,6 +19,9 @@ pub struct Restore {
     /// Leaves out later records: a UTC time (2026-01-31T12:30), or a duration before now (2h).
     #[arg(long, value_name = "TIME")]
     at: Option<Time>,
+    /// With `--at`, goes on even if a transaction may be restored in only some of its partitions.
+    #[arg(long, requires = "at")]
+    allow_torn_transactions: bool,
     /// Restores only this topic, optionally under a new name. Can be repeated.
     #[arg(long = "topic", value_name = "TOPIC[=NAME]", conflicts_with = "excluded")]
     topics: Vec<String>,
@@ -52,6 +55,7 @@ impl Restore {
         Ok(RestoreOptions {
             backup: self.backup.clone(),
             at_ms: self.at.map(|at| at.ms(&context.env)),
+            allow_torn_transactions: self.allow_torn_transactions,
             topics: self
                 .topics
                 .iter()

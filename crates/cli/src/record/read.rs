@@ -47,10 +47,12 @@ pub struct ReadArguments {
 /// The columns of the table and the fields of the JSON objects. Here, JSON output also has one
 /// record per line.
 const HEADER: &[&str] = &["partition", "offset", "time", "key", "value", "headers"];
-/// The longest wait of a fetch if the command ends after the existing records.
+/// The longest wait of a fetch for records that exist.
 const PAUSE: Duration = Duration::from_millis(200);
 /// The longest wait of a fetch otherwise. Its length does not matter.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// If a partition does not move for this long, its leader is asked why.
+const STALL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(arguments: ReadArguments, context: &mut Context<'_>) -> Result<(), Error> {
     let env = context.admin.cluster().env().clone();
@@ -88,9 +90,21 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
     };
     let registry = OnceLock::new();
     let mut decoding = (!arguments.raw).then(|| Decoding::new(&arguments.registry, &registry));
+    // When the positions were last compared, and what they were.
+    let mut checked = (cluster.env().now(), begins.clone());
     while left > 0 && (arguments.follow || !is_there(&consumer)) {
-        let timeout = if arguments.follow { TIMEOUT } else { PAUSE };
-        let mut records = consumer.poll(timeout).await?;
+        let polled = consumer.poll(if is_there(&consumer) { TIMEOUT } else { PAUSE }).await;
+        if polled.is_err() || cluster.env().now() >= checked.0 + STALL {
+            let positions = ends.iter().filter_map(|(partition, end)| {
+                Some((partition.clone(), consumer.position(partition).filter(|at| at < end)?))
+            });
+            let positions: Partitions<i64> = positions.collect();
+            let mut stalled = positions.clone();
+            stalled.retain(|partition, at| polled.is_err() || checked.1.get(partition) == Some(at));
+            check_readable(&cluster, stalled).await?;
+            checked = (cluster.env().now(), positions);
+        }
+        let mut records = polled?;
         let end = |record: &ConsumedRecord| ends.get(&(record.topic.clone(), record.partition));
         records.retain(|record| {
             arguments.follow || end(record).is_none_or(|end| record.offset < *end)
@@ -111,6 +125,14 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
         context.terminal.complain("no records");
     }
     Ok(consumer.close().await?)
+}
+
+/// A consumer retries for ever if an object of tiered storage is missing.
+async fn check_readable(cluster: &Cluster, stalled: Partitions<i64>) -> Result<(), Error> {
+    if stalled.is_empty() {
+        return Ok(());
+    }
+    backup::why_unreadable(cluster, stalled).await.map_or(Ok(()), |it| Err(Error::Refused(it)))
 }
 
 /// Returns the partitions to read.
