@@ -325,7 +325,7 @@ def tiered(world: World) -> None:
     old = Site(world, "old", 1, {
         "remote.log.storage.url": "s3://vault/tiered", "remote.log.manager.task.interval.ms": "200",
         "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0", "console.listeners": console,
-        "remote.log.metadata.topic.num.partitions": "1", "remote.log.metadata.topic.replication.factor": "1",
+        "remote.log.metadata.topic.num.partitions": "1",
     })
     assert "s3://vault/tiered writes, reads" in doctor(old.nodes[0].file)
     old.ottla("topic", "create", "history", "--set", "remote.storage.enable=true", "--set", "local.retention.bytes=1",

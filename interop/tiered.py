@@ -4,7 +4,9 @@ tiered.py [SCENARIO ...]
 
 minio  three nodes on MinIO, under a transactional producer, while nodes and MinIO get kill -9
 mixed  one Ottla and one Apache Kafka broker on LocalTieredStorage: each rebuilds from the other's segments
+aiven  the same on Aiven's plugin, which compresses its segments
 swap   the two take turns on one log directory and one LocalTieredStorage
+owner  a copied data directory, a moved store and a missing object, with the commands that the guide names
 
 The variable OTTLA names the binary. After a failure, the directory with the logs is kept.
 """
@@ -25,15 +27,19 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 import nodes
-from round_trip import NO_HTTP, Minio, expect, ottla
+from round_trip import NO_HTTP, CommandFailed, Minio, expect, ottla
 
 TOPIC = "history"
 Settings = dict[str, object]
 FAST: Settings = {
     "remote.log.manager.task.interval.ms": 500, "log.retention.check.interval.ms": 500,
     "log.initial.task.delay.ms": 500, "rlmm.config.remote.log.metadata.topic.num.partitions": 3,
-    "rlmm.config.remote.log.metadata.topic.replication.factor": 1, "rlmm.config.remote.log.metadata.topic.min.isr": 1,
     "transaction.state.log.num.partitions": 1,
+}
+#: What Apache Kafka needs for tiered storage on fewer than three brokers.
+WITH_APACHE: Settings = {
+    **FAST, "remote.log.storage.system.enable": "true", "remote.log.metadata.manager.listener.name": "PLAINTEXT",
+    "rlmm.config.remote.log.metadata.topic.replication.factor": 1, "rlmm.config.remote.log.metadata.topic.min.isr": 1,
 }
 TIERED = ("remote.storage.enable=true", "segment.bytes=1048576", "local.retention.bytes=1", "file.delete.delay.ms=0")
 
@@ -55,9 +61,20 @@ def use_minio_keys() -> None:
 
 
 def local_storage(directory: pathlib.Path) -> Settings:
-    return {**FAST, "remote.log.storage.system.enable": "true", "rsm.config.dir": directory,
-            "remote.log.storage.manager.class.name": "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
-            "remote.log.metadata.manager.listener.name": "PLAINTEXT"}
+    return {**WITH_APACHE, "rsm.config.dir": directory,
+            "remote.log.storage.manager.class.name": "org.apache.kafka.server.log.remote.storage.LocalTieredStorage"}
+
+
+def aiven_storage(directory: pathlib.Path) -> Settings:
+    libs, package = nodes.CACHE / "aiven-tiered-storage", "io.aiven.kafka.tieredstorage"
+    if not libs.exists():
+        subprocess.run(["mvn", "-q", "-B", "-f", nodes.HERE / "apache" / "aiven.xml", "dependency:copy-dependencies",
+                        f"-DoutputDirectory={libs}"], check=True)
+    directory.mkdir()
+    return {**WITH_APACHE, "remote.log.storage.manager.class.name": f"{package}.RemoteStorageManager",
+            "remote.log.storage.manager.class.path": f"{libs}/*", "rsm.config.storage.root": directory,
+            "rsm.config.storage.backend.class": f"{package}.storage.filesystem.FileSystemStorage",
+            "rsm.config.key.prefix": "cluster/a-", "rsm.config.chunk.size": 300_000}
 
 
 class Apache(nodes.Apache):
@@ -216,11 +233,24 @@ def minio(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
                   "--offset", "earliest", "--max-messages", 45_000)
     assert lines.count("\n") == 45_000
     ottla("kafka-topics", "--bootstrap-server", servers, "--delete", "--topic", f"{TOPIC}|large")
-    expect("deleted topics leave no object", lambda: "<Key>" in store.request("GET", "lake?list-type=2"), False)
+    expect("deleted topics leave no object",
+           lambda: re.findall("<Key>(?!cluster/ottla-owners/)", store.request("GET", "lake?list-type=2")), [])
 
 
 def mixed(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    settings = local_storage(directory / "store")
+    take_turns(directory, stack, local_storage(directory / "store"))
+
+
+def aiven(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    settings = aiven_storage(directory / "store")
+    take_turns(directory / "plain", stack, {**settings, "rsm.config.key.prefix": "plain/"})
+    stack.close()
+    take_turns(directory / "zstd", stack, {**settings, "rsm.config.compression.enabled": "true",
+                                           "rsm.config.custom.metadata.fields.include": "REMOTE_SIZE,OBJECT_PREFIX,OBJECT_KEY"})
+
+
+def take_turns(directory: pathlib.Path, stack: contextlib.ExitStack, settings: Settings) -> None:
+    store = pathlib.Path(str(settings.get("rsm.config.dir") or settings["rsm.config.storage.root"]))
     # A deleted topic's segments that Apache Kafka has uploaded stay for the grace period.
     ours = nodes.Ottla(directory / "ottla", {**NO_HTTP, **settings, "remote.log.sweep.grace.ms": 0})
     theirs = Apache(directory / "apache", {
@@ -237,7 +267,7 @@ def mixed(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
         expect(f"{name} is rebuilt and leads", lambda: placement(servers), (number, [number]))
         history.check(servers, f"{name} serves the history")
     ottla("kafka-topics", "--bootstrap-server", servers, "--delete", "--topic", TOPIC)
-    expect("the deleted topic leaves no file", lambda: list((directory / "store").rglob("*.log")), [])
+    expect("the deleted topic leaves no file", lambda: list(store.rglob("*.log")), [])
 
 
 def swap(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
@@ -254,9 +284,56 @@ def swap(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
         node.stop(kill=turn % 2 == 1)
 
 
+def owner(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    def start(name: str, store: str, code: str = "") -> Any:
+        node = nodes.Ottla(directory / name, {**NO_HTTP, **FAST, "rsm.config.adopt": code,
+                                              "remote.log.storage.url": (directory / store).as_uri()})
+        stack.callback(node.start().stop)
+        return node.wait_ready()
+
+    def refusal(node: Any, reason: str) -> str:
+        """Returns the code that adopts the store."""
+        def codes() -> list[str]:
+            return re.findall(rf"{reason}.*rsm\.config\.adopt=(\w+)", node.log.read_text())
+
+        expect(f"a node refuses its store: {reason}", lambda: bool(codes()), True)
+        return codes()[-1]
+
+    original, history = start("original", "store"), History()
+    create_topic(original.bootstrap, "1")
+    history.write_megabytes(original.bootstrap, 4)
+    original.stop()
+    shutil.copytree(directory / "original" / "data", directory / "copy" / "data")
+    original, copy = start("original", "store"), start("copy", "store")
+    ottla("kafka-topics", "--bootstrap-server", copy.bootstrap, "--delete", "--topic", TOPIC)
+    refusal(copy, "runs on a copy")
+    history.write_megabytes(original.bootstrap, 2)
+    history.check(original.bootstrap, "the original serves the history")
+    original.stop()
+    shutil.copytree(directory / "store", directory / "moved")
+    moved = start("original", "moved")
+    code = refusal(moved, "remote segments are in")
+    moved.stop()
+    shutil.rmtree(directory / "store")
+    moved = start("original", "moved", code)
+    history.write_megabytes(moved.bootstrap, 3)
+    history.check(moved.bootstrap, "the moved store serves the history")
+    moved.stop()
+    lost = sorted((directory / "moved").rglob("*.log"))[1]
+    lost.unlink()
+    moved = start("original", "moved")
+    for command in [("record", "read", TOPIC), ("backup", "create", (directory / "backups").as_uri())]:
+        try:
+            ottla(*command, "--bootstrap-server", moved.bootstrap)
+            raise AssertionError(f"{command} has succeeded")
+        except CommandFailed as error:
+            assert lost.name in str(error), error
+        print(f"  {command[0]} {command[1]} names the missing object", flush=True)
+
+
 def main() -> None:
     enter_virtual_environment()
-    scenarios = {"minio": minio, "mixed": mixed, "swap": swap}
+    scenarios = {"minio": minio, "mixed": mixed, "aiven": aiven, "swap": swap, "owner": owner}
     names = sys.argv[1:] or list(scenarios)
     if unknown := [name for name in names if name not in scenarios]:
         sys.exit(f"unknown scenario {', '.join(unknown)}; choose from {', '.join(scenarios)}")
