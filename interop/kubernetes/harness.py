@@ -6,6 +6,7 @@ listens on `kube_api.GATEWAY`.
 
 import base64
 import contextlib
+import itertools
 import json
 import os
 import secrets
@@ -24,6 +25,10 @@ STRIMZI = "kafka.strimzi.io/v1"
 CLUSTER = "my-cluster"
 PLAIN = {"name": "plain", "port": 9092, "type": "internal", "tls": False}
 TLS = {"name": "tls", "port": 9093, "type": "internal", "tls": True}
+CLUSTER_WIDE = {
+    "rbac.authorization": ("clusterroles", "clusterrolebindings"),
+    "admissionregistration": ("validatingadmissionpolicies", "validatingadmissionpolicybindings"),
+}
 T = TypeVar("T")
 
 
@@ -237,9 +242,9 @@ class Namespace:
     def remove(self) -> None:
         """Deletes the namespace. Its operator stops with it, so finalizers are removed here."""
         self.api.call("DELETE", f"/api/v1/namespaces/{self.name}")
-        for kind in ("clusterroles", "clusterrolebindings"):
-            for suffix in ("", ".nodes"):
-                self.api.call("DELETE", f"/apis/rbac.authorization.k8s.io/v1/{kind}/ottla-operator.{self.name}{suffix}")
+        for group, kinds in CLUSTER_WIDE.items():
+            for kind, suffix in itertools.product(kinds, ("", ".nodes", ".finalizers")):
+                self.api.call("DELETE", f"/apis/{group}.k8s.io/v1/{kind}/ottla-operator.{self.name}{suffix}")
         self.api.call("DELETE", f"/apis/apps/v1/namespaces/{self.name}/deployments")
         self.api.call("DELETE", self.path("pods"), {"gracePeriodSeconds": 0})
         for plural in ("kafkatopics", "kafkausers", "kafkaconnectors", "kafkabindings", "kafkarebalances", "kafkas"):

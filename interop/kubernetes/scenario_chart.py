@@ -6,7 +6,7 @@ import subprocess
 import workload
 import yaml
 from harness import CHART, CLUSTER, Bed, command, expect, resource, until
-from kube_api import Object
+from kube_api import Api, ApiError, Object
 from scenario_day_two import expect_highly_available
 from workload import client, incarnations, under_load, wait_for_nodes
 
@@ -104,6 +104,20 @@ def permissions(bed: Bed) -> None:
             review = {"spec": {"user": space.account, "resourceAttributes": attributes}}
             answer = bed.api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", review)
             expect(answer["status"]["allowed"] == is_allowed, f"{attributes}: {answer['status']}")
+        space.install({"watchNamespaces": ["default"]})
+        with bed.namespace("unwatched", operator=False) as other:
+            other.apply(resource("KafkaTopic", "foreign", {}))
+            operator = Api(bed.state)
+            operator.authorization["Impersonate-User"] = space.account
+
+            def is_refused() -> bool:
+                try:
+                    operator.patch(other.path("kafkatopics", "foreign"), {"spec": {"partitions": 2}})
+                except ApiError as error:
+                    return "does not watch this namespace" in str(error)
+                return False
+
+            until("the policy confines the ClusterRole for finalizers", is_refused, 20)
 
 
 SCENARIOS = {"install": install, "values": values, "permissions": permissions}

@@ -3,6 +3,7 @@
 `--strimzi DIRECTORY` has `examples/VERSION/**/*.yaml`, and for each set of CRDs a directory in `crds`.
 """
 
+import contextlib
 import json
 import re
 import time
@@ -19,9 +20,11 @@ MAY_LACK = {
     "Kafka": r"keycloak|oauth|custom",
     "KafkaBridge": r"REST Proxy",
     "KafkaConnect": r"groupId",
+    "KafkaConnector": r"use-connector-resources",
     "KafkaUser": r"authorization",
     "KafkaRebalance": r"[Bb]roker",
 }
+FAILED = "FAILED"
 Examples = dict[Path, list[Object]]
 
 
@@ -74,8 +77,14 @@ def apply(space: Namespace, items: list[Object]) -> list[str]:
         expect("Required value" in str(error), str(error))
         return ["rejected by the API server for a required field"]
     resources = [it for it in items if it["kind"].startswith("Kafka") and it["kind"] != "KafkaNodePool"]
-    until(f"{[it['kind'] for it in resources]} settle", lambda: all(verdict(space, it) for it in resources))
-    return [f"{it['kind']} {verdict(space, it)}" for it in resources]
+    with contextlib.suppress(Failure):
+        until("all have a verdict", lambda: all(verdict(space, it) for it in resources), 90)
+
+    def failure(example: Object) -> str:
+        status = space.get(f"{example['kind'].lower()}s", example["metadata"]["name"]).get("status", {})
+        return f"{FAILED} {[(it['type'], it.get('message')) for it in status.get('conditions', [])]}"
+
+    return [f"{it['kind']} {verdict(space, it) or failure(it)}" for it in resources]
 
 
 def remove(space: Namespace, items: list[Object]) -> None:
@@ -101,16 +110,16 @@ def run_examples(space: Namespace, directory: Path) -> None:
     # A cluster's example comes just before those that need it.
     chains = sorted([*prerequisites(file, examples), file] for file in examples)
     applied: list[Path] = []
+    failures = 0
     for chain in chains:
         while applied != chain[: len(applied)]:
             remove(space, examples[applied.pop()])
         for file in chain[len(applied) :]:
             applied.append(file)
-            try:
-                results = apply(space, examples[file])
-            except Failure as error:
-                raise Failure(f"{file}: {error}") from None
-        print(f"  {chain[-1].relative_to(directory.parent)}: {'; '.join(results)}"[:260], flush=True)
+            results = "; ".join(apply(space, examples[file]))
+            print(f"  {file.relative_to(directory.parent)}: {results}"[:600], flush=True)
+            failures += FAILED in results
+    expect(not failures, f"{failures} examples neither became Ready nor named what they lack")
     workload.expect_quiet(space)
     while applied:
         remove(space, examples[applied.pop()])

@@ -176,9 +176,12 @@ def namespace_deleted(bed: Bed) -> None:
                 )
                 space.wait("kafkatopics", "orders")
                 space.wait("kafkausers", "app")
-            for space in (watched, own):
-                bed.api.call("DELETE", f"/api/v1/namespaces/{space.name}")
-                space.kubectl("wait", "--for=delete", f"namespace/{space.name}", "--timeout=90s")
+            own.kubectl("delete", "namespace", watched.name, "--timeout=120s")
+            # A new operator has to serve the namespaces that are left.
+            own.kubectl("delete", "pods", "--selector=app.kubernetes.io/name=ottla-operator")
+            own.apply(resource("KafkaTopic", "later", {}))
+            own.wait("kafkatopics", "later", seconds=60)
+            own.kubectl("delete", "namespace", own.name, "--timeout=120s")
             # Its roles were deleted under it.
             own.forget_requests()
 

@@ -34,6 +34,9 @@ crds:
 rbac:
   create: true
   readNodes: true # A ClusterRole to get Nodes, which only racks and nodeport listeners need.
+  # With watchNamespaces: a ClusterRole, confined to them by an admission policy, without which finalizers would block
+  # the deletion of such a namespace.
+  removeFinalizers: true
 
 # A Kafka cluster in the release's namespace. It stays when the release is uninstalled or the plan is set to none.
 cluster:

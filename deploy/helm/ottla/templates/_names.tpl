@@ -23,3 +23,8 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{- define "ottla.namespaces" -}}
 {{ prepend .Values.watchNamespaces .Release.Namespace | uniq | toJson }}
 {{- end }}
+
+{{/* The resources on which the operator sets finalizers. */}}
+{{- define "ottla.finalized" -}}
+[kafkarebalances, kafkatopics, kafkausers]
+{{- end }}
