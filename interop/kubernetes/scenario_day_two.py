@@ -30,17 +30,16 @@ def committed(space: Namespace, offset: int | None = None) -> int:
 
 
 def growth(bed: Bed) -> None:
-    """One node becomes three without a restart, the first can then be lost, and three become one again."""
+    """One node becomes three, the first can then be lost, and three become one again."""
     with bed.namespace("growth") as space:
         space.start_cluster(1)
-        first = incarnations(space)
+        (first,) = space.nodes()
         with under_load(client(space)):
             committed(space, 1)
             space.kubectl("scale", "kafkanodepool/nodes", "--replicas=3")
             wait_for_nodes(space, 3)
             expect_highly_available(space)
-            expect(first.items() <= incarnations(space).items(), "the first node was restarted")
-            space.ask_node("kill", space.nodes()[min(first)])
+            space.ask_node("kill", space.nodes()[first])
             expect(committed(space) == 1, "the group's offset is lost")
             wait_in_sync(space, 3)
             space.kubectl("scale", "kafkanodepool/nodes", "--replicas=1")

@@ -68,6 +68,8 @@ pub enum Write {
 pub enum Effect {
     /// Reads an object from the API server. The answer is null if there is none.
     Fetch(Key),
+    /// Has the API server check a new object without storing it. The answer is null.
+    DryRun(Key, Value),
     /// The driver stores the resulting object in the cache. The answer is null.
     Write(Key, Write),
     Call(&'static str, Value),

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::json::{self, items};
+use crate::kinds::Cached;
 use crate::status::Report;
 use crate::{
     Answers, Call, Dependency, Effect, Event, Failure, Key, Kind, Object, Random, Reader, Store,
@@ -231,7 +232,32 @@ impl Pass<'_> {
         }
         object["apiVersion"] = kind.api_version().into();
         object["kind"] = kind.name.into();
-        self.write(key, Write::Apply(object))
+        self.write(key.clone(), Write::Apply(object))?;
+        // An equal write is not repeated within a pass, although the object may have gone since.
+        if kind.cached != Cached::Never && self.store.get(&key).is_none() {
+            return Err(Stop::failed(Failure::OUTDATED, format!("{key} was deleted meanwhile")));
+        }
+        Ok(())
+    }
+
+    /// Stops if the API server would reject an object as invalid or insecure.
+    pub fn validate(&self, kind: Kind, mut object: Value) -> Step {
+        // The object that it is to replace still has its name.
+        let name = format!("dry-run-{}", json::hash(&object));
+        let key = Key::new(kind, self.namespace(), &name);
+        object["metadata"]["name"] = name.into();
+        object["apiVersion"] = kind.api_version().into();
+        object["kind"] = kind.name.into();
+        match self.perform(Effect::DryRun(key, object))? {
+            // A quota counts both objects, and a missing ServiceAccount is about to be created.
+            Err(failure)
+                if ["quota", "serviceaccount"].iter().any(|it| failure.message.contains(it)) =>
+            {
+                Ok(())
+            }
+            Err(failure) if failure.is_refusal() => Err(Stop::invalid(failure.message)),
+            result => result.map(drop).map_err(Stop::Failed),
+        }
     }
 
     /// Deletes an object, unless that has begun.

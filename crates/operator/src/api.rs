@@ -75,14 +75,24 @@ impl Api {
         }
     }
 
+    /// Creates an object, or only checks it.
     pub(crate) async fn create(
         &self,
         kind: Kind,
         namespace: &str,
         object: &Value,
-    ) -> Result<Value, Failure> {
-        let body = object.to_string().into_bytes();
-        self.send(self.collection(kind, namespace).create(&PostParams::default(), body)).await
+        dry_run: bool,
+    ) -> Result<(), Failure> {
+        let collection = self.collection(kind, namespace);
+        let (params, body) = (PostParams { dry_run, field_manager: None }, object.to_string());
+        let request = collection.create(&params, body.into_bytes()).map(|mut request| {
+            // As in `write`, an unknown field is an error.
+            if let Ok(uri) = format!("{}&fieldValidation=Strict", request.uri()).parse() {
+                *request.uri_mut() = uri;
+            }
+            request
+        });
+        self.send(request).await.map(drop)
     }
 
     /// Returns the object as it is afterwards; null if it is gone.

@@ -189,6 +189,10 @@ impl Driver {
                 Effect::Fetch(key) => {
                     requests.push(Box::pin(async move { (index, self.api.get(key).await) }));
                 }
+                Effect::DryRun(key, object) => requests.push(Box::pin(async move {
+                    let checked = self.api.create(key.kind, &key.namespace, object, true).await;
+                    (index, checked.map(|()| Value::Null))
+                })),
                 Effect::Write(key, write) => requests.push(Box::pin(async move {
                     (index, self.write(key, write, writer).await.map(|()| Value::Null))
                 })),
@@ -276,7 +280,7 @@ impl Driver {
             "lastTimestamp": now,
             "count": 1,
         });
-        if let Err(failure) = self.api.create(EVENT, &key.namespace, &object).await {
+        if let Err(failure) = self.api.create(EVENT, &key.namespace, &object, false).await {
             tracing::debug!("{key}: cannot publish an event: {}", failure.message);
         }
     }

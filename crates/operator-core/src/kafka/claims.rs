@@ -96,7 +96,7 @@ pub(super) fn apply(
         if new < old {
             pass.warn(
                 "IgnoredField",
-                format!("claim {name} cannot shrink from {}", crate::json::text(size)),
+                format!("the size of claim {name} cannot shrink from {}", crate::json::text(size)),
             );
         }
         // Only a bound claim can grow.

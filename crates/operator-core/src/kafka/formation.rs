@@ -1,5 +1,6 @@
 //! Decides whether a cluster may be formed. An empty volume is no evidence that there is none.
 
+use super::node;
 use super::plan::Plan;
 use crate::{Step, Stop, all};
 
@@ -35,6 +36,23 @@ pub(super) fn reconcile<'a>(plan: &'a Plan<'a>) -> Step<Option<&'a str>> {
     plan.save(|state| state.dynamic.clear())?;
     pass.patch_status(pass.object, &serde_json::json!({"clusterId": null}))?;
     choose_founder(plan).map(|()| None)
+}
+
+/// Explains a cluster that is down because too few controllers still have their volumes.
+pub(super) fn check_majority(plan: &Plan<'_>, cluster_id: Option<&str>) -> Step {
+    let mut controllers = plan.nodes();
+    controllers.retain(|node| node.member.roles.controller);
+    let intact = controllers.iter().filter(|node| node.cluster_id(plan).is_some()).count();
+    let is_up = controllers.iter().all(|node| node.pod.is_some_and(node::is_running));
+    if cluster_id.is_none() || !is_up || intact > controllers.len() / 2 {
+        return Ok(());
+    }
+    let message = format!(
+        "no broker is ready, and only {intact} of {} controllers have a volume with the cluster's \
+         metadata; an empty volume has no vote",
+        controllers.len()
+    );
+    Err(Stop::not_ready("NoQuorum", message))
 }
 
 fn choose_founder(plan: &Plan<'_>) -> Step {

@@ -45,9 +45,15 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     }
     let cluster =
         ClusterRef { namespace: pass.namespace().to_owned(), name: pass.name().to_owned() };
+    if !pass.object.status()["operatorLastSuccessfulVersion"].is_null() {
+        let message = "this cluster was created by Strimzi, and cannot be taken over in place; \
+                       create a Kafka with another name and mirror the topics";
+        return Err(Stop::not_ready("ResourceConflict", message));
+    }
     let saved = State::load(pass, &cluster)?;
-    match Plan::of_resources(pass, &cluster, saved.clone()) {
+    match Plan::of_resources(pass, &cluster, &saved) {
         Ok(plan) => converge(&plan),
+        Err(Stop::Pending) => Err(Stop::Pending),
         Err(invalid) => {
             // A typing error must not keep a lost pod from being replaced.
             let last_valid = Plan::of_state(pass, &cluster, saved).and_then(|plan| converge(&plan));
@@ -90,6 +96,7 @@ fn converge(plan: &Plan<'_>) -> Step {
     let is_serving = |node: &Node<'_>| node.is_ready() && node.running().broker;
     if !nodes.iter().any(is_serving) {
         objects?;
+        formation::check_majority(plan, cluster_id)?;
         return await_pods(plan);
     }
     let cluster = match plan.pass.try_call(&Describe { cluster: plan.cluster.clone() })? {
@@ -104,7 +111,7 @@ fn converge(plan: &Plan<'_>) -> Step {
     quorum::add_voters(plan, &cluster)?;
     all([objects, listeners])?;
     if let Some(waiting) = &trust.waiting {
-        return Err(poll(plan.pass, 2_000, "ReplacingCa", waiting));
+        return Err(Stop::not_ready("ReplacingCa", waiting));
     }
     operate(plan, &cluster)
 }
@@ -118,6 +125,10 @@ fn operate(plan: &Plan<'_>, cluster: &Description) -> Step {
     // A node must have its new role before another can hand that role over.
     roll::next(plan, cluster, |node| node.running().union(node.wanted) != node.running())?;
     scaling::grow(plan)?;
+    // Those that stay restart while the others still hold replicas, unless one of those is down.
+    if plan.nodes().iter().all(Node::is_ready) {
+        roll::next(plan, cluster, |node| node.member.roles == node.wanted)?;
+    }
     scaling::hand_over(plan, cluster)?;
     scaling::await_removals(plan)?;
     roll::next(plan, cluster, |_| true)?;

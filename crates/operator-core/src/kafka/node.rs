@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::node_pod::{self, REVISION};
 use super::plan::{Node, Plan};
+use super::roll::DELETE_WITH_CLAIMS;
 use super::trust::{self, Trust};
 use super::{addresses, authority, claims, node_config};
 use crate::json::{self, items, text};
@@ -17,15 +18,17 @@ const SECRET_HASH: &str = "ottla.io/secret";
 /// Stops with what the node waits for, if it cannot have a pod yet.
 pub(super) fn reconcile(plan: &Plan<'_>, trust: &Trust, node: &Node<'_>) -> Step {
     let pass = plan.pass;
-    if let Some(pod) =
-        node.pod.filter(|pod| matches!(text(&pod.status()["phase"]), "Failed" | "Succeeded"))
-    {
+    let has_ended = |pod: &&Object| matches!(text(&pod.status()["phase"]), "Failed" | "Succeeded");
+    if let Some(pod) = node.pod.filter(has_ended).filter(|pod| !pod.is_deleting()) {
         pass.event("PodReplaced", format!("pod {} has ended and is replaced", node.name));
         return pass.delete(pod);
     }
     let claims = node.claims(plan);
     let deleting = claims.iter().find_map(|(_, claim)| claim.filter(|claim| claim.is_deleting()));
-    let kept = claims.iter().filter(|(_, claim)| !claim.is_some_and(Object::is_deleting));
+    // A pod that runs, or is about to lose its claims, would not use a new one.
+    let may_create =
+        node.pod.is_none_or(|pod| !is_running(pod) && !pod.is_annotated(DELETE_WITH_CLAIMS));
+    let kept = claims.iter().filter(|(_, claim)| claim.map_or(may_create, |it| !it.is_deleting()));
     let claims = all(kept.map(|(volume, claim)| claims::apply(plan, node, volume, *claim)));
     let wanted = node_pod::render(plan, node)?;
     let Some(pod) = node.pod else {

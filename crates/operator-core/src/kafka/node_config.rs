@@ -168,13 +168,10 @@ fn listeners(
     let advertised =
         open.iter().map(|(id, _, (host, port))| format!("{id}://{}", names::address(host, *port)));
     let mut set = |name: &str, value: String| drop(config.insert(name.to_owned(), value));
+    set("listeners", bound.join(","));
+    set("advertised.listeners", advertised.collect::<Vec<_>>().join(","));
     if roles.broker {
-        set("listeners", bound.join(","));
-        set("advertised.listeners", advertised.collect::<Vec<_>>().join(","));
         set("inter.broker.listener.name", REPLICATION_LISTENER.to_owned());
-    } else {
-        // The image refuses `advertised.listeners` on a controller, which then advertises this.
-        set("listeners", advertised.collect());
     }
     set("listener.security.protocol.map", protocols.join(","));
     set("controller.listener.names", CONTROLLER_LISTENER.to_owned());

@@ -8,11 +8,20 @@ use super::plan::{Node, Plan};
 use crate::cluster::REPLICATION_PORT;
 use crate::{Step, json};
 
+const CONFIG: &str = "/mnt/shared/config";
 /// The annotation with the hash of everything that only a new pod can change.
 pub(super) const REVISION: &str = "ottla.io/revision";
 
 /// Returns the pod that a node should have, with its revision.
 pub(super) fn render(plan: &Plan<'_>, node: &Node<'_>) -> Step<Value> {
+    let mut pod = unrevised(plan, node);
+    let inputs =
+        json!([pod, node_config::fixed(plan, node)?, plan.spec.rack_key, plan.state.removals]);
+    pod["metadata"]["annotations"][REVISION] = json::hash(&inputs).into();
+    Ok(pod)
+}
+
+pub(super) fn unrevised(plan: &Plan<'_>, node: &Node<'_>) -> Value {
     let (cluster, roles) = (&plan.cluster, node.member.roles);
     let mut pod = cluster.node_object(&node.name, &node.member.pool, node.id);
     let labels = &mut pod["metadata"]["labels"];
@@ -37,10 +46,7 @@ pub(super) fn render(plan: &Plan<'_>, node: &Node<'_>) -> Step<Value> {
         "volumes": volumes,
     });
     node.pool.template.pod.complete(plan.pass.settings, &mut pod);
-    let inputs =
-        json!([pod, node_config::fixed(plan, node)?, plan.spec.rack_key, plan.state.removals]);
-    pod["metadata"]["annotations"][REVISION] = json::hash(&inputs).into();
-    Ok(pod)
+    pod
 }
 
 /// Spreads brokers, and controllers, over hosts and racks where the cluster has enough of them.
@@ -70,7 +76,7 @@ fn container(plan: &Plan<'_>, node: &Node<'_>) -> Value {
         ports.extend(spec.products.iter().map(|product| port(product.name, product.port)));
     }
     let mut mounts = vec![
-        json!({"name": "config", "mountPath": "/mnt/shared/config", "readOnly": true}),
+        json!({"name": "config", "mountPath": CONFIG, "readOnly": true}),
         json!({"name": "secrets", "mountPath": SECRETS, "readOnly": true}),
     ];
     let data = node.pool.volumes.iter();
@@ -87,8 +93,8 @@ fn container(plan: &Plan<'_>, node: &Node<'_>) -> Value {
     json!({
         "name": "kafka",
         "image": spec.image.as_ref().unwrap_or(&plan.pass.settings.image),
-        "command": ["/etc/kafka/docker/run"],
-        "env": spec.log_level.map(|level| [json!({"name": "KAFKA_LOG4J_ROOT_LOGLEVEL", "value": level})]),
+        "command": ["/usr/bin/ottla", "start", format!("{CONFIG}/server.properties")],
+        "env": spec.log_level.map(|level| [json!({"name": "RUST_LOG", "value": level.to_ascii_lowercase()})]),
         "ports": ports,
         "resources": node.pool.template.resources,
         "volumeMounts": mounts,

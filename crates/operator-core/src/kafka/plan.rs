@@ -7,10 +7,10 @@ use serde_json::Value;
 use super::names::{self, BROKER_ROLE, CONTROLLER_ROLE, NODE_ID, POOL};
 use super::spec::{Factors, KafkaSpec, Pool, Roles};
 use super::state::{Member, State};
-use super::{claims, node_config};
+use super::{claims, node_config, node_pod};
 use crate::cluster::ClusterRef;
 use crate::kinds::{CLAIM, NODE_POOL, POD};
-use crate::{Kind, Object, Pass, Reader, Step, Stop};
+use crate::{Kind, Object, Pass, Reader, Step, Stop, all};
 
 const NEXT_IDS: &str = "strimzi.io/next-node-ids";
 const REMOVE_IDS: &str = "strimzi.io/remove-node-ids";
@@ -80,12 +80,12 @@ impl<'a> Plan<'a> {
     pub(super) fn of_resources(
         pass: &'a Pass<'a>,
         cluster: &ClusterRef,
-        mut state: State,
+        saved: &State,
     ) -> Step<Self> {
         let reader = Reader::new(pass.object.spec());
         KafkaSpec::read(&reader.root());
         pass.accept(&reader)?;
-        state.kafka = pass.object.spec().clone();
+        let mut state = State { kafka: pass.object.spec().clone(), ..saved.clone() };
         let mut resources = pass.members(NODE_POOL, &cluster.name);
         resources.retain(|pool| !pool.is_deleting());
         adopt(pass, &mut state, &resources);
@@ -103,6 +103,14 @@ impl<'a> Plan<'a> {
         }
         let plan = Self::of_state(pass, cluster, state)?;
         plan.check()?;
+        // A pod is restarted only for a template that the API server accepts.
+        let is_changed = |pool: &String| {
+            saved.kafka != plan.state.kafka || saved.pools.get(pool) != plan.state.pools.get(pool)
+        };
+        let mut samples = plan.nodes();
+        samples.retain(|node| node.pod.is_some() && is_changed(&node.member.pool));
+        samples.dedup_by_key(|node| &node.member.pool);
+        all(samples.iter().map(|node| pass.validate(POD, node_pod::unrevised(&plan, node))))?;
         Ok(plan)
     }
 

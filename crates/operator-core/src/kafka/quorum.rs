@@ -12,8 +12,13 @@ fn voter<'a>(cluster: &'a Description, node: &Node<'_>) -> Option<&'a Replica> {
     cluster.voters.iter().find(|voter| voter.id == node.id)
 }
 
+/// The vote of a replaced volume still looks caught up for a moment.
 pub(super) fn is_voting(cluster: &Description, node: &Node<'_>) -> bool {
-    voter(cluster, node).is_some_and(|voter| voter.is_caught_up)
+    voter(cluster, node).is_some_and(|voter| {
+        let is_successor = |it: &Replica| it.id == voter.id && it.directory != voter.directory;
+        voter.is_caught_up
+            && !cluster.observers.iter().any(|it| is_successor(it) && it.is_caught_up)
+    })
 }
 
 /// Gives a vote to each controller that has caught up. One with a new volume first loses the vote

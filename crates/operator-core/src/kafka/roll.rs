@@ -8,7 +8,7 @@ use crate::{Object, Step, Stop, all, timestamp};
 
 const REASON: &str = "RollingUpdate";
 const MANUAL: &str = "strimzi.io/manual-rolling-update";
-const DELETE_WITH_CLAIMS: &str = "strimzi.io/delete-pod-and-pvc";
+pub(super) const DELETE_WITH_CLAIMS: &str = "strimzi.io/delete-pod-and-pvc";
 /// A running pod that has not been ready for this long is not waited for any longer.
 const STUCK_MS: i64 = 60_000;
 

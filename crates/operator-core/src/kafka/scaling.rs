@@ -45,9 +45,19 @@ pub(super) fn grow(plan: &Plan<'_>) -> Step {
         let name = |topic: &Object| {
             topic.spec()["topicName"].as_str().unwrap_or_else(|| topic.name()).to_owned()
         };
-        except.extend(
-            topics.into_iter().filter(|topic| !topic.spec()["replicas"].is_null()).map(name),
-        );
+        let stated =
+            topics.into_iter().filter_map(|it| Some((name(it), it.spec()["replicas"].as_u64()?)));
+        let (mut fewer, factor) = (Vec::new(), plan.factors.of_new_topics() as u64);
+        for (topic, replicas) in stated {
+            fewer.extend((replicas < factor).then(|| topic.clone()));
+            except.insert(topic);
+        }
+        if !fewer.is_empty() {
+            let topics = names::listed(&fewer);
+            let message =
+                format!("these topics keep the fewer replicas of their KafkaTopic: {topics}");
+            plan.pass.event("ReplicationKept", message);
+        }
     }
     let goal = Goal::Grow { internal: plan.factors.internal(), others, except };
     reassign(plan, goal, "Replicating", "raising replication factors")

@@ -1,1 +1,142 @@
-//! Tests.
+//! What transcripts cannot show: a kill at every write, and hundreds of damaged specs.
+
+use serde_json::{Value, json};
+
+use crate::kinds::{CONFIG_MAP, POD, SECRET};
+use crate::testing::World;
+use crate::{Key, Object};
+
+fn kafka() -> Value {
+    json!({
+        "kafka": {
+            "listeners": [
+                {"name": "a", "port": 9092, "type": "internal", "tls": false},
+                {"name": "b", "port": 9093, "type": "ingress", "tls": true,
+                 "authentication": {"type": "custom", "sasl": true, "listenerConfig": {"x": "y"}},
+                 "configuration": {"bootstrap": {"host": "h", "labels": {"a": "b"}},
+                    "hostTemplate": "h{nodeId}", "advertisedPortTemplate": "1 + {nodeId}",
+                    "brokers": [{"broker": 0, "advertisedPort": 1}]}},
+            ],
+            "config": {"min.insync.replicas": 1},
+            "authorization": {"type": "simple", "superUsers": ["a"]},
+            "logging": {"type": "inline", "loggers": {"rootLogger.level": "INFO"}},
+            "template": {
+                "pod": {"metadata": {"labels": {"a": "b"}}, "volumes": [{"name": "v", "emptyDir": {}}]},
+                "kafkaContainer": {"env": [{"name": "A"}]},
+            },
+        },
+        "clusterCa": {"validityDays": 10, "renewalDays": 1},
+        "ottla": {"console": {}},
+    })
+}
+
+fn pool() -> Value {
+    let volume =
+        json!({"id": 0, "type": "persistent-claim", "size": "1Gi", "selector": {"a": "b"}});
+    let storage = json!({"type": "jbod", "volumes": [volume, {"id": 1, "type": "ephemeral"}]});
+    json!({"replicas": 1, "roles": ["broker", "controller"], "storage": storage})
+}
+
+fn world_of(kafka: &Value, pool: &Value) -> World {
+    let mut world = World::new();
+    let metadata = json!({"labels": {"strimzi.io/cluster": "c"}});
+    let voter = json!({"id": 0, "directory": "d", "is_caught_up": true});
+    let description = json!({"cluster_id": "id", "brokers": [0], "voters": [voter]});
+    for command in [
+        format!("put Kafka c {}", json!({"spec": kafka})),
+        format!("put KafkaNodePool p {}", json!({"metadata": metadata, "spec": pool})),
+        format!("reply kafka.describe {description}"),
+        "reply kafka.configure null".to_owned(),
+        "reply kafka.handshake null".to_owned(),
+    ] {
+        world.command(&command);
+    }
+    world
+}
+
+/// Reconciles until the Kafka is Ready and nothing is written. Each pass dies after `writes`.
+fn converge(world: &mut World, writes: usize) -> String {
+    let mut log = String::new();
+    for _ in 0..100 {
+        world.writes_left = Some(writes);
+        log += &world.command("reconcile Kafka c");
+        world.command("ready");
+        if world.writes_left == Some(writes)
+            && world.command("show Kafka c /status/conditions/0/status") == "| True\n"
+        {
+            return log;
+        }
+    }
+    panic!("no convergence:\n{log}");
+}
+
+fn object<'a>(world: &'a World, kind: crate::Kind, name: &str) -> &'a Object {
+    &world.objects[&Key::new(kind, "ns", name)]
+}
+
+#[test]
+fn being_killed_at_any_write_changes_no_outcome() {
+    let mut outcomes = Vec::new();
+    for writes in [1, 3, 1_000] {
+        let mut world = world_of(&kafka(), &pool());
+        let mut log = converge(&mut world, writes);
+        for (secret, annotation) in
+            [("c-cluster-ca-cert", "force-renew"), ("c-cluster-ca", "force-replace")]
+        {
+            let patch =
+                json!({"metadata": {"annotations": {format!("strimzi.io/{annotation}"): "true"}}});
+            world.command(&format!("patch Secret {secret} {patch}"));
+            log += &converge(&mut world, writes);
+        }
+        assert!(!log.contains("delete "), "{log}");
+        let published = object(&world, SECRET, "c-cluster-ca-cert");
+        assert_eq!(published.annotation("strimzi.io/ca-cert-generation"), Some("1"));
+        let node = object(&world, SECRET, "c-p-0");
+        assert_eq!(node.secret_text("ca.crt"), published.secret_text("ca.crt"));
+        let key = object(&world, SECRET, "c-cluster-ca").secret_text("ca.key").unwrap();
+        assert!(node.secret_text("tls.crt").unwrap().contains(&format!("\"signer\":\"{key}\"")));
+        outcomes.push((
+            world.objects.keys().map(Key::to_string).collect::<Vec<_>>(),
+            object(&world, CONFIG_MAP, "c-p-0").json["data"].clone(),
+            object(&world, CONFIG_MAP, "c-kafka-state").json["data"].clone(),
+            object(&world, POD, "c-p-0").spec().clone(),
+        ));
+    }
+    outcomes.dedup();
+    assert_eq!(outcomes.len(), 1);
+}
+
+fn pointers(value: &Value, path: &str, found: &mut Vec<String>) {
+    found.push(path.to_owned());
+    for (name, value) in value.as_object().into_iter().flatten() {
+        pointers(value, &format!("{path}/{name}"), found);
+    }
+    for (index, value) in crate::json::items(value).iter().enumerate() {
+        pointers(value, &format!("{path}/{index}"), found);
+    }
+}
+
+#[test]
+fn no_value_in_any_field_causes_a_panic_or_becomes_a_setting() {
+    let values = json!([null, -1, "x\nsuper.users=User:evil", [[]], {"a": 1}]);
+    let specs = json!([kafka(), pool()]);
+    let mut paths = Vec::new();
+    pointers(&specs, "", &mut paths);
+    for (path, value) in paths[1..]
+        .iter()
+        .flat_map(|path| crate::json::items(&values).iter().map(move |it| (path, it)))
+    {
+        let mut specs = specs.clone();
+        let old = std::mem::replace(specs.pointer_mut(path).unwrap(), value.clone());
+        let mut world = world_of(&specs[0], &specs[1]);
+        // Only text reaches files; for the rest it is enough to get as far as the first write.
+        world.writes_left = (!old.is_string() || !value.is_string()).then_some(0);
+        let output = world.command("reconcile Kafka c");
+        assert!(
+            world.writes_left.is_some() || output.contains("condition NotReady"),
+            "{path}: {output}"
+        );
+        let file = world.command("show ConfigMap c-p-0 /data/server.properties");
+        assert!(!file.contains("| super.users=User:evil"), "{path} = {value}: {file}");
+    }
+}

@@ -80,6 +80,9 @@ impl Trust {
                 _ => {}
             }
         }
+        if trust.waiting.is_some() {
+            pass.wake_at(pass.now_ms + 2_000);
+        }
         let mut object = plan.cluster.object(&name);
         trust.certify(plan, &mut object, &own)?;
         pass.apply(SECRET, object)?;

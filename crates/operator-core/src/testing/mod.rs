@@ -10,7 +10,7 @@
 //! | `delete KIND NAME` | Deletes an object, or marks it if it has finalizers. |
 //! | `cluster NAME [JSON]` | Puts a running Kafka with its CAs; JSON is merged into it. |
 //! | `reply CALL [PATTERN =>] JSON` | Answers from now on the calls that contain the pattern. |
-//! | `fail CALL [PATTERN =>] "MESSAGE"` | Fails them. `write` stands for writes, as `{"name":..}`. |
+//! | `fail CALL [PATTERN =>] "MESSAGE"` | Fails them; also `dry-run`, and `write` by `{"name":..}`. |
 //! | `advance SECONDS` | Moves the clock. |
 //! | `strimzi` | Installs Strimzi. |
 //! | `ready` | Makes all pods ready. |

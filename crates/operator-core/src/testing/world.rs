@@ -264,6 +264,10 @@ impl World {
     fn perform(&mut self, effect: &Effect, output: &mut String) -> Result<Value, Failure> {
         match effect {
             Effect::Fetch(key) => Ok(self.objects.get(key).map(|it| it.json.clone()).into()),
+            Effect::DryRun(_, object) => self
+                .scripted("dry-run", object)
+                .unwrap_or(Ok(Value::Null))
+                .map_err(|it| Failure::new("InvalidResource", it.message)),
             Effect::Call(name, call) => {
                 self.serial += 1;
                 if let Some(answer) = pki::answer(name, call, self.now_ms, self.serial) {

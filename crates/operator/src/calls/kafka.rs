@@ -1,5 +1,7 @@
 //! Asks a cluster for its state, and changes its settings and its quorum.
 
+use std::time::Duration;
+
 use client::{Admin, ConfigChange, Error, ErrorCode, Str};
 use operator_core::Failure;
 use operator_core::kafka::calls::{
@@ -13,9 +15,17 @@ use wire::messages::describe_quorum_response::ReplicaState;
 use super::{Io, internal, kafka_error};
 
 const BROKER_RESOURCE: i8 = 4;
+/// How long the bootstrap Service may lag behind the readiness of its pods.
+const SERVICE_LAG: Duration = Duration::from_secs(3);
 
 pub(super) async fn describe(io: &Io, call: Describe) -> Result<Description, Failure> {
-    description(&io.admin(&call.cluster)?).await.map_err(kafka_error)
+    let (admin, deadline) = (io.admin(&call.cluster)?, io.env.now() + SERVICE_LAG);
+    loop {
+        match description(&admin).await {
+            Err(_) if io.env.now() < deadline => io.env.sleep(SERVICE_LAG / 30).await,
+            result => return result.map_err(kafka_error),
+        }
+    }
 }
 
 async fn description(admin: &Admin) -> Result<Description, Error> {

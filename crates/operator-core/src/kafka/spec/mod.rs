@@ -207,7 +207,8 @@ fn read_log_level(field: &Field<'_>) -> Option<&'static str> {
     }
     let loggers = field.get("loggers");
     let level = loggers.get("rootLogger.level").or(loggers.get("kafka.root.logger.level"));
-    level.one_of(&["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF"])
+    let level = level.one_of(&["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF"]);
+    level.map(|level| if level == "FATAL" { "OFF" } else { level })
 }
 
 fn read_probe(field: &Field<'_>) -> Map<String, Value> {

@@ -111,8 +111,8 @@ const TOPICS: &[(Option<&str>, &str, Option<&str>)] = &[
     ),
     (
         Some("__remote_log_metadata"),
-        "rlmm.config.remote.log.metadata.topic.replication.factor",
-        Some("rlmm.config.remote.log.metadata.topic.min.isr"),
+        "remote.log.metadata.topic.replication.factor",
+        Some("remote.log.metadata.topic.min.isr"),
     ),
 ];
 
@@ -120,7 +120,10 @@ impl Factors {
     /// What the settings leave open follows the number of brokers: up to three replicas, of which
     /// one may be missing.
     pub(crate) fn of(config: &BTreeMap<String, String>, brokers: usize) -> Result<Self, String> {
-        let given = |name: &str| config.get(name).and_then(|value| value.trim().parse().ok());
+        let given = |name: &str| {
+            let value = config.get(&format!("rlmm.config.{name}")).or_else(|| config.get(name));
+            value.and_then(|value| value.trim().parse().ok())
+        };
         let mut factors = BTreeMap::new();
         for (_, factor_name, min_name) in TOPICS {
             let factor = given(factor_name).unwrap_or_else(|| brokers.min(3));
