@@ -23,6 +23,8 @@ pub async fn set_cordon(admin: &Admin, node: i32, is_cordoned: bool) -> Result<(
 /// # Errors
 /// The cluster refuses or does not answer.
 pub async fn uncordon_absent(admin: &Admin, node: i32) -> Result<(), Error> {
+    // This connects to a controller, which the caller's client would then take for any broker.
+    let admin = Admin::new(&admin.cluster().separate());
     match admin.alter_configs_of_absent_broker(node, vec![(CORDONED, ConfigChange::Delete)]).await {
         // Servers that refuse this have not cordoned it either.
         Err(Error::Refused { code: ErrorCode::InvalidConfig, .. }) => Ok(()),
