@@ -99,13 +99,14 @@ def change_authority(space: Namespace, secret: str, annotation: str) -> None:
 
 
 def ca_renewal(bed: Bed) -> None:
-    """The CA is renewed under a TLS client that keeps the old certificate, then gets a new key. No node restarts."""
+    """The CA is renewed, then gets a new key, under TLS clients that keep the old certificate. No node restarts."""
     with bed.namespace("renewal") as space:
         space.start_cluster(3)
         before, key = incarnations(space), space.secret(f"{CLUSTER}-cluster-ca")["ca.key"]
         with under_load(tls_client(space)):
             change_authority(space, f"{CLUSTER}-cluster-ca-cert", "force-renew")
-        with under_load(client(space), "second"):
+        old = tls_client(space)
+        with under_load(old, "second"):
             change_authority(space, f"{CLUSTER}-cluster-ca", "force-replace")
             expect(space.secret(f"{CLUSTER}-cluster-ca")["ca.key"] != key, "the key is the old one")
             expect(incarnations(space) == before, "nodes were restarted")
@@ -114,6 +115,7 @@ def ca_renewal(bed: Bed) -> None:
             wait_for_nodes(space, 3)
             wait_in_sync(space, 3)
         expect(all(workload.read_all(tls_client(space)).values()), "a client with the new CA reads nothing")
+        expect(all(workload.read_all(old).values()), "a client with the old CA reads nothing")
 
 
 def scaling(bed: Bed) -> None:

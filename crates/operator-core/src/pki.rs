@@ -31,11 +31,13 @@ pub struct Subject {
     pub hosts: Vec<String>,
 }
 
-/// Makes a self-signed CA certificate, for a new key unless one is given.
+/// Makes a CA certificate, for a new key unless one is given.
 #[derive(Serialize, Deserialize)]
 pub struct NewAuthority {
     pub subject: Subject,
     pub key: Option<String>,
+    /// The CA that cross-signs it; without one it is self-signed.
+    pub signer: Option<Identity>,
     pub days: i64,
 }
 

@@ -11,6 +11,7 @@ use crate::kinds::SECRET;
 use crate::pki::{Authority, DAY_MS, Identity, Inspect, Inspection, NewAuthority, Pkcs12, Subject};
 use crate::{Object, Pass, Step, Stop, json, timestamp};
 
+const CROSS: &str = "cross-signed.crt";
 const FORCE_RENEW: &str = "strimzi.io/force-renew";
 const FORCE_REPLACE: &str = "strimzi.io/force-replace";
 const KEY_GENERATION: &str = "strimzi.io/ca-key-generation";
@@ -21,6 +22,9 @@ const CERT_GENERATION: &str = "strimzi.io/ca-cert-generation";
 pub(super) struct Trusted {
     pub(super) authority: Authority,
     pub(super) certificates: String,
+    /// The authority as signed by its previous key, or nothing. With this in a node's chain, clients
+    /// that have only the previous certificate keep working until that expires.
+    pub(super) cross_signed: String,
 }
 
 struct Secrets<'a> {
@@ -39,7 +43,9 @@ pub(super) fn reconcile(plan: &Plan<'_>, ca: Ca) -> Step<Trusted> {
     let published = plan.pass.fetch(SECRET, plan.pass.namespace(), &secrets.cert_name)?;
     let certificates = published.map(certificates).unwrap_or_default().into_values();
     let earlier: String = certificates.filter(|pem| *pem != identity.certificate).collect();
+    let secret = plan.pass.get(SECRET, &secrets.key_name).filter(|_| !earlier.is_empty());
     Ok(Trusted {
+        cross_signed: secret.and_then(|secret| secret.secret_text(CROSS)).unwrap_or_default(),
         certificates: format!("{}{earlier}", identity.certificate),
         authority: Authority {
             identity,
@@ -122,7 +128,7 @@ impl Secrets<'_> {
         let key_generation = generation(secret, KEY_GENERATION).unwrap_or(0);
         let identity = match current {
             Some(current) => current,
-            None => self.create(key_generation)?,
+            None => pass.call(&self.request(key_generation))?,
         };
         let mut object = self.plan.cluster.object(&self.key_name);
         object["metadata"]["annotations"][KEY_GENERATION] = key_generation.to_string().into();
@@ -139,14 +145,14 @@ impl Secrets<'_> {
         Ok(identity)
     }
 
-    fn create(&self, key_generation: u32) -> Step<Identity> {
+    fn request(&self, key_generation: u32) -> NewAuthority {
         let name = if self.ca == Ca::Cluster { "cluster-ca" } else { "clients-ca" };
         let subject = Subject {
             common_name: format!("{name} v{key_generation}"),
             organization: Some(ORGANIZATION.to_owned()),
             hosts: Vec::new(),
         };
-        self.plan.pass.call(&NewAuthority { subject, key: None, days: self.spec.validity_days })
+        NewAuthority { subject, key: None, signer: None, days: self.spec.validity_days }
     }
 
     fn renew(&self, secret: &Object, current: &Identity, mut key_generation: u32) -> Step {
@@ -154,27 +160,34 @@ impl Secrets<'_> {
         let found = inspect(pass, &current.certificate, &current.certificate)?;
         let renewal_ms = found.not_after_ms - self.spec.renewal_days * DAY_MS;
         let is_due = pass.now_ms >= renewal_ms;
-        let renewed = if secret.is_annotated(FORCE_REPLACE) || is_due && self.spec.replaces_key {
+        let data = if secret.is_annotated(FORCE_REPLACE) || is_due && self.spec.replaces_key {
             pass.event("CaKeyReplaced", format!("replacing the key in Secret {}", self.key_name));
             key_generation += 1;
-            self.create(key_generation)?
+            let next = pass.call(&self.request(key_generation))?;
+            let (key, signer) = (Some(next.key.clone()), Some(current.clone()));
+            let cross = pass.call(&NewAuthority { key, signer, ..self.request(key_generation) })?;
+            let mut data = key_data(&next);
+            json::merge(&mut data, &json::secret_data([(CROSS, cross.certificate.as_bytes())]));
+            data
         } else if secret.is_annotated(FORCE_RENEW) || is_due {
             pass.event(
                 "CaRenewed",
                 format!("renewing the certificate in Secret {}", self.cert_name),
             );
             let (key, days) = (Some(current.key.clone()), self.spec.validity_days);
-            pass.call(&NewAuthority { subject: found.subject, key, days })?
+            key_data(&pass.call(&NewAuthority {
+                subject: found.subject,
+                key,
+                signer: None,
+                days,
+            })?)
         } else {
             pass.wake_at(renewal_ms);
             return Ok(());
         };
         // The request disappears in the same write, so it is carried out exactly once.
         let annotations = json!({FORCE_RENEW: null, FORCE_REPLACE: null, KEY_GENERATION: key_generation.to_string()});
-        pass.patch(
-            secret,
-            json!({"metadata": {"annotations": annotations}, "data": key_data(&renewed)}),
-        )
+        pass.patch(secret, json!({"metadata": {"annotations": annotations}, "data": data}))
     }
 
     /// Writes the Secret that clients mount.

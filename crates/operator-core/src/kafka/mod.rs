@@ -172,7 +172,9 @@ fn identify(plan: &Plan<'_>, cluster: &Description, known: Option<&str>) -> Step
             format!("the brokers belong to cluster {id}, not {known}"),
         ));
     }
-    let nodes = plan.nodes();
+    let mut nodes = plan.nodes();
+    // The description may be older than a pod that has just been created with an empty volume.
+    nodes.retain(|node| node.pod.is_some_and(node::is_running));
     // A mark on a broker alone would look like a cluster that has lost its controllers.
     let voters = nodes.iter().filter(|node| quorum::is_voting(cluster, node) && !node.is_retired());
     all(voters.map(|node| node.mark(plan, Some(id))))?;

@@ -21,6 +21,7 @@ const ISSUER: &str = "ottla.io/issuer";
 pub(super) struct Trust {
     /// The cluster CA.
     pub(super) authority: Authority,
+    cross_signed: String,
     /// What nodes trust in each other.
     pub(super) nodes: String,
     /// What nodes trust in clients.
@@ -50,13 +51,14 @@ impl Trust {
     pub(super) fn reconcile(plan: &Plan<'_>) -> Step<Self> {
         let (cluster, clients) =
             (authority::reconcile(plan, Ca::Cluster), authority::reconcile(plan, Ca::Clients));
-        let (Trusted { authority, .. }, clients) = (cluster?, clients?.certificates);
+        let (Trusted { authority, cross_signed, .. }, clients) = (cluster?, clients?.certificates);
         let (pass, name) = (plan.pass, plan.cluster.operator_secret());
         let secret = pass.get(SECRET, &name);
         let ca = authority.identity.certificate.clone();
         let known = secret.and_then(|secret| secret.secret_text("ca.crt")).unwrap_or_default();
         let nodes = if known.contains(&ca) { known } else { format!("{ca}{known}") };
-        let mut trust = Self { authority, nodes, clients, is_accepted: true, waiting: None };
+        let mut trust =
+            Self { authority, cross_signed, nodes, clients, is_accepted: true, waiting: None };
         let own = subject(OPERATOR_NAME, Vec::new());
         if let Some(current) = secret.and_then(identity_in).filter(|_| trust.nodes != ca) {
             let inspect =
@@ -102,7 +104,8 @@ impl Trust {
             }
         };
         object["metadata"]["annotations"][ISSUER] = issuer.into();
-        let keystore = authority::pem(&identity.key) + &identity.certificate;
+        let cross_signed = if self.is_accepted { self.cross_signed.as_str() } else { "" };
+        let keystore = authority::pem(&identity.key) + &identity.certificate + cross_signed;
         object["data"] = json::secret_data([
             ("ca.crt", self.nodes.as_bytes()),
             ("tls.crt", identity.certificate.as_bytes()),

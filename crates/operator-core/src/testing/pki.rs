@@ -36,7 +36,7 @@ pub(super) fn answer(
         }
         "pki.authority" => {
             let key = call["key"].as_str().unwrap_or(&new_key);
-            identity(key, key)
+            identity(key, call["signer"]["key"].as_str().unwrap_or(key))
         }
         "pki.issue" => identity(&new_key, text(&call["authority"]["key"])),
         "pki.pkcs12" => {

@@ -17,6 +17,8 @@ pub(crate) struct World {
     /// Everything in the API server; the store has what the watches select.
     pub(crate) objects: BTreeMap<Key, Object>,
     store: Store,
+    /// What the operator has patched into each object.
+    patched: BTreeMap<Key, Value>,
     settings: Settings,
     replies: Vec<(String, Value, Result<Value, Failure>)>,
     pub(crate) now_ms: i64,
@@ -53,7 +55,16 @@ impl World {
             ..Settings::default()
         };
         let (objects, store, replies) = (BTreeMap::new(), Store::default(), Vec::new());
-        Self { objects, store, settings, replies, now_ms: START_MS, serial: 0, writes_left: None }
+        Self {
+            objects,
+            patched: BTreeMap::new(),
+            store,
+            settings,
+            replies,
+            now_ms: START_MS,
+            serial: 0,
+            writes_left: None,
+        }
     }
 
     /// Runs a command of a transcript, and returns its output.
@@ -293,17 +304,24 @@ impl World {
             Write::Apply(json) => {
                 let verb = if self.objects.contains_key(key) { "update" } else { "create" };
                 let mut json = json.clone();
-                // As in server-side apply, annotations that were patched in stay.
+                // As in server-side apply, what was patched in stays.
                 if let Some(old) = self.objects.get(key) {
                     let mut annotations = old.metadata()["annotations"].clone();
                     json::merge(&mut annotations, &json["metadata"]["annotations"]);
                     json["metadata"]["annotations"] = annotations;
+                    let patched = self.patched.get(key).and_then(|patch| patch["data"].as_object());
+                    for (name, value) in patched.into_iter().flatten() {
+                        if json["data"][name].is_null() {
+                            json["data"][name] = value.clone();
+                        }
+                    }
                 }
                 self.put(key, json);
                 format!("{verb} {}", short(key))
             }
             Write::Patch(patch) | Write::PatchStatus(patch) => {
                 self.patch(key, patch);
+                json::merge(self.patched.entry(key.clone()).or_default(), patch);
                 let mut shown = patch.clone();
                 json::merge(
                     &mut shown,

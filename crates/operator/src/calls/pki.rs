@@ -72,21 +72,32 @@ fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Failure
     x509_parser::parse_x509_certificate(der).map(|(_, parsed)| parsed).map_err(invalid)
 }
 
+fn issuer(authority: &Identity) -> Result<Issuer<'static, KeyPair>, Failure> {
+    let chain = read_chain(&authority.certificate)?;
+    Issuer::from_ca_cert_der(&chain[0], read_key(&authority.key)?).map_err(invalid)
+}
+
 pub(super) async fn new_authority(io: &Io, call: NewAuthority) -> Result<Identity, Failure> {
     let key = match &call.key {
         Some(pem) => read_key(pem)?,
         None => KeyPair::generate().map_err(invalid)?,
     };
     let mut params = params(io, call.subject, call.days)?;
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    // One step more than it needs itself, for cross-signing its successor.
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let certificate = params.self_signed(&key).map_err(invalid)?.pem();
+    params.use_authority_key_identifier_extension = call.signer.is_some();
+    let certificate = match &call.signer {
+        Some(signer) => params.signed_by(&key, &issuer(signer)?),
+        None => params.self_signed(&key),
+    };
+    let certificate = certificate.map_err(invalid)?.pem();
     Ok(Identity { certificate, key: call.key.unwrap_or_else(|| key.serialize_pem()) })
 }
 
 pub(super) async fn issue(io: &Io, call: Issue) -> Result<Identity, Failure> {
     let chain = read_chain(&call.authority.certificate)?;
-    let issuer = Issuer::from_ca_cert_der(&chain[0], read_key(&call.authority.key)?);
+
     let mut params = params(io, call.subject, call.days)?;
     params.is_ca = IsCa::ExplicitNoCa;
     params.use_authority_key_identifier_extension = true;
@@ -94,7 +105,7 @@ pub(super) async fn issue(io: &Io, call: Issue) -> Result<Identity, Failure> {
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let key = KeyPair::generate().map_err(invalid)?;
-    let signed = params.signed_by(&key, &issuer.map_err(invalid)?).map_err(invalid)?;
+    let signed = params.signed_by(&key, &issuer(&call.authority)?).map_err(invalid)?;
     if !is_signed_by(&parse(signed.der())?, &parse(&chain[0])?) {
         return Err(invalid("the CA's private key does not belong to its first certificate"));
     }

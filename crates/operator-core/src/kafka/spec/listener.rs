@@ -131,7 +131,9 @@ impl Listener {
             || listener.needs_certificate
             || listener.certificate.is_some();
         if needs_tls && !listener.is_tls {
-            field.get("tls").error("must be true for an Ingress, mTLS or a certificate");
+            field
+                .get("tls")
+                .error("must be true for an Ingress, a certificate or tls authentication");
         }
         if kind == ListenerKind::Ingress {
             bootstrap.get("host").required().raw();

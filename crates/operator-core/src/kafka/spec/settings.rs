@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use config::{Effect, Mode, table};
+use config::{Effect, Mode, Origin, ServerConfig, StaticConfig, table};
 use serde::{Deserialize, Serialize};
 
 use super::PRODUCTS;
@@ -67,10 +67,21 @@ pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
         } else if row.is_some_and(|row| row.effect == Effect::Never) {
             field.ignore("it has no effect in Ottla");
             continue;
+        } else if let Some(warning) = row.is_none().then(|| unknown(name)).flatten() {
+            // Left out, so that a typing error restarts nothing.
+            field.ignore(warning);
+            continue;
         }
         settings.insert(name.to_owned(), value);
     }
     settings
+}
+
+/// Returns what a broker would say about a name that is neither its own nor a plugin's.
+fn unknown(name: &str) -> Option<String> {
+    let mut statics = StaticConfig::without_file("data");
+    statics.set(name, "", Origin::CommandLine);
+    ServerConfig::new(statics).ok()?.warnings().pop()
 }
 
 /// Reads the value of a setting.
