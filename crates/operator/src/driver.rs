@@ -69,7 +69,7 @@ impl Driver {
             let now_ms = self.shared.now_ms();
             let next_ms = {
                 let state = &mut *self.shared.lock();
-                while state.unlisted == 0 && tasks.len() < watches + BATCHES_MAX {
+                while state.starting == 0 && tasks.len() < watches + BATCHES_MAX {
                     let batch = state.queue.take(&state.store, now_ms);
                     if batch.is_empty() {
                         break;
@@ -94,7 +94,12 @@ impl Driver {
         for kind in kinds::all().into_iter().filter(|kind| kind.cached != Cached::Never) {
             for namespace in self.namespaces.iter().map(Option::as_deref) {
                 let (env, api, shared) = (&self.io.env, &*self.api, &*self.shared);
-                shared.lock().unlisted += 1;
+                shared.lock().starting += 1;
+                *shared
+                    .lock()
+                    .unlisted
+                    .entry(namespace.unwrap_or_default().to_owned())
+                    .or_default() += 1;
                 tasks.push(Box::pin(Watch { env, api, shared, kind, namespace }.objects()));
                 if kind.cached == Cached::ManagedAndChanges {
                     tasks.push(Box::pin(Watch { env, api, shared, kind, namespace }.changes()));
@@ -156,6 +161,17 @@ impl Driver {
         for (at, pass) in passes.iter_mut().enumerate().filter(|(_, pass)| pass.done.is_none()) {
             let round =
                 operator_core::run(&state.store, &state.settings, &pass.key, &pass.answers, now_ms);
+            let is_known = |dependency: &Dependency| match dependency {
+                Dependency::Object(key) | Dependency::Members(key) => {
+                    state.is_listed(&key.namespace)
+                }
+                Dependency::Index(..) | Dependency::Kind(_) => true,
+            };
+            if !state.is_listed(&pass.key.namespace) || !round.dependencies.iter().all(is_known) {
+                state.postponed.insert(pass.key.clone());
+                pass.done = Some(Done::default());
+                continue;
+            }
             state.queue.depend(&pass.key, round.dependencies);
             for event in round.events {
                 if !pass.events.contains(&event) {

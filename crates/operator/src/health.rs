@@ -19,6 +19,11 @@ type Metric = (&'static str, &'static str, fn(&Routes, &State) -> Samples);
 
 const METRICS: &[Metric] = &[
     ("leader", "1 if this operator holds the lease.", |_, state| one(state.is_leader.into())),
+    (
+        "namespaces_unlisted",
+        "Watched namespaces that are skipped, since they cannot be listed.",
+        |_, state| one(state.unlisted.len() as u64),
+    ),
     ("queue_depth", "Resources that are due or being reconciled.", |routes, state| {
         one(state.queue.depth(routes.shared.now_ms()) as u64)
     }),
@@ -91,7 +96,7 @@ impl Handler for Routes {
     fn answer(&self, request: Request) -> Answering {
         web::ready(match request.path.as_str() {
             "/live" => Response::text(200, "live"),
-            "/ready" => match self.shared.lock().unlisted {
+            "/ready" => match self.shared.lock().starting {
                 0 => Response::text(200, "ready"),
                 count => Response::text(503, format!("{count} watches have not started")),
             },

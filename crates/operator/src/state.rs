@@ -1,6 +1,6 @@
 //! The cache and the queue, which watches and passes share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use env::Env;
@@ -26,8 +26,14 @@ pub(crate) struct State {
     /// The UIDs of objects that were deleted lately, and when.
     tombstones: BTreeMap<String, i64>,
     pub(crate) is_leader: bool,
-    /// The watches that have not listed their objects yet. Nothing is decided before they have.
-    pub(crate) unlisted: usize,
+    /// The watches that have neither listed their objects nor been denied. All passes wait for them.
+    pub(crate) starting: usize,
+    /// The number of watches that have not listed their objects, by namespace; `""` is all.
+    pub(crate) unlisted: BTreeMap<String, usize>,
+    /// The namespaces whose denial has been logged.
+    pub(crate) denied: BTreeSet<String>,
+    /// The resources whose pass has read from a namespace that is not listed.
+    pub(crate) postponed: BTreeSet<Key>,
     /// The number of passes by kind, and whether they have failed.
     pub(crate) passes: BTreeMap<(&'static str, bool), u64>,
     pub(crate) calls: u64,
@@ -51,7 +57,8 @@ impl Shared {
     pub(crate) fn reset(&self) {
         let state = &mut *self.lock();
         (state.store, state.queue) = (Store::default(), Queue::default());
-        (state.is_leader, state.unlisted) = (false, 0);
+        (state.is_leader, state.starting) = (false, 0);
+        state.unlisted.clear();
     }
 
     /// Caches an object, from a watch or from the response to a write of `writer`. Either may come
@@ -98,6 +105,24 @@ impl Shared {
 }
 
 impl State {
+    /// Tells whether the cache has all objects of a namespace, so that a missing one means something.
+    pub(crate) fn is_listed(&self, namespace: &str) -> bool {
+        !self.unlisted.contains_key("") && !self.unlisted.contains_key(namespace)
+    }
+
+    /// Notes that a watch has listed its objects for the first time.
+    pub(crate) fn listed(&mut self, namespace: &str, now_ms: i64) {
+        let Some(count) = self.unlisted.get_mut(namespace) else { return };
+        *count -= 1;
+        if *count == 0 {
+            self.unlisted.remove(namespace);
+            self.denied.remove(namespace);
+            std::mem::take(&mut self.postponed)
+                .iter()
+                .for_each(|key| self.queue.schedule(key, now_ms));
+        }
+    }
+
     fn set(&mut self, key: &Key, object: Option<Object>, writer: Option<&Key>, now_ms: i64) {
         let is_same = match (self.store.get(key), &object) {
             (Some(old), Some(new)) => is_same_but_status(old, new),

@@ -17,6 +17,23 @@ use crate::state::Shared;
 /// The pause before a kind whose CRD is not installed is looked for again.
 const MISSING_PAUSE: Duration = Duration::from_secs(300);
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    Starting,
+    /// The namespace may have been deleted, with the operator's Role. The others do not wait for it.
+    Denied,
+    Listed,
+}
+
+fn is_denial(error: &Error) -> bool {
+    match error {
+        Error::InitialListFailed(kube::Error::Api(status))
+        | Error::WatchStartFailed(kube::Error::Api(status))
+        | Error::WatchError(status) => status.code == 403,
+        _ => false,
+    }
+}
+
 /// Watches one kind in one namespace, or in all.
 pub(crate) struct Watch<'a> {
     pub(crate) env: &'a Env,
@@ -49,7 +66,7 @@ impl Watch<'_> {
             config = config.labels(&format!("{}={}", labels::MANAGED_BY, labels::OPERATOR));
         }
         let mut events = pin!(watcher::watcher(self.typed::<DynamicObject>(), config).boxed());
-        let (mut is_listed, mut failures) = (false, 0);
+        let (mut phase, mut failures) = (Phase::Starting, 0);
         // What was cached before a new listing, and has not been in it so far.
         let mut unseen: BTreeSet<(Key, String)> = BTreeSet::new();
         while let Some(event) = events.next().await {
@@ -71,17 +88,22 @@ impl Watch<'_> {
                     for (key, uid) in std::mem::take(&mut unseen) {
                         self.shared.forget(&key, &uid, false, None);
                     }
-                    self.listed(&mut is_listed);
+                    self.reach(&mut phase, Phase::Listed);
                     failures = 0;
                 }
                 Err(Error::InitialListFailed(kube::Error::Api(status))) if status.code == 404 => {
-                    if !is_listed {
+                    if phase != Phase::Listed {
                         tracing::info!("the CRD of {} is not installed", self.kind.name);
                     }
-                    self.listed(&mut is_listed);
+                    self.reach(&mut phase, Phase::Listed);
                     self.env.sleep(MISSING_PAUSE).await;
                 }
-                Err(error) => self.pause(&error, &mut failures).await,
+                Err(error) => {
+                    if is_denial(&error) {
+                        self.reach(&mut phase, Phase::Denied);
+                    }
+                    self.pause(&error, &mut failures).await;
+                }
             }
         }
     }
@@ -122,11 +144,18 @@ impl Watch<'_> {
         own.map(|object| (object.key(), object.uid().to_owned())).collect()
     }
 
-    fn listed(&self, is_listed: &mut bool) {
-        if !std::mem::replace(is_listed, true) {
-            self.shared.lock().unlisted -= 1;
-            self.shared.changed.notify_one();
+    /// Records how far the first listing has come.
+    fn reach(&self, phase: &mut Phase, next: Phase) {
+        if *phase >= next {
+            return;
         }
+        let mut state = self.shared.lock();
+        state.starting -= usize::from(*phase == Phase::Starting);
+        if next == Phase::Listed {
+            state.listed(self.namespace.unwrap_or_default(), self.shared.now_ms());
+        }
+        *phase = next;
+        self.shared.changed.notify_one();
     }
 
     async fn pause(&self, error: &Error, failures: &mut u32) {
@@ -134,10 +163,21 @@ impl Watch<'_> {
         if matches!(error, Error::WatchError(status) if status.code == 410) {
             return;
         }
-        if failures.is_power_of_two() {
+        if is_denial(error) {
+            let namespace = self.namespace.unwrap_or_default();
+            if self.shared.lock().denied.insert(namespace.to_owned()) {
+                let place = self
+                    .namespace
+                    .map_or_else(|| "any namespace".to_owned(), |it| format!("namespace {it}"));
+                tracing::warn!("not reconciling in {place} until access is granted: {error}");
+            }
+        } else if failures.is_power_of_two() {
             tracing::warn!("cannot watch {}: {error}", self.kind.plural);
         }
-        let (first, max) = (Duration::from_millis(250), Duration::from_secs(10));
+        let (first, max) = (
+            Duration::from_millis(250),
+            Duration::from_secs(if is_denial(error) { 60 } else { 10 }),
+        );
         self.env.sleep(Backoff::delay(first, max, *failures, self.env.random())).await;
         *failures = failures.saturating_add(1);
     }

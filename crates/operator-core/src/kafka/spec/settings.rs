@@ -69,7 +69,7 @@ pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
             continue;
         } else if let Some(warning) = row.is_none().then(|| unknown(name)).flatten() {
             // Left out, so that a typing error restarts nothing.
-            field.ignore(warning);
+            field.ignore(warning.replace("ignoring unknown settings:", "there is no setting"));
             continue;
         }
         settings.insert(name.to_owned(), value);
