@@ -41,6 +41,9 @@ def move(bed: Bed) -> None:
             space.kubectl("delete", "kafkanodepool", "nodes")
             until("only the new node is left", lambda: list(space.nodes()) == [f"{CLUSTER}-fixed-1"])
             space.wait("kafkas", CLUSTER)
+            admin = ["ottla", "cluster", "--config", "/mnt/shared/config/admin.properties"]
+            brokers = space.kubectl("exec", f"{CLUSTER}-fixed-1", "--", *admin)
+            expect("fixed-1" in brokers and "nodes-0" not in brokers, f"the brokers are:\n{brokers}")
             before = incarnations(space)
             space.patch("kafkanodepools", "fixed", {"spec": {"storage": {"size": "2Gi"}}})
             space.wait("kafkas", CLUSTER, "Warning", "VolumeNotUpdated")

@@ -296,6 +296,16 @@ impl Pass<'_> {
         self.write(object.key(), Write::PatchStatus(patch))
     }
 
+    /// Takes back the Ready condition now, before a change begins that no new generation announces.
+    pub fn announce(&self, reason: &str, message: &str) -> Step {
+        if !self.object.is_ready() {
+            return Ok(());
+        }
+        let failure = Failure::new(reason, message);
+        let status = Report::default().status(self.object, Some(&failure), self.now_ms);
+        self.patch_status(self.object, &json!({"conditions": status["conditions"]}))
+    }
+
     /// Removes an annotation, such as one that has asked for a restart.
     pub fn remove_annotation(&self, object: &Object, name: &str) -> Step {
         if object.annotation(name).is_none() {

@@ -23,17 +23,24 @@ pub struct Queue {
     dependents: BTreeMap<Dependency, BTreeSet<Key>>,
     /// The resources that are being reconciled, each with the lane of its batch.
     running: BTreeMap<Key, Key>,
+    /// The resources that are due, by lane.
+    waiting: BTreeMap<Key, BTreeSet<Key>>,
+    /// The number of running resources in each lane that has some.
+    busy: BTreeMap<Key, usize>,
 }
 
 /// Returns what a resource shares with those that may be in its batch. A lane runs one batch at a
 /// time, so an unreachable cluster delays only its own resources.
-fn lane(store: &Store, key: &Key) -> (Key, usize) {
-    let batch = crate::controller(key.kind).map_or(1, |controller| controller.batch);
-    if batch <= 1 {
-        return (key.clone(), 1);
+fn lane(store: &Store, key: &Key) -> Key {
+    if batch_size(key) == 1 {
+        return key.clone();
     }
     let cluster = store.get(key).and_then(|object| object.label(labels::CLUSTER));
-    (Key::new(key.kind, &key.namespace, cluster.unwrap_or_default()), batch)
+    Key::new(key.kind, &key.namespace, cluster.unwrap_or_default())
+}
+
+fn batch_size(key: &Key) -> usize {
+    crate::controller(key.kind).map_or(1, |controller| controller.batch.max(1))
 }
 
 impl Queue {
@@ -58,27 +65,29 @@ impl Queue {
 
     /// Returns the next batch that is due and can start; an empty one if there is none.
     pub fn take(&mut self, store: &Store, now_ms: i64) -> Vec<Key> {
-        let busy: BTreeSet<&Key> = self.running.values().collect();
-        let (mut chosen, mut batch) = (None, Vec::new());
-        for (_, key) in self.due.iter().take_while(|(due_ms, _)| *due_ms <= now_ms) {
-            let (lane, size) = lane(store, key);
-            if busy.contains(&lane) || self.running.contains_key(key) {
-                continue;
-            }
-            if *chosen.get_or_insert_with(|| lane.clone()) == lane {
-                batch.push(key.clone());
-                if batch.len() == size {
-                    break;
-                }
-            }
+        while self.due.first().is_some_and(|(due_ms, _)| *due_ms <= now_ms)
+            && let Some((_, key)) = self.due.pop_first()
+        {
+            self.entries.entry(key.clone()).or_default().due_ms = None;
+            self.waiting.entry(lane(store, &key)).or_default().insert(key);
         }
-        let Some(lane) = chosen else { return batch };
-        for key in &batch {
-            if let Some(due_ms) = self.entries.get_mut(key).and_then(|entry| entry.due_ms.take()) {
-                self.due.remove(&(due_ms, key.clone()));
-            }
-            self.running.insert(key.clone(), lane.clone());
+        let mut lanes = self.waiting.iter_mut();
+        let can_start = |(lane, keys): &(&Key, &mut BTreeSet<Key>)| {
+            !self.busy.contains_key(*lane) && keys.iter().any(|key| !self.running.contains_key(key))
+        };
+        let Some((lane, keys)) = lanes.find(can_start) else {
+            return Vec::new();
+        };
+        // A resource whose label has changed may still be running in another lane.
+        let free = keys.iter().filter(|key| !self.running.contains_key(*key));
+        let batch: Vec<Key> = free.take(batch_size(lane)).cloned().collect();
+        keys.retain(|key| batch.binary_search(key).is_err());
+        let lane = lane.clone();
+        if keys.is_empty() {
+            self.waiting.remove(&lane);
         }
+        self.running.extend(batch.iter().map(|key| (key.clone(), lane.clone())));
+        self.busy.insert(lane, batch.len());
         batch
     }
 
@@ -87,9 +96,9 @@ impl Queue {
         self.due.iter().map(|(due_ms, _)| *due_ms).find(|due_ms| *due_ms > now_ms)
     }
 
-    /// Returns the number of resources that are due or running.
-    pub fn depth(&self, now_ms: i64) -> usize {
-        self.running.len() + self.due.iter().take_while(|(due_ms, _)| *due_ms <= now_ms).count()
+    /// Returns the number of resources that are waiting or running.
+    pub fn depth(&self) -> usize {
+        self.running.len() + self.waiting.values().map(BTreeSet::len).sum::<usize>()
     }
 
     /// Replaces what a resource depends on with what its latest round has read.
@@ -111,7 +120,11 @@ impl Queue {
 
     /// Ends the pass of a resource.
     pub fn finish(&mut self, key: &Key, has_failed: bool, wake_ms: Option<i64>, now_ms: i64) {
-        self.running.remove(key);
+        if let Some(lane) = self.running.remove(key)
+            && let Some(count) = self.busy.remove(&lane).filter(|count| *count > 1)
+        {
+            self.busy.insert(lane, count - 1);
+        }
         let entry = self.entries.entry(key.clone()).or_default();
         let delay_ms = (BACKOFF_FIRST_MS << entry.failures.min(16)).min(BACKOFF_MAX_MS);
         entry.failures = if has_failed { entry.failures.saturating_add(1) } else { 0 };
@@ -148,7 +161,24 @@ mod tests {
         queue.depend(&key, BTreeSet::new());
         queue.finish(&key, false, None, 3);
         queue.changed(&secret, None, 4);
-        assert_eq!((queue.depth(4), queue.next_ms(4), queue.entries.len()), (0, None, 0));
+        assert_eq!((queue.depth(), queue.next_ms(4), queue.entries.len()), (0, None, 0));
+    }
+
+    #[test]
+    fn a_cluster_runs_one_batch_at_a_time_and_delays_no_other() {
+        let kind = crate::kinds::all().into_iter().find(|kind| kind.name == "KafkaTopic").unwrap();
+        let (mut queue, store) = (Queue::default(), Store::default());
+        let size = batch_size(&Key::new(kind, "", ""));
+        (0..=size).for_each(|number| queue.schedule(&Key::new(kind, "a", &number.to_string()), 0));
+        queue.schedule(&Key::new(kind, "b", "t"), 0);
+        let first = queue.take(&store, 0);
+        assert_eq!(first.len(), size);
+        assert_eq!(queue.take(&store, 0), [Key::new(kind, "b", "t")]);
+        for key in &first {
+            assert!(queue.take(&store, 0).is_empty());
+            queue.finish(key, false, None, 0);
+        }
+        assert_eq!(queue.take(&store, 0).len(), 1);
     }
 
     #[test]

@@ -109,19 +109,25 @@ pub fn run(store: &Store, settings: &Settings, key: &Key, answers: &Answers, now
 }
 
 /// Tells whether the resource is this operator's rather than Strimzi's. Its own label decides, or
-/// else that of the Kafka or KafkaConnect that it belongs to.
+/// else that of the Kafka or KafkaConnect that it belongs to. Without either, what this operator
+/// already runs stays with it when Strimzi is installed.
 fn is_ours(pass: &Pass<'_>) -> bool {
     let object = pass.object;
-    let of_parent = || {
-        let name = object.label(labels::CLUSTER)?;
+    let parent = object.label(labels::CLUSTER).and_then(|name| {
         let kinds = crate::CONTROLLERS.iter().map(|controller| controller.kind);
         let mut connect = kinds.filter(|kind| kind.name == "KafkaConnect");
         let connect = connect.next().filter(|_| object.kind.name == "KafkaConnector");
-        let parent = connect.and_then(|kind| pass.get(kind, name));
-        parent.or_else(|| pass.get(kinds::KAFKA, name))?.label(labels::MANAGED)
-    };
-    match object.label(labels::MANAGED).or_else(of_parent) {
-        Some(label) => label == "true",
-        None => !pass.settings.is_strimzi_installed || object.kind.group != kinds::KAFKA.group,
+        connect.and_then(|kind| pass.get(kind, name)).or_else(|| pass.get(kinds::KAFKA, name))
+    });
+    if let Some(label) = object.label(labels::MANAGED).or_else(|| parent?.label(labels::MANAGED)) {
+        return label == "true";
     }
+    let is_running = |resource: &Object| {
+        let (owner, services) =
+            (resource.key().to_string(), pass.members(kinds::SERVICE, resource.name()));
+        services.iter().any(|service| service.annotation(labels::OWNER) == Some(&owner))
+    };
+    !pass.settings.is_strimzi_installed
+        || object.kind.group != kinds::KAFKA.group
+        || is_running(parent.unwrap_or(object))
 }

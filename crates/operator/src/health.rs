@@ -24,8 +24,8 @@ const METRICS: &[Metric] = &[
         "Watched namespaces that are skipped, since they cannot be listed.",
         |_, state| one(state.unlisted.len() as u64),
     ),
-    ("queue_depth", "Resources that are due or being reconciled.", |routes, state| {
-        one(state.queue.depth(routes.shared.now_ms()) as u64)
+    ("queue_depth", "Resources that are due or being reconciled.", |_, state| {
+        one(state.queue.depth() as u64)
     }),
     (
         "api_requests_total",

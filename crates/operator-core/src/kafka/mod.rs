@@ -52,7 +52,12 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     }
     let saved = State::load(pass, &cluster)?;
     match Plan::of_resources(pass, &cluster, &saved) {
-        Ok(plan) => converge(&plan),
+        Ok(plan) => {
+            if plan.state.nodes != saved.nodes || plan.state.pools != saved.pools {
+                pass.announce("Reconciling", "the node pools have changed")?;
+            }
+            converge(&plan)
+        }
         Err(Stop::Pending) => Err(Stop::Pending),
         Err(invalid) => {
             // A typing error must not keep a lost pod from being replaced.

@@ -72,7 +72,7 @@ pub(super) fn remove_files(plan: &Plan<'_>, node: &Node<'_>) -> Step {
 fn write_config(plan: &Plan<'_>, node: &Node<'_>, machine: Option<&Object>) -> Step {
     let file = properties::write(&node_config::complete(plan, node, machine)?);
     let mut object = plan.cluster.node_object(&node.name, &node.member.pool, node.id);
-    object["data"] = json!({"server.properties": file});
+    object["data"] = json!({"server.properties": file, "admin.properties": properties::write(&node_config::admin(plan))});
     plan.pass.apply(CONFIG_MAP, object)
 }
 

@@ -52,6 +52,19 @@ pub(super) fn complete(plan: &Plan<'_>, node: &Node<'_>, machine: Option<&Object
     Ok(config)
 }
 
+/// Returns the settings of a client in a node's pod, for commands run with `kubectl exec`.
+pub(super) fn admin(plan: &Plan<'_>) -> Config {
+    let settings = [
+        ("bootstrap.servers", plan.cluster.internal_bootstrap()),
+        ("security.protocol", "SSL".to_owned()),
+        ("ssl.keystore.type", "PEM".to_owned()),
+        ("ssl.keystore.location", format!("{SECRETS}/keystore.pem")),
+        ("ssl.truststore.type", "PEM".to_owned()),
+        ("ssl.truststore.location", format!("{SECRETS}/ca.crt")),
+    ];
+    settings.map(|(name, value)| (name.to_owned(), value)).into()
+}
+
 /// Has the broker's own parser check the settings, so that no pod is restarted with invalid ones.
 pub(super) fn check(plan: &Plan<'_>, node: &Node<'_>) -> Step {
     let mut statics = StaticConfig::new();
