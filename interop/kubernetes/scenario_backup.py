@@ -1,0 +1,61 @@
+"""KafkaBackup and KafkaRestore, with MinIO and with a volume."""
+
+import workload
+from applications import MINIO_KEYS, OTTLA, SECURE, client_of, minio, read, secret, user, write
+from harness import Bed, Namespace, expect, kafka, pool, resource, until
+from kube_api import Object
+
+BACKUPS = "kafkabackups"
+RESTORES = "kafkarestores"
+VALUES = [str(number) for number in range(1000)]
+
+
+def to_another_cluster(space: Namespace, location: Object) -> None:
+    schedule = {"schedule": "* * * * *", "retention": {"keepLast": 2, "keepWithin": "1h"}}
+    space.apply(resource("KafkaBackup", "often", location | schedule, api=OTTLA))
+    space.apply(pool("spares", 1, cluster="spare"), kafka("spare", **SECURE))
+    until("a scheduled backup", lambda: space.wait(BACKUPS, "often")["status"].get("lastSuccessfulTime"), 150)
+    space.patch(BACKUPS, "often", {"spec": {"suspend": True}})
+    space.apply(resource("KafkaRestore", "all", location | {"dryRun": True}, "spare", OTTLA))
+    plan = space.wait(RESTORES, "all", "PlanReady")["status"]["output"]
+    expect("orders" in plan and "Dry run" in plan, plan)
+    space.patch(RESTORES, "all", {"spec": {"dryRun": None}})
+    space.wait(RESTORES, "all")
+    # The user's password has come with the backup.
+    expect(read(client_of(space, "admin", "spare"), "orders", 1000) == VALUES, "the restored topic differs")
+    space.kubectl("delete", "jobs", "--all")
+    workload.expect_quiet(space)
+    expect("all-restore" not in space.kubectl("get", "jobs"), "the restore was repeated")
+
+
+def to_a_volume(space: Namespace) -> None:
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    space.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "disk"}, "spec": claim})
+    location = {"url": "file:///backups/a'b;$(HOME)", "volumeClaim": "disk"}
+    space.apply(resource("KafkaBackup", "once", location, api=OTTLA))
+    space.wait(BACKUPS, "once")
+    space.apply(resource("KafkaRestore", "one", location | {"topics": [{"name": "orders"}], "dryRun": True}, api=OTTLA))
+    space.wait(RESTORES, "one", "NotReady", "JobFailed")
+    space.patch(RESTORES, "one", {"spec": {"topics": [{"name": "orders", "as": "copy"}], "dryRun": None}})
+    space.wait(RESTORES, "one")
+    expect(read(client_of(space, "admin"), "copy", 1000) == VALUES, "the restored topic differs")
+
+
+def backup(bed: Bed) -> None:
+    with minio("backups") as endpoint, bed.namespace("backup") as space:
+        space.apply(
+            resource("KafkaTopic", "orders", {}),
+            resource("KafkaUser", "admin", user("scram-sha-512")),
+            secret("store", MINIO_KEYS | {"AWS_ENDPOINT_URL": endpoint, "AWS_REGION": "us-east-1"}),
+            secret("passphrase", {"it": "correct horse"}),
+        )
+        space.start_cluster(1, **SECURE)
+        space.wait("kafkatopics", "orders")
+        space.wait("kafkausers", "admin")
+        expect(write(client_of(space, "admin"), "orders", *VALUES) == "ok", "cannot write")
+        to_a_volume(space)
+        secrets = {"credentialsSecret": "store", "passphraseSecret": {"name": "passphrase", "key": "it"}}
+        to_another_cluster(space, {"url": "s3://backups/kafka", **secrets})
+
+
+SCENARIOS = {"backup": backup}
