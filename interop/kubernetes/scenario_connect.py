@@ -8,6 +8,7 @@ import workload
 from applications import SECURE, annotate, client_of, postgres, read, rule, secret, user, warnings, write
 from harness import CLUSTER, Bed, Namespace, expect, kafka, pool, resource, until
 from kube_api import GATEWAY, Object
+from scenario_day_two import change_authority
 
 CONNECTORS = "kafkaconnectors"
 CONNECTS = "kafkaconnects"
@@ -106,9 +107,10 @@ def connector(bed: Bed) -> None:
         )
         space.wait(CONNECTORS, "java", "NotReady", "no class com.example.Source")
         space.wait(CONNECTORS, "key", "NotReady", "is not allowed")
+        # Longer than the interval at which tasks are polled.
+        workload.expect_quiet(space, 35)
         space.kubectl("delete", "kafkaconnector", "cdc")
         until("the connector is deleted", lambda: ask(space, f"{CLUSTER}-connect", "/connectors") == "[]")
-        workload.expect_quiet(space)
 
 
 def connection(space: Namespace, cluster: str, name: str, kind: str) -> Object:
@@ -135,6 +137,21 @@ def fail_and_restart(space: Namespace) -> None:
     space.wait(CONNECTORS, "sink")
 
 
+def replace_authorities(space: Namespace) -> None:
+    """Users get new certificates, and workers use them and trust the new CA without a restart."""
+    selector = "strimzi.io/name=workers-connect"
+    pods, old = {it["metadata"]["uid"] for it in space.all("pods", selector)}, space.secret("worker")["user.crt"]
+    for authority in ("clients", "cluster"):
+        change_authority(space, f"{CLUSTER}-{authority}-ca", "force-replace")
+    until("the user gets a new certificate", lambda: space.secret("worker")["user.crt"] != old)
+    space.kubectl("delete", "pod", *space.nodes())
+    workload.wait_for_nodes(space, 1)
+    source = {"class": "FileStreamSource", "config": {"file": "/etc/group", "topic": "later"}}
+    space.apply(resource("KafkaConnector", "later", source, "workers"))
+    read(client_of(space, "admin"), "later", 1, 120)
+    expect(pods == {it["metadata"]["uid"] for it in space.all("pods", selector)}, "the workers were restarted")
+
+
 def connect(bed: Bed) -> None:
     """Two workers with a client certificate, whose change of settings is a rolling restart."""
     with bed.namespace("connect") as space:
@@ -158,6 +175,7 @@ def connect(bed: Bed) -> None:
         space.wait(CONNECTORS, "lines")
         expect("root:x:0" in read(client_of(space, "admin"), "lines", 1)[0], "the file was not read")
         fail_and_restart(space)
+        replace_authorities(space)
         space.patch(CONNECTS, "workers", {"spec": {"config": {"offset.flush.interval.ms": "soon"}}})
         space.wait(CONNECTS, "workers", "NotReady", "offset.flush.interval.ms")
         space.patch(CONNECTS, "workers", {"spec": {"config": {"offset.flush.interval.ms": 1000}}})

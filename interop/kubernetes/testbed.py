@@ -26,7 +26,7 @@ from kube_api import GATEWAY
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 CACHE = Path(os.environ.get("OTTLA_INTEROP_CACHE", ROOT / "target" / "interop"))
-PACKAGES = "kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd bubblewrap"
+PACKAGES = "kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd bubblewrap minio-server=2025"
 ENTER = """#!/bin/sh
 # Runs a command in the test bed's network.
 state={state}

@@ -8,6 +8,7 @@
 
 pub mod backup;
 pub mod binding;
+pub mod bridge;
 mod call;
 mod clients;
 pub mod cluster;
@@ -54,6 +55,7 @@ pub static CONTROLLERS: &[Controller] = &[
     connect::CONTROLLER,
     connect::connector::CONTROLLER,
     connect::mirror::CONTROLLER,
+    bridge::CONTROLLER,
     rebalance::CONTROLLER,
     binding::CONTROLLER,
     binding::policy::CONTROLLER,

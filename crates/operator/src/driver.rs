@@ -10,7 +10,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use operator_core::kinds::{self, Cached, KindInfo};
 use operator_core::{
     Answers, CONTROLLERS, Dependency, Done, Effect, Event, Failure, Key, Kind, Object, Write,
-    labels, timestamp,
+    connect, labels, timestamp,
 };
 use serde_json::{Value, json};
 
@@ -131,9 +131,16 @@ impl Driver {
         Ok(())
     }
 
+    /// Tells whether a pass may be no more than the periodic look at a connector's tasks.
+    fn is_polling(&self, key: &Key) -> bool {
+        [connect::connector::KIND, connect::mirror::KIND].contains(&key.kind)
+            && self.shared.lock().store.get(key).is_some_and(Object::is_observed)
+    }
+
     async fn reconcile(&self, batch: Vec<Key>) {
         let now_ms = self.shared.now_ms();
         if now_ms - self.discovered_ms.load(Ordering::Relaxed) > DISCOVERY_MS
+            && !batch.iter().all(|key| self.is_polling(key))
             && let Err(failure) = self.discover().await
         {
             tracing::debug!("cannot list the API groups: {}", failure.message);
@@ -203,7 +210,7 @@ impl Driver {
                     calls.push(call.clone());
                 }
                 Effect::Fetch(key) => {
-                    requests.push(Box::pin(async move { (index, self.api.get(key).await) }));
+                    requests.push(Box::pin(async move { (index, self.fetch(key).await) }));
                 }
                 Effect::DryRun(key, object) => requests.push(Box::pin(async move {
                     let checked = self.api.create(key.kind, &key.namespace, object, true).await;
@@ -222,6 +229,16 @@ impl Driver {
         answers.extend(replies.into_iter().flatten());
         answers.sort_by_key(|(index, _)| *index);
         answers.into_iter().map(|(_, answer)| answer).collect()
+    }
+
+    async fn fetch(&self, key: &Key) -> Result<Value, Failure> {
+        let ticket = match self.shared.lock().fetched.get(key) {
+            Ok(object) => return Ok(object),
+            Err(ticket) => ticket,
+        };
+        let result = self.api.get(key).await;
+        self.shared.lock().fetched.answered(key, ticket, result.as_ref().ok());
+        result
     }
 
     /// Writes, and puts the result into the cache, so that no pass decides on what was before.

@@ -3,6 +3,7 @@
 mod api;
 mod calls;
 mod driver;
+mod fetched;
 mod finalizers;
 mod health;
 mod lease;

@@ -8,6 +8,8 @@ use operator_core::kinds::Cached;
 use operator_core::{Dependency, Key, Object, Queue, Settings, Store};
 use tokio::sync::Notify;
 
+use crate::fetched::Fetched;
+
 /// How long the version of a deleted object is remembered. Watches lag far less.
 const TOMBSTONE_MS: i64 = 120_000;
 
@@ -21,6 +23,7 @@ pub(crate) struct Shared {
 #[derive(Default)]
 pub(crate) struct State {
     pub(crate) store: Store,
+    pub(crate) fetched: Fetched,
     pub(crate) queue: Queue,
     pub(crate) settings: Settings,
     /// The UIDs of objects that were deleted lately, and when.
@@ -97,6 +100,7 @@ impl Shared {
     /// Wakes the resources that have fetched an object which is not in the cache.
     pub(crate) fn touch(&self, key: Key) {
         let state = &mut *self.lock();
+        state.fetched.changed(&key);
         if state.store.get(&key).is_none() {
             state.queue.changed(&Dependency::Object(key), None, self.now_ms());
             self.changed.notify_one();

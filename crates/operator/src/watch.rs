@@ -120,7 +120,7 @@ impl Watch<'_> {
                     let name = object.metadata.name.unwrap_or_default();
                     self.shared.touch(Key { kind: self.kind, namespace, name });
                 }
-                Ok(Event::Init) => {}
+                Ok(Event::Init) => self.shared.lock().fetched.clear(),
                 Ok(Event::InitDone) => failures = 0,
                 Err(error) => self.pause(&error, &mut failures).await,
             }

@@ -138,7 +138,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
         }
     }
     pass.status("bindings", count);
-    steps.into_iter().chain([accepted]).collect()
+    crate::all(steps.into_iter().chain([accepted]))
 }
 
 /// The user belongs to the cluster, so that it keeps its password under another policy, but

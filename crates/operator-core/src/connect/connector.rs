@@ -1,6 +1,6 @@
 //! KafkaConnector: one connector in a KafkaConnect, which is created if there is none.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::USE_RESOURCES;
 use super::commands::Commands;
@@ -71,6 +71,12 @@ fn connect_of<'a>(pass: &Pass<'a>) -> Step<&'a Object> {
         return Ok(connect);
     }
     if let Some(kafka) = pass.get(KAFKA, name).filter(|kafka| !kafka.is_deleting()) {
+        // Other workers could have other offsets, and would repeat what it has delivered.
+        if !pass.object.status()["connectorStatus"].is_null() {
+            let message =
+                format!("KafkaConnect {name} was deleted; create it or the connector again");
+            return Err(Stop::not_ready("ConnectNotFound", message));
+        }
         let metadata = json!({
             "name": name,
             "labels": {labels::CLUSTER: name, labels::MANAGED: "true"},
@@ -80,6 +86,7 @@ fn connect_of<'a>(pass: &Pass<'a>) -> Step<&'a Object> {
         pass.event("ConnectCreated", format!("creating KafkaConnect {name}"));
         pass.apply_as(&kafka.key(), super::KIND, json!({"metadata": metadata, "spec": {}}))?;
     }
+    pass.status("connectorStatus", Value::Null);
     let message = format!("there is no KafkaConnect or Kafka named {name} in this namespace");
     Err(Stop::not_ready("ConnectNotFound", message))
 }

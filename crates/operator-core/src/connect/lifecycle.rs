@@ -19,6 +19,7 @@ const POLL_CHANGING: Duration = Duration::from_secs(1);
 const TRACE_MAX: usize = 2_000;
 /// The annotation that creates a connector without its test.
 const SKIP_TEST: &str = "ottla.io/skip-test";
+pub(super) const STARTING: &str = "Starting";
 /// The reason of the warnings that a worker has about a config.
 const CONFIG_WARNING: &str = "ConnectorConfig";
 
@@ -114,7 +115,7 @@ impl Connector {
         let starting = || {
             api.pass.wake_after(POLL_CHANGING);
             let state = self.state.to_ascii_lowercase();
-            Err(Stop::not_ready("Starting", format!("{} is not {state} yet", self.name)))
+            Err(Stop::not_ready(STARTING, format!("{} is not {state} yet", self.name)))
         };
         let Some(mut status) = api.find("GET", &format!("{}/status", self.path()))? else {
             let outcome = configured.and_then(|()| starting());
@@ -245,7 +246,7 @@ fn lacks_file(message: &str) -> bool {
 fn rejected(api: &Api<'_>, reason: &str, message: &str) -> Stop {
     if lacks_file(message) {
         api.pass.wake_after(POLL_CHANGING);
-        return Stop::not_ready("Starting", "waiting for the workers to get the values of Secrets");
+        return Stop::not_ready(STARTING, "waiting for the workers to get the values of Secrets");
     }
     Stop::failed(reason, message)
 }

@@ -7,12 +7,12 @@ use serde_json::Value;
 use super::commands::{self, Commands};
 use super::connection::{Connection, JAAS};
 use super::files::Files;
-use super::lifecycle::{Connector, Observed};
+use super::lifecycle::{Connector, Observed, STARTING};
 use super::settings;
 use super::workers::Workers;
 use crate::json::items;
 use crate::kinds::KindInfo;
-use crate::{Controller, Field, Kind, Pass, Reader, Step};
+use crate::{Controller, Field, Kind, Pass, Reader, Step, Stop};
 
 pub const KIND: Kind = &KindInfo::strimzi("KafkaMirrorMaker2", "kafkamirrormaker2s");
 pub const CONTROLLER: Controller = Controller::new(KIND, reconcile);
@@ -187,5 +187,8 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     };
     pass.status("connectors", list(|it| &it.status));
     pass.status("autoRestartStatuses", list(|it| &it.restarts));
-    observed.into_iter().try_for_each(|it| it.outcome)
+    let mut outcomes: Vec<Step> = observed.into_iter().map(|it| it.outcome).collect();
+    // A connector that is starting must not hide one that cannot.
+    outcomes.sort_by_key(|it| matches!(it, Err(Stop::NotReady(why)) if why.reason == STARTING));
+    crate::all(outcomes)
 }

@@ -69,7 +69,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     // A connector reports its own invalid references. A Secret that could not be read must not be
     // taken from the workers.
     let is_open = |step: &Step| matches!(step, Err(Stop::Pending | Stop::Failed(_)));
-    steps.into_iter().filter(is_open).collect::<Step>()?;
+    crate::all(steps.into_iter().filter(is_open))?;
     let Some((api, _)) = run(pass, &workers, &settings, &files, is_managed)? else { return Ok(()) };
     let Some(connectors) = connectors else { return Ok(()) };
     remove_others(&api, |name| connectors.iter().any(|connector| connector.name() == name))

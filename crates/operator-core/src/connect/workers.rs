@@ -144,7 +144,7 @@ impl Workers {
                 old => old.map_or(Ok(()), |old| pass.delete(old)),
             },
         ];
-        steps.into_iter().collect::<Step>()?;
+        crate::all(steps)?;
         // The UID keeps those who can read pods from guessing a password by its hash.
         let salt = pass.get(SECRET, &self.names.secret).map(Object::uid);
         let set = self.stateful_set(pass, &json::hash(&json!([salt, settings])));
