@@ -21,6 +21,7 @@ MAY_LACK = {
     "KafkaBridge": r"REST Proxy",
     "KafkaConnect": r"groupId",
     "KafkaConnector": r"use-connector-resources",
+    "KafkaMirrorMaker2": r"no class .*MirrorSourceConnector",
     "KafkaUser": r"authorization",
     "KafkaRebalance": r"[Bb]roker",
 }
