@@ -8,7 +8,6 @@ import workload
 from applications import SECURE, annotate, client_of, postgres, read, rule, secret, user, warnings, write
 from harness import CLUSTER, Bed, Namespace, expect, kafka, pool, resource, until
 from kube_api import GATEWAY, Object
-from scenario_day_two import change_authority
 
 CONNECTORS = "kafkaconnectors"
 CONNECTS = "kafkaconnects"
@@ -137,13 +136,23 @@ def fail_and_restart(space: Namespace) -> None:
     space.wait(CONNECTORS, "sink")
 
 
+def expect_mounted(space: Namespace, file: str, text: str) -> None:
+    line = ["exec", "workers-connect-0", "--", "cat", f"/opt/kafka/ottla/{file}"]
+    until(f"the worker has the new {file}", lambda: text in space.kubectl(*line))
+
+
 def replace_authorities(space: Namespace) -> None:
     """Users get new certificates, and workers use them and trust the new CA without a restart."""
     selector = "strimzi.io/name=workers-connect"
     pods, old = {it["metadata"]["uid"] for it in space.all("pods", selector)}, space.secret("worker")["user.crt"]
+    trusted = space.secret(f"{CLUSTER}-cluster-ca-cert")["ca.crt"]
     for authority in ("clients", "cluster"):
-        change_authority(space, f"{CLUSTER}-{authority}-ca", "force-replace")
-    until("the user gets a new certificate", lambda: space.secret("worker")["user.crt"] != old)
+        annotate(space, "secrets", f"{CLUSTER}-{authority}-ca", "strimzi.io/force-replace", "true")
+    until("the user gets a new certificate", lambda: space.secret("worker")["user.crt"] != old, 240)
+    until("there is a new CA", lambda: space.secret(f"{CLUSTER}-cluster-ca-cert")["ca.crt"] != trusted, 240)
+    space.wait("kafkas", CLUSTER, seconds=240)
+    for file, name, key in (("key", "worker", "user.crt"), ("trust", f"{CLUSTER}-cluster-ca-cert", "ca.crt")):
+        expect_mounted(space, f"worker-{file}store.pem", space.secret(name)[key].decode())
     space.kubectl("delete", "pod", *space.nodes())
     workload.wait_for_nodes(space, 1)
     source = {"class": "FileStreamSource", "config": {"file": "/etc/group", "topic": "later"}}

@@ -19,8 +19,8 @@ PASSWORD = 'a" b="c\\ $(HOME) ${x};'
 def as_operator(space: Namespace, *words: str) -> str:
     """Runs one of Kafka's tools in a pod that has the operator's certificate."""
     keys = space.secret(f"{CLUSTER}-cluster-operator-certs")
-    script = 'cat >/tmp/store.pem; printf "%s\\n" security.protocol=SSL ssl.keystore.location=/tmp/store.pem "$0" >/tmp/p'
-    script += '; "$@" --command-config /tmp/p'
+    script = 'cat >/tmp/store.pem; printf "%s\\n" security.protocol=SSL ssl.keystore.location=/tmp/store.pem "$0"'
+    script += ' >/tmp/p; "$@" --command-config /tmp/p'
     trust = "ssl.truststore.certificates=" + keys["ca.crt"].decode().replace("\n", "\\n")
     line = ["sh", "-c", script, trust, *words, "--bootstrap-server", space.bootstrap(9091)]
     return space.kubectl("exec", "-i", min(space.nodes()), "--", *line, stdin=keys["keystore.pem"].decode())

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::kinds::{CONFIG_MAP, POD, SECRET};
-use crate::testing::World;
+use crate::testing::{World, pointers};
 use crate::{Key, Object};
 
 fn kafka() -> Value {
@@ -104,16 +104,6 @@ fn being_killed_at_any_write_changes_no_outcome() {
     }
     outcomes.dedup();
     assert_eq!(outcomes.len(), 1);
-}
-
-fn pointers(value: &Value, path: &str, found: &mut Vec<String>) {
-    found.push(path.to_owned());
-    for (name, value) in value.as_object().into_iter().flatten() {
-        pointers(value, &format!("{path}/{name}"), found);
-    }
-    for (index, value) in crate::json::items(value).iter().enumerate() {
-        pointers(value, &format!("{path}/{index}"), found);
-    }
 }
 
 #[test]

@@ -18,6 +18,7 @@
 //! | `quietly KIND NAME` | The same, and prints only the changed conditions. |
 //! | `show KIND NAME [POINTER]` | Prints a part of an object; Secrets are decoded. |
 
+mod entities;
 mod pki;
 mod world;
 
@@ -46,6 +47,17 @@ fn run(transcript: &str) -> String {
 
 fn parse(text: &str) -> Value {
     serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+/// Collects the JSON pointers to a value and to all its parts.
+pub(crate) fn pointers(value: &Value, path: &str, found: &mut Vec<String>) {
+    found.push(path.to_owned());
+    for (name, value) in value.as_object().into_iter().flatten() {
+        pointers(value, &format!("{path}/{name}"), found);
+    }
+    for (index, value) in crate::json::items(value).iter().enumerate() {
+        pointers(value, &format!("{path}/{index}"), found);
+    }
 }
 
 #[test]
