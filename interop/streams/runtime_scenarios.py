@@ -277,4 +277,5 @@ def simulation(_: pathlib.Path, options: argparse.Namespace) -> None:
     subprocess.run(command, check=True, cwd=nodes.ROOT, env={**os.environ, "STREAMS_SEEDS": seeds})
 
 
-ALL = {scenario.__name__: scenario for scenario in (faults, takeover, reset, outputs, memory, directory, many, simulation)}
+SCENARIOS = (faults, takeover, reset, outputs, memory, directory, many, simulation)
+ALL = {scenario.__name__: scenario for scenario in SCENARIOS}

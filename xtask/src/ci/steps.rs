@@ -133,7 +133,11 @@ pub(super) const STEPS: &[Step] = &[
     suite("rust-client", "interop --rust-client", &[KAFKA, OPENSSL]),
     suite("rust-streams", "interop --rust-streams", &[KAFKA]),
     suite("streams-runtime", "interop --streams-runtime", &[KAFKA, NetworkNamespaces]),
-    suite("streams-runtime-apache", "interop --streams-runtime --apache faults takeover reset outputs", &[KAFKA]),
+    suite(
+        "streams-runtime-apache",
+        "interop --streams-runtime --apache faults takeover reset outputs",
+        &[KAFKA],
+    ),
     suite("streams-smoke", "interop --streams-smoke", &[KAFKA]),
     suite("cluster", "interop --cluster", &[KAFKA, Commands("ip"), NetworkNamespaces]),
     suite("runbooks", "interop --runbooks", &[PYTHON, Commands("ip ss"), NetworkNamespaces]),
