@@ -47,6 +47,12 @@ pub trait Backend: Send + Sync {
 
     async fn delete(&self, key: &str) -> Result<(), Error>;
 
+    /// The size of the parts of an upload. With S3's limit of 10,000 parts, an object can have
+    /// 160 GiB.
+    fn part_bytes(&self) -> usize {
+        16 << 20
+    }
+
     /// Starts a multipart upload, and returns its ID.
     async fn begin(&self, key: &str) -> Result<String, Error>;
 

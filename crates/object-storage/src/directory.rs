@@ -65,14 +65,13 @@ impl Directory {
     }
 
     fn write(&self, upload: &str, position: u64, body: &[u8]) -> io::Result<()> {
-        let file = self.files().open(self.aside(upload), OpenOptions::write())?;
-        file.write_all_at(body, position)?;
-        file.sync_all()
+        self.files().open(self.aside(upload), OpenOptions::write())?.write_all_at(body, position)
     }
 
     fn publish(&self, key: &str, upload: &str, mode: PutMode) -> io::Result<()> {
         let (files, from, to) = (self.files(), self.aside(upload), self.root.join(key));
         let parent = to.parent().unwrap_or(&self.root);
+        files.open(&from, OpenOptions::write())?.sync_all()?;
         self.create_dir(parent)?;
         match mode {
             PutMode::Overwrite => files.rename(&from, &to)?,
@@ -169,6 +168,11 @@ impl Backend for Directory {
             this.files().sync_dir(path.parent().unwrap_or(&this.root))
         })
         .await
+    }
+
+    /// Small enough to stay in the processor's cache until it is written.
+    fn part_bytes(&self) -> usize {
+        1 << 20
     }
 
     async fn begin(&self, _: &str) -> Result<String, Error> {

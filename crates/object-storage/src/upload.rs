@@ -1,12 +1,9 @@
 //! Writes an object of any size with bounded memory.
 
-use bytes::Bytes;
+use bytes::BytesMut;
 
 use crate::store::Verb;
 use crate::{Error, Store};
-
-/// With S3's limit of 10,000 parts, an object can have 160 GiB.
-const PART_BYTES: usize = 16 << 20;
 
 /// An object that is being written. It appears when [`Upload::finish`] succeeds. Up to the part
 /// size it is one plain put.
@@ -18,7 +15,7 @@ pub struct Upload {
     store: Store,
     key: String,
     part_bytes: usize,
-    buffer: Vec<u8>,
+    buffer: BytesMut,
     id: Option<String>,
     tags: Vec<String>,
     sent: u64,
@@ -26,11 +23,12 @@ pub struct Upload {
 
 impl Upload {
     pub(crate) fn new(store: Store, key: &str) -> Self {
-        let (key, buffer, tags) = (key.to_owned(), Vec::new(), Vec::new());
-        Upload { store, key, part_bytes: PART_BYTES, buffer, id: None, tags, sent: 0 }
+        let (key, buffer, tags) = (key.to_owned(), BytesMut::new(), Vec::new());
+        let part_bytes = store.backend.part_bytes();
+        Upload { store, key, part_bytes, buffer, id: None, tags, sent: 0 }
     }
 
-    /// Sets the size of parts, and so of the buffer: 16 MiB by default. S3 and GCS need 5 MiB.
+    /// Sets the size of parts, and so of the buffer: 16 MiB for a bucket. S3 and GCS need 5 MiB.
     #[must_use]
     pub fn with_part_bytes(self, part_bytes: usize) -> Self {
         Upload { part_bytes: part_bytes.max(1), ..self }
@@ -43,6 +41,8 @@ impl Upload {
                 self.send_part().await?;
             }
             let (now, later) = bytes.split_at(bytes.len().min(self.part_bytes - self.buffer.len()));
+            // Only the pages that are written count, and a buffer that grows is copied each time.
+            self.buffer.reserve(self.part_bytes - self.buffer.len());
             self.buffer.extend_from_slice(now);
             bytes = later;
         }
@@ -79,13 +79,16 @@ impl Upload {
                 &*self.id.insert(id)
             }
         };
-        let body = Bytes::from(std::mem::take(&mut self.buffer));
+        let body = std::mem::take(&mut self.buffer).freeze();
         let (index, position) = (self.tags.len(), self.sent);
         // Counted before it is sent, so that `complete` notices a part that failed.
         self.sent += body.len() as u64;
         self.tags.push(String::new());
         let part = || store.backend.part(&key, id, index, position, body.clone());
         self.tags[index] = store.send(Verb::Write, &key, &part).await?;
+        // New memory would cost a page fault for every 4 KiB.
+        self.buffer = body.try_into_mut().unwrap_or_default();
+        self.buffer.clear();
         Ok(())
     }
 
