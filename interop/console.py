@@ -182,6 +182,8 @@ def run(kind, browser):
     model = console_chat.start_model()
     if kind == "ottla":
         settings |= model | {"connect.services": "shop", "connect.services.shop.url": f"postgres://app:hunter2@127.0.0.1:{nodes.free_port()}/shop"}
+        settings |= {"remote.log.storage.url": (FOLDER / kind / "tier").as_uri(), "remote.log.manager.task.interval.ms": 500,
+                     "remote.log.metadata.topic.num.partitions": 1, "backup.url": (FOLDER / kind / "backups").as_uri()}
     node = (nodes.Ottla if kind == "ottla" else nodes.Apache)(nodes.fresh(FOLDER / kind), settings)
     logins = with_logins(node) if kind == "ottla" else None
     node.start().wait_ready()
