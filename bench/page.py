@@ -45,8 +45,10 @@ PARTS: dict[str, tuple[str, str, str]] = {
             "Produce latency is for 1,000 single records a second; the busy query is an aggregation with a backlog."),
     "tiered": ("Tiered storage", "--tiered",
                "One partition with 1 GB of history, in 16 MiB segments on Apache Kafka's `LocalTieredStorage` layout. CPU per record "
-               "includes the upload. The reader of history runs at full speed on the same cores. New replicas start at the last tiered "
-               "offset (KIP-1023). The MinIO rows have 128 MiB segments, a cold cache, and a proxy that adds the latency."),
+               "includes the upload; Ottla also verifies each batch and syncs the copy to disk. Readers run at full speed on the same "
+               "cores as the paced producer. New replicas start at the last tiered offset (KIP-1023). The MinIO rows have 128 MiB "
+               "segments, a cold cache, and a proxy that adds the latency. Their requests include the ownership checks, here four a "
+               "second and by default one in five seconds. Start-up is measured on a directory store, with `ottla record read`."),
     "tools": ("Command-line tools", "--tools",
               "The same command lines against one node, including process startup."),
     # These need perf, which some machines lack; all others are written before.

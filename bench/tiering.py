@@ -8,7 +8,6 @@ import re
 import socket
 import threading
 import time
-import urllib.request
 from collections.abc import Callable
 from typing import Any
 
@@ -18,7 +17,7 @@ import paced
 import runs
 import tiered
 from confluent_kafka import Producer
-from round_trip import NO_HTTP, Minio
+from round_trip import HTTP, NO_HTTP, Minio
 
 TOPIC: dict[str, object] = {"remote_storage_enable": "true", "local_retention_bytes": 1, "file_delete_delay_ms": 0}
 #: Smaller than the history, so that each pass downloads it.
@@ -54,20 +53,31 @@ def fill(node: Any, topic: str, count: int, segment_mib: int) -> float:
     return float((node.cpu_seconds() - cpu) * 1e6 / count)
 
 
-def read_forever(node: Any, count: int) -> None:
+def read_forever(node: Any, topic: str, count: int) -> None:
     while True:
-        batched.consume(node, "long", count)
+        batched.consume(node, topic, count)
 
 
-def latencies(node: Any, count: int, seconds: int) -> Figures:
+def latencies(node: Any, count: int) -> Figures:
+    """The three cases take turns. The reader of local records shows what any reader costs on these cores."""
     paced.create(node, "paced", **TOPIC)
+    batched.produce(node, "local", count // 2, 1000)
     load = paced.Paced(node, "paced", 2000)
-    load.run(seconds)
-    figures = {"paced 2,000/s: p99, ms": paced.at(load.run(seconds)[1], 0.99)}
-    reader = multiprocessing.Process(target=read_forever, args=(node, count), daemon=True)
-    reader.start()
-    figures["paced 2,000/s beside a reader of history: p99, ms"] = paced.at(load.run(seconds)[1], 0.99)
-    reader.kill()
+    load.run(3)
+
+    def p99(topic: str | None, records: int) -> float:
+        reader = multiprocessing.Process(target=read_forever, args=(node, topic, records), daemon=True)
+        if topic:
+            reader.start()
+        found = float(paced.at(load.run(2)[1], 0.99))
+        if topic:
+            reader.kill()
+            reader.join()
+        return found
+
+    cases = ("", " beside a reader of local records", " beside a reader of history")
+    names = [f"paced 2,000/s{case}: p99, ms" for case in cases]
+    figures: Figures = runs.repeated(names, lambda _: (p99(None, 0), p99("local", count // 2), p99("long", count)))
     load.close()
     return figures
 
@@ -80,11 +90,19 @@ def on_local_storage(kind: Any, folder: pathlib.Path, count: int, stack: context
     node.wait_ready(180)
     fill(node, "short", count // 10, 16)
     fill(node, "warm", count // 2, 16)
-    runs.use_memory(2 * count // 1_000_000 + 1)
-    figures = {"produce and upload 1 KB: broker CPU per record, µs": fill(node, "long", count, 16)}
+
+    def produce(run: int) -> tuple[float]:
+        runs.use_memory(2 * count // 1_000_000 + 1)
+        cpu = fill(node, f"run-{run}", count // 2, 16)
+        tiered.ottla("topic", "delete", f"run-{run}", "--bootstrap-server", node.bootstrap)
+        wait(lambda: not any((folder / "store").glob(f"*/run-{run}-*/*.log")))
+        return (cpu,)
+
+    fill(node, "long", count, 16)
+    figures: Figures = runs.repeated(["produce and upload 1 KB: broker CPU per record, µs"], produce)
     cpu, rate = batched.consume(node, "long", count)
     figures |= {"read history: broker CPU per record, µs": cpu, "read history: records/s": rate}
-    figures |= latencies(node, count, 5)
+    figures |= latencies(node, count)
     second = kind(folder / "second", {
         **settings, "node.id": 2, "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:{port}",
         "controller.quorum.voters": f"1@127.0.0.1:{node.controller_port}"})
@@ -129,17 +147,53 @@ def on_minio(folder: pathlib.Path, count: int, stack: contextlib.ExitStack) -> F
     stack.callback(node.start().stop)
     node.wait_ready()
 
-    def requests_per_gb() -> float:
-        page = urllib.request.urlopen(f"{metrics}/metrics").read().decode()
-        return float(re.findall(r"\nottla_remote_store_requests_total (\S+)", page)[0]) * 1e6 / count
+    def requests_per_gb(direction: str) -> float:
+        page = HTTP.open(f"{metrics}/metrics").read().decode()
+        requests, size = (float(re.findall(rf'{name}_total(?:{{topic=""}})? (\d\S*)', page)[0])
+                          for name in ("ottla_remote_store_requests", f"remote{direction}bytes"))
+        return requests * 1e9 / size
 
+    runs.use_memory(2 * count // 1_000_000 + 1)
     figures = {"MinIO: produce and upload 1 KB: broker CPU per record, µs": fill(node, "long", count, 128),
-               "MinIO: requests per GB written": requests_per_gb()}
-    for delay.value, label in [(0, "MinIO: read history"), (0.05, "MinIO with 50 ms per request: read history")]:
+               "MinIO: requests per GB written": requests_per_gb("copy")}
+
+    def read(seconds: float) -> float:
+        delay.value = seconds
         node.stop()
         node.start().wait_ready()
-        figures[f"{label}: records/s"] = batched.consume(node, "long", count)[1]
-    return {**figures, "MinIO: requests per GB read": requests_per_gb()}
+        return float(batched.consume(node, "long", count)[1])
+
+    names = ["MinIO: read history: records/s", "MinIO with 50 ms per request: read history: records/s"]
+    figures |= runs.repeated(names, lambda _: (read(0), read(0.05)))
+    return {**figures, "MinIO: requests per GB read": requests_per_gb("fetch")}
+
+
+def start_up(folder: pathlib.Path, segments: int, stack: contextlib.ExitStack) -> Figures:
+    """The time from the start of the process to the first remote record, before and after many segments were uploaded
+    and deleted."""
+    url = (folder / "store").as_uri()
+    node = nodes.Ottla(folder / "node", {**NO_HTTP, **tiered.FAST, "remote.log.storage.url": url})
+    stack.callback(node.start().stop)
+    node.wait_ready()
+    fill(node, "kept", 20_000, 1)
+
+    def restart(_: int) -> tuple[float]:
+        node.stop()
+        began = time.perf_counter()
+        node.start().wait_ready()
+        tiered.ottla("record", "read", "kept", "--max", 1, "--raw", "--bootstrap-server", node.bootstrap)
+        return (time.perf_counter() - began,)
+
+    figures: Figures = runs.repeated(["start to first remote record, s"], restart)
+    paced.create(node, "gone", 10, internal_segment_bytes=1024, **TOPIC)
+    producer = Producer({"bootstrap.servers": node.bootstrap, "batch.num.messages": 1, "log_level": 0})
+    for number in range(segments + 10):
+        producer.produce("gone", bytes(600), partition=number % 10)
+    producer.flush(120)
+    wait(lambda: all(len(list(it.glob("*.log"))) == 1 for it in (folder / "node" / "data").glob("gone-?")))
+    tiered.ottla("topic", "delete", "gone", "--bootstrap-server", node.bootstrap)
+    wait(lambda: not any(any(it.iterdir()) for it in (folder / "store").glob("gone-*/*")))
+    return figures | runs.repeated([f"the same after {segments:,} more segments were uploaded and deleted, s"], restart)
 
 
 def measure(node_class: type, quick: bool) -> Figures:
@@ -149,5 +203,7 @@ def measure(node_class: type, quick: bool) -> Figures:
     if node_class is nodes.Ottla:
         with contextlib.ExitStack() as stack:
             figures |= on_minio(nodes.fresh(folder), count, stack)
+        with contextlib.ExitStack() as stack:
+            figures |= start_up(nodes.fresh(folder), 1_000 if quick else 5_000, stack)
     nodes.fresh(folder)
     return figures

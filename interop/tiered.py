@@ -245,8 +245,8 @@ def aiven(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     settings = aiven_storage(directory / "store")
     take_turns(directory / "plain", stack, {**settings, "rsm.config.key.prefix": "plain/"})
     stack.close()
-    take_turns(directory / "zstd", stack, {**settings, "rsm.config.compression.enabled": "true",
-                                           "rsm.config.custom.metadata.fields.include": "REMOTE_SIZE,OBJECT_PREFIX,OBJECT_KEY"})
+    settings["rsm.config.custom.metadata.fields.include"] = "REMOTE_SIZE,OBJECT_PREFIX,OBJECT_KEY"
+    take_turns(directory / "zstd", stack, {**settings, "rsm.config.compression.enabled": "true"})
 
 
 def take_turns(directory: pathlib.Path, stack: contextlib.ExitStack, settings: Settings) -> None:
