@@ -188,7 +188,8 @@ def outputs(folder: pathlib.Path, options: argparse.Namespace) -> None:
             application = guarantee.replace("_", "")
             stage.create(application, ["counts"], {"max.message.bytes": "2000"})
             stage.produce(application, keyed(options.seed, keys, 3))
-            settings = {"processing.guarantee": guarantee, "compression.type": "lz4", "max.block.ms": 3000}
+            settings: dict[str, object] = {"compression.type": "lz4", "max.block.ms": 3000}
+            settings["processing.guarantee"] = guarantee
             instance = stage.start("count", application, application, settings)
             stage.wait_processed(application, [instance])
             expect_counts(stage, application, keys, 3)
