@@ -143,7 +143,7 @@ def strimzi_crds(bed: Bed) -> None:
     bed.require_exclusive()
     for crds in directories(bed, "crds"):
         delete_crds()
-        command("kubectl", "create", "-f", crds)
+        command("kubectl", "create", "-f", crds.resolve())
         command("kubectl", "wait", "--for=condition=Established", "crd", "--all")
         versions = ["kubectl", "get", "crd", "--selector=app=strimzi", "-o=jsonpath={..metadata.resourceVersion}"]
         before = command(*versions)

@@ -59,7 +59,7 @@ def up(state: Path) -> None:
     isolated = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     with (state / "logs/control-plane.log").open("w") as log:
         command = [*isolated, sys.executable, "-B", str(HERE / "control_plane.py"), str(state), str(prefix)]
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
     deadline = time.monotonic() + 240
     while not (state / "ready").exists():
         if process.poll() is not None or time.monotonic() > deadline:
