@@ -270,6 +270,7 @@ impl Consumer {
         }
         loop {
             Box::pin(self.topics.refresh(&self.cluster, &self.config, &self.subscription)).await?;
+            self.reset_recreated();
             Box::pin(self.keep_membership()).await?;
             Box::pin(self.commit_if_due()).await;
             let has_new_lag = std::mem::take(&mut self.has_new_lag);

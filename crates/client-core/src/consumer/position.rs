@@ -82,6 +82,18 @@ impl Consumer {
         Ok(taken)
     }
 
+    /// Treats the positions in a topic that was deleted and created again as out of range. They may
+    /// be valid offsets there, and the records before them would be skipped.
+    pub(super) fn reset_recreated(&mut self) {
+        let recreated = self.topics.take_recreated();
+        if self.is_long_lived && !recreated.is_empty() {
+            let stale = self.assigned.iter_mut().filter(|(at, _)| recreated.contains(&at.0));
+            for (_, state) in stale.filter(|(_, state)| state.position.is_some()) {
+                state.restart(None, Some(self.config.offset_reset));
+            }
+        }
+    }
+
     /// Finds the start offsets of partitions without a position.
     pub(super) async fn find_positions(&mut self) -> Result<(), Error> {
         if self.retry_at(self.cluster.env().now()).is_some() {

@@ -1,6 +1,6 @@
 //! The consumer's knowledge of topics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use env::{Backoff, Instant};
@@ -23,6 +23,10 @@ pub(super) struct Topic {
 #[derive(Debug, Default)]
 pub(super) struct Topics {
     known: BTreeMap<Str, Topic>,
+    /// The last id of each topic, also while it is missing.
+    ids: BTreeMap<Str, Uuid>,
+    /// Those whose id has changed since the last call of [`take_recreated`](Self::take_recreated).
+    recreated: BTreeSet<Str>,
     due: Option<Instant>,
     /// How often in a row a topic or a leader was missing.
     missed: u32,
@@ -50,6 +54,11 @@ impl Topics {
     /// rebalance.
     pub(super) fn counts(&self) -> BTreeMap<Str, usize> {
         self.known.iter().map(|(name, topic)| (name.clone(), topic.leaders.len())).collect()
+    }
+
+    /// Returns the topics that were deleted and created again.
+    pub(super) fn take_recreated(&mut self) -> BTreeSet<Str> {
+        std::mem::take(&mut self.recreated)
     }
 
     /// Makes the next refresh happen at `when`, or earlier.
@@ -86,9 +95,15 @@ impl Topics {
             Err(error) => return Err(error),
         };
         let mut incomplete = false;
-        let mut known = BTreeMap::new();
+        let (mut known, mut ids) = (BTreeMap::new(), BTreeMap::new());
         for topic in response.topics {
             let Some(name) = topic.name.filter(|name| subscription.wants(name)) else { continue };
+            let last = self.ids.get(&name).copied();
+            let id = Some(topic.topic_id).filter(|id| topic.error_code == 0 && !id.is_zero());
+            if last.zip(id).is_some_and(|(last, id)| last != id) {
+                self.recreated.insert(name.detach());
+            }
+            ids.extend(id.or(last).map(|id| (name.detach(), id)));
             match ErrorCode::from_code(topic.error_code) {
                 Some(ErrorCode::None) => {}
                 Some(code) if code.is_retriable() => {
@@ -119,7 +134,7 @@ impl Topics {
         };
         self.missed = if incomplete { self.missed + 1 } else { 0 };
         self.due = Some(now + pause);
-        self.known = known;
+        (self.known, self.ids) = (known, ids);
         Ok(())
     }
 }
