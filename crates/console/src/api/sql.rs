@@ -1,13 +1,12 @@
 //! Streaming SQL: the streams, tables and queries of the SQL server, and statements with their rows.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sql_client::{Event, Reply, Server, Session, items, type_name};
-use sql_syntax::{split, tokenize};
-use tokio::sync::mpsc::Sender;
+use sql_client::{Event, Reply, Rows, Server, Session, items, type_name};
+use sql_syntax::{StatementText, split, tokenize};
 use web::client::Target;
 use web::{BodyStream, Response};
 
@@ -21,6 +20,7 @@ const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 const COLLECTION_TIME: Duration = Duration::from_secs(15);
 const COLLECTED_ROWS: usize = 100;
 const COLLECTED_ROWS_MAX: usize = 10_000;
+const COLLECTED_BYTES_MAX: usize = 16 << 20;
 /// The first words of the statements that change nothing.
 const READING: [&str; 7] = ["SELECT", "PRINT", "SHOW", "LIST", "DESCRIBE", "EXPLAIN", "SET"];
 
@@ -128,47 +128,74 @@ struct Script {
     from_beginning: bool,
 }
 
+/// What a script gives, in the form that the API sends.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Output {
+    Entity { result: Value },
+    Event(Event),
+}
+
+/// A script that runs as far as its output is read.
+struct Run<'a> {
+    session: Session,
+    statements: std::vec::IntoIter<StatementText<'a>>,
+    entities: VecDeque<Value>,
+    rows: Option<Box<Rows>>,
+}
+
+impl<'a> Run<'a> {
+    fn new(console: &Console, script: &'a Script) -> Self {
+        let (mut session, mut parts) = (session(console), split(&script.sql));
+        if script.from_beginning {
+            session.properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
+        }
+        parts.statements.extend(parts.rest);
+        let statements = parts.statements.into_iter();
+        Self { session, statements, entities: VecDeque::new(), rows: None }
+    }
+
+    /// Returns `None` after the last statement.
+    async fn next(&mut self) -> Result<Option<Output>, Error> {
+        loop {
+            if let Some(result) = self.entities.pop_front() {
+                return Ok(Some(Output::Entity { result }));
+            }
+            if let Some(rows) = &mut self.rows
+                && let Some(event) = rows.next().await?
+            {
+                return Ok(Some(Output::Event(event)));
+            }
+            self.rows = None;
+            let Some(statement) = self.statements.next() else { return Ok(None) };
+            match self.session.run(statement).await? {
+                Reply::Entities(entities) => self.entities = entities.into(),
+                Reply::Rows(rows) => self.rows = Some(rows),
+                Reply::Script(_) => {
+                    return Err(Error::bad_request("RUN SCRIPT works only in ottla sql"));
+                }
+            }
+        }
+    }
+}
+
 /// Responds with a line of JSON per result, column list, row and message, until the script ends.
 pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
     let (script, console): (Script, _) = (call.json().await?, call.console.clone());
     let lines = BodyStream::made_by(|lines| async move {
-        let end = match run(&console, &script, &lines).await {
-            Ok(()) => json!({"end": true}),
-            Err(error) => json!({"error": error.message}),
+        // This future is dropped with the receiver.
+        let send = async |line: String| _ = lines.send((line + "\n").into()).await;
+        let mut run = Run::new(&console, &script);
+        let end = loop {
+            match run.next().await {
+                Ok(Some(output)) => send(serde_json::to_string(&output).unwrap_or_default()).await,
+                Ok(None) => break json!({"end": true}),
+                Err(error) => break json!({"error": error.message}),
+            }
         };
-        send(&lines, &end).await;
+        send(end.to_string()).await;
     });
     Ok(Response::new(200, "application/x-ndjson", lines))
-}
-
-async fn run(console: &Console, script: &Script, lines: &Sender<Bytes>) -> Result<(), Error> {
-    let (mut session, statements) = (session(console), split(&script.sql));
-    if script.from_beginning {
-        session.properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
-    }
-    for statement in statements.statements.into_iter().chain(statements.rest) {
-        match session.run(statement).await? {
-            Reply::Entities(entities) => {
-                for entity in entities {
-                    send(lines, &json!({"result": entity})).await;
-                }
-            }
-            Reply::Rows(mut rows) => {
-                while let Some(event) = rows.next().await? {
-                    send::<Event>(lines, &event).await;
-                }
-            }
-            Reply::Script(_) => {
-                return Err(Error::bad_request("RUN SCRIPT works only in ottla sql"));
-            }
-        }
-    }
-    Ok(())
-}
-
-async fn send<T: Serialize>(lines: &Sender<Bytes>, line: &T) {
-    // This future is dropped with the receiver.
-    let _ = lines.send((serde_json::to_string(line).unwrap_or_default() + "\n").into()).await;
 }
 
 /// Runs statements that change nothing, and responds with what they give within a time and a limit.
@@ -194,31 +221,27 @@ pub(crate) async fn execute(mut call: Call) -> Result<Response, Error> {
 }
 
 async fn collect(console: &Console, script: &Script, limit: usize) -> Result<Response, Error> {
-    let (sender, mut receiver) = tokio::sync::mpsc::channel::<Bytes>(1);
-    let mut lines = Vec::new();
-    let running = async move { run(console, script, &sender).await };
+    let (mut run, mut outputs) = (Run::new(console, script), Vec::new());
     let collecting = async {
-        let mut rows = 0;
-        while let Some(line) = receiver.recv().await {
-            rows += usize::from(line.starts_with(b"{\"row\"") || line.starts_with(b"{\"line\""));
+        let (mut rows, mut bytes) = (0, 0);
+        while let Some(output) = run.next().await? {
+            let json = serde_json::to_string(&output).unwrap_or_default();
+            rows += usize::from(matches!(output, Output::Event(Event::Row(_) | Event::Line(_))));
+            bytes += json.len();
             if rows > limit {
-                return Err(Error::new(200, format!("stopped at the limit of {limit} rows")));
+                return Ok(format!("stopped at the limit of {limit} rows"));
             }
-            lines.push(String::from_utf8_lossy(&line).into_owned());
+            if bytes > COLLECTED_BYTES_MAX {
+                return Ok(format!("stopped at the limit of {COLLECTED_BYTES_MAX} bytes"));
+            }
+            outputs.push(json);
         }
-        Ok(())
+        Ok::<_, Error>("complete".to_owned())
     };
-    let ended =
-        tokio::time::timeout(COLLECTION_TIME, async { tokio::try_join!(running, collecting) })
-            .await;
-    let end = match ended {
-        Ok(Ok(_)) => "complete".to_owned(),
-        Ok(Err(error)) if error.status == 200 => error.message,
-        Ok(Err(error)) => return Err(error),
-        Err(_) => {
-            format!("stopped after {} s; the result may be incomplete", COLLECTION_TIME.as_secs())
-        }
-    };
-    let body = format!("{{\"output\":[{}],\"end\":{}}}", lines.join(","), Value::from(end));
+    let end = tokio::time::timeout(COLLECTION_TIME, collecting).await.unwrap_or_else(|_| {
+        let seconds = COLLECTION_TIME.as_secs();
+        Ok(format!("stopped after {seconds} s; the result may be incomplete"))
+    })?;
+    let body = format!("{{\"output\":[{}],\"end\":{}}}", outputs.join(","), Value::from(end));
     Ok(Response::new(200, crate::call::JSON, body))
 }
