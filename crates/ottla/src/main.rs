@@ -16,7 +16,6 @@ use ottla::commands::doctor::{self, DoctorArguments};
 use ottla::commands::install_tools::{self, InstallArguments};
 use ottla::commands::manual::{self, ManualArguments};
 use ottla::commands::recover_quorum::{self, RecoverArguments};
-use ottla::commands::suggest;
 use ottla::launch::container;
 use ottla::launch::server_start;
 use ottla::launch::start::{self, StartArguments};
@@ -191,7 +190,7 @@ fn hint(typed: &str) -> String {
     let command = Arguments::command();
     let mut names: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
     names.extend(all_tools().collect::<Vec<_>>());
-    match suggest::nearest(typed, names.into_iter()) {
+    match sql_syntax::nearest(typed, names) {
         Some(name) => format!("did you mean `ottla {name}`?"),
         None => "see `ottla --help`".to_owned(),
     }

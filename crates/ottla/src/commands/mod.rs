@@ -7,4 +7,3 @@ pub mod doctor;
 pub mod install_tools;
 pub mod manual;
 pub mod recover_quorum;
-pub mod suggest;
