@@ -62,7 +62,7 @@ impl Layout {
             }
         };
         let registry = by_schema.then(|| RegistryReader::new(self, schemas)).transpose()?;
-        Ok(Reader { layout: self.clone(), wanted, registry, exact: false })
+        Ok(Reader { layout: self.clone(), wanted, registry, strictness: Strictness::Lenient })
     }
 
     /// Returns a writer. A format with a registry writes exactly `schema`: the registered text of
@@ -92,19 +92,30 @@ impl Layout {
     }
 }
 
+/// What a reader does with a record that its columns describe only in part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Strictness {
+    /// Converts what it can, as ksqlDB does for declared columns.
+    Lenient,
+    /// Fails where a conversion would change a value, such as a fraction for an integer column.
+    Exact,
+    /// Also fails for a value that no field of a struct holds, or no column if all are wanted.
+    Complete,
+}
+
 pub struct Reader {
     layout: Layout,
     /// Indexes of columns.
     wanted: Vec<usize>,
     registry: Option<RegistryReader>,
-    exact: bool,
+    strictness: Strictness,
 }
 
 impl Reader {
-    /// Makes a JSON fraction in an integer column an error. Otherwise it is cut off, as in ksqlDB.
+    /// The default is [`Strictness::Lenient`].
     #[must_use]
-    pub fn exact(self) -> Self {
-        Reader { exact: true, ..self }
+    pub fn with_strictness(self, strictness: Strictness) -> Self {
+        Reader { strictness, ..self }
     }
 
     /// Reads into `row`, which has a null for each column. Returns false if the bytes stand for null
@@ -118,18 +129,22 @@ impl Reader {
         schema_header: Option<&[u8]>,
         row: &mut [Value],
     ) -> Result<bool> {
-        let Reader { layout, wanted, registry, exact } = self;
+        let (Reader { layout, wanted, registry, .. }, strictness) = (self, self.strictness);
         let row = row
             .get_mut(..layout.columns.len())
             .ok_or_else(|| Error::invalid("the row is too short"))?;
         match (registry, layout.format.kind) {
-            (Some(registry), _) => return registry.read(layout, wanted, bytes, schema_header, row),
+            (Some(registry), _) => {
+                return registry.read((layout, wanted, strictness), bytes, schema_header, row);
+            }
             _ if row.is_empty() => {}
-            (_, FormatKind::Kafka) => row[0] = kafka::read(bytes, &layout.columns[0].ty)?,
+            (_, FormatKind::Kafka) => {
+                row[0] = kafka::read(bytes, &layout.columns[0].ty, strictness)?
+            }
             (_, FormatKind::Delimited) => {
                 delimited::read(bytes, layout.delimiter(), &layout.columns, row)?
             }
-            _ => return json::read_row(layout, wanted, bytes, row, *exact),
+            _ => return json::read_row(layout, wanted, bytes, row, strictness),
         }
         Ok(true)
     }

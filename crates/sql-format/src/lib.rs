@@ -15,7 +15,7 @@ mod tests;
 
 pub use format::{Format, FormatKind, ProtobufNulls};
 pub use json::{Times, read_json, write_json};
-pub use layout::{Layout, Reader, Writer};
+pub use layout::{Layout, Reader, Strictness, Writer};
 pub use registry::{Inferred, RegistrySchema, Schemas, infer, key_record_name};
 pub use schema::framing::SchemaId;
 

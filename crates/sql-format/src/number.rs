@@ -12,11 +12,19 @@ pub(crate) const BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
+/// The part of a member's name that an error repeats.
+const NAME_BYTES_MAX: usize = 100;
 /// Bounds the work on a number that no column can hold.
 const DECIMAL_TEXT_MAX: usize = 4 * sql_types::PRECISION_MAX as usize;
 
 pub(crate) fn mismatch(found: &str, ty: &SqlType) -> Error {
     Error::Invalid(format!("Can't convert type. sourceType: {found}, requiredType: {ty}"))
+}
+
+/// The error for a member of a record that no column or field holds.
+pub(crate) fn unread(name: &str) -> Error {
+    let name = &name[..name.floor_char_boundary(NAME_BYTES_MAX)];
+    Error::Invalid(format!("there is no column for the member '{name}'"))
 }
 
 pub(crate) fn from_integer(number: i64, ty: &SqlType) -> Result<Value> {

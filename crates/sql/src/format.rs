@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use sql_format::{Format, FormatKind, Layout, ProtobufNulls, RegistrySchema, SchemaId, Schemas};
+use sql_format::{
+    Format, FormatKind, Layout, ProtobufNulls, RegistrySchema, SchemaId, Schemas, Strictness,
+};
 use sql_types::{Field, SqlType, Value};
 
 use crate::error::{Error, Result, list, reject};
@@ -259,14 +261,25 @@ impl Encoding {
         traits(self) == traits(other)
     }
 
-    pub(crate) fn reader(&self, wanted: &[bool], schemas: &Arc<dyn Schemas>) -> Result<Reader> {
+    /// `is_whole` tells that the query claims to return all that a record or struct holds.
+    pub(crate) fn reader(
+        &self,
+        wanted: &[bool],
+        is_whole: bool,
+        schemas: &Arc<dyn Schemas>,
+    ) -> Result<Reader> {
+        let strictness = match (self.is_guessed, is_whole) {
+            (false, _) => Strictness::Lenient,
+            (true, false) => Strictness::Exact,
+            (true, true) => Strictness::Complete,
+        };
         let reader = self.layout().reader(wanted, Arc::clone(schemas))?;
-        Ok(Reader(Arc::new(if self.is_guessed { reader.exact() } else { reader })))
+        Ok(Reader(Arc::new(reader.with_strictness(strictness))))
     }
 
     /// For a format without a registry.
     pub(crate) fn plain_reader(&self) -> Result<Reader> {
-        self.reader(&[], &(Arc::new(NoSchemas) as _))
+        self.reader(&[], false, &(Arc::new(NoSchemas) as _))
     }
 
     pub(crate) fn writer(&self, schema: Option<&RegistrySchema>) -> Result<Writer> {

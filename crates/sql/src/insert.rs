@@ -53,6 +53,7 @@ impl InsertPlan {
         if source.window.is_some() {
             reject!("Cannot insert values into windowed stream/table!");
         }
+        context.source_topic(source)?;
         let mut register = Vec::new();
         let schemas = [
             schemas::for_existing(context, &source.key, source, &mut register)?,

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use sql_syntax::{Query, SourceKind};
-use sql_types::Value;
+use sql_syntax::{Query, SelectItem, SourceKind};
+use sql_types::{SqlType, Value};
 use streams_core::{
     ErrorKind, ErrorResponse, Header, OffsetReset, RawRecord, TaskConfig, TaskCounters, Topology,
     TopologyTestDriver,
@@ -55,6 +55,8 @@ pub struct LocalPlan {
     pub scalable: bool,
     pub sources: Vec<String>,
     root: Node,
+    /// It returns `*` or a struct.
+    is_whole: bool,
     /// For a table, what each column holds in a tombstone. A stream's null values give no row.
     tombstone: Option<Vec<Option<KeyPart>>>,
     window: Option<WindowInfo>,
@@ -120,7 +122,10 @@ impl LocalPlan {
             sql_type: output.sql_type.clone(),
             is_key: false,
         });
-        let columns = columns.collect();
+        let columns: Vec<_> = columns.collect();
+        let is_struct = |ty: &SqlType| matches!(ty, SqlType::Struct(_));
+        let is_whole = query.select.iter().any(|item| !matches!(item, SelectItem::Single { .. }))
+            || columns.iter().any(|column| column.sql_type.contains(&is_struct));
         let is_table = projection.relation.kind == SourceKind::Table;
         let tombstone = is_table.then(|| outputs.map(|output| output.key_part).collect());
         let relation = projection.into_relation();
@@ -153,6 +158,7 @@ impl LocalPlan {
             scalable,
             sources: sources.iter().map(|source| source.name.to_string()).collect(),
             root: without_needless_table(relation.node),
+            is_whole,
             tombstone,
             window: relation.window,
             merger,
@@ -166,6 +172,7 @@ impl LocalPlan {
         let keeps_last_rows = self.bounded && tombstone.is_some();
         Builder::new(hooks, None, None).transient(
             &self.root,
+            self.is_whole,
             move |key: Option<&Key>, row: Option<&Row>| {
                 if let Some(key) = key.filter(|_| keeps_last_rows) {
                     return lock(&results).update_group(key, row);
@@ -192,8 +199,11 @@ impl LocalPlan {
         } else {
             ErrorResponse::Continue
         };
-        let config =
-            TaskConfig { deserialization_handler: Arc::new(response), ..TaskConfig::default() };
+        let config = TaskConfig {
+            deserialization_handler: Arc::new(response),
+            late_record_listener: Some(hooks.late_record_listener()),
+            ..TaskConfig::default()
+        };
         let mut driver = TopologyTestDriver::with_config(&topology, "transient", config, now_ms)
             .map_err(|error| crate::Error::Rejected(error.to_string()))?;
         driver.discard_internal_topics();
@@ -297,8 +307,8 @@ impl LocalQuery {
             return error.into();
         }
         RunError(format!(
-            "A record does not fit the columns that were inferred from the topic's newest records: {error}. \
-             Declare a stream with the right columns, or SET '{}'='false' to skip such records.",
+            "A record does not fit the columns that were inferred for the topic: {error}. \
+             Select only columns that fit, declare a stream with the right ones, or SET '{}'='false' to skip such records.",
             FAIL_ON_DESERIALIZATION.name
         ))
     }

@@ -51,6 +51,8 @@ pub(crate) struct Read {
     /// For each position of the row, whether it is decoded. The others stay null.
     pub(crate) wanted: Vec<bool>,
     pub(crate) timestamp: Option<TimestampReader>,
+    /// The query returns `*` or a struct, so inferred columns must cover all that a record holds.
+    pub(crate) is_whole: bool,
 }
 
 /// An expression, and its source for EXPLAIN.

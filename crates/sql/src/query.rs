@@ -26,6 +26,8 @@ pub struct PersistentQuery {
     pub sink: Option<Arc<Source>>,
     /// What the statement and its request set, to be layered over the server's Streams properties.
     pub streams_properties: BTreeMap<String, String>,
+    /// Whether a result that cannot be written is skipped. Otherwise it fails the query.
+    pub skips_unwritable_results: bool,
     pub(crate) root: Node,
     /// How pull queries read its result, if that is a table.
     pub(crate) view: Option<Arc<View>>,
@@ -76,17 +78,11 @@ impl Options {
 
     fn streams_properties(self, context: &Context<'_>) -> BTreeMap<String, String> {
         let mut properties = settings::streams_properties(&context.settings.stored());
-        let handler = |fails: bool| {
-            let response =
-                if fails && self.dead_letter_topic.is_none() { "Fail" } else { "Continue" };
-            format!("org.apache.kafka.streams.errors.LogAnd{response}ExceptionHandler")
-        };
+        let fails = self.fails_on_deserialization && self.dead_letter_topic.is_none();
+        let response = if fails { "Fail" } else { "Continue" };
+        let handler = format!("org.apache.kafka.streams.errors.LogAnd{response}ExceptionHandler");
         let own = [
-            ("deserialization.exception.handler", Some(handler(self.fails_on_deserialization))),
-            (
-                "production.exception.handler",
-                Some(handler(context.settings.is_on(&FAIL_ON_PRODUCTION))),
-            ),
+            ("deserialization.exception.handler", Some(handler)),
             ("errors.dead.letter.queue.topic.name", self.dead_letter_topic.clone()),
             ("stream.time.idle.ms", self.idle_timeout_ms.map(|ms| ms.to_string())),
         ];
@@ -109,6 +105,8 @@ impl PersistentQuery {
             view: View::of(&relation, sink.as_ref().map(|sink| &*sink.source)).map(Arc::new),
             reset: if sink.is_some() { options.reset } else { Some(OffsetReset::Earliest) },
             clock: options.dead_letter_topic.as_ref().map(|_| Arc::clone(context.clock)),
+            skips_unwritable_results: options.dead_letter_topic.is_some()
+                || !context.settings.is_on(&FAIL_ON_PRODUCTION),
             streams_properties: options.streams_properties(context),
             sink: sink.as_ref().map(|sink| Arc::clone(&sink.source)),
             output: sink,
@@ -147,6 +145,22 @@ impl PersistentQuery {
     pub fn topology(&self, hooks: &Hooks) -> Result<Topology> {
         self.output.as_ref().map_or(Ok(()), Sink::check_schema_ids)?;
         self.build(hooks)
+    }
+
+    /// Returns the names of its repartition topics and changelogs.
+    pub fn internal_topics(&self, application_id: &str) -> Vec<String> {
+        let Ok(topology) = self.build(&Hooks::none()) else { return Vec::new() };
+        let metadata = topology.metadata(application_id);
+        let topics = metadata.all().flat_map(|part| {
+            let repartitions = part.sources.iter().filter_map(|it| it.repartition.as_ref());
+            repartitions.chain(part.stores.iter().filter_map(|it| it.changelog.as_ref()))
+        });
+        topics.map(|topic| topic.name.to_string()).collect()
+    }
+
+    /// Returns the ids of the schemas that its results are written with.
+    pub fn schema_ids(&self) -> Vec<i32> {
+        self.output.iter().flat_map(Sink::schema_ids).collect()
     }
 
     /// Returns the name of the store that pull queries read.

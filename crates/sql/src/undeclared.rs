@@ -147,9 +147,16 @@ impl Shape {
             };
         }
         match (&mut *self, &json.value) {
-            (_, J::Null) | (Shape::Boolean, J::Bool(_)) | (Shape::Double, J::Number(_)) => {}
-            (Shape::Bigint, J::Number(number)) if number.to_string().parse::<i64>().is_ok() => {}
-            (Shape::Bigint, J::Number(_)) => *self = Shape::Double,
+            (_, J::Null) | (Shape::Boolean, J::Bool(_)) => {}
+            (Shape::Bigint | Shape::Double, J::Number(number)) => {
+                let number = number.to_string();
+                if number.contains(['.', 'e', 'E']) {
+                    *self = Shape::Double;
+                } else if number.parse::<i64>().is_err() {
+                    // Probably an ID, which a DOUBLE would round.
+                    *self = Shape::Text;
+                }
+            }
             (Shape::Array(shape), J::Array(items)) => {
                 items.iter().for_each(|item| shape.add(item, depth - 1))
             }

@@ -8,8 +8,8 @@ use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use sql_types::{Field, Rounding, SqlType, Value, time};
 
-use crate::number::{from_integer, from_text, mismatch, parse_decimal};
-use crate::{Error, Layout, Result};
+use crate::number::{from_integer, from_text, mismatch, parse_decimal, unread};
+use crate::{Error, Layout, Result, Strictness};
 
 /// The depth to which an object or array is rewritten for a STRING column.
 const TEXT_DEPTH_MAX: u32 = 100;
@@ -20,7 +20,7 @@ pub(crate) fn read_row(
     wanted: &[usize],
     bytes: &[u8],
     row: &mut [Value],
-    exact: bool,
+    strictness: Strictness,
 ) -> Result<bool> {
     let bytes = schema::framing::Frame::read(bytes, None).map_or(bytes, |frame| frame.payload());
     let text =
@@ -28,11 +28,11 @@ pub(crate) fn read_row(
     let text = text.strip_prefix('\u{feff}').unwrap_or(text).trim_ascii();
     match layout.unwrapped() {
         _ if text == "null" => return Ok(false),
-        Some(ty) => row[0] = value(parse::<&RawValue>(text)?.get(), ty, exact)?,
+        Some(ty) => row[0] = value(parse::<&RawValue>(text)?.get(), ty, strictness)?,
         None if !text.starts_with('{') => {
             return Err(Error::invalid("the record is not a JSON object"));
         }
-        None => read_fields(text, &layout.columns, wanted.iter().copied(), row, exact)?,
+        None => read_fields(text, &layout.columns, wanted.iter().copied(), row, strictness)?,
     }
     Ok(true)
 }
@@ -42,7 +42,7 @@ pub(crate) fn read_row(
 /// # Errors
 /// The text is not JSON, or cannot be converted.
 pub fn read_json(text: &str, ty: &SqlType) -> Result<Value> {
-    value(parse::<&RawValue>(text)?.get(), ty, false)
+    value(parse::<&RawValue>(text)?.get(), ty, Strictness::Lenient)
 }
 
 fn parse<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T> {
@@ -55,28 +55,32 @@ fn invalid(error: serde_json::Error) -> Error {
 }
 
 /// Converts `raw`, which is one valid JSON value without white space around it.
-fn value(raw: &str, ty: &SqlType, exact: bool) -> Result<Value> {
+fn value(raw: &str, ty: &SqlType, strictness: Strictness) -> Result<Value> {
+    let is_exact = strictness >= Strictness::Exact;
     match (raw.bytes().next().unwrap_or(b'n'), ty) {
         (b'n', _) => Ok(Value::Null),
         (b'"', SqlType::Boolean) => Err(mismatch("string", ty)),
+        (b'"', SqlType::Bigint | SqlType::Double) if is_exact => Err(mismatch("string", ty)),
         (b'"', _) => from_string(&string(raw)?, ty),
+        (_, SqlType::String) if is_exact => as_json(raw, TEXT_DEPTH_MAX).map(Value::string),
         (_, SqlType::String) => as_text(raw, TEXT_DEPTH_MAX).map(Value::string),
         (first @ (b't' | b'f'), SqlType::Boolean) => Ok(Value::Boolean(first == b't')),
         (b't' | b'f', _) => Err(mismatch("boolean", ty)),
         (b'[', SqlType::Array(item)) => {
-            let items =
-                parse::<Vec<&RawValue>>(raw)?.into_iter().map(|raw| value(raw.get(), item, exact));
+            let items = parse::<Vec<&RawValue>>(raw)?
+                .into_iter()
+                .map(|raw| value(raw.get(), item, strictness));
             items.collect::<Result<_>>().map(Value::Array)
         }
-        (b'[' | b'{', SqlType::Map(key, item)) => map(raw, key, item, exact),
+        (b'[' | b'{', SqlType::Map(key, item)) => map(raw, key, item, strictness),
         (b'[', _) => Err(mismatch("array", ty)),
         (b'{', SqlType::Struct(fields)) => {
             let mut values = vec![Value::Null; fields.len()];
-            read_fields(raw, fields, 0..fields.len(), &mut values, exact)?;
+            read_fields(raw, fields, 0..fields.len(), &mut values, strictness)?;
             Ok(Value::Struct(values.into()))
         }
         (b'{', _) => Err(mismatch("object", ty)),
-        _ => from_number(raw, ty, exact),
+        _ => from_number(raw, ty, is_exact),
     }
 }
 
@@ -100,12 +104,21 @@ fn from_string(text: &str, ty: &SqlType) -> Result<Value> {
     time.map_or_else(|| from_text(text, ty), Ok)
 }
 
-/// A fraction is cut off for an integer column, unless `exact`.
-fn from_number(raw: &str, ty: &SqlType, exact: bool) -> Result<Value> {
+/// A fraction is cut off for an integer column, and a long integer is rounded for a DOUBLE, unless
+/// `is_exact`.
+fn from_number(raw: &str, ty: &SqlType, is_exact: bool) -> Result<Value> {
+    let is_integer = || !raw.contains(['.', 'e', 'E']);
     match ty {
+        SqlType::Double
+            if is_exact
+                && is_integer()
+                && !raw.parse::<f64>().is_ok_and(|number| format!("{number:.0}") == raw) =>
+        {
+            Err(Error::invalid("the integer has more digits than a DOUBLE holds"))
+        }
         SqlType::Double | SqlType::Decimal { .. } => from_text(raw, ty),
-        _ if exact
-            && raw.contains(['.', 'e', 'E'])
+        _ if is_exact
+            && !is_integer()
             && parse_decimal(raw).is_some_and(|number| number.with_scale(0).is_none()) =>
         {
             Err(mismatch("fraction", ty))
@@ -120,18 +133,18 @@ fn from_number(raw: &str, ty: &SqlType, exact: bool) -> Result<Value> {
 }
 
 /// Reads an object, or the array of entries that Kafka Connect writes.
-fn map(raw: &str, key: &SqlType, item: &SqlType, exact: bool) -> Result<Value> {
+fn map(raw: &str, key: &SqlType, item: &SqlType, strictness: Strictness) -> Result<Value> {
     let mut entries = Vec::new();
     if raw.starts_with('[') {
         let fields = [Field::new("key", key.clone()), Field::new("value", item.clone())];
         for entry in parse::<Vec<&RawValue>>(raw)? {
             let mut pair = [Value::Null, Value::Null];
-            read_fields(entry.get(), &fields, 0..2, &mut pair, exact)?;
+            read_fields(entry.get(), &fields, 0..2, &mut pair, strictness)?;
             entries.push(pair.into());
         }
     } else {
         each_member(raw, &mut |name, raw| {
-            entries.push((from_string(name, key)?, value(raw, item, exact)?));
+            entries.push((from_string(name, key)?, value(raw, item, strictness)?));
             Ok(())
         })?;
     }
@@ -144,8 +157,9 @@ fn read_fields(
     fields: &[Field],
     wanted: impl Iterator<Item = usize> + Clone,
     values: &mut [Value],
-    exact: bool,
+    strictness: Strictness,
 ) -> Result<()> {
+    let is_complete = strictness == Strictness::Complete && wanted.clone().count() == fields.len();
     each_member(raw, &mut |name, raw| {
         let upper = (!name.is_ascii()).then(|| name.to_uppercase());
         let is_upper = |field: &str| match &upper {
@@ -155,14 +169,20 @@ fn read_fields(
                     && name.bytes().zip(field.bytes()).all(|(a, b)| a.to_ascii_uppercase() == b)
             }
         };
+        let mut is_read = raw == "null";
         for index in wanted.clone() {
             let field = &fields[index];
+            if strictness >= Strictness::Exact && !values[index].is_null() && is_upper(&field.name)
+            {
+                return Err(Error::invalid("two members have this name").inside(&field.name));
+            }
             if (values[index].is_null() && is_upper(&field.name)) || field.name == name {
                 values[index] =
-                    value(raw, &field.ty, exact).map_err(|error| error.inside(&field.name))?;
+                    value(raw, &field.ty, strictness).map_err(|error| error.inside(&field.name))?;
+                is_read = true;
             }
         }
-        Ok(())
+        if is_complete && !is_read { Err(unread(name)) } else { Ok(()) }
     })
 }
 

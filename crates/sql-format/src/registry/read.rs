@@ -1,6 +1,6 @@
 //! Reads records by the schema that they were written with, and converts them to the columns.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
@@ -10,8 +10,8 @@ use schema::framing::{Frame, SchemaId};
 use sql_types::{Decimal, Field, SqlType, Value, time, write_double};
 
 use super::{RegistrySchema, Schemas, distinct_entries, find_field, generate_protobuf, infer};
-use crate::number::{from_decimal, from_integer, mismatch};
-use crate::{Error, FormatKind, Layout, Result};
+use crate::number::{from_decimal, from_integer, mismatch, unread};
+use crate::{Error, FormatKind, Layout, Result, Strictness};
 
 /// Schemas that one reader keeps; beyond that, it forgets all.
 const KEPT_MAX: usize = 1_000;
@@ -19,6 +19,9 @@ const KEPT_MAX: usize = 1_000;
 /// By the schema's ID and the indexes of the Protobuf message. A schema that cannot be used is kept
 /// too, so that bad records do not each cost a request.
 type Known = HashMap<(SchemaId, Vec<usize>), Result<Arc<Decoder>>>;
+
+/// The columns, the indexes of the wanted ones, and how they are read.
+type Target<'a> = (&'a Layout, &'a [usize], Strictness);
 
 pub(crate) enum RegistryReader {
     /// PROTOBUF_NOSR, whose schema follows from the columns.
@@ -37,14 +40,13 @@ impl RegistryReader {
 
     pub(crate) fn read(
         &self,
-        layout: &Layout,
-        wanted: &[usize],
+        target @ (layout, ..): Target<'_>,
         bytes: &[u8],
         header: Option<&[u8]>,
         row: &mut [Value],
     ) -> Result<bool> {
         let (schemas, known) = match self {
-            RegistryReader::Fixed(decoder) => return decoder.read(layout, wanted, bytes, row),
+            RegistryReader::Fixed(decoder) => return decoder.read(target, bytes, row),
             RegistryReader::ById(schemas, known) => (schemas, known),
         };
         let unframed =
@@ -70,7 +72,7 @@ impl RegistryReader {
             }
             made
         });
-        decoder?.read(layout, wanted, payload, row)
+        decoder?.read(target, payload, row)
     }
 }
 
@@ -90,19 +92,22 @@ impl Decoder {
 
     fn read(
         &self,
-        layout: &Layout,
-        wanted: &[usize],
+        (layout, wanted, strictness): Target<'_>,
         bytes: &[u8],
         row: &mut [Value],
     ) -> Result<bool> {
+        let is_complete = strictness == Strictness::Complete;
         match (self.payload.read(&Bytes::copy_from_slice(bytes))?, &self.conversion) {
             (Data::Null, _) => return Ok(false),
             (data, conversion) if layout.unwrapped().is_some() => {
-                row[0] = conversion.apply(&data)?
+                row[0] = conversion.apply(&data, is_complete)?
             }
-            (Data::Struct(values), Conversion::Struct(members)) => {
+            (Data::Struct(values), Conversion::Struct(members, others)) => {
+                if is_complete && wanted.len() == members.len() {
+                    require_null(others, &values)?;
+                }
                 for index in wanted {
-                    row[*index] = members[*index].read(&values)?;
+                    row[*index] = members[*index].read(&values, is_complete)?;
                 }
             }
             _ => {
@@ -120,7 +125,13 @@ enum Conversion {
     Scalar(Arc<Schema>, SqlType),
     Array(Box<Conversion>),
     Map(Box<Conversion>, Box<Conversion>),
-    Struct(Vec<Member>),
+    /// Also has the index and the name of each field of the schema that no member reads.
+    Struct(Vec<Member>, Vec<(usize, String)>),
+}
+
+fn require_null(fields: &[(usize, String)], values: &[Data]) -> Result<()> {
+    let has_value = |index: usize| !matches!(values.get(index), None | Some(Data::Null));
+    fields.iter().find(|(index, _)| has_value(*index)).map_or(Ok(()), |(_, name)| Err(unread(name)))
 }
 
 struct Member {
@@ -130,10 +141,10 @@ struct Member {
 }
 
 impl Member {
-    fn read(&self, values: &[Data]) -> Result<Value> {
+    fn read(&self, values: &[Data], is_complete: bool) -> Result<Value> {
         let Some((index, conversion)) = &self.source else { return Ok(Value::Null) };
         let data = values.get(*index).unwrap_or(&Data::Null);
-        conversion.apply(data).map_err(|error| error.inside(&self.field.name))
+        conversion.apply(data, is_complete).map_err(|error| error.inside(&self.field.name))
     }
 }
 
@@ -154,29 +165,39 @@ impl Conversion {
                         source: find_field(sources, &field.name).map(source),
                     }
                 };
-                Conversion::Struct(fields.iter().map(member).collect())
+                let members: Vec<_> = fields.iter().map(member).collect();
+                let read: HashSet<_> =
+                    members.iter().filter_map(|it| Some(it.source.as_ref()?.0)).collect();
+                let others = (0..sources.len()).filter(|index| !read.contains(index));
+                let others = others.map(|index| (index, sources[index].name.to_string()));
+                Conversion::Struct(members, others.collect())
             }
             _ => Conversion::Scalar(Arc::clone(schema), ty.clone()),
         }
     }
 
-    fn apply(&self, data: &Data) -> Result<Value> {
+    fn apply(&self, data: &Data, is_complete: bool) -> Result<Value> {
         match (self, data) {
             (_, Data::Null) => Ok(Value::Null),
             (Conversion::Scalar(schema, ty), _) => scalar(schema, data, ty),
-            (Conversion::Array(item), Data::Array(items)) => {
-                items.iter().map(|data| item.apply(data)).collect::<Result<_>>().map(Value::Array)
-            }
+            (Conversion::Array(item), Data::Array(items)) => items
+                .iter()
+                .map(|data| item.apply(data, is_complete))
+                .collect::<Result<_>>()
+                .map(Value::Array),
             (Conversion::Map(key, value), Data::Map(entries)) => {
-                let entries =
-                    entries.iter().map(|entry| Ok((key.apply(&entry.0)?, value.apply(&entry.1)?)));
+                let entries = entries.iter().map(|entry| {
+                    Ok((key.apply(&entry.0, is_complete)?, value.apply(&entry.1, is_complete)?))
+                });
                 entries.collect::<Result<_>>().map(distinct_entries)
             }
-            (Conversion::Struct(members), Data::Struct(values)) => members
-                .iter()
-                .map(|member| member.read(values))
-                .collect::<Result<_>>()
-                .map(Value::Struct),
+            (Conversion::Struct(members, others), Data::Struct(values)) => {
+                if is_complete {
+                    require_null(others, values)?;
+                }
+                let values = members.iter().map(|member| member.read(values, is_complete));
+                values.collect::<Result<_>>().map(Value::Struct)
+            }
             _ => Err(Error::invalid("the data does not match its schema")),
         }
     }

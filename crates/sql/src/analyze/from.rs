@@ -162,7 +162,12 @@ impl Analyzer<'_> {
             })
         };
         let mut relation = Relation {
-            node: Node::Read(Read { source: Arc::clone(source), wanted, timestamp }),
+            node: Node::Read(Read {
+                source: Arc::clone(source),
+                wanted,
+                timestamp,
+                is_whole: false,
+            }),
             kind: source.kind,
             key: key.collect(),
             key_origin: KeyOrigin::Source,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use sql_expr::EvalError;
 use sql_format::Schemas;
 use sql_types::Value;
+use streams_core::{LateRecord, LateRecordListener};
 
 use crate::format::NoSchemas;
 
@@ -39,6 +40,17 @@ pub enum RecordErrorKind {
     Deserialization,
     Processing,
     Serialization,
+    /// A result could not be sent, for example because it is too large.
+    Production,
+    /// The record was dropped because its window had closed.
+    Late,
+}
+
+impl RecordError {
+    fn without_record(step: &str, kind: RecordErrorKind, message: &dyn Display) -> Self {
+        let (step, message) = (step.into(), message.to_string());
+        RecordError { step, kind, message, topic: None, is_key: false, record: None }
+    }
 }
 
 struct Discard;
@@ -48,6 +60,22 @@ impl ProcessingLog for Discard {
 }
 
 impl Hooks {
+    /// Returns what logs the late records of a topology.
+    pub fn late_record_listener(&self) -> LateRecordListener {
+        let log = Arc::clone(&self.log);
+        Arc::new(move |late: &LateRecord<'_>| {
+            log.log(RecordError::without_record("Window", RecordErrorKind::Late, late));
+        })
+    }
+
+    /// Logs an error that reached the production handler. A sink has logged those of its format.
+    pub fn log_production_error(&self, error: &streams_core::Error) {
+        if !error.cause().is_some_and(|cause| cause.is::<sql_format::Error>()) {
+            let step = error.node().unwrap_or("Sink");
+            self.log.log(RecordError::without_record(step, RecordErrorKind::Production, error));
+        }
+    }
+
     /// For topologies that are only checked or described.
     pub(crate) fn none() -> Self {
         Hooks { log: Arc::new(Discard), schemas: Arc::new(NoSchemas) }

@@ -70,8 +70,12 @@ impl Decoder {
             Role::Key | Role::Value => None,
         };
         Ok(Decoder {
-            keys: source.key.reader(&vec![true; source.key_count()], &hooks.schemas)?,
-            values: source.value.reader(&wanted, &hooks.schemas)?,
+            keys: source.key.reader(
+                &vec![true; source.key_count()],
+                read.is_whole,
+                &hooks.schemas,
+            )?,
+            values: source.value.reader(&wanted, read.is_whole, &hooks.schemas)?,
             scattered: source.columns.iter().any(crate::Column::is_header).then_some(positions),
             headers: columns().filter(|(_, at)| read.wanted[*at]).filter_map(header).collect(),
             read: read.clone(),

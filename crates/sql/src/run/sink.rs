@@ -45,6 +45,10 @@ impl Sink {
         self.key.check_id().and_then(|()| self.value.check_id())
     }
 
+    pub(crate) fn schema_ids(&self) -> impl Iterator<Item = i32> {
+        [&self.key, &self.value].into_iter().filter_map(|schema| Some(schema.get()?.id))
+    }
+
     pub(super) fn attach(&self, mut stream: KStream<Key, Row>, hooks: &Hooks) -> Result<()> {
         let (source, log) = (&self.source, Log::new(hooks));
         if let Some(reader) = self.timestamp.clone() {

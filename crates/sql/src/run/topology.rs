@@ -12,7 +12,7 @@ use super::binary::RowSerde;
 use super::key::AnyKey;
 use super::{Clock, Hooks, Key, KeySerde, Log, Pipeline, Row, Sink, read, steps};
 use crate::error::{Error, Result, reject};
-use crate::logical::{Node, Step, Store};
+use crate::logical::{Node, Read, Step, Store};
 
 /// The output of a node.
 pub(super) enum Flow {
@@ -40,6 +40,8 @@ pub(crate) struct Builder<'a> {
     reset: Option<OffsetReset>,
     /// Set if records whose time a broker would reject go to a dead letter topic.
     clock: Option<Clock>,
+    /// See [`Read::is_whole`](crate::logical::Read::is_whole).
+    is_whole: bool,
     sources: Cell<u32>,
 }
 
@@ -55,6 +57,7 @@ impl<'a> Builder<'a> {
             log: Log::new(hooks),
             reset,
             clock,
+            is_whole: false,
             sources: Cell::new(0),
         }
     }
@@ -68,10 +71,12 @@ impl<'a> Builder<'a> {
     }
 
     pub(crate) fn transient(
-        self,
+        mut self,
         root: &Node,
+        is_whole: bool,
         emit: impl Fn(Option<&Key>, Option<&Row>) + Send + Sync + 'static,
     ) -> Result<Topology> {
+        self.is_whole = is_whole;
         changes(self.flow(root)?).foreach(emit);
         self.finish()
     }
@@ -90,7 +95,7 @@ impl<'a> Builder<'a> {
                     OffsetReset::Latest
                 });
                 let name = format!("Source-{}", self.sources.replace(self.sources.get() + 1));
-                let mut source = source.clone();
+                let mut source = Read { is_whole: self.is_whole, ..source.clone() };
                 source.timestamp.iter_mut().for_each(|reader| reader.clock.clone_from(&self.clock));
                 Flow::Stream(read::stream(&self.builder, &source, self.hooks, reset, &name)?)
             }

@@ -244,13 +244,15 @@ impl World {
     /// A query with the id of a running one continues at its offsets, and restores its state.
     fn start(&mut self, query: Arc<PersistentQuery>) -> Result<()> {
         let property = |name: &str| query.streams_properties.get(name);
-        let handler = |name: &str| {
-            let continues = property(name).is_some_and(|class| class.contains("Continue"));
+        let skips_unreadable = property("deserialization.exception.handler")
+            .is_some_and(|class| class.contains("Continue"));
+        let handler = |continues: bool| {
             Arc::new(if continues { ErrorResponse::Continue } else { ErrorResponse::Fail })
         };
         let config = TaskConfig {
-            deserialization_handler: handler("deserialization.exception.handler"),
-            production_handler: handler("production.exception.handler"),
+            deserialization_handler: handler(skips_unreadable),
+            production_handler: handler(query.skips_unwritable_results),
+            late_record_listener: Some(self.hooks().late_record_listener()),
             dead_letter_topic: property("errors.dead.letter.queue.topic.name")
                 .map(|name| name.as_str().into()),
             ..TaskConfig::default()
