@@ -82,7 +82,7 @@ struct Parser<'a> {
     types: Types<'a>,
     /// The parameters of the enclosing lambdas.
     lambdas: Vec<Name>,
-    /// The keywords that would have fitted at the current token, for suggestions.
+    /// The keywords that would have fitted from the current token on, for suggestions.
     tried: Vec<&'static str>,
     /// How deep the rules have recursed.
     depth: u32,
@@ -108,7 +108,10 @@ impl<'a> Parser<'a> {
 
     /// Returns whether these keywords or symbols, separated by spaces, come next.
     fn sees(&self, words: &str) -> bool {
-        words.split(' ').enumerate().all(|(distance, word)| self.ahead(distance).is(word))
+        // Most attempts fail, and splitting would be most of a pull query's time in the parser.
+        let first = |text: &str| text.as_bytes().first().map(u8::to_ascii_uppercase);
+        first(self.tokens[self.index].text) == first(words)
+            && words.split(' ').enumerate().all(|(distance, word)| self.ahead(distance).is(word))
     }
 
     /// Passes these keywords or symbols if all of them come next.
@@ -117,7 +120,7 @@ impl<'a> Parser<'a> {
         if is_next {
             words.split(' ').for_each(|_| _ = self.advance());
         } else {
-            self.tried.extend(words.split(' ').next());
+            self.tried.push(words);
         }
         is_next
     }
@@ -245,7 +248,8 @@ impl<'a> Parser<'a> {
             _ => describe(&format!("'{found}'")),
         };
         let keyword =
-            nearest(token.text, self.tried.iter().copied()).filter(|word| !token.is(word));
+            nearest(token.text, self.tried.iter().filter_map(|words| words.split(' ').next()))
+                .filter(|word| !token.is(word));
         if let Some(keyword) = keyword.or_else(|| self.misspelled_clause()) {
             detail += &format!(". Did you mean {keyword}?");
         }
