@@ -9,7 +9,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 import nodes  # noqa: E402
 
-SUITES = ("clients", "standalone", "permissions", "failover", "tutorial", "postgres", "differential")
+SUITES = ("clients", "standalone", "permissions", "schemas", "failover", "tutorial", "postgres", "differential")
 # ksql-python-ng passes an argument that httpx 0.28 removed.
 PACKAGES = (
     "confluent-kafka==2.* httpx[http2]==0.27.* requests websockets ksqldb==1.* ksql-python-ng==0.29.* "

@@ -102,6 +102,17 @@ class Acls:
             result.result(30)
 
 
+def logins(api: Api) -> None:
+    """Every route but the probes needs a login."""
+    for path in ("/healthcheck", "/chc/live", "/v1/metadata/id"):
+        assert api.http.get(path, auth=None).status_code == 200, path
+    for path in ("/", "/info", "/status", "/status/a", "/clusterStatus", "/is_valid_property/a", "/metrics", "/ws/query"):
+        assert api.http.get(path, auth=None).status_code == 401, path
+    public = ("/ksql", "/ksql/terminate", "/query", "/query-stream", "/inserts-stream", "/close-query")
+    for path in (*public, "/internal/pull", "/internal/report", "/internal/close-query"):
+        assert api.http.post(path, json={}, auth=None).status_code == 401, path
+
+
 def refusals(bob: Api, query: str) -> None:
     """Bob may do anything with topics named bob*, and nothing else."""
     for sql in (
@@ -133,6 +144,8 @@ def refusals(bob: Api, query: str) -> None:
         "ALTER STREAM orders ADD COLUMN x INT;",
     ):
         assert refusal(partial(bob.execute, sql)) == DENIED, sql
+    chunk = {"sql": "SELECT * FROM ann_totals;", "properties": {}, "version": 0, "query_id": query}
+    assert refusal(lambda: bob.post("/internal/pull", {**chunk, "part": {"partition": 0, "cursor": []}})) == DENIED
     assert refusal(lambda: bob.post("/inserts-stream", {"target": "orders"})) == DENIED
     assert refusal(lambda: bob.execute("ALTER SYSTEM 'commit.interval.ms' = '1';")) == FORBIDDEN
     assert refusal(lambda: bob.execute("SHOW CONNECTORS;")) == FORBIDDEN
@@ -151,10 +164,7 @@ def main() -> None:
         admin, ann, bob, acls = api("node"), api("ann"), api("bob"), Acls(node)
         assert admin.http.get("/info").http_version == "HTTP/2"
         assert refusal(lambda: api("ann", "bob-secret").execute("SHOW STREAMS;")) == 40100
-        assert (
-            ann.http.get("/info", auth=None).status_code == 401
-            and ann.http.get("/healthcheck", auth=None).status_code == 200
-        )
+        logins(ann)
         admin.execute(
             "CREATE STREAM orders (id INT KEY, total INT) "
             "WITH (KAFKA_TOPIC='orders', PARTITIONS=1, VALUE_FORMAT='AVRO');"

@@ -1,12 +1,14 @@
 //! The server's own settings. The language's are in `sql`, those of Streams in `ottla_streams`.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
 use ottla_streams::StreamsConfig;
 
+use crate::compat;
 use crate::error::StartError;
 
 /// A setting of the server. A request cannot override it, unless it is in [`PER_REQUEST`].
@@ -32,6 +34,8 @@ settings! {
         "How long `ASSERT SCHEMA` waits without `TIMEOUT`.";
     ASSERT_TOPIC_TIMEOUT "ksql.assert.topic.default.timeout.ms" "1000"
         "How long `ASSERT TOPIC` waits without `TIMEOUT`.";
+    COMMAND_RATE_MAX "ksql.server.command.topic.rate.limit" ""
+        "Statements a second that may change the catalog, per server. No limit if empty.";
     CONNECT_URL "ksql.connect.url" ""
         "Kafka Connect for connector statements. If empty, the node's own, or \
          `http://localhost:8083` for a standalone server.";
@@ -46,6 +50,8 @@ settings! {
          __share_group_state,_ottla.*,connect-configs,connect-offsets,connect-status,\
          connect-statuses"
         "Regular expressions of the topics that only `SHOW ALL TOPICS` lists.";
+    INTERNAL_MIN_ISR "ksql.internal.topic.min.insync.replicas" ""
+        "`min.insync.replicas` of the command topic. If empty, the brokers' default.";
     INTERNAL_REPLICAS "ksql.internal.topic.replicas" "3"
         "Replication factor of the command topic; at most the number of brokers.";
     LOG_ROWS "ksql.logging.processing.rows.include" "false"
@@ -77,19 +83,32 @@ settings! {
     PERSISTENT_QUERIES_MAX "ksql.query.persistent.active.limit" "1000"
         "Persistent queries of the service.";
     STANDBY_READS "ksql.query.pull.enable.standby.reads" "true"
-        "Whether a standby answers pull queries while the active task is unavailable.";
+        "Whether a standby answers pull queries while the active task is unavailable. A request \
+         can override it.";
     STANDBY_LAG_MAX "ksql.query.pull.max.allowed.offset.lag" "9223372036854775807"
         "Changelog records that such a standby may be behind. A request can override it.";
     PULL_QUERIES_MAX "ksql.query.pull.max.concurrent.requests" "1024"
-        "Concurrent pull queries on tables, per server.";
+        "Concurrent pull queries, per server.";
+    PULL_BANDWIDTH_MAX "ksql.query.pull.max.hourly.bandwidth.megabytes" ""
+        "MiB of pull query results in the last hour, above which a server starts no more. No limit \
+         if empty.";
+    PULL_RATE_MAX "ksql.query.pull.max.qps" ""
+        "Pull queries a second, per server. No limit if empty.";
     PULL_TIMEOUT "ksql.query.pull.unavailable.timeout.ms" "10000"
         "How long a pull query waits for a partition that no server can read.";
+    PUSH_BANDWIDTH_MAX "ksql.query.push.v2.max.hourly.bandwidth.megabytes" ""
+        "The same limit as that of pull queries, for scalable push queries.";
     BACKOFF_INITIAL "ksql.query.retry.backoff.initial.ms" "15000"
         "Delay before a failed persistent query restarts. It doubles with each failure.";
     BACKOFF_MAX "ksql.query.retry.backoff.max.ms" "900000"
         "Upper bound of that delay.";
     THREADS "ksql.query.threads" "1"
         "Threads that all queries share. The program sets one per core, with low priority in a broker.";
+    READ_ONLY_TOPICS "ksql.readonly.topics"
+        "_confluent.*,__confluent.*,_schemas,__consumer_offsets,__transaction_state,\
+         __share_group_state,_ottla.*,connect-configs,connect-offsets,connect-status,\
+         connect-statuses"
+        "Regular expressions of the topics that no statement may write to or delete.";
     REGISTRY_URL "ksql.schema.registry.url" ""
         "Schema Registry URLs, separated by commas. If empty, the node's own. \
          `ksql.schema.registry.basic.auth.user.info` and `ksql.schema.registry.ssl.*` apply.";
@@ -100,10 +119,12 @@ settings! {
     STATE_DIR "ksql.streams.state.dir" ""
         "Directory of the state stores. If empty, one next to the node's first log directory, \
          or `kafka-streams` in the temporary directory for a standalone server.";
+    SUBSTITUTION "ksql.variable.substitution.enable" "true"
+        "Whether `${name}` is replaced by a variable's value. A request can override it.";
 }
 
 /// The settings of this table that a request may override.
-pub(crate) const PER_REQUEST: &[&Setting] = &[STANDBY_LAG_MAX];
+pub(crate) const PER_REQUEST: &[&Setting] = &[STANDBY_LAG_MAX, STANDBY_READS, SUBSTITUTION];
 
 /// The prefix that Streams and client properties may have.
 pub(crate) const STREAMS_PREFIX: &str = "ksql.streams.";
@@ -147,9 +168,22 @@ const CLIENT_PREFIXES: &[&str] = &[
 
 /// Whether only the operator may set a Streams property.
 pub(crate) fn is_reserved(name: &str) -> bool {
+    RESERVED.iter().any(|reserved| without_prefixes(name).starts_with(reserved))
+}
+
+/// Returns the name of a Streams property without `ksql.streams.` and the prefix of a client.
+pub(crate) fn without_prefixes(name: &str) -> &str {
     let name = name.strip_prefix(STREAMS_PREFIX).unwrap_or(name);
-    let name = CLIENT_PREFIXES.iter().find_map(|it| name.strip_prefix(it)).unwrap_or(name);
-    RESERVED.iter().any(|reserved| name.starts_with(reserved))
+    CLIENT_PREFIXES.iter().find_map(|it| name.strip_prefix(it)).unwrap_or(name)
+}
+
+/// Whether a setting is in the server's table or in the language's.
+pub(crate) fn is_defined(name: &str) -> bool {
+    defined_names().any(|known| known == name)
+}
+
+fn defined_names() -> impl Iterator<Item = &'static str> {
+    SETTINGS.iter().map(|it| it.name).chain(sql::SETTINGS.iter().map(|it| it.name))
 }
 
 /// Whether the language or Streams has a setting of this name.
@@ -180,7 +214,9 @@ pub struct Config {
     pub(crate) service_id: String,
     pub(crate) assert_schema_timeout: Duration,
     pub(crate) assert_topic_timeout: Duration,
-    pub(crate) hidden_topics: Vec<java_regex::Regex>,
+    pub(crate) hidden_topics: TopicPatterns,
+    pub(crate) read_only_topics: TopicPatterns,
+    pub(crate) internal_min_isr: Option<NonZeroU16>,
     pub(crate) internal_replicas: i16,
     pub(crate) log: LogConfig,
     pub(crate) push_queries_max: u32,
@@ -192,11 +228,26 @@ pub struct Config {
     pub(crate) standby_reads: bool,
     pub(crate) standby_lag_max: i64,
     pub(crate) pull_queries_max: u32,
+    pub(crate) pull_rate_max: Option<f64>,
+    pub(crate) pull_mib_max: Option<u64>,
+    pub(crate) push_mib_max: Option<u64>,
+    pub(crate) command_rate_max: Option<f64>,
+    pub(crate) substitutes_variables: bool,
     pub(crate) pull_timeout: Duration,
     pub(crate) backoff_initial: Duration,
     pub(crate) backoff_max: Duration,
     pub(crate) threads: usize,
     pub(crate) command_timeout: Duration,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct TopicPatterns(Vec<java_regex::Regex>);
+
+impl TopicPatterns {
+    /// A pattern that gives up on a name counts as a match, since these lists withhold topics.
+    pub(crate) fn contains(&self, topic: &str) -> bool {
+        self.0.iter().any(|pattern| pattern.matches(topic).unwrap_or(true))
+    }
 }
 
 /// The settings of the processing log.
@@ -227,6 +278,27 @@ impl Values {
         self.text(setting).to_lowercase().parse().map_err(|error| self.invalid(setting, error))
     }
 
+    fn optional<T: FromStr<Err: ToString>>(
+        &self,
+        setting: &Setting,
+    ) -> Result<Option<T>, StartError> {
+        (!self.text(setting).is_empty()).then(|| self.get(setting)).transpose()
+    }
+
+    fn rate(&self, setting: &Setting) -> Result<Option<f64>, StartError> {
+        match self.optional::<f64>(setting)? {
+            Some(rate) if rate <= 0.0 || !rate.is_finite() => {
+                Err(self.invalid(setting, "expected a positive number"))
+            }
+            rate => Ok(rate),
+        }
+    }
+
+    fn patterns(&self, setting: &Setting) -> Result<TopicPatterns, StartError> {
+        let patterns = self.list(setting).map(java_regex::Regex::new).collect::<Result<_, _>>();
+        patterns.map(TopicPatterns).map_err(|error| self.invalid(setting, error))
+    }
+
     fn millis(&self, setting: &Setting) -> Result<Duration, StartError> {
         self.get::<u32>(setting).map(|millis| Duration::from_millis(millis.into()))
     }
@@ -237,10 +309,11 @@ impl Values {
 }
 
 impl Config {
-    /// Reads ksqlDB's server properties. Also returns the names that have no effect.
+    /// Reads ksqlDB's server properties. Also returns the unknown names that do not start with
+    /// `ksql.`: a container's `KSQL_*` variables include some that are not settings.
     ///
     /// # Errors
-    /// A value is invalid.
+    /// A value is invalid, or a setting is unknown or not supported.
     pub fn new<'a>(
         properties: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<(Self, Vec<String>), StartError> {
@@ -251,6 +324,10 @@ impl Config {
             let own = if name == "state.dir" { STATE_DIR.name } else { name };
             if let Some(setting) = SETTINGS.iter().find(|setting| setting.name == own) {
                 values.0.insert(setting.name, value.to_owned());
+            } else if !is_defined(name)
+                && compat::is_ignored(name, value).map_err(StartError::Invalid)?
+            {
+                tracing::debug!("the SQL setting {name} has no effect");
             } else if OF_HOST.iter().any(|prefix| bare.starts_with(prefix)) {
                 // Credentials are among these, and must not reach the command topic.
             } else if is_query_property(name) && (!is_reserved(name) || bare.starts_with("state."))
@@ -260,6 +337,12 @@ impl Config {
                     Ok(()) => settings.push((name, value)),
                     Err(reason) => return Err(StartError::Setting { name, value, reason }),
                 }
+            } else if name.starts_with("ksql.") {
+                let nearest = sql_syntax::nearest(name, defined_names());
+                let hint = nearest.map(|it| format!("; did you mean {it}?")).unwrap_or_default();
+                return Err(StartError::Invalid(format!(
+                    "{name} is unknown or not supported{hint}"
+                )));
             } else {
                 unknown.push(name.to_owned());
             }
@@ -275,9 +358,6 @@ impl Config {
         if !service_id.bytes().all(is_legal) {
             return Err(values.invalid(SERVICE_ID, "it is part of topic names"));
         }
-        let hidden_topics = values.list(HIDDEN_TOPICS).map(|pattern| {
-            java_regex::Regex::new(pattern).map_err(|error| values.invalid(HIDDEN_TOPICS, error))
-        });
         let log = LogConfig {
             topic: match values.text(LOG_TOPIC) {
                 "" => format!("{service_id}ksql_processing_log"),
@@ -294,7 +374,9 @@ impl Config {
             service_id,
             assert_schema_timeout: values.millis(ASSERT_SCHEMA_TIMEOUT)?,
             assert_topic_timeout: values.millis(ASSERT_TOPIC_TIMEOUT)?,
-            hidden_topics: hidden_topics.collect::<Result<_, _>>()?,
+            hidden_topics: values.patterns(HIDDEN_TOPICS)?,
+            read_only_topics: values.patterns(READ_ONLY_TOPICS)?,
+            internal_min_isr: values.optional(INTERNAL_MIN_ISR)?,
             internal_replicas: values.get(INTERNAL_REPLICAS)?,
             log,
             push_queries_max: values.get(PUSH_QUERIES_MAX)?,
@@ -309,6 +391,11 @@ impl Config {
             standby_reads: values.get(STANDBY_READS)?,
             standby_lag_max: values.get(STANDBY_LAG_MAX)?,
             pull_queries_max: values.get(PULL_QUERIES_MAX)?,
+            pull_rate_max: values.rate(PULL_RATE_MAX)?,
+            pull_mib_max: values.optional(PULL_BANDWIDTH_MAX)?,
+            push_mib_max: values.optional(PUSH_BANDWIDTH_MAX)?,
+            command_rate_max: values.rate(COMMAND_RATE_MAX)?,
+            substitutes_variables: values.get(SUBSTITUTION)?,
             pull_timeout: values.millis(PULL_TIMEOUT)?,
             backoff_initial: values.millis(BACKOFF_INITIAL)?,
             backoff_max: values.millis(BACKOFF_MAX)?,
@@ -366,17 +453,47 @@ mod tests {
         let (config, unknown) = Config::new([
             ("sasl.jaas.config", "secret"),
             ("ksql.streams.ssl.key.password", "secret"),
-            ("ksql.streams.producer.sasl.jaas.config", "secret"),
             ("ksql.schema.registry.basic.auth.user.info", "ann:secret"),
             ("ksql.streams.commit.interval.ms", "7"),
             ("ksql.service.id", "shop_"),
-            ("ksql.no.such", "1"),
+            ("service.port", "1"),
         ])
         .unwrap();
-        assert_eq!(unknown, ["ksql.streams.producer.sasl.jaas.config", "ksql.no.such"]);
+        assert_eq!(unknown, ["service.port"]);
         assert!(!format!("{config:?}").contains("secret"));
         assert_eq!(config.settings.streams_properties()["commit.interval.ms"], "7");
         assert_eq!(config.command_topic(), "_confluent-ksql-shop__command_topic");
+    }
+
+    #[test]
+    fn a_setting_that_is_not_implemented_is_harmless_or_rejected_by_name() {
+        let harmless = [
+            ("ksql.heartbeat.enable", "true"),
+            ("ksql.streams.rocksdb.config.setter", "a.B"),
+            ("ksql.suppress.enabled", "TRUE"),
+            ("ksql.schema.registry.ssl.truststore.location", "trust.p12"),
+            ("authentication.roles", "**"),
+            ("heap.opts", "-Xmx1g"),
+        ];
+        let (config, unknown) = Config::new(harmless).unwrap();
+        assert_eq!((unknown.len(), config.settings.streams_properties().len()), (0, 0));
+        for name in [
+            "authentication.roles",
+            "ksql.internal.listener",
+            "ksql.no.such",
+            "ksql.security.extension.class",
+            "ksql.streams.application.id",
+            "ksql.streams.producer.sasl.jaas.config",
+            "ksql.streams.production.exception.handler",
+            "ksql.streams.topology.update.enable",
+            "producer.interceptor.classes",
+            "ssl.client.auth",
+        ] {
+            let error = Config::new([(name, "secret")]).unwrap_err().to_string();
+            assert!(error.starts_with(name) && !error.contains("secret"), "{error}");
+        }
+        let error = Config::new([("ksql.readonly.topic", "a")]).unwrap_err().to_string();
+        assert!(error.ends_with("did you mean ksql.readonly.topics?"), "{error}");
     }
 
     #[test]

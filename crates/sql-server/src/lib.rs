@@ -7,11 +7,13 @@
 
 mod authors;
 mod commands;
+mod compat;
 mod config;
 mod error;
 mod extensions;
 mod facts;
 mod http;
+mod limits;
 mod peers;
 mod postgres;
 mod processing_log;
@@ -21,6 +23,7 @@ mod session;
 mod statements;
 #[cfg(test)]
 mod tests;
+mod topic_watch;
 mod user;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -76,11 +76,16 @@ impl LogWriter {
         Ok(())
     }
 
-    fn push(self: &Arc<Self>, logger: &str, (kind, field): (u8, &str), details: Json) {
+    fn push(
+        self: &Arc<Self>,
+        (logger, level): (&str, &str),
+        (kind, field): (u8, &str),
+        details: Json,
+    ) {
         let env = self.topic.cluster().env();
         let entry = json!({
             "logger": format!("processing.{logger}"),
-            "level": "ERROR",
+            "level": level,
             "time": env.clock().wall_ms(),
             "message": {"type": kind, field: details},
         });
@@ -101,7 +106,11 @@ impl LogWriter {
     }
 
     async fn write(self: Arc<Self>, mut entries: mpsc::UnboundedReceiver<Bytes>) {
-        let config = ProducerConfig { buffer_memory: 4 << 20, ..ProducerConfig::default() };
+        let config = ProducerConfig {
+            buffer_memory: 4 << 20,
+            may_create_topics: false,
+            ..ProducerConfig::default()
+        };
         let producer = Producer::new(self.topic.cluster(), config);
         let mut batch = Vec::new();
         while entries.recv_many(&mut batch, 4_096).await > 0 {
@@ -123,6 +132,7 @@ pub(crate) struct QueryLog {
     query_id: String,
     writer: Arc<LogWriter>,
     pub(crate) errors: Counter,
+    pub(crate) late_records: Counter,
 }
 
 fn cut(text: &str) -> &str {
@@ -132,7 +142,7 @@ fn cut(text: &str) -> &str {
 impl QueryLog {
     pub(crate) fn new(writer: &Arc<LogWriter>, query_id: &str) -> Arc<Self> {
         let (query_id, writer) = (query_id.to_owned(), Arc::clone(writer));
-        Arc::new(Self { query_id, writer, errors: Counter::new() })
+        Arc::new(Self { query_id, writer, errors: Counter::new(), late_records: Counter::new() })
     }
 
     /// Logs the error that stopped the query.
@@ -140,14 +150,15 @@ impl QueryLog {
         if self.writer.has_room() {
             let details =
                 json!({"threadName": self.query_id, "errorMessage": cut(message), "cause": []});
-            self.writer.push(&self.query_id, (4, "kafkaStreamsThreadError"), details);
+            self.writer.push((&self.query_id, "ERROR"), (4, "kafkaStreamsThreadError"), details);
         }
     }
 }
 
 impl ProcessingLog for QueryLog {
     fn log(&self, error: RecordError) {
-        self.errors.add(1);
+        let is_late = error.kind == RecordErrorKind::Late;
+        if is_late { &self.late_records } else { &self.errors }.add(1);
         if !self.writer.has_room() {
             return;
         }
@@ -156,19 +167,22 @@ impl ProcessingLog for QueryLog {
         let mut details = json!({"errorMessage": cut(&error.message), "cause": []});
         let kind = match error.kind {
             RecordErrorKind::Deserialization => (0, "deserializationError"),
-            RecordErrorKind::Processing => (1, "recordProcessingError"),
+            RecordErrorKind::Processing | RecordErrorKind::Late => (1, "recordProcessingError"),
+            RecordErrorKind::Production => (2, "productionError"),
             RecordErrorKind::Serialization => (3, "serializationError"),
         };
         match error.kind {
             RecordErrorKind::Deserialization => {
                 details["recordB64"] = record.map(|record| STANDARD.encode(record)).into();
             }
+            RecordErrorKind::Production => details = json!({"errorMessage": cut(&error.message)}),
             _ => details["record"] = record.map(String::from_utf8_lossy).into(),
         }
         if let Some(topic) = error.topic.filter(|_| kind.0 != 1) {
             details["topic"] = json!(&*topic);
             details["target"] = if error.is_key { "key" } else { "value" }.into();
         }
-        self.writer.push(&format!("{}.{}", self.query_id, error.step), kind, details);
+        let logger = format!("{}.{}", self.query_id, error.step);
+        self.writer.push((&logger, if is_late { "WARN" } else { "ERROR" }), kind, details);
     }
 }

@@ -17,13 +17,15 @@ use crate::commands::CommandLog;
 use crate::config::Config;
 use crate::error::{ApiError, Code, Result, StartError};
 use crate::http::Counters;
+use crate::limits::Limits;
 use crate::peers::Peers;
 use crate::processing_log::LogWriter;
 use crate::queries::Queries;
 use crate::session::Session;
 use crate::user::User;
 
-/// How often an unused server looks whether another one has created the command topic.
+/// How often an unused server looks whether another one has created the command topic, and a used
+/// one whether it still exists.
 const POLL_INTERVAL: Duration = Duration::from_secs(20);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -80,6 +82,7 @@ pub(crate) struct Server {
     /// Held from planning a command until it is applied, so that only other servers can be first.
     pub(crate) command_lock: Mutex<()>,
     pub(crate) queries: Queries,
+    pub(crate) limits: Limits,
     pub(crate) peers: Peers,
     pub(crate) log: Arc<LogWriter>,
     pub(crate) counters: Counters,
@@ -134,6 +137,7 @@ impl SqlServer {
             commands: CommandLog::new(cluster, &config, &host),
             command_lock: Mutex::new(()),
             queries: Queries::new(&config),
+            limits: Limits::new(env, &config),
             peers: Peers::new(env, peer_tls),
             log: LogWriter::new(&own.cluster, config.log.clone()),
             counters: Counters::default(),
@@ -167,7 +171,7 @@ impl SqlServer {
                     _ = snapshots.changed().await;
                 }
             };
-            tokio::join!(reconciling, server.find_command_topic());
+            tokio::join!(reconciling, server.watch_command_topic());
         })
     }
 
@@ -197,7 +201,7 @@ impl SqlServer {
 }
 
 impl Server {
-    async fn find_command_topic(&self) {
+    async fn watch_command_topic(&self) {
         let mut retry = RETRY_INTERVAL;
         while !self.commands.is_replayed() {
             let pause = match self.commands.latest().await {
@@ -207,6 +211,10 @@ impl Server {
             retry = (retry * 2).min(POLL_INTERVAL);
             self.env.sleep(pause).await;
         }
+        loop {
+            self.env.sleep(POLL_INTERVAL).await;
+            self.commands.check_topic().await;
+        }
     }
 
     /// Starts and stops persistent queries to match the catalog.
@@ -214,6 +222,14 @@ impl Server {
         if self.commands.is_replayed() && !self.is_stopping() {
             self.queries.reconcile(self);
         }
+    }
+
+    /// Fails for a topic of `ksql.readonly.topics`. `action` completes "Cannot ...".
+    pub(crate) fn check_writable(&self, action: &str, topic: &str) -> Result<()> {
+        if self.config.read_only_topics.contains(topic) {
+            return Err(ApiError::statement(format!("Cannot {action} read-only topic: {topic}")));
+        }
+        Ok(())
     }
 
     pub(crate) fn is_stopping(&self) -> bool {

@@ -1,6 +1,8 @@
 //! The statements of one request or connection, with its properties and variables.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::str::FromStr;
 use std::sync::Arc;
 
 use sql::{Catalog, Facts, Planner, Settings};
@@ -9,9 +11,9 @@ use sql_syntax::{Statement, StatementText, parse_statement, split, substitute};
 use crate::commands::Snapshot;
 use crate::config::{self, PER_REQUEST, SETTINGS};
 use crate::error::{ApiError, Result};
-use crate::facts;
 use crate::server::Server;
 use crate::user::User;
+use crate::{compat, facts};
 
 /// Statements of one request.
 const STATEMENTS_MAX: usize = 1_000;
@@ -46,13 +48,20 @@ pub(crate) fn statements(text: &str) -> Result<Vec<StatementText<'_>>> {
     Ok(script.statements)
 }
 
+fn parse<T: FromStr>(value: &str) -> Result<T, T::Err> {
+    value.trim().to_ascii_lowercase().parse()
+}
+
 impl Server {
     /// Fails unless a request may override a property of this name.
     pub(crate) fn check_override(&self, name: &str) -> Result<(), String> {
-        let bare =
-            |name: &str| name.strip_prefix(config::STREAMS_PREFIX).unwrap_or(name).to_owned();
+        let is_denied = |denied: &String| {
+            let bare = denied.strip_prefix(config::STREAMS_PREFIX).unwrap_or(denied);
+            bare == config::without_prefixes(name)
+                || bare == name.strip_prefix(config::STREAMS_PREFIX).unwrap_or(name)
+        };
         let is_in = |table: &[&config::Setting]| table.iter().any(|setting| setting.name == name);
-        if self.config.denylist.iter().any(|denied| bare(denied) == bare(name))
+        if self.config.denylist.iter().any(is_denied)
             || config::is_reserved(name)
             || (is_in(SETTINGS) && !is_in(PER_REQUEST))
         {
@@ -61,10 +70,29 @@ impl Server {
                  (use UNSET to reset their default value): [{name}]"
             ));
         }
-        if is_in(PER_REQUEST) || config::is_query_property(name) {
+        if is_in(PER_REQUEST) || config::is_query_property(name) || compat::is_ignored(name, "")? {
             return Ok(());
         }
         Err(format!("Not recognizable as ksql, streams, consumer, or producer property: '{name}'"))
+    }
+
+    /// Checks the name and the value of an override. Returns false if it has no effect.
+    pub(crate) fn check_property(&self, name: &str, value: &str) -> Result<bool, String> {
+        self.check_override(name)?;
+        if !config::is_defined(name) && compat::is_ignored(name, value)? {
+            return Ok(false);
+        }
+        let invalid = |error: &dyn Display| format!("Invalid value {value} for {name}: {error}");
+        if name == config::STANDBY_LAG_MAX.name {
+            parse::<i64>(value).map_err(|error| invalid(&error))?;
+        } else if PER_REQUEST.iter().any(|setting| setting.name == name) {
+            parse::<bool>(value).map_err(|error| invalid(&error))?;
+        } else {
+            config::check_streams_property(name, value)?;
+            let checked = self.config.settings.with([(name.to_owned(), value.to_owned())]);
+            checked.map_err(|error| error.to_string())?;
+        }
+        Ok(true)
     }
 }
 
@@ -79,18 +107,10 @@ impl Session {
     }
 
     pub(crate) fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
-        self.server.check_override(name)?;
-        if name == config::STANDBY_LAG_MAX.name {
-            value
-                .parse::<i64>()
-                .map_err(|error| format!("Invalid value {value} for {name}: {error}"))?;
-        } else {
-            config::check_streams_property(name, value)?;
-            let checked = self.server.config.settings.with([(name.to_owned(), value.to_owned())]);
-            checked.map_err(|error| error.to_string())?;
+        if self.server.check_property(name, value)? {
+            self.unset(name);
+            self.properties.insert(name.to_owned(), value.to_owned());
         }
-        self.unset(name);
-        self.properties.insert(name.to_owned(), value.to_owned());
         Ok(())
     }
 
@@ -110,10 +130,16 @@ impl Session {
         Ok(())
     }
 
-    pub(crate) fn standby_lag_max(&self) -> i64 {
-        let given =
-            self.properties.get(config::STANDBY_LAG_MAX.name).and_then(|it| it.parse().ok());
-        given.unwrap_or(self.server.config.standby_lag_max)
+    /// The override of a setting of [`PER_REQUEST`].
+    fn own<T: FromStr>(&self, setting: &config::Setting) -> Option<T> {
+        parse(self.properties.get(setting.name)?).ok()
+    }
+
+    /// How far a standby may be behind; `None` if standbys do not answer.
+    pub(crate) fn standby_lag_max(&self) -> Option<i64> {
+        let config = &self.server.config;
+        let reads = self.own(config::STANDBY_READS).unwrap_or(config.standby_reads);
+        reads.then(|| self.own(config::STANDBY_LAG_MAX).unwrap_or(config.standby_lag_max))
     }
 
     pub(crate) fn settings(&self, snapshot: &Snapshot) -> Result<Settings> {
@@ -128,7 +154,11 @@ impl Session {
             found.map(|(_, value)| value.as_str())
         };
         let parse = || {
-            let text = match source.text.contains("${") {
+            let text = match source.text.contains("${")
+                && self
+                    .own(config::SUBSTITUTION)
+                    .unwrap_or(self.server.config.substitutes_variables)
+            {
                 true => substitute(source.text, &variable)?,
                 false => source.text.to_owned(),
             };

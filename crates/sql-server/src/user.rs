@@ -69,6 +69,7 @@ impl User {
                 block_max: INSERT_TIMEOUT,
                 delivery_timeout: INSERT_TIMEOUT,
                 buffer_memory: INSERT_BUFFER_BYTES,
+                may_create_topics: false,
                 ..ProducerConfig::default()
             };
             Producer::new(&self.cluster, config)

@@ -34,7 +34,6 @@ const TOPIC: Columns = &[
 const LISTS: &[(&str, &str, Columns)] = &[
     ("streams", "streams", SOURCE),
     ("tables", "tables", SOURCE),
-    ("queries", "queries", QUERY),
     ("kafka_topics", "topics", TOPIC.split_at(2).0),
     ("kafka_topics_extended", "topics", TOPIC),
     (
@@ -82,6 +81,9 @@ const QUERY_DETAILS: Columns = &[
     ("Query type", "/queryType"),
     ("Status", "/state"),
     ("Consumer group", "/consumerGroupId"),
+    ("Lag", "/lag"),
+    ("Record errors", "/recordErrors"),
+    ("Late records", "/lateRecords"),
     ("Reads", "/sources"),
     ("Writes", "/sinks"),
     ("SQL", "/statementText"),
@@ -104,6 +106,7 @@ pub(crate) fn render(entity: &Value) -> String {
         "source_descriptions" => items(&entity["sourceDescriptions"]).map(source).collect(),
         "queryDescription" => query(&entity["queryDescription"]),
         "query_descriptions" => items(&entity["queryDescriptions"]).map(query).collect(),
+        "queries" => queries(&entity["queries"]),
         "describe_function" => function(entity),
         "type_list" => {
             let types = entity["types"].as_object().into_iter().flatten();
@@ -120,6 +123,14 @@ pub(crate) fn render(entity: &Value) -> String {
     let warnings = items(&entity["warnings"])
         .map(|warning| lines(&format!("Warning: {}", text(&warning["message"]))));
     body + &warnings.collect::<String>()
+}
+
+/// Lists queries, and then why some have failed.
+fn queries(all: &Value) -> String {
+    let cause = |query: &Value| {
+        Some(lines(&format!("{}: {}", text(&query["id"]), query["error"].as_str()?)))
+    };
+    list(all, QUERY) + &items(all).filter_map(cause).collect::<String>()
 }
 
 fn source(description: &Value) -> String {
@@ -245,6 +256,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn the_list_of_queries_ends_with_the_causes_of_their_errors() {
+        let queries = json!([{"id": "A", "error": "no topic"}, {"id": "B", "error": null}]);
+        let shown = render(&json!({"@type": "queries", "queries": queries}));
+        assert!(shown.ends_with("-\nA: no topic\n"), "{shown}");
+    }
 
     #[test]
     fn a_description_shows_nested_types_and_keys() {

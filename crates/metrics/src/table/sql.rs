@@ -15,16 +15,22 @@ metrics! {
     ROWS_INSERTED: Counter "ottla_sql_rows_inserted_total" in "rows" [];
     /// Requests that pull queries sent to other servers.
     PULL_FORWARDED: Counter "ottla_sql_pull_forwarded_total" in "requests" [];
+    /// Statements that a limit on rate, concurrency or bandwidth refused.
+    THROTTLED: Counter "ottla_sql_throttled_total" in "statements" [];
     /// Input records that a persistent query processed on this server since it last started.
     PROCESSED: Counter "ottla_sql_query_records_processed_total" in "records" ["query"];
     /// Input records of this server's partitions that a persistent query has yet to process.
     LAG: Gauge "ottla_sql_query_lag" in "records" ["query"];
-    /// Records that a persistent query could not read or evaluate.
+    /// Records that a persistent query could not read, evaluate or write.
     RECORD_ERRORS: Counter "ottla_sql_query_record_errors_total" in "errors" ["query"];
+    /// Records that a persistent query dropped because they were late, once for each closed window.
+    LATE_RECORDS: Counter "ottla_sql_query_late_records_total" in "records" ["query"];
+    /// Whether a persistent query is in the state `ERROR` on this server.
+    FAILED: Gauge "ottla_sql_query_failed" in "0 or 1" ["query"];
     /// Restarts of a persistent query after a failure.
     RESTARTS: Counter "ottla_sql_query_restarts_total" in "restarts" ["query"];
     /// Processing log entries dropped because the log's topic did not keep up.
     LOG_DROPPED: Counter "ottla_sql_processing_log_dropped_total" in "entries" [];
-    /// Whether the command topic has a record that this server cannot apply.
+    /// Whether the command topic was deleted, or has a record that this server cannot apply.
     DEGRADED: Gauge "ottla_sql_degraded" in "0 or 1" [];
 }

@@ -27,6 +27,12 @@ use crate::services::sql_authors::is_denied;
 const CLIENT_ID: &str = "ksql";
 const BESIDE_BROKER: &str = "ksql.listeners";
 const CONNECT: &str = "http://localhost:8083";
+/// Defaults inside a node. While the broker sends a query a fetch response of several MiB, the other
+/// connections of its thread wait, and so does whoever needs that core.
+const SMALL_FETCHES: [(&str, &str); 2] = [
+    ("ksql.streams.fetch.max.bytes", "262144"),
+    ("ksql.streams.max.partition.fetch.bytes", "131072"),
+];
 
 pub(crate) const SERVICE: Service = Service {
     name: "sql",
@@ -84,13 +90,13 @@ fn serve(arguments: &SqlServerArguments, listeners: &str) -> Result<(), StartErr
     let prefixed = statics
         .iter()
         .filter_map(|(name, value)| Some((name.strip_prefix("ksql.streams.")?, value)));
-    let connection = |name: &str| {
-        ["bootstrap.", "security.", "sasl.", "ssl."].iter().any(|it| name.starts_with(it))
-    };
     let mut brokers = statics.clone();
     prefixed
-        .filter(|(name, _)| connection(name))
+        .filter(|(name, _)| is_of_connection(name))
         .for_each(|(name, value)| brokers.set(name, value, config::Origin::BuiltIn));
+    if statics.get(BESIDE_BROKER).is_some() {
+        return Err(start_error(format!("{BESIDE_BROKER} is a node's setting; use listeners")));
+    }
     let config = read_config(statics.iter())?;
     let script = config.queries_file().map(|path| read(&path)).transpose()?;
     let script = script.map(|bytes| String::from_utf8(bytes).map_err(start_error)).transpose()?;
@@ -125,6 +131,10 @@ fn serve(arguments: &SqlServerArguments, listeners: &str) -> Result<(), StartErr
     })
 }
 
+fn is_of_connection(name: &str) -> bool {
+    ["bootstrap.", "security.", "sasl.", "ssl."].iter().any(|it| name.starts_with(it))
+}
+
 fn list(statics: &StaticConfig, name: &str) -> Vec<String> {
     let items = statics.get(name).unwrap_or_default().split(',').map(str::trim);
     items.filter(|item| !item.is_empty()).map(str::to_owned).collect()
@@ -138,7 +148,7 @@ fn read_config<'a>(
     all.insert(0, ("ksql.query.threads", cores.as_str()));
     let (config, unknown) = Config::new(all).map_err(start_error)?;
     for name in unknown {
-        tracing::warn!("ignoring unknown or unsupported SQL setting {name}");
+        tracing::warn!("ignoring {name}, which is not a setting of the SQL server");
     }
     Ok(config)
 }
@@ -293,11 +303,19 @@ fn attach(env: &Env, server: SqlServer, address: Option<(String, u16)>, running:
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config: node, addresses, schemas, connect, .. } = host;
     let (listeners, statics): (&[String], _) = (&node.products.sql_listeners, node.static_config());
-    let config = read_config(statics.iter().filter(|(name, _)| name.starts_with("ksql.")))?;
+    let given = statics.iter().filter(|(name, _)| name.starts_with("ksql."));
+    let config = read_config(SMALL_FETCHES.into_iter().chain(given))?;
     if config.queries_file().is_some() {
         return Err(start_error(
             "ksql.queries.file needs a server of its own: ottla ksql-server-start",
         ));
+    }
+    let mut names = statics.iter().filter_map(|(name, _)| name.strip_prefix("ksql.streams."));
+    if let Some(name) = names.find(|name| is_of_connection(name)) {
+        return Err(start_error(format!(
+            "ksql.streams.{name} needs a server of its own, since a node's uses the node's cluster: \
+             ottla ksql-server-start"
+        )));
     }
     let access = Access::beside_broker(env, node, addresses, CLIENT_ID, listeners).await;
     let (client, logins) = clients(access.map_err(start_error)?);

@@ -30,12 +30,12 @@ pub(crate) fn is_denied(
             let name = Str::copy_from(&topic);
             let filter =
                 ResourcePattern { resource_type: resource.type_code(), name, pattern_type: MATCH };
-            let Ok(found) = admin.describe_acls(Some(&filter)).await else { return false };
+            let found = admin.describe_acls(Some(&filter)).await.map_err(|it| it.to_string())?;
             let acls: Vec<_> = found.into_iter().filter_map(for_any_host).collect();
             let (principal, host) =
                 (&Principal::user(Str::copy_from(&user)), Ipv4Addr::LOCALHOST.into());
             let asked = Asked { principal, host, operation, resource };
-            !authorizer.decide(&AclRules::new(&acls), &asked).is_allowed()
+            Ok(!authorizer.decide(&AclRules::new(&acls), &asked).is_allowed())
         })
     }))
 }

@@ -1,6 +1,8 @@
 //! Follows the command topic and appends to it.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::num::NonZeroU16;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -14,6 +16,7 @@ use super::{Entry, Snapshot};
 use crate::config::Config;
 use crate::error::{ApiError, Code, Result};
 use crate::lock;
+use crate::topic_watch::{TopicState, TopicWatch};
 
 /// How long an append, or catching up with the topic, may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -35,6 +38,10 @@ pub(crate) struct CommandLog {
     /// `None` in headless mode, where commands are only applied.
     topic: Option<StateTopic>,
     replication_factor: i16,
+    min_isr: Option<NonZeroU16>,
+    watch: Option<tokio::sync::Mutex<TopicWatch>>,
+    /// Not a fault, which is final: a broker that has just started may not know the topic yet.
+    is_missing: AtomicBool,
     state: Arc<State>,
     /// Set once the topic exists and has been replayed.
     follower: OnceCell<Follower>,
@@ -98,6 +105,9 @@ impl CommandLog {
         Self {
             topic: cluster.map(|cluster| StateTopic::new(cluster, Str::copy_from(&name))),
             replication_factor: config.internal_replicas,
+            min_isr: config.internal_min_isr,
+            watch: cluster.map(|cluster| TopicWatch::new(cluster, [&*name]).into()),
+            is_missing: AtomicBool::new(false),
             state: Arc::new(State {
                 topic: name,
                 defaults: config.settings.clone(),
@@ -125,7 +135,36 @@ impl CommandLog {
     }
 
     pub(crate) fn fault(&self) -> Option<String> {
-        lock(&self.state.fault).clone()
+        let missing = || self.is_missing.load(Ordering::Relaxed).then(|| self.deleted());
+        lock(&self.state.fault).clone().or_else(missing)
+    }
+
+    fn deleted(&self) -> String {
+        format!(
+            "The command topic {} was deleted. This server keeps running its queries, but loses \
+             them when it restarts: save their statements (SHOW STREAMS EXTENDED, SHOW TABLES \
+             EXTENDED, SHOW QUERIES), restart all servers, and run them again",
+            self.state.topic
+        )
+    }
+
+    /// Notices if the topic was deleted. Returns false if no more commands can be applied.
+    pub(crate) async fn check_topic(&self) -> bool {
+        let Some(watch) = &self.watch else { return true };
+        let (state, was_healthy) = (watch.lock().await.check().await.pop(), self.fault().is_none());
+        match state.map(|(_, state)| state) {
+            Some(TopicState::Present { .. }) => self.is_missing.store(false, Ordering::Relaxed),
+            Some(TopicState::Missing) => self.is_missing.store(true, Ordering::Relaxed),
+            Some(TopicState::Recreated) => {
+                _ = lock(&self.state.fault).get_or_insert_with(|| self.deleted())
+            }
+            Some(TopicState::Unknown) | None => {}
+        }
+        let fault = self.fault();
+        if let Some(fault) = fault.as_ref().filter(|_| was_healthy) {
+            tracing::error!("the SQL server accepts no commands: {fault}");
+        }
+        fault.is_none()
     }
 
     /// The last command of each ID.
@@ -137,7 +176,8 @@ impl CommandLog {
     pub(crate) async fn latest(&self) -> Result<Arc<Snapshot>> {
         if let Some(topic) = &self.topic {
             match self.follower.get() {
-                Some(follower) => catch_up(topic, follower).await?,
+                Some(follower) if self.check_topic().await => catch_up(topic, follower).await?,
+                Some(_) => {}
                 None if topic.exists().await? => _ = self.follow(topic).await?,
                 None => {}
             }
@@ -165,7 +205,11 @@ impl CommandLog {
             let state = Arc::clone(&self.state);
             // An earlier replay may have timed out. This one finds its records outdated.
             let follower = Follower::start(topic, follow, Box::new(move |it| state.receive(it)));
-            catch_up(topic, &follower).await.map(|()| follower)
+            catch_up(topic, &follower).await?;
+            if let Some(watch) = &self.watch {
+                watch.lock().await.check().await;
+            }
+            Ok::<_, ApiError>(follower)
         };
         let is_first = !self.follower.initialized();
         let follower = self.follower.get_or_try_init(replay).await?;
@@ -229,10 +273,16 @@ impl CommandLog {
             ("retention.bytes", "-1"),
             ("unclean.leader.election.enable", "false"),
         ];
+        let min_isr =
+            self.min_isr.map(|count| ("min.insync.replicas".into(), count.to_string().into()));
         let spec = NewTopic {
             partitions: Some(1),
             replication_factor: Some(self.replication_factor.clamp(1, brokers)),
-            configs: configs.map(|(name, value)| (name.into(), value.into())).into(),
+            configs: configs
+                .into_iter()
+                .map(|(name, value)| (name.into(), value.into()))
+                .chain(min_isr)
+                .collect(),
             ..NewTopic::default()
         };
         let attempt = "Could not create the command topic";

@@ -35,7 +35,7 @@ impl Counters {
 pub(super) fn page(server: &Server) -> Response {
     let (mut text, counters) = (Text::default(), &server.counters);
     let queries: Vec<_> =
-        server.queries.all().into_iter().map(|query| (query.report(), query)).collect();
+        server.queries.all().into_iter().map(|query| (query.report(server), query)).collect();
     let mut family = text.family(&table::QUERIES);
     for state in ["running", "paused", "error"] {
         family.sample(
@@ -52,7 +52,15 @@ pub(super) fn page(server: &Server) -> Response {
     text.one(&table::ROWS_RETURNED, [], counters.rows_returned.get());
     text.one(&table::ROWS_INSERTED, [], counters.rows_inserted.get());
     text.one(&table::PULL_FORWARDED, [], counters.pull_forwarded.get());
-    let metrics = [&table::PROCESSED, &table::LAG, &table::RECORD_ERRORS, &table::RESTARTS];
+    text.one(&table::THROTTLED, [], server.limits.throttled.get());
+    let metrics = [
+        &table::PROCESSED,
+        &table::LAG,
+        &table::RECORD_ERRORS,
+        &table::LATE_RECORDS,
+        &table::FAILED,
+        &table::RESTARTS,
+    ];
     for (index, metric) in metrics.into_iter().enumerate() {
         let mut family = text.family(metric);
         for (report, query) in &queries {
@@ -60,6 +68,8 @@ pub(super) fn page(server: &Server) -> Response {
                 report.processed,
                 report.lag().unsigned_abs(),
                 report.record_errors,
+                report.late_records,
+                u64::from(report.state == "ERROR"),
                 query.restarts.get(),
             ];
             family.sample([&query.id], values[index]);

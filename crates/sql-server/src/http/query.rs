@@ -54,6 +54,7 @@ impl Started {
     /// Sends each row as a piece of its own, since some clients parse piece by piece.
     async fn send(mut self, pieces: &mpsc::Sender<Bytes>) -> Option<()> {
         if let Some(header) = self.writer.header(&self.rows) {
+            self.rows.admission.count_sent(header.len());
             pieces.send(header).await.ok()?;
         }
         let mut batch = Ok(Some(self.first));
@@ -66,7 +67,10 @@ impl Started {
             let mut failure = None;
             for row in rows {
                 match self.writer.row(&self.rows.columns, &row) {
-                    Ok(Some(piece)) => pieces.send(piece).await.ok()?,
+                    Ok(Some(piece)) => {
+                        self.rows.admission.count_sent(piece.len());
+                        pieces.send(piece).await.ok()?;
+                    }
                     Ok(None) => {}
                     Err(error) => {
                         failure = Some(error);
@@ -79,8 +83,10 @@ impl Started {
                 None => self.rows.next().await,
             };
         };
+        let last = self.writer.end(outcome);
+        self.rows.admission.count_sent(last.iter().map(Bytes::len).sum());
         drop(self.rows);
-        for piece in self.writer.end(outcome) {
+        for piece in last {
             pieces.send(piece).await.ok()?;
         }
         Some(())

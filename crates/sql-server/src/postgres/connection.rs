@@ -274,7 +274,9 @@ impl Connection<'_> {
                     None => self.wire.send(&EmptyQueryResponse::new()),
                 };
             };
-            self.wire.send(&types::data_row(&row, portal.columns(), &portal.formats))?;
+            let row = types::data_row(&row, portal.columns(), &portal.formats);
+            portal.count_sent(row.data.len());
+            self.wire.send(&row)?;
             self.wire.flush_if_full().await?;
             count += 1;
         }

@@ -24,7 +24,13 @@ const LISTS: &[(&str, &str, &[Column])] = &[
     (
         "queries",
         "/queries",
-        &[("id", "/id"), ("type", "/queryType"), ("state", "/state"), ("query", "/queryString")],
+        &[
+            ("id", "/id"),
+            ("type", "/queryType"),
+            ("state", "/state"),
+            ("query", "/queryString"),
+            ("error", "/error"),
+        ],
     ),
     ("kafka_topics", "/topics", &[NAME, ("replicas", "/replicaInfo")]),
     ("function_names", "/functions", &[NAME, ("type", "/type"), ("category", "/category")]),

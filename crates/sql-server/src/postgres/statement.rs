@@ -288,6 +288,10 @@ impl Portal {
         Ok(self.table.rows.pop_front())
     }
 
+    pub(super) fn count_sent(&self, bytes: usize) {
+        self.query.iter().for_each(|query| query.admission.count_sent(bytes));
+    }
+
     pub(super) fn fail(&mut self) {
         (self.stage, self.query) = (Stage::Failed, None);
     }

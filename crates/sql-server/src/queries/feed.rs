@@ -1,7 +1,7 @@
 //! Reads topics for a query without a group, the record with the smallest timestamp first.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use client::{
     Admin, Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, Record, TopicPartition,
 };
 use sql::InputRecord;
-use wire::Str;
 
 use crate::error::{ApiError, Result};
 use crate::facts;
+use crate::topic_watch::{TopicState, TopicWatch};
 
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
@@ -21,7 +21,7 @@ const FETCH_BYTES_MAX: i32 = 2 << 20;
 const PARTITION_BYTES_MAX: i32 = 256 << 10;
 /// How long a backlog may make no progress.
 const STALL_MAX: Duration = Duration::from_secs(60);
-/// How often a query without records looks whether its topics still exist.
+/// How often a query looks whether its topics still exist, and whether they have new partitions.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Records from which the columns of an undeclared topic are inferred.
 const SAMPLE_RECORDS: usize = 100;
@@ -37,8 +37,8 @@ pub(super) enum Start {
 
 pub(super) struct Feed {
     env: env::Env,
-    cluster: Cluster,
-    /// When the topics were last seen to exist.
+    topics: TopicWatch,
+    /// When the topics were last looked up.
     checked: env::Instant,
     consumer: Consumer,
     partitions: Vec<Partition>,
@@ -76,11 +76,16 @@ impl Feed {
         (is_bounded, isolation): (bool, Isolation),
     ) -> Result<Self> {
         let mut starts = BTreeMap::new();
-        for (topic, start) in topics {
-            let Some((count, _)) = facts::layout(cluster, topic).await? else {
-                return Err(ApiError::statement(format!("Kafka topic does not exist: {topic}")));
+        let mut watch = TopicWatch::new(cluster, topics.iter().map(|(topic, _)| *topic));
+        for ((topic, state), (_, start)) in watch.check().await.into_iter().zip(topics) {
+            let count = match state {
+                TopicState::Present { partitions } => Some(partitions),
+                _ => facts::layout(cluster, &topic).await?.map(|(count, _)| count),
             };
-            starts.extend((0..count).map(|index| ((Str::copy_from(topic), index), *start)));
+            let missing = || ApiError::statement(format!("Kafka topic does not exist: {topic}"));
+            starts.extend(
+                (0..count.ok_or_else(missing)?).map(|index| ((topic.clone(), index), *start)),
+            );
         }
         let firsts = offsets(cluster, &starts, (EARLIEST, isolation)).await?;
         let ends = offsets(cluster, &starts, (LATEST, isolation)).await?;
@@ -114,7 +119,7 @@ impl Feed {
         partitions.iter().for_each(|it| consumer.seek(&it.id, it.next));
         Ok(Self {
             env: cluster.env().clone(),
-            cluster: cluster.clone(),
+            topics: watch,
             checked: cluster.env().now(),
             consumer,
             indexes: partitions
@@ -164,20 +169,36 @@ impl Feed {
         })
     }
 
-    /// Waits for more records, at most for `timeout`.
-    pub(super) async fn fill(&mut self, timeout: Duration) -> Result<()> {
-        let began = self.env.now();
-        let polled = self.consumer.poll_partitions(timeout).await?;
-        if polled.is_empty() && began.saturating_duration_since(self.checked) > CHECK_INTERVAL {
-            self.checked = began;
-            let topics: BTreeSet<_> =
-                self.partitions.iter().map(|it| Arc::clone(&it.topic)).collect();
-            for topic in topics {
-                if let Ok(None) = facts::layout(&self.cluster, &topic).await {
+    /// Fails if a topic was deleted. New partitions are read from their beginning.
+    async fn check_topics(&mut self) -> Result<()> {
+        for (topic, state) in self.topics.check().await {
+            let count = match state {
+                TopicState::Missing | TopicState::Recreated => {
                     return Err(ApiError::statement(format!("The topic {topic} was deleted")));
+                }
+                TopicState::Present { partitions } if !self.is_bounded => partitions,
+                _ => 0,
+            };
+            for id in (0..count).map(|index| (topic.clone(), index)) {
+                if !self.indexes.contains_key(&id) {
+                    self.consumer.add_partitions(std::slice::from_ref(&id));
+                    self.indexes.insert(id.clone(), self.partitions.len());
+                    let (topic, queue) = (Arc::from(&*topic), VecDeque::new());
+                    self.partitions.push(Partition { id, topic, queue, next: 0, end: 0 });
                 }
             }
         }
+        Ok(())
+    }
+
+    /// Waits for more records, at most for `timeout`.
+    pub(super) async fn fill(&mut self, timeout: Duration) -> Result<()> {
+        let began = self.env.now();
+        if began.saturating_duration_since(self.checked) > CHECK_INTERVAL {
+            self.checked = began;
+            self.check_topics().await?;
+        }
+        let polled = self.consumer.poll_partitions(timeout).await?;
         if !polled.is_empty() || self.starved == 0 {
             self.progressed = self.env.now();
         }

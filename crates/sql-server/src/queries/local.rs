@@ -14,6 +14,7 @@ use super::rows::{Batches, Ending, Rows, RowsKind};
 use super::transient::{PREFIX, SCALABLE_PREFIX};
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Result};
+use crate::limits::Admission;
 use crate::processing_log::QueryLog;
 use crate::session::Session;
 
@@ -45,6 +46,11 @@ pub(super) async fn start(
     for input in &plan.inputs {
         user.require(Operation::Read, &input.topic).await?;
     }
+    let admission = match (plan.bounded, plan.scalable) {
+        (true, _) => server.limits.admit_pull()?,
+        (false, true) => server.limits.admit_scalable_push()?,
+        (false, false) => Admission::default(),
+    };
     let prefix = if plan.scalable { SCALABLE_PREFIX } else { PREFIX };
     let sources = plan.sources.iter().map(ToString::to_string).collect();
     let registration = session.register((prefix, text), plan.columns.clone(), sources)?;
@@ -57,7 +63,7 @@ pub(super) async fn start(
     let log = QueryLog::new(&server.log, &registration.query.id);
     let query = plan.start(&hooks(server, user, &log), env.clock().wall_ms())?;
     let kind = if plan.bounded { RowsKind::Stream } else { RowsKind::Push };
-    Ok(Rows::task(session, (kind, registration), |batches| {
+    Ok(Rows::task(session, (kind, registration, admission), |batches| {
         session.spawn(&env, Box::pin(run(env.clone(), (query, plan.bounded), feed, batches)))
     }))
 }

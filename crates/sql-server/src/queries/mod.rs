@@ -16,14 +16,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
-
 pub(crate) use feed::sample;
 pub(crate) use hooks::{SchemaCache, host};
 pub(crate) use persistent::Running;
 pub(crate) use pull::serve_chunk;
 pub(crate) use report::{ClusterReport, HostReport, QueryReport};
 pub(crate) use rows::{Ending, Rows, RowsKind};
+pub(crate) use topics::written_topics;
 pub(crate) use transient::{Transient, Transients, is_transient_id};
 
 use crate::config::Config;
@@ -37,7 +36,6 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) struct Queries {
     persistent: Mutex<Persistent>,
     pub(crate) transient: Arc<Transients>,
-    pull_permits: Arc<Semaphore>,
 }
 
 #[derive(Default)]
@@ -50,11 +48,7 @@ struct Persistent {
 
 impl Queries {
     pub(crate) fn new(config: &Config) -> Self {
-        Self {
-            persistent: Mutex::default(),
-            transient: Transients::new(config.push_queries_max),
-            pull_permits: Arc::new(Semaphore::new(config.pull_queries_max as usize)),
-        }
+        Self { persistent: Mutex::default(), transient: Transients::new(config.push_queries_max) }
     }
 
     pub(crate) fn get(&self, id: &str) -> Option<Arc<Running>> {

@@ -5,12 +5,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use metrics::Counter;
-use ottla_streams::{Embedding, KafkaStreams, Mode, StreamsConfig};
+use ottla_streams::{Embedding, ErrorResponse, KafkaStreams, Mode, StreamsConfig};
 use serde::{Deserialize, Serialize};
 use sql::PersistentQuery;
 use tokio::sync::watch;
 
 use super::hooks::hooks;
+use super::topics::Dependencies;
+use crate::authors::AuthorCheck;
 use crate::commands::Origin;
 use crate::lock;
 use crate::peers::address_text;
@@ -32,6 +34,12 @@ pub(crate) struct QueryError {
     pub(crate) error_message: String,
     #[serde(rename = "type")]
     pub(crate) kind: String,
+}
+
+impl QueryError {
+    pub(super) fn new(server: &Server, error_message: String) -> Self {
+        Self { timestamp: server.env.clock().wall_ms(), error_message, kind: "UNKNOWN".into() }
+    }
 }
 
 #[derive(Clone)]
@@ -66,6 +74,7 @@ pub(crate) struct Running {
     pub(crate) log: Arc<QueryLog>,
     pub(crate) restarts: Counter,
     pub(super) status: Mutex<Status>,
+    author: AuthorCheck,
     desired: watch::Sender<Desired>,
     progress: watch::Sender<Progress>,
 }
@@ -84,6 +93,7 @@ impl Running {
             log: QueryLog::new(&server.log, &query.id),
             restarts: Counter::new(),
             status: Mutex::new(Status { is_paused, ..Status::default() }),
+            author: AuthorCheck::default(),
             desired: watch::Sender::new(Desired::Run(Arc::clone(query), Arc::clone(origin))),
             progress: watch::Sender::new(Progress::Changing),
         });
@@ -191,30 +201,29 @@ impl Running {
         let began = server.env.now();
         let mut message =
             self.run(server, query).await.err().unwrap_or_else(|| "It stopped".to_owned());
-        if message.contains("kafka-streams-application-reset") {
-            message.push_str(". In SQL: terminate the query, drop its sink, and create it again");
+        // The library's remedy is for its own applications.
+        if let Some(at) = message.find("kafka-streams-application-reset") {
+            message.truncate(message[..at].rfind(". ").unwrap_or(at));
+            message.push_str(". Drop the query's sink, and create it again");
         }
         if server.env.now().saturating_duration_since(began) > server.config.backoff_max {
             *backoff = server.config.backoff_initial;
         }
-        tracing::error!("query {} failed and restarts in {backoff:?}: {message}", self.id);
+        tracing::error!("query {} failed: {message}", self.id);
         self.log.failed(&message);
         {
             let mut status = lock(&self.status);
             status.has_failed = true;
-            let timestamp = server.env.clock().wall_ms();
-            status.errors.push_back(QueryError {
-                timestamp,
-                error_message: message,
-                kind: "UNKNOWN".into(),
-            });
-            if status.errors.len() > server.config.errors_max {
+            status.errors.push_back(QueryError::new(server, message));
+            if status.errors.len() > server.config.errors_max.max(1) {
                 status.errors.pop_front();
             }
         }
         self.progress.send_replace(Progress::Settled);
-        server.env.sleep(*backoff).await;
-        *backoff = (*backoff * 2).min(server.config.backoff_max);
+        if !Dependencies::returned(server, query.0).await {
+            server.env.sleep(*backoff).await;
+            *backoff = (*backoff * 2).min(server.config.backoff_max);
+        }
     }
 
     /// Runs the application until it fails.
@@ -232,7 +241,9 @@ impl Running {
             status.application = Some(Arc::clone(&application));
         }
         // Only now, because terminating the query needs the application for its internal topics.
-        server.check_author(query, origin).await?;
+        self.author.check(server, query, origin).await?;
+        let mut dependencies = Dependencies::new(server, query);
+        dependencies.check().await?;
         lock(&self.status).has_failed = false;
         let running = async {
             application.start()?;
@@ -244,8 +255,8 @@ impl Running {
         let result = tokio::select! {
             biased;
             result = running => result.map_err(|error| error.to_string()),
-            denial = server.author_denied(query, origin) => Err(denial),
-            deletion = server.sink_deleted(query) => Err(deletion),
+            denial = self.author.denied(server, query, origin) => Err(denial),
+            problem = dependencies.lost() => Err(problem),
         };
         _ = application.close().await;
         result
@@ -257,8 +268,8 @@ impl Running {
         query: &PersistentQuery,
     ) -> Result<KafkaStreams, String> {
         let workers = server.workers().await.map_err(|error| error.message)?;
-        let topology =
-            query.topology(&hooks(server, &server.own, &self.log)).map_err(|it| it.to_string())?;
+        let hooks = hooks(server, &server.own, &self.log);
+        let topology = query.topology(&hooks).map_err(|it| it.to_string())?;
         let mut config = StreamsConfig::new(&server.config.group_of(&query.id), "localhost:9092");
         let of_server = server.config.settings.streams_properties();
         let given = of_server.iter().chain(&query.streams_properties);
@@ -268,11 +279,17 @@ impl Running {
             ("application.server", address.as_str()),
             // Sources have their own policy. This one is for repartition topics.
             ("auto.offset.reset", "earliest"),
-            ("topology.update.enable", "true"),
+            ("allow.auto.create.topics", "false"),
         ];
         for (name, value) in DEFAULTS.into_iter().chain(given).chain(fixed) {
             config.set(name, value).map_err(|error| error.to_string())?;
         }
+        let (listener, skips) = (hooks.late_record_listener(), query.skips_unwritable_results);
+        config.set_late_record_listener(move |late| listener(late));
+        config.set_production_handler(move |error: &ottla_streams::Error| {
+            hooks.log_production_error(error);
+            if skips { ErrorResponse::Continue } else { ErrorResponse::Fail }
+        });
         let (cluster, state) = (workers.cluster.clone(), workers.state.clone());
         KafkaStreams::embedded(topology, config, Embedding { cluster, state, mode: Mode::Group })
             .map_err(|error| error.to_string())

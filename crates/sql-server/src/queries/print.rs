@@ -14,6 +14,7 @@ use super::rows::{Batches, Ending, Rows, RowsKind};
 use super::transient::PREFIX;
 use crate::error::{ApiError, Result};
 use crate::facts;
+use crate::limits::Admission;
 use crate::session::Session;
 
 const BATCH_RECORDS: usize = 128;
@@ -53,7 +54,7 @@ pub(super) async fn start(
     let feed = Feed::open(&cluster, &start, (false, isolation)).await?;
     let registry =
         (server.make_registry)(&env, user.credentials.as_ref()).ok().flatten().map(Registry::from);
-    Ok(Rows::task(session, (RowsKind::Print, registration), |batches| {
+    Ok(Rows::task(session, (RowsKind::Print, registration, Admission::default()), |batches| {
         session.spawn(&env, Box::pin(run(feed, registry, options, batches)))
     }))
 }

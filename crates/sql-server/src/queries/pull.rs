@@ -10,7 +10,6 @@ use serde_json::Value as Json;
 use sql::{Merger, PullPlan, ResultRow, ScanPosition};
 use sql_syntax::{Position, StatementText};
 use sql_types::Value;
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::row_codec;
 use super::rows::Rows;
@@ -66,7 +65,6 @@ pub(super) struct Pull {
     found: Option<usize>,
     /// `None` after the last row.
     merger: Option<Merger>,
-    _permit: OwnedSemaphorePermit,
 }
 
 fn unavailable(reason: impl ToString) -> ApiError {
@@ -122,10 +120,7 @@ impl Pull {
         plan: PullPlan,
     ) -> Result<Rows> {
         session.user.require(Operation::Read, &plan.topic).await?;
-        let permit =
-            std::sync::Arc::clone(&session.server.queries.pull_permits).try_acquire_owned();
-        let message = "Host is at its limit of concurrent pull queries (ksql.query.pull.max.concurrent.requests)";
-        let permit = permit.map_err(|_| ApiError::new(Code::TooManyRequests, message))?;
+        let admission = session.server.limits.admit_pull()?;
         let (columns, merger) = (plan.columns.clone(), Some(plan.merger()));
         let pull = Self {
             plan,
@@ -134,9 +129,8 @@ impl Pull {
             parts: None,
             found: Some(0),
             merger,
-            _permit: permit,
         };
-        Ok(Rows::pull(session, columns, pull))
+        Ok(Rows::pull(session, (columns, admission), pull))
     }
 
     pub(super) async fn next(&mut self, session: &Session) -> Result<Option<Vec<ResultRow>>> {
@@ -227,8 +221,8 @@ impl Pull {
     ) -> Result<Chunk> {
         let Session { server, user, .. } = session;
         let hosts = application.store_hosts(&self.plan.store, part.partition)?;
-        let lag_max = Some(session.standby_lag_max());
-        let standbys = hosts.standbys.into_iter().filter(|_| server.config.standby_reads);
+        let lag_max = session.standby_lag_max();
+        let standbys = hosts.standbys.into_iter().filter(|_| lag_max.is_some());
         let candidates = hosts
             .active
             .map(|host| (host, None))

@@ -28,6 +28,7 @@ pub(crate) struct QueryReport {
     pub(crate) errors: Vec<QueryError>,
     pub(crate) processed: u64,
     pub(crate) record_errors: u64,
+    pub(crate) late_records: u64,
     pub(crate) last_record_ms: Option<i64>,
     pub(crate) tasks: Vec<TaskReport>,
 }
@@ -73,10 +74,17 @@ fn positions(partitions: Vec<PartitionLag>) -> Vec<Position> {
 }
 
 impl Running {
-    pub(crate) fn report(&self) -> QueryReport {
-        let mut report =
-            QueryReport { record_errors: self.log.errors.get(), ..QueryReport::default() };
+    pub(crate) fn report(&self, server: &Server) -> QueryReport {
+        let mut report = QueryReport {
+            record_errors: self.log.errors.get(),
+            late_records: self.log.late_records.get(),
+            ..QueryReport::default()
+        };
+        let mut retried = None;
         if let Some(application) = self.application() {
+            retried = application
+                .transient_error()
+                .map(|error| QueryError::new(server, format!("Retrying: {error}")));
             let metrics = application.metrics();
             (report.processed, report.last_record_ms) =
                 (metrics.process_total, metrics.last_record_ms);
@@ -89,8 +97,9 @@ impl Running {
             report.tasks = tasks.collect();
         }
         let status = lock(&self.status);
-        report.errors = status.errors.iter().cloned().collect();
-        report.state = match (status.has_failed, status.is_paused) {
+        let has_failed = status.has_failed || retried.is_some();
+        report.errors = status.errors.iter().cloned().chain(retried).collect();
+        report.state = match (has_failed, status.is_paused) {
             (true, _) => "ERROR",
             (false, true) => "PAUSED",
             (false, false) => "RUNNING",
@@ -102,7 +111,7 @@ impl Running {
 
 impl Server {
     pub(crate) fn report(&self) -> HostReport {
-        self.queries.all().iter().map(|query| (query.id.clone(), query.report())).collect()
+        self.queries.all().iter().map(|query| (query.id.clone(), query.report(self))).collect()
     }
 
     /// The other servers in the groups of the persistent queries.

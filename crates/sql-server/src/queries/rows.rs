@@ -13,6 +13,7 @@ use super::{local, print};
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Code, Result};
 use crate::http::Kind;
+use crate::limits::Admission;
 use crate::session::{Parsed, Session, statements};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +41,7 @@ pub(crate) struct Rows {
     pub(crate) columns: Vec<ResultColumn>,
     /// Final once [`next`](Self::next) has returned `None`.
     pub(crate) ending: Ending,
+    pub(crate) admission: Admission,
     session: Session,
     source: Source,
 }
@@ -67,22 +69,42 @@ impl Drop for Producing {
 pub(super) type Batches = mpsc::Sender<Vec<ResultRow>>;
 
 impl Rows {
-    pub(super) fn pull(session: &Session, columns: Vec<ResultColumn>, pull: Pull) -> Self {
+    pub(super) fn pull(
+        session: &Session,
+        (columns, admission): (Vec<ResultColumn>, Admission),
+        pull: Pull,
+    ) -> Self {
         let id = format!("query_{}", session.server.env.clock().wall_ms());
         let (session, source) = (session.clone(), Source::Pull(Box::new(pull)));
-        Self { id, kind: RowsKind::Table, columns, ending: Ending::Completed, session, source }
+        Self {
+            id,
+            kind: RowsKind::Table,
+            columns,
+            ending: Ending::Completed,
+            admission,
+            session,
+            source,
+        }
     }
 
     pub(super) fn task(
         session: &Session,
-        (kind, registration): (RowsKind, Registration),
+        (kind, registration, admission): (RowsKind, Registration, Admission),
         start: impl FnOnce(Batches) -> Task<Result<Ending>>,
     ) -> Self {
         let (sender, batches) = mpsc::channel(1);
         let Transient { id, columns, .. } = &*registration.query;
         let (id, columns) = (id.clone(), columns.clone());
         let source = Source::Task(Producing { batches, task: start(sender), registration });
-        Self { id, kind, columns, ending: Ending::Completed, session: session.clone(), source }
+        Self {
+            id,
+            kind,
+            columns,
+            ending: Ending::Completed,
+            admission,
+            session: session.clone(),
+            source,
+        }
     }
 
     /// Returns at least one row, or `None` at the end.

@@ -1,19 +1,134 @@
-//! A persistent query and its topics: where it starts to read, and a sink that disappears.
+//! A persistent query and its topics: where it starts to read, and topics or schemas that disappear.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Admin, GroupOffset};
+use schema_client::SchemaId;
 use sql::PersistentQuery;
-use wire::{ErrorCode, Str, Uuid};
+use wire::{ErrorCode, Str};
 
-use crate::error::Result;
+use crate::error::{ApiError, Result};
 use crate::facts;
 use crate::server::Server;
+use crate::topic_watch::{TopicState, TopicWatch};
 
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
-const SINK_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a running query's topics and schemas are looked up.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a failed query looks whether they are back.
+const RETURN_INTERVAL: Duration = Duration::from_secs(2);
+/// A broker may not know a new topic yet, so it must be missing for all of these pauses.
+const PROPAGATION_PAUSES_MS: [u64; 4] = [20, 100, 400, 1_500];
+
+/// Returns a query's sink and its dead letter topic.
+pub(crate) fn written_topics(query: &PersistentQuery) -> impl Iterator<Item = &String> {
+    let dead_letters = query.streams_properties.get("errors.dead.letter.queue.topic.name");
+    let dead_letters = dead_letters.filter(|topic| !topic.trim().is_empty());
+    query.sink.iter().map(|sink| &sink.topic).chain(dead_letters)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Source,
+    Sink,
+    DeadLetters,
+    /// A repartition topic or a changelog, which the query creates when it starts.
+    Internal,
+}
+
+/// The topics and schemas that one run of a query needs. Nothing here creates them again, since
+/// they would lack their records and their configuration.
+pub(super) struct Dependencies<'a> {
+    server: &'a Server,
+    topics: TopicWatch,
+    roles: Vec<Role>,
+    schema_ids: Vec<i32>,
+}
+
+impl<'a> Dependencies<'a> {
+    pub(super) fn new(server: &'a Server, query: &PersistentQuery) -> Self {
+        let internal = query.internal_topics(&server.config.group_of(&query.id));
+        let is_sink = |topic: &String| query.sink.as_ref().is_some_and(|it| it.topic == *topic);
+        let written = written_topics(query)
+            .map(|it| (it, if is_sink(it) { Role::Sink } else { Role::DeadLetters }));
+        let (names, roles): (Vec<_>, _) =
+            (query.sources.iter().map(|it| (&it.topic, Role::Source)))
+                .chain(written)
+                .chain(internal.iter().map(|topic| (topic, Role::Internal)))
+                .unzip();
+        let topics = TopicWatch::new(&server.own.cluster, names.into_iter().map(String::as_str));
+        Self { server, topics, roles, schema_ids: query.schema_ids() }
+    }
+
+    /// Returns what is missing, or was created again since an earlier call.
+    async fn problem(&mut self) -> Option<String> {
+        for ((topic, state), role) in self.topics.check().await.into_iter().zip(&self.roles) {
+            let noun = match role {
+                Role::Source => "source",
+                Role::Sink => "sink",
+                Role::DeadLetters => "dead letter",
+                Role::Internal => "internal",
+            };
+            match state {
+                TopicState::Missing if *role != Role::Internal => {
+                    return Some(format!(
+                        "The {noun} topic {topic} does not exist. The query continues when it is created"
+                    ));
+                }
+                TopicState::Recreated => {
+                    return Some(format!(
+                        "The {noun} topic {topic} was deleted and created again, and its earlier records are lost"
+                    ));
+                }
+                _ => {}
+            }
+        }
+        let registry = self.server.own.registry.as_ref()?;
+        for id in &self.schema_ids {
+            if let Ok(None) = facts::optional(registry.schema(SchemaId::Id(*id), None).await) {
+                return Some(format!(
+                    "Schema {id} was deleted from Schema Registry, so nobody could read the query's \
+                     results. Restore it, or replace the query"
+                ));
+            }
+        }
+        None
+    }
+
+    /// Fails if a problem outlasts the propagation of metadata.
+    pub(super) async fn check(&mut self) -> Result<(), String> {
+        for pause in PROPAGATION_PAUSES_MS {
+            if self.problem().await.is_none() {
+                return Ok(());
+            }
+            self.server.env.sleep(Duration::from_millis(pause)).await;
+        }
+        self.problem().await.map_or(Ok(()), Err)
+    }
+
+    /// Returns when one of them is gone.
+    pub(super) async fn lost(&mut self) -> String {
+        loop {
+            self.server.env.sleep(CHECK_INTERVAL).await;
+            if let Err(problem) = self.check().await {
+                return problem;
+            }
+        }
+    }
+
+    /// Waits until a query's missing topics and schemas are back. Returns false if none was missing.
+    pub(super) async fn returned(server: &Server, query: &PersistentQuery) -> bool {
+        let mut was_missing = false;
+        while Dependencies::new(server, query).problem().await.is_some() {
+            was_missing = true;
+            server.env.sleep(RETURN_INTERVAL).await;
+        }
+        was_missing
+    }
+}
 
 impl Server {
     /// Commits the offsets at which a new query starts, before any server runs it. So `latest` means
@@ -54,34 +169,21 @@ impl Server {
         }
     }
 
-    /// Returns the ID of a topic; `None` if the brokers cannot tell, and the error if it is missing.
-    async fn sink_id(&self, topic: &str) -> Result<Option<Uuid>, String> {
-        let names = [Str::copy_from(topic)];
-        let response = self.own.cluster.metadata(Some(&names)).await.ok();
-        match response.as_ref().and_then(|response| response.topics.first()) {
-            Some(found) if found.error_code == ErrorCode::UnknownTopicOrPartition.code() => {
-                Err(format!("The sink topic {topic} does not exist"))
-            }
-            found => Ok(found.filter(|it| it.error_code == 0).map(|it| it.topic_id)),
-        }
-    }
-
-    /// Returns when a query's sink topic is missing, or was deleted and created again. Its producer
-    /// would wait for partitions that no longer exist.
-    pub(super) async fn sink_deleted(&self, query: &PersistentQuery) -> String {
-        let Some(sink) = &query.sink else { return std::future::pending().await };
-        let (mut known, mut was_missing) = (None, false);
-        loop {
-            match self.sink_id(&sink.topic).await {
-                // This broker may not know a new topic yet.
-                Err(_) if known.is_none() && !was_missing => was_missing = true,
-                Err(missing) => return missing,
-                Ok(Some(id)) if *known.get_or_insert(id) != id => {
-                    return format!("The sink topic {} was deleted and created again", sink.topic);
+    /// Fails if an earlier query with the same ID has left internal topics, for example before the
+    /// command topic was deleted. A new query would take their contents for its own state.
+    pub(crate) async fn check_no_old_state(&self, new: &[&Arc<PersistentQuery>]) -> Result<()> {
+        // A headless server resumes from them.
+        for query in new.iter().filter(|_| self.config.queries_file().is_none()) {
+            for topic in query.internal_topics(&self.config.group_of(&query.id)) {
+                if facts::layout(&self.own.cluster, &topic).await?.is_some() {
+                    return Err(ApiError::statement(format!(
+                        "The topic {topic} has the state of an earlier query with the ID {}. If that \
+                         query was just terminated, try again; otherwise delete the topic",
+                        query.id
+                    )));
                 }
-                Ok(_) => {}
             }
-            self.env.sleep(SINK_CHECK_INTERVAL).await;
         }
+        Ok(())
     }
 }

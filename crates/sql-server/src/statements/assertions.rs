@@ -15,7 +15,6 @@ use crate::facts;
 use crate::session::Session;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The longest wait, whatever `TIMEOUT` says.
 const TIMEOUT_MAX: Duration = Duration::from_hours(1);
 
 /// Repeats `problem` until it finds none.
@@ -24,7 +23,10 @@ where
     F: Future<Output = Result<Option<String>>>,
 {
     let env = &session.server.env;
-    let deadline = env.now() + timeout.min(TIMEOUT_MAX);
+    if timeout > TIMEOUT_MAX {
+        return Err(ApiError::statement("The TIMEOUT of an assertion is at most 1 hour"));
+    }
+    let deadline = env.now() + timeout;
     while let Some(problem) = problem().await? {
         if env.now() >= deadline {
             return Err(ApiError::new(Code::AssertionFailed, problem));

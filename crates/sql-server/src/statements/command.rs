@@ -13,9 +13,9 @@ use web::Method;
 use wire::{ErrorCode, Str};
 
 use super::entity;
-use crate::authors::dead_letter_topic;
 use crate::commands::{Accepted, Action, Entry, Origin, Snapshot};
 use crate::error::{ApiError, Code, Result};
+use crate::queries::written_topics;
 use crate::session::{Parsed, Session};
 use crate::user::User;
 use crate::{facts, processing_log};
@@ -30,6 +30,7 @@ pub(super) async fn run(session: Session, parsed: Parsed) -> Result<Json> {
         session.user.require_administrator("ALTER SYSTEM").await?;
     }
     let accepted = {
+        server.limits.admit_command(server.config.command_timeout).await?;
         let _one_at_a_time = server.command_lock.lock().await;
         if server.commands.snapshot().version == 0 {
             declare_processing_log(&session, &parsed).await?;
@@ -98,15 +99,28 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
         let started = after.queries().filter(|query| {
             snapshot.catalog.query(&query.id).is_none_or(|old| !Arc::ptr_eq(old, query))
         });
-        plan.writes.extend(started.filter_map(|query| dead_letter_topic(query).cloned()));
+        for topic in started.flat_map(|query| written_topics(query)) {
+            server.check_writable("write to", topic)?;
+            plan.writes.push(topic.clone());
+        }
+        plan.delete_topics.iter().try_for_each(|topic| server.check_writable("delete", topic))?;
         check_limit(session, &snapshot.catalog, &after)?;
         check_ownership(user, &snapshot, &after).await?;
         check_topics(user, &plan).await?;
+        let new: Vec<_> =
+            after.queries().filter(|it| snapshot.catalog.query(&it.id).is_none()).collect();
+        if let Err(error) = server.check_no_old_state(&new).await {
+            // The topics may be those of another server's statement, which was first.
+            if server.commands.latest().await?.version == snapshot.version {
+                return Err(error);
+            }
+            continue;
+        }
         create_topics(user, &plan).await?;
         for registration in &plan.register {
             plan.command.set_schema_id(&registration.subject, register(user, registration).await?);
         }
-        for query in after.queries().filter(|it| snapshot.catalog.query(&it.id).is_none()) {
+        for query in new {
             let attempt = "Could not set the query's start offsets";
             server.fix_start(query).await.map_err(|error| error.context(attempt))?;
         }

@@ -86,11 +86,15 @@ fn states<'a>(cluster: &'a ClusterReport, id: &'a str) -> (&'a str, BTreeMap<&'a
     (worst.unwrap_or("RUNNING"), counts)
 }
 
-/// ksqlDB's `RunningQuery`.
+/// ksqlDB's `RunningQuery`, and in the state `ERROR` its cause.
 pub(super) fn query_summary(query: &PersistentQuery, cluster: &ClusterReport) -> Json {
     let (state, counts) = states(cluster, &query.id);
+    let failed = reports(cluster, &query.id)
+        .filter_map(|(_, report)| report.filter(|it| it.state == "ERROR"));
+    let error = failed.filter_map(|report| report.errors.last()).max_by_key(|it| it.timestamp);
     json!({
         "id": query.id,
+        "error": error.map(|error| &error.error_message),
         "queryString": query.statement,
         "sinks": query.sink.iter().map(|sink| sink.name.as_str()).collect::<Json>(),
         "sinkKafkaTopics": query.sink.iter().map(|sink| sink.topic.as_str()).collect::<Json>(),
@@ -119,7 +123,8 @@ fn explained(explanation: &Explanation, (id, statement): (&str, &str), kind: &st
     })
 }
 
-/// ksqlDB's `QueryDescription`, and `lag`, `recordsProcessed` and `recordErrors` of all servers.
+/// ksqlDB's `QueryDescription`, and `lag`, `recordsProcessed`, `recordErrors` and `lateRecords` of
+/// all servers.
 pub(super) fn query_details(
     session: &Session,
     snapshot: &Snapshot,
@@ -149,6 +154,7 @@ pub(super) fn query_details(
     json["lag"] = known().map(QueryReport::lag).sum::<i64>().into();
     json["recordsProcessed"] = known().map(|report| report.processed).sum::<u64>().into();
     json["recordErrors"] = known().map(|report| report.record_errors).sum::<u64>().into();
+    json["lateRecords"] = known().map(|report| report.late_records).sum::<u64>().into();
     json
 }
 

@@ -48,6 +48,7 @@ impl Inserter {
     }
 
     async fn new(session: &Session, mut plan: InsertPlan) -> Result<Self> {
+        session.server.check_writable("insert values into", &plan.topic)?;
         session.user.require(Operation::Write, &plan.topic).await?;
         for registration in plan.register.clone() {
             plan.set_schema_id(

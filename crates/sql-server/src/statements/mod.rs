@@ -19,7 +19,6 @@ pub(crate) use insert::Inserter;
 pub(crate) use script::{headless, run_script};
 
 use crate::commands::Snapshot;
-use crate::config;
 use crate::error::{ApiError, Code, Result};
 use crate::http::Kind;
 use crate::session::{Parsed, Session};
@@ -73,9 +72,11 @@ fn apply_to_session(session: &mut Session, statement: &Statement) -> Result<bool
             Ok(())
         }
         Statement::AlterSystem { name, value } => {
-            let checked = session.server.check_override(name);
-            let checked = checked.and_then(|()| config::check_streams_property(name, value));
-            return checked.map(|()| false).map_err(ApiError::statement);
+            match session.server.check_property(name, value) {
+                Ok(true) => return Ok(false),
+                Ok(false) => Err(format!("{name} has no effect")),
+                Err(error) => Err(error),
+            }
         }
         Statement::Query(_) | Statement::Print { .. } => {
             let message = "The following statement types should be issued to the websocket \

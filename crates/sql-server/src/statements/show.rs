@@ -94,11 +94,9 @@ async fn queries(session: &Session, snapshot: &Snapshot, is_extended: bool) -> J
 async fn topics(session: &Session, with_hidden: bool, is_extended: bool) -> Result<Json> {
     let admin = Admin::new(&session.user.cluster);
     let readers = if is_extended { readers(&admin).await? } else { BTreeMap::new() };
-    let is_hidden = |name: &str| {
-        session.server.config.hidden_topics.iter().any(|it| it.matches(name).unwrap_or(false))
-    };
+    let hidden = &session.server.config.hidden_topics;
     let topics = admin.list_topics().await?.into_iter().filter_map(|topic| {
-        let name = topic.name.filter(|name| with_hidden || !is_hidden(name))?;
+        let name = topic.name.filter(|name| with_hidden || !hidden.contains(name))?;
         let replicas: Json = topic.partitions.iter().map(|it| it.replica_nodes.len()).collect();
         let mut json = json!({"name": &*name, "replicaInfo": replicas});
         if is_extended {

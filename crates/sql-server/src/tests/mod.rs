@@ -1,19 +1,22 @@
 //! Servers beside a simulated broker, asked over HTTP.
 
 mod cluster;
+mod deletions;
+mod limits;
 mod queries;
 mod statements;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster};
+use client::{Admin, ClientConfig, Cluster, NewTopic, StateTopic};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
 use serde_json::{Value as Json, json};
 use web::client::{Client, ClientRequest, StreamedResponse};
 use web::{HeaderMap, Method, header};
+use wire::Str;
 
 use crate::{Config, Options, SqlServer};
 
@@ -102,6 +105,27 @@ impl World {
         topics.filter(|it| !it.is_internal).map(|it| it.name.unwrap().to_string()).collect()
     }
 
+    async fn delete(&self, topic: &str) {
+        Admin::new(&self.cluster)
+            .delete_topics(&[Str::copy_from(topic)])
+            .await
+            .unwrap()
+            .remove(0)
+            .1
+            .unwrap();
+    }
+
+    async fn create(&self, topic: &str, partitions: i32, configs: &[(&'static str, &'static str)]) {
+        let configs =
+            configs.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
+        let spec = NewTopic { partitions: Some(partitions), configs, ..NewTopic::default() };
+        assert!(StateTopic::new(&self.cluster, Str::copy_from(topic)).create(spec).await.unwrap());
+    }
+
+    async fn sleep(&self, seconds: u64) {
+        self.env.sleep(Duration::from_secs(seconds)).await;
+    }
+
     /// Lets the queries process what they have been given.
     async fn settle(&self) {
         self.env.sleep(Duration::from_secs(3)).await;
@@ -144,6 +168,20 @@ impl Api {
         let code = error["error_code"].as_u64().unwrap_or_else(|| panic!("accepted: {error}"));
         assert_eq!(u64::from(status), code / 100);
         (code, error["message"].as_str().unwrap().to_owned())
+    }
+
+    /// The state of the first persistent query, with the cause of an error.
+    async fn state(&self) -> String {
+        let query = &self.execute("SHOW QUERIES;").await[0]["queries"][0];
+        let parts = [&query["state"], &query["error"]].into_iter().filter_map(Json::as_str);
+        parts.collect::<Vec<_>>().join(": ")
+    }
+
+    /// The value of the first metric whose line starts like this.
+    async fn metric(&self, start: &str) -> String {
+        let (_, page) = self.text("/metrics", "*/*", String::new()).await;
+        let line = page.lines().find(|line| line.starts_with(start)).unwrap();
+        line.rsplit(' ').next().unwrap().to_owned()
     }
 
     /// The rows of a query that ends.

@@ -180,13 +180,58 @@ fn latest_means_the_time_of_the_statement_even_if_the_topic_is_created_again() {
 }
 
 #[test]
-fn a_query_fails_when_its_sink_topic_is_deleted() {
+fn late_records_are_counted_and_logged() {
     simulate(async |world| {
         let api = world.start("a", &[]);
-        api.execute(VISITS).await;
-        Admin::new(&world.cluster).delete_topics(&["TOTALS".into()]).await.unwrap();
-        world.env.sleep(Duration::from_secs(12)).await;
-        let (_, message) = api.refusal("/query", json!({"ksql": "SELECT * FROM totals;"})).await;
-        assert!(message.contains("The sink topic TOTALS does not exist"), "{message}");
+        api.execute("CREATE STREAM pings (host STRING KEY, n INT) WITH (KAFKA_TOPIC='pings', PARTITIONS=1, VALUE_FORMAT='JSON', RETENTION_MS=-1);
+            CREATE TABLE seconds AS SELECT host, COUNT(*) FROM pings
+              WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS) GROUP BY host;
+            INSERT INTO pings (ROWTIME, host, n) VALUES (5000, 'a', 1);
+            INSERT INTO pings (ROWTIME, host, n) VALUES (1500, 'a', 1);").await;
+        world.settle().await;
+        let query = &api.execute("SHOW QUERIES EXTENDED;").await[0]["queryDescriptions"][0];
+        assert_eq!((&query["lateRecords"], &query["recordErrors"]), (&json!(1), &json!(0)));
+        assert_eq!(api.metric("ottla_sql_query_late_records_total").await, "1");
+        let log = "SELECT level FROM ksql_processing_log
+            WHERE message->recordProcessingError->errorMessage LIKE '%1500 is too late%offset 1%';";
+        assert_eq!(api.rows(log).await, json!([["WARN"]]));
+    });
+}
+
+#[test]
+fn a_result_that_is_too_large_for_its_sink_is_logged_and_fails_the_query_unless_it_may_be_skipped()
+{
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        for sink in ["FAILS", "SKIPS"] {
+            world.create(sink, 1, &[("max.message.bytes", "1000")]).await;
+        }
+        api.execute("CREATE STREAM sizes (n INT) WITH (KAFKA_TOPIC='sizes', PARTITIONS=1, VALUE_FORMAT='JSON');
+            CREATE STREAM fails AS SELECT LPAD('', n, 'x') AS pad FROM sizes;
+            SET 'ksql.fail.on.production.error'='false';
+            CREATE STREAM skips AS SELECT LPAD('', n, 'x') AS pad FROM sizes;
+            INSERT INTO sizes VALUES (5000); INSERT INTO sizes VALUES (2);").await;
+        world.settle().await;
+        let state = api.state().await;
+        assert!(state.starts_with("ERROR") && state.contains("FAILS"), "{state}");
+        assert_eq!(api.rows("SELECT * FROM skips;").await, json!([["xx"]]));
+        let log = "SELECT message->type FROM ksql_processing_log
+            WHERE message->productionError->errorMessage LIKE '%SKIPS%';";
+        assert_eq!(api.rows(log).await, json!([[2]]));
+    });
+}
+
+#[test]
+fn a_push_query_reads_new_partitions() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        api.execute("CREATE STREAM notes (k STRING KEY, n INT) WITH (KAFKA_TOPIC='notes', PARTITIONS=1, VALUE_FORMAT='JSON');").await;
+        let push = json!({"sql": "SELECT ROWPARTITION FROM notes WHERE ROWPARTITION = 1 EMIT CHANGES LIMIT 1;"});
+        let mut push = api.open("/query-stream", "*/*", push.to_string()).await;
+        Admin::new(&world.cluster).create_partitions(&"notes".into(), 2, None).await.unwrap();
+        for key in 0..8 {
+            api.execute(&format!("INSERT INTO notes VALUES ('{key}', 1);")).await;
+        }
+        assert!(rest_of(&mut push).await.ends_with("[1]\n"));
     });
 }

@@ -1,0 +1,51 @@
+"""Schemas that are deleted under a persistent query, or evolve under a query on an undeclared topic."""
+
+import httpx
+from sql_harness import FOLDER, Api, SqlNode, eventually, running
+
+COPY = "CREATE OR REPLACE STREAM copy AS SELECT * FROM orders;"
+
+
+def state(api: Api) -> str:
+    query = api.execute("SHOW QUERIES;")[0]["queries"][0]
+    return f"{query['state']} {query['error'] or ''}".strip()
+
+
+def deleted_subject(api: Api, registry: httpx.Client) -> None:
+    api.execute(COPY)
+    schema = registry.get("/subjects/COPY-value/versions/latest").json()["id"]
+    # After a soft delete, readers still find the schema by its id.
+    registry.delete("/subjects/COPY-value").raise_for_status()
+    api.execute("INSERT INTO orders VALUES (1);")
+    eventually(lambda: api.rows("SELECT * FROM copy;"), [[1]])
+    assert state(api) == "RUNNING"
+
+    for subject in ("orders-value", "orders-value?permanent=true", "COPY-value?permanent=true"):
+        registry.delete(f"/subjects/{subject}").raise_for_status()
+    eventually(lambda: state(api).startswith(f"ERROR Schema {schema} was deleted"), True)
+    api.execute("INSERT INTO orders VALUES (2);")
+    api.execute(COPY)
+    eventually(lambda: api.rows("SELECT * FROM copy WHERE id = 2;"), [[2]])
+    assert state(api) == "RUNNING"
+
+
+def evolved_schema(api: Api) -> None:
+    api.execute(
+        "CREATE STREAM declared (id INT) WITH (KAFKA_TOPIC='events', PARTITIONS=1, VALUE_FORMAT='AVRO');"
+        "INSERT INTO declared VALUES (1);"
+    )
+    with api.http.stream("POST", "/query-stream", json={"sql": "SELECT * FROM events EMIT CHANGES;"}) as response:
+        lines = response.iter_lines()
+        next(lines)
+        api.execute("ALTER STREAM declared ADD COLUMN note STRING; INSERT INTO declared VALUES (2, 'new');")
+        assert "there is no column for the member 'NOTE'" in next(lines)
+    assert api.rows("SELECT id, note FROM events;") == [[1, None], [2, "new"]]
+
+
+def main() -> None:
+    node = SqlNode(FOLDER / "schemas")
+    with running(node):
+        api = Api(node.url)
+        api.execute("CREATE STREAM orders (id INT) WITH (KAFKA_TOPIC='orders', PARTITIONS=1, VALUE_FORMAT='AVRO');")
+        deleted_subject(api, httpx.Client(base_url=str(node.settings["schema.registry.listeners"]), trust_env=False))
+        evolved_schema(api)
