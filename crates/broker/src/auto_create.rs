@@ -17,7 +17,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Response, Str};
 
-use crate::remote_metadata_topic::RemoteMetadataTopic;
+use crate::remote_metadata_topic::{FIXED_SETTINGS, RemoteMetadataTopic};
 use crate::state::Broker;
 
 /// The version of CreateTopics that this broker sends.
@@ -146,14 +146,8 @@ fn creatable(config: &ServerConfig, name: &Str, automatic: Option<i16>) -> Creat
         }
         METADATA_TOPIC if config.remote_log.is_enabled() => {
             let topic = RemoteMetadataTopic::of(config).unwrap_or_default();
-            let settings = vec![
-                ("cleanup.policy", "delete".to_owned()),
-                ("min.insync.replicas", min_isr(topic.min_isr)),
-                ("remote.storage.enable", "false".to_owned()),
-                ("retention.bytes", "-1".to_owned()),
-                ("retention.ms", "-1".to_owned()),
-                ("unclean.leader.election.enable", "false".to_owned()),
-            ];
+            let mut settings = vec![("min.insync.replicas", min_isr(topic.min_isr))];
+            settings.extend(FIXED_SETTINGS.map(|(name, value)| (name, value.to_owned())));
             (topic.partitions, topic.replication_factor, settings)
         }
         _ => {

@@ -4,6 +4,15 @@ use std::str::FromStr;
 
 use config::ServerConfig;
 
+/// The topic settings that keep every record, whatever the broker's defaults are.
+pub(crate) const FIXED_SETTINGS: [(&str, &str); 5] = [
+    ("cleanup.policy", "delete"),
+    ("remote.storage.enable", "false"),
+    ("retention.bytes", "-1"),
+    ("retention.ms", "-1"),
+    ("unclean.leader.election.enable", "false"),
+];
+
 /// `remote.log.metadata.topic.*`, which are settings of Kafka's metadata manager plugin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RemoteMetadataTopic {
