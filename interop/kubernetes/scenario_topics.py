@@ -21,9 +21,9 @@ def assignment(space: Namespace, topic: str) -> list[list[int]]:
 
 def change_topic(space: Namespace) -> None:
     config = {"retention.ms": 7_200_000, "cleanup.policy": ["compact", "delete"], "min.cleanable.dirty.ratio": 0.25}
-    space.apply(resource("KafkaTopic", "a", {"topicName": "A_b", "partitions": 2, "config": config, "extra": 1}))
+    space.apply(resource("KafkaTopic", "a", {"topicName": "A_b", "partitions": 2, "config": config}))
     topic = space.wait(TOPICS, "a")
-    expect(len(topic["status"]["topicId"]) == 22 and "spec.extra is ignored" in warnings(topic), str(topic["status"]))
+    expect(len(topic["status"]["topicId"]) == 22, str(topic["status"]))
     expected = {"retention.ms": "7200000", "cleanup.policy": "compact,delete", "min.cleanable.dirty.ratio": "0.25"}
     until("the topic has its config", lambda: overrides(space, "A_b") == expected)
     space.patch(TOPICS, "a", {"spec": {"partitions": 3, "config": {"retention.ms": None, "segment.ms": 600_000}}})
@@ -34,6 +34,7 @@ def change_topic(space: Namespace) -> None:
         ({"partitions": 1}, {"partitions": 3}, "cannot decrease"),
         ({"topicName": "other"}, {"topicName": "A_b"}, "cannot change"),
         ({"config": {"no.such": 1}}, {"config": {"no.such": None}}, "no.such"),
+        ({"configs": {}}, {"configs": None}, "spec.configs is not supported"),
         ({"replicas": 4}, {"replicas": None}, "brokers"),
     ]:
         space.patch(TOPICS, "a", {"spec": wrong})

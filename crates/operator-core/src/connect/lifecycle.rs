@@ -47,6 +47,7 @@ pub(super) struct Observed {
 
 impl Connector {
     pub(super) fn read(spec: &Field<'_>, name: &str, class: &str) -> Self {
+        let spec = spec.clone().strict();
         let mut config = clients::settings(&spec.get("config"));
         let given = config.get("tasks.max").and_then(|count| count.parse().ok());
         let tasks_max = spec.get("tasksMax").int(1..=100_000).or(given).unwrap_or(1);

@@ -9,7 +9,7 @@ use super::connection::{Connection, JAAS};
 use super::files::Files;
 use super::lifecycle::{Connector, Observed, STARTING};
 use super::settings;
-use super::workers::Workers;
+use super::workers::{self, Workers};
 use crate::json::items;
 use crate::kinds::KindInfo;
 use crate::{Controller, Field, Kind, Pass, Reader, Step, Stop};
@@ -57,6 +57,7 @@ struct Spec {
 
 impl Endpoint {
     fn read(field: &Field<'_>) -> Self {
+        let field = &field.clone().strict();
         let alias = field.get("alias").required().string().unwrap_or_default();
         let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
         if alias.len() > 100 || !alias.chars().all(is_legal) {
@@ -97,6 +98,7 @@ impl Spec {
     fn read(pass: &Pass<'_>) -> Step<Self> {
         let reader = Reader::new(pass.object.spec());
         let spec = reader.root();
+        workers::reject_unknown(&spec, &["clusters", "connectCluster", "mirrors", "target"]);
         let field = cluster(&spec, spec.get("target"), &spec.get("connectCluster"));
         let mut target = Endpoint::read(&field);
         target.config.retain(|name, _| CLIENT_PREFIXES.iter().any(|it| name.starts_with(it)));
@@ -106,7 +108,7 @@ impl Spec {
             settings.entry(format!("{part}.converter")).or_insert_with(bytes);
         }
         let mut mirrors: Vec<Mirror> = Vec::new();
-        for mirror in spec.get("mirrors").items() {
+        for mirror in spec.get("mirrors").strict().items() {
             if mirror.get("targetCluster").str().is_some_and(|alias| alias != target.alias) {
                 mirror.get("targetCluster").error("must be the cluster of the workers");
             }

@@ -29,6 +29,19 @@ pub const CONTROLLER: Controller = Controller::new(KIND, reconcile);
 
 /// The annotation that makes KafkaConnector resources the only way to have connectors.
 const USE_RESOURCES: &str = "strimzi.io/use-connector-resources";
+/// Besides those of all workers.
+const FIELDS: [&str; 10] = [
+    "authentication",
+    "bootstrapServers",
+    "build",
+    "config",
+    "configStorageTopic",
+    "groupId",
+    "offsetStorageTopic",
+    "plugins",
+    "statusStorageTopic",
+    "tls",
+];
 
 fn reconcile(pass: &Pass<'_>) -> Step {
     if pass.object.is_deleting() {
@@ -36,6 +49,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     }
     let reader = Reader::new(pass.object.spec());
     let spec = reader.root();
+    workers::reject_unknown(&spec, &FIELDS);
     let workers = Workers::read(pass, &spec);
     plugins::explain(pass, &spec);
     let is_local =

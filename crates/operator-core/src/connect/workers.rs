@@ -20,6 +20,24 @@ const SETTINGS_HASH: &str = "ottla.io/settings";
 const FILES_HASH: &str = "ottla.io/files";
 /// Of the StatefulSet; Kubernetes appends a hash to it for a label.
 const NAME_MAX: usize = 52;
+/// The fields that KafkaConnect and KafkaMirrorMaker2 share.
+const FIELDS: [&str; 15] = [
+    "clientRackInitImage",
+    "externalConfiguration",
+    "image",
+    "jmxOptions",
+    "jvmOptions",
+    "livenessProbe",
+    "logging",
+    "metricsConfig",
+    "rack",
+    "readinessProbe",
+    "replicas",
+    "resources",
+    "template",
+    "tracing",
+    "version",
+];
 /// Adds the only setting in which the workers differ.
 const SCRIPT: &str = r#"cat "$1" >/tmp/worker.properties &&
 echo "rest.advertised.host.name=$ADVERTISED_HOSTNAME" >>/tmp/worker.properties &&
@@ -234,6 +252,16 @@ fn network_policy(pass: &Pass<'_>, selector: &Value) -> Value {
         "policyTypes": ["Ingress"],
         "ingress": [{"from": from, "ports": [{"port": PORT, "protocol": "TCP"}]}],
     }})
+}
+
+/// Rejects the fields that Strimzi does not have either: with a misspelt `offsetStorageTopic`,
+/// connectors would start again from the beginning.
+pub(super) fn reject_unknown(spec: &Field<'_>, own: &[&str]) {
+    for (name, field) in spec.entries() {
+        if !FIELDS.contains(&name) && !own.contains(&name) {
+            field.reject("there is no such field");
+        }
+    }
 }
 
 fn explain_ignored(spec: &Field<'_>) {

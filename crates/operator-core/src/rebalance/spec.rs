@@ -12,6 +12,14 @@ use crate::{Pass, Reader, Step, Stop};
 /// A plan must fit into a ConfigMap.
 const PLAN_BYTES_MAX: usize = 900_000;
 
+const IGNORED: [&str; 5] = [
+    "concurrentIntraBrokerPartitionMovements",
+    "concurrentLeaderMovements",
+    "concurrentPartitionMovementsPerBroker",
+    "moveReplicasOffVolumes",
+    "replicaMovementStrategies",
+];
+
 pub(super) struct Spec {
     mode: &'static str,
     brokers: Vec<i32>,
@@ -22,7 +30,10 @@ pub(super) struct Spec {
 impl Spec {
     pub(super) fn read(pass: &Pass<'_>) -> Step<Self> {
         let reader = Reader::new(pass.object.spec());
-        let spec = reader.root();
+        let spec = reader.root().strict();
+        for name in IGNORED {
+            spec.get(name).ignore("the planner has no such option");
+        }
         let mode =
             spec.get("mode").one_of(&["full", "add-brokers", "remove-brokers", "remove-disks"]);
         let (mode, field) = (mode.unwrap_or("full"), spec.get("brokers"));

@@ -15,6 +15,7 @@ fn specs() -> Vec<(&'static str, Value)> {
         "tls": {"trustedCertificates": [{"secretName": "s", "pattern": "*"}]},
         "authentication": {"type": "plain", "username": "u", "passwordSecret": password}});
     let mut connect = connection.clone();
+    connect["alias"] = Value::Null;
     connect["groupId"] = "g".into();
     connect["plugins"] = json!([{"name": "p", "artifacts": [{"url": "u"}]}]);
     connect["externalConfiguration"] = json!({"volumes": [{"name": "v", "secret": {}}]});

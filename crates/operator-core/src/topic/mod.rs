@@ -29,6 +29,7 @@ const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__sha
 /// Reassignments set and remove these.
 const THROTTLES: [&str; 2] =
     ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+const MIN_IN_SYNC: &str = "min.insync.replicas";
 /// A restore sets this to 0 until the topic is complete.
 const RESTORE_MARK: &str = "max.message.bytes";
 
@@ -42,7 +43,8 @@ struct Spec {
 impl Spec {
     fn read(pass: &Pass<'_>) -> Step<Self> {
         let reader = Reader::new(pass.object.spec());
-        let spec = reader.root();
+        // With a misspelt `config`, the topic would lose its retention.
+        let spec = reader.root().strict();
         let name = spec.get("topicName").str().unwrap_or_else(|| pass.name());
         let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
         if matches!(name, "" | "." | "..") || name.len() > NAME_MAX || !name.chars().all(is_legal) {
@@ -55,6 +57,10 @@ impl Spec {
             replicas: spec.get("replicas").i32(1..=i16::MAX.into()),
             config: clients::settings(&spec.get("config")),
         };
+        let minimum = found.config.get(MIN_IN_SYNC).and_then(|count| count.parse::<i32>().ok());
+        if minimum.zip(found.replicas).is_some_and(|(minimum, replicas)| minimum > replicas) {
+            pass.warn("TooFewReplicas", format!("spec.replicas is below {MIN_IN_SYNC}"));
+        }
         pass.accept(&reader).map(|()| found)
     }
 }

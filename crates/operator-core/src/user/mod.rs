@@ -57,8 +57,9 @@ struct Spec {
 impl Spec {
     fn read(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step<Self> {
         let reader = Reader::new(pass.object.spec());
-        let spec = reader.root();
-        let authorization = spec.get("authorization").strict();
+        // A misspelt field would remove a password, a denial or a quota.
+        let spec = reader.root().strict();
+        let authorization = spec.get("authorization");
         authorization.get("type").one_of(&["simple"]);
         let acls = acl::read(&authorization.get("acls"));
         if !acls.is_empty() && !cluster.has_authorization() {
@@ -66,7 +67,7 @@ impl Spec {
             authorization.error(format!("needs spec.kafka.authorization in Kafka {kafka}"));
         }
         let found = Self {
-            authentication: read_authentication(pass, &spec.get("authentication").strict()),
+            authentication: read_authentication(pass, &spec.get("authentication")),
             acls,
             quotas: read_quotas(&spec.get("quotas")),
             template: Metadata::of_template(&spec.get("template").get("secret")),
