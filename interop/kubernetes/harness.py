@@ -229,7 +229,8 @@ class Namespace:
 
     def check_operator(self) -> None:
         denied = {it["responseStatus"].get("message") for it in self.requests() if it["responseStatus"]["code"] == 403}
-        denied = {message for message in denied if "is being terminated" not in message}
+        # Admission plugins answer with the same status as RBAC.
+        denied = {it for it in denied if "is being terminated" not in it and "must support resize" not in it}
         expect(not denied, f"requests of the operator were denied: {denied}")
         expect("panicked" not in self.operator_log(), "the operator panicked")
 

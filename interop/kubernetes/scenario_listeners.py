@@ -32,7 +32,7 @@ def listeners(bed: Bed) -> None:
         admin = workload.AdminClient(client(space))
         racks = {node.rack for node in admin.describe_cluster(request_timeout=30).result().nodes}
         expect(racks == {"zone-0", "zone-1", "zone-2"}, f"the racks are {racks}")
-        reach = f"for port in 9092 9091; do /bin/nc -zw2 {CLUSTER}-kafka-bootstrap $port && echo $port; done; true"
+        reach = f"for p in 9092 9091; do /bin/nc -zw2 {CLUSTER}-kafka-bootstrap $p 2>/dev/null && echo $p; done; true"
         expect(space.run_pod("stranger", "sh", "-c", reach).split() == ["9092"], "the NetworkPolicy is wrong")
         space.apply(kafka(rack={"topologyKey": "topology.kubernetes.io/zone"}))
         space.wait("kafkas", CLUSTER, seconds=180)

@@ -37,6 +37,8 @@ def move(bed: Bed) -> None:
     with bed.namespace("move") as space:
         space.start_cluster(1)
         with under_load(client(space)):
+            space.apply(with_storage(pool("fixed", 1), storage | {"class": "misspelt"}))
+            space.wait("kafkas", CLUSTER, "NotReady", "misspelt")
             space.apply(with_storage(pool("fixed", 1), storage))
             space.kubectl("delete", "kafkanodepool", "nodes")
             until("only the new node is left", lambda: list(space.nodes()) == [f"{CLUSTER}-fixed-1"])
@@ -71,7 +73,11 @@ def ephemeral(bed: Bed) -> None:
             wait_for_nodes(space, 3)
             wait_in_sync(space, 3)
         space.kubectl("delete", "pods", "--selector", f"strimzi.io/name={CLUSTER}-kafka", "--wait=false")
-        until("a new cluster forms", lambda: space.get("kafkas", CLUSTER)["status"].get("clusterId", first) != first)
+
+        def is_new() -> bool:
+            return bool(space.get("kafkas", CLUSTER)["status"].get("clusterId", first) != first)
+
+        until("a new cluster forms", is_new, 240)
         wait_for_nodes(space, 3)
 
 

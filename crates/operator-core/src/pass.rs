@@ -226,6 +226,10 @@ impl Pass<'_> {
         object["metadata"]["annotations"][labels::APPLIED] = json::hash(&object).into();
         if let Some(actual) = self.fetch(kind, &key.namespace, &key.name)? {
             check_owner(actual, owner)?;
+            // The caller has not seen it, and may have made up a new key or password in its place.
+            if kind.cached != Cached::Never && self.store.get(&key).is_none() {
+                return Err(Stop::failed(Failure::OUTDATED, format!("{key} is not cached yet")));
+            }
             if json::contains(&actual.json, &object) {
                 return Ok(());
             }

@@ -133,6 +133,16 @@ impl<'a> Field<'a> {
         self
     }
 
+    /// Makes other fields than these, which spaces separate, errors. Use it where a misspelt name
+    /// would turn something off.
+    pub fn only(&self, names: &str) {
+        for (name, field) in self.entries() {
+            if field.is_set() && !names.split_whitespace().any(|known| known == name) {
+                field.error("is not a known field");
+            }
+        }
+    }
+
     /// Returns the value as it is, and counts all of it as read.
     pub fn raw(&self) -> &'a Value {
         self.marks.borrow_mut().consumed.insert(self.value);

@@ -1,6 +1,6 @@
 //! The volumes of nodes, and the mark that says which of them hold data of the cluster.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::plan::{Node, Plan};
 use super::spec::Volume;
@@ -64,6 +64,20 @@ impl<'a> Node<'a> {
     }
 }
 
+/// Tells whether a claim has no volume, and names none that it is to get its data from.
+pub(super) fn is_unbound(claim: &Object) -> bool {
+    let sources = ["volumeName", "dataSource", "dataSourceRef"];
+    claim.status()["phase"] == "Pending"
+        && cluster_id(claim).is_none()
+        && sources.iter().all(|source| claim.spec()[source].is_null())
+}
+
+fn asks_for(claim: &Object, spec: &Value) -> bool {
+    let size = |spec: &Value| spec["resources"]["requests"]["storage"].as_str().and_then(bytes);
+    let is_same = |field: &&str| spec[field].is_null() || spec[field] == claim.spec()[field];
+    size(spec) == size(claim.spec()) && ["storageClassName", "selector"].iter().all(is_same)
+}
+
 /// Creates or grows a claim. What Kubernetes cannot change stays, with a warning.
 pub(super) fn apply(
     plan: &Plan<'_>,
@@ -81,6 +95,12 @@ pub(super) fn apply(
         "volumeAttributesClassName": volume.attributes_class,
         "selector": volume.selector.as_ref().map(|labels| json!({"matchLabels": labels})),
     });
+    if let Some(claim) =
+        claim.filter(|claim| is_unbound(claim) && !asks_for(claim, &object["spec"]))
+    {
+        pass.event("ClaimReplaced", format!("claim {name} was never bound, and is replaced"));
+        return pass.delete(claim);
+    }
     if let Some(claim) = claim {
         let (spec, actual) = (&mut object["spec"], claim.spec());
         for field in ["storageClassName", "selector"] {

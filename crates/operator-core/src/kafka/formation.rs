@@ -1,7 +1,9 @@
 //! Decides whether a cluster may be formed. An empty volume is no evidence that there is none.
 
-use super::node;
+use super::names::POOL;
 use super::plan::Plan;
+use super::{claims, node};
+use crate::kinds::CLAIM;
 use crate::{Step, Stop, all};
 
 /// Returns the id of the cluster, once it has formed. Until then the state has a founder.
@@ -9,6 +11,15 @@ pub(super) fn reconcile<'a>(plan: &'a Plan<'a>) -> Step<Option<&'a str>> {
     let (pass, nodes) = (plan.pass, plan.nodes());
     let marked = nodes.iter().find_map(|node| node.cluster_id(plan));
     let Some(cluster_id) = pass.object.status()["clusterId"].as_str().or(marked) else {
+        let mut claims = plan.owned(CLAIM).into_iter().filter(|claim| !claim.is_deleting());
+        if let Some((claim, id)) = claims.find_map(|it| Some((it, claims::cluster_id(it)?))) {
+            let (name, pool) = (claim.name(), claim.label(POOL).unwrap_or_default());
+            let message = format!(
+                "claim {name} has data of cluster {id}; create its KafkaNodePool {pool} again, or \
+                 delete the old claims to start an empty cluster"
+            );
+            return Err(Stop::not_ready("UnusedClaims", message));
+        }
         return choose_founder(plan).map(|()| None);
     };
     let mut controllers = nodes.iter().filter(|node| node.member.roles.controller);

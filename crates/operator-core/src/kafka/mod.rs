@@ -160,7 +160,7 @@ fn operate(plan: &Plan<'_>, cluster: &Description) -> Step {
 fn await_pods(plan: &Plan<'_>) -> Step {
     let nodes = plan.nodes();
     let late = nodes.iter().filter(|node| !node.member.is_leaving && !node.is_ready());
-    let late: Vec<String> = late.take(3).map(node::describe).collect();
+    let late: Vec<String> = late.take(3).map(|node| node::describe(plan, node)).collect();
     let reason = if plan.state.founder.is_some() { "Creating" } else { "NodesNotReady" };
     if late.is_empty() && nodes.iter().any(Node::is_ready) {
         return Ok(());

@@ -104,7 +104,7 @@ fn write_secret(plan: &Plan<'_>, trust: &Trust, node: &Node<'_>, machine: Option
 }
 
 /// Says why a node is not ready, in the words of its pod.
-pub(super) fn describe(node: &Node<'_>) -> String {
+pub(super) fn describe(plan: &Plan<'_>, node: &Node<'_>) -> String {
     let name = &node.name;
     let Some(pod) = node.pod else { return format!("pod {name} does not exist yet") };
     if pod.is_deleting() {
@@ -118,8 +118,14 @@ pub(super) fn describe(node: &Node<'_>) -> String {
     }
     let mut conditions = items(&pod.status()["conditions"]).iter();
     let unscheduled = conditions.find(|it| it["type"] == "PodScheduled" && it["status"] == "False");
+    let mut claims = node.claims(plan).into_iter().filter_map(|(_, claim)| claim);
+    let unbound = claims.find(|claim| claims::is_unbound(claim)).filter(|_| unscheduled.is_some());
+    let unbound = unbound.map_or_else(String::new, |claim| {
+        let class = claim.spec()["storageClassName"].as_str().unwrap_or("(none)");
+        format!(" (claim {} of StorageClass {class} is not bound)", claim.name())
+    });
     match unscheduled.unwrap_or_else(|| &container["state"]["waiting"])["message"].as_str() {
-        Some(message) => format!("pod {name} cannot start: {message}"),
+        Some(message) => format!("pod {name} cannot start: {message}{unbound}"),
         None => format!("pod {name} is not ready"),
     }
 }

@@ -131,7 +131,7 @@ pub(super) fn remove(plan: &Plan<'_>, node: &Node<'_>) -> Step {
 /// Stops while a node is still to be removed.
 pub(super) fn await_removals(plan: &Plan<'_>) -> Step {
     let retired = plan.nodes().into_iter().find(Node::is_retired);
-    retired.map_or(Ok(()), |node| Err(Stop::not_ready("Draining", node::describe(&node))))
+    retired.map_or(Ok(()), |node| Err(Stop::not_ready("Draining", node::describe(plan, &node))))
 }
 
 /// Gives new brokers their share of the partitions.

@@ -11,6 +11,13 @@ use crate::kafka::names::METRICS_PORT;
 use crate::pod::Metadata;
 
 const SCRAM_LOGIN: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required;";
+const FIELDS: &str = "authentication configuration name networkPolicyPeers port tls type";
+const CONFIGURATION_FIELDS: &str = "advertisedHostTemplate advertisedPortTemplate \
+    allocateLoadBalancerNodePorts bootstrap brokerCertChainAndKey brokers class \
+    createBootstrapService externalTrafficPolicy finalizers hostTemplate ipFamilies ipFamilyPolicy \
+    loadBalancerSourceRanges maxConnectionCreationRate maxConnections parentRefs \
+    perBrokerAnnotationsTemplate perBrokerLabelsTemplate preferredNodePortAddressType \
+    publishNotReadyAddresses useServiceDnsDomain";
 const NODE_ID: &str = "{nodeId}";
 const POD_NAME: &str = "{nodePodName}";
 
@@ -94,6 +101,8 @@ impl Listener {
             port.error("is the port of the metrics");
         }
         let (kind, config) = (read_kind(&field.get("type").required()), field.get("configuration"));
+        field.only(FIELDS);
+        config.only(CONFIGURATION_FIELDS);
         let bootstrap = config.get("bootstrap");
         let address_types = ["ExternalIP", "ExternalDNS", "InternalIP", "InternalDNS", "Hostname"];
         let mut listener = Self {

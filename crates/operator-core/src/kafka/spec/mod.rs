@@ -21,6 +21,13 @@ pub(super) const KAFKA_VERSION: &str = "4.3";
 pub(super) const METADATA_VERSION: (&str, i16) = ("4.3-IV0", 30);
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
+/// The fields of `spec` and of `spec.kafka`, in v1 or v1beta2.
+const FIELDS: &str = "clientsCa clusterCa cruiseControl entityOperator jmxTrans kafka \
+    kafkaExporter maintenanceTimeWindows ottla zookeeper";
+const KAFKA_FIELDS: &str = "authorization brokerRackInitImage config image jmxOptions jvmOptions \
+    listeners livenessProbe logging metadataVersion metricsConfig quotas rack readinessProbe \
+    replicas resources storage template tieredStorage version";
+
 /// An HTTP service that brokers can host.
 #[derive(Debug)]
 pub(super) struct Product {
@@ -97,6 +104,8 @@ pub(super) struct KafkaSpec {
 impl KafkaSpec {
     pub(super) fn read(spec: &Field<'_>) -> Self {
         let (kafka, ottla) = (spec.get("kafka").required(), spec.get("ottla"));
+        spec.only(FIELDS);
+        kafka.only(KAFKA_FIELDS);
         read_without_effect(spec, &kafka);
         let listeners = listener::read_all(&kafka.get("listeners").required());
         let mut config = settings::read(&kafka.get("config"));
