@@ -107,9 +107,7 @@ pub(super) fn apply(
             if !spec[field].is_null() && spec[field] != actual[field] {
                 pass.warn("IgnoredField", format!("the {field} of claim {name} cannot change"));
             }
-            if !spec[field].is_null() || field == "selector" {
-                spec[field] = actual[field].clone();
-            }
+            spec[field] = actual[field].clone();
         }
         let size = &actual["resources"]["requests"]["storage"];
         let (old, new) = (size.as_str().and_then(bytes), volume.size.as_deref().and_then(bytes));

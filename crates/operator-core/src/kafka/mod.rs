@@ -123,7 +123,7 @@ fn converge(plan: &Plan<'_>) -> Step {
 
 /// Takes the next step that a running cluster needs.
 fn operate(plan: &Plan<'_>, cluster: &Description) -> Step {
-    configure(plan)?;
+    configure(plan, cluster)?;
     scaling::release(plan, cluster)?;
     await_pods(plan)?;
     quorum::await_voters(plan, cluster)?;
@@ -210,8 +210,14 @@ fn report(plan: &Plan<'_>, trust: &Trust, cluster_id: Option<&str>) -> Step {
 }
 
 /// Applies the settings that need no restart.
-fn configure(plan: &Plan<'_>) -> Step {
-    let (old, new) = (&plan.state.dynamic, node_config::dynamic(plan));
+fn configure(plan: &Plan<'_>, cluster: &Description) -> Step {
+    const MIN_ISR: &str = "min.insync.replicas";
+    let (old, mut new) = (&plan.state.dynamic, node_config::dynamic(plan));
+    // Changing it clears the eligible leader replicas, which a partition without a leader needs.
+    if !cluster.offline.is_empty() || !plan.nodes().iter().all(Node::is_ready) {
+        new.remove(MIN_ISR);
+        new.extend(old.get(MIN_ISR).map(|value| (MIN_ISR.to_owned(), value.clone())));
+    }
     let names = old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name));
     let changes: std::collections::BTreeMap<_, _> =
         names.map(|name| (name.clone(), new.get(name).cloned())).collect();
