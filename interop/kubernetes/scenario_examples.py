@@ -75,7 +75,7 @@ def apply(space: Namespace, items: list[Object]) -> list[str]:
     try:
         space.apply(*items)
     except Failure as error:
-        expect("Required value" in str(error), str(error))
+        expect(re.search("Required value|missing required field", str(error)), str(error))
         return ["rejected by the API server for a required field"]
     resources = [it for it in items if it["kind"].startswith("Kafka") and it["kind"] != "KafkaNodePool"]
     with contextlib.suppress(Failure):
