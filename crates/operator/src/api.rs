@@ -50,6 +50,13 @@ impl Api {
         let groups = operator_core::json::items(&list["groups"]);
         let mut versions = self.versions.lock().unwrap_or_else(PoisonError::into_inner);
         *versions = groups.iter().filter_map(version).collect();
+        // Strimzi 0.49 to 0.51 prefer v1, whose schemas drop the fields that only v1beta2 has.
+        let strimzi = groups.iter().find(|group| group["name"] == "core.strimzi.io");
+        let served =
+            strimzi.map_or(&[][..], |group| operator_core::json::items(&group["versions"]));
+        if served.iter().any(|it| it["version"] == "v1beta2") {
+            versions.insert("kafka.strimzi.io".to_owned(), "v1beta2".to_owned());
+        }
         Ok(versions.contains_key("core.strimzi.io"))
     }
 
