@@ -53,6 +53,12 @@ fn no_seed_with_tiered_storage_breaks_an_invariant() {
 }
 
 #[test]
+fn no_seed_that_once_failed_breaks_an_invariant() {
+    // Small chunks kept a large one out of the cache.
+    succeeds(sim(&["--tiered", "--seed", "149"]));
+}
+
+#[test]
 fn a_seed_gives_the_same_history_in_every_process() {
     let digest = |seed: &[&str]| {
         let output = sim(seed).wait_with_output().expect("the program ends");

@@ -27,6 +27,8 @@ const INDEX_BYTES_MAX: usize = 64 << 20;
 /// A chunk that nobody has read yet is not evicted for this long. Otherwise more readers than the
 /// cache has room for would only evict each other's downloads.
 const UNREAD_GRACE: Duration = Duration::from_secs(2);
+/// How long a chunk keeps its place in the queue after a reader last asked for it.
+const QUEUE_GRACE: Duration = Duration::from_secs(1);
 
 /// What is needed to read a segment.
 #[derive(Debug)]
@@ -73,11 +75,20 @@ struct Slot {
     depth: usize,
 }
 
+/// A chunk that a reader needs, and for which there was no room.
+struct Queued {
+    id: ChunkId,
+    bytes: u64,
+    asked: Instant,
+}
+
 #[derive(Default)]
 pub(super) struct Cache {
     /// With the time of the last use.
     indexes: Mutex<BTreeMap<Uuid, (Shared<SegmentIndex>, Instant)>>,
     chunks: Mutex<BTreeMap<ChunkId, Slot>>,
+    /// In the order of arrival. Locked after `chunks`.
+    queue: Mutex<Vec<Queued>>,
     /// Held while the temporary file has its name.
     naming: Arc<Mutex<()>>,
 }
@@ -106,7 +117,10 @@ impl Cache {
     pub(super) fn note_ahead(&self, id: ChunkId, depth: usize, now: Instant) -> bool {
         let mut chunks = locked(&self.chunks);
         let Some(slot) = chunks.get_mut(&id) else { return false };
-        (slot.depth, slot.used, slot.is_read) = (slot.depth.max(depth), now, false);
+        // Readers in the queue wait for chunks to become evictable.
+        if locked(&self.queue).iter().all(|queued| now > queued.asked + QUEUE_GRACE) {
+            (slot.depth, slot.used, slot.is_read) = (slot.depth.max(depth), now, false);
+        }
         true
     }
 
@@ -122,6 +136,9 @@ impl Cache {
 
     /// Returns the slot of a chunk, for which it evicts the least recently used ones. A read-ahead
     /// (`depth` above 1) leaves half of the cache to readers that wait.
+    ///
+    /// Readers that find no room queue up, and nobody takes the room of those ahead of it.
+    /// Otherwise small chunks, or a reader that asks again at once, could starve the others.
     fn reserve(
         &self,
         id: ChunkId,
@@ -139,15 +156,26 @@ impl Cache {
             slot.chunk.initialized() && (slot.is_read || now > slot.used + UNREAD_GRACE)
         };
         let pinned = chunks.values().filter(|slot| !is_evictable(slot));
-        let (count, pinned) =
-            pinned.fold((0, 0), |(count, sum), slot| (count + 1, sum + slot.bytes));
+        let mut queue = locked(&self.queue);
+        queue.retain(|queued| now <= queued.asked + QUEUE_GRACE);
+        let place = queue.iter().position(|queued| queued.id == id);
+        let ahead = queue.iter().take(place.unwrap_or(usize::MAX)).map(|queued| queued.bytes);
+        let taken = pinned.map(|slot| slot.bytes).chain(ahead);
+        let (count, taken) = taken.fold((0, 0), |(count, sum), bytes| (count + 1, sum + bytes));
         let share = if depth > 1 { 2 } else { 1 };
         // A chunk that is larger than the cache is still served, alone.
-        if (pinned + bytes > limit / share || count >= CHUNKS_MAX / share as usize)
+        if (taken + bytes > limit / share || count >= CHUNKS_MAX / share as usize)
             && (count > 0 || depth > 1)
         {
+            match place {
+                _ if depth > 1 => {}
+                Some(place) => queue[place].asked = now,
+                None if queue.len() < CHUNKS_MAX => queue.push(Queued { id, bytes, asked: now }),
+                None => {}
+            }
             return Err(Failure::CacheFull);
         }
+        queue.retain(|queued| queued.id != id);
         let mut total: u64 = chunks.values().map(|slot| slot.bytes).sum();
         while total + bytes > limit || chunks.len() >= CHUNKS_MAX {
             let evictable = chunks.iter().filter(|(_, slot)| is_evictable(slot));
