@@ -168,8 +168,9 @@ impl PartitionChange<'_> {
     /// (kafka-semantics 57).
     fn last_known_leader(&self, elr: &BrokerIds) -> Option<i32> {
         let nobody_else = self.options.is_elr_enabled && elr.is_empty() && self.isr.is_empty();
-        match &*self.partition.last_known_elr {
-            [leader] if nobody_else => {
+        // A change of `min.insync.replicas` clears the last leader, but a sole replica was it.
+        match (&*self.partition.last_known_elr, &*self.partition.replicas) {
+            ([leader], _) | ([], [leader]) if nobody_else => {
                 Some(*leader).filter(|leader| (self.is_acceptable_leader)(*leader))
             }
             _ => None,
