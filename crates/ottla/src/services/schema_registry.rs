@@ -131,6 +131,16 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let own = env.separate("schemas").map_err(start_error)?;
     let (defaults, _) = RegistryConfig::new(&StaticConfig::new())?;
     let mut settings = Settings::new(&defaults).map_err(start_error)?;
+    // Other nodes forward writes to it, and may not know the machine's own name, such as a pod's.
+    let is_everywhere = |url: &String| ["://:", "://0.0.0.0:"].iter().any(|it| url.contains(it));
+    let mut advertised = config.listeners.advertised.iter();
+    let of_brokers = advertised.find(|it| it.listener == config.listeners.inter_broker);
+    if let Some(host) = of_brokers.and_then(|it| it.host.as_deref())
+        && !config::endpoint::is_loopback(host)
+        && listeners.iter().any(is_everywhere)
+    {
+        host.clone_into(&mut settings.host_name);
+    }
     let tls = settings::ssl_settings(config, "");
     settings.tls = Some(Arc::new(tls::Connector::new(tls.clone())));
     let (registry, handler) = open(&own, access, settings, REALM);
