@@ -11,12 +11,18 @@ use wire::messages::offset_commit_request::{
 use wire::messages::offset_delete_request::{
     OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
-use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use wire::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
+};
+use wire::messages::offset_fetch_response::{
+    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
+    OffsetFetchResponseTopics,
+};
 use wire::messages::{
     ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest,
-    OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
+    OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, OffsetFetchResponse,
 };
-use wire::{ApiKey, ApiRequest, ErrorCode, Str};
+use wire::{ApiRequest, ErrorCode, Str};
 
 use super::{Admin, Partitions, by_topic};
 use crate::CallFuture;
@@ -30,6 +36,46 @@ const OFFSET_FETCH_GROUPS: i16 = 8;
 
 /// A committed offset of a group.
 pub type GroupOffset = crate::CommittedOffset;
+
+/// Before [`OFFSET_FETCH_GROUPS`], which came with Kafka 3.0, the one group is at the top level.
+fn offset_fetch(
+    group: &Str,
+    topics: Option<Vec<OffsetFetchRequestTopics>>,
+    version: i16,
+) -> OffsetFetchRequest {
+    let group_id = group.clone();
+    if version >= OFFSET_FETCH_GROUPS {
+        let group =
+            OffsetFetchRequestGroup { group_id, member_epoch: -1, topics, ..Default::default() };
+        return OffsetFetchRequest { groups: vec![group], ..OffsetFetchRequest::default() };
+    }
+    let topic = |OffsetFetchRequestTopics { name, partition_indexes, .. }| {
+        OffsetFetchRequestTopic { name, partition_indexes, ..Default::default() }
+    };
+    let topics = topics.map(|topics| topics.into_iter().map(topic).collect());
+    OffsetFetchRequest { group_id, topics, ..OffsetFetchRequest::default() }
+}
+
+fn fetched_group(response: OffsetFetchResponse) -> OffsetFetchResponseGroup {
+    let partition = |it: OffsetFetchResponsePartition| OffsetFetchResponsePartitions {
+        partition_index: it.partition_index,
+        committed_offset: it.committed_offset,
+        committed_leader_epoch: it.committed_leader_epoch,
+        metadata: it.metadata,
+        error_code: it.error_code,
+        ..Default::default()
+    };
+    let topics = response.topics.into_iter().map(|topic| OffsetFetchResponseTopics {
+        name: topic.name,
+        partitions: topic.partitions.into_iter().map(partition).collect(),
+        ..Default::default()
+    });
+    response.groups.into_iter().next().unwrap_or_else(|| OffsetFetchResponseGroup {
+        error_code: response.error_code,
+        topics: topics.collect(),
+        ..Default::default()
+    })
+}
 
 impl Admin {
     /// Returns the groups of a cluster, each with its coordinator. Empty filters match all groups.
@@ -168,21 +214,9 @@ impl Admin {
                 };
                 topics.into_iter().map(topic).collect::<Vec<_>>()
             });
-            let request = |_| OffsetFetchRequest {
-                groups: vec![OffsetFetchRequestGroup {
-                    group_id: group.clone(),
-                    member_epoch: -1,
-                    topics: topics.clone(),
-                    ..OffsetFetchRequestGroup::default()
-                }],
-                ..OffsetFetchRequest::default()
-            };
-            let connection = self.cluster.coordinator(group).await?;
-            if connection.version(ApiKey::OffsetFetch, i16::MAX)? < OFFSET_FETCH_GROUPS {
-                return Err(Error::Unsupported(ApiKey::OffsetFetch));
-            }
+            let request = |version| offset_fetch(group, topics.clone(), version);
             self.call_coordinator(group, OFFSET_FETCH_BY_NAME, request, |response| {
-                let found = response.groups.into_iter().next().ok_or_else(nothing)?;
+                let found = fetched_group(response);
                 check(found.error_code, None)?;
                 let mut offsets = Partitions::new();
                 for topic in found.topics {

@@ -165,9 +165,12 @@ impl Producer {
         let env = self.shared.cluster.env();
         let now = env.now();
         let known = self.shared.topics.known(&record.topic, config.metadata_age_max, now);
+        let lacks =
+            |topic: &Topic| record.partition.is_some_and(|it| it >= topic.leaders.len() as i32);
         let topic = match known {
-            Some(topic) => topic,
-            None => Box::pin(self.topic(&record.topic)).await?,
+            Some(topic) if !lacks(&topic) => topic,
+            Some(_) => Box::pin(self.grown(&record.topic)).await?,
+            None => Box::pin(self.topic(&record.topic, config.metadata_age_max)).await?,
         };
         let memory = match Arc::clone(&self.memory).try_acquire_many_owned(size as u32) {
             Ok(memory) => memory,
@@ -197,13 +200,23 @@ impl Producer {
         }
     }
 
-    async fn topic(&self, name: &Str) -> Result<Arc<Topic>, Error> {
+    /// Looks up a topic again, which may have got partitions a moment ago.
+    async fn grown(&self, name: &Str) -> Result<Arc<Topic>, Error> {
+        const RECENT: Duration = Duration::from_secs(1);
+        let Shared { cluster, config, topics, .. } = &*self.shared;
+        if topics.known(name, RECENT, cluster.env().now()).is_none() {
+            cluster.env().sleep(config.retry_backoff).await;
+        }
+        self.topic(name, RECENT).await
+    }
+
+    async fn topic(&self, name: &Str, age_max: Duration) -> Result<Arc<Topic>, Error> {
         let Shared { cluster, config, topics, .. } = &*self.shared;
         let env = cluster.env();
         let (deadline, mut warning_due) = (env.now() + config.block_max, env.now());
         loop {
             let timeout = deadline.saturating_duration_since(env.now());
-            let asked = topics.get(cluster, name, config.metadata_age_max);
+            let asked = topics.get(cluster, name, age_max);
             let missing = || Error::NotInMetadata {
                 topic: name.to_string(),
                 timeout_ms: config.block_max.as_millis() as u64,

@@ -101,7 +101,7 @@ impl Producer {
     /// The topic does not exist or cannot be described.
     pub fn writer<'a>(&'a self, topic: &'a Str) -> CallFuture<'a, TopicWriter> {
         Box::pin(async move {
-            let topic = self.topic(topic).await?;
+            let topic = self.topic(topic, self.shared.config.metadata_age_max).await?;
             let queues = topic.leaders.iter().map(|_| OnceLock::new()).collect();
             Ok(TopicWriter {
                 shared: Arc::clone(&self.shared),
