@@ -38,6 +38,7 @@ pub use error::ApiError;
 pub use file::file_connectors;
 pub use herder::Herder;
 pub use loggers::Loggers;
+pub use providers::resolve_worker_settings;
 pub use rest_address::RestAddress;
 pub use settings::{Mode, WorkerSettings};
 pub use worker::Worker;

@@ -37,6 +37,21 @@ enum Provider {
     Service,
 }
 
+/// Replaces `${provider:path:key}` in a worker's own settings.
+///
+/// # Errors
+/// A provider is invalid, or a value cannot be read.
+pub fn resolve_worker_settings(
+    env: &Env,
+    mut values: BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, SettingError> {
+    let providers = Providers::new(env, &Settings::from(values.clone()))?;
+    for (name, value) in values.iter_mut().filter(|(_, value)| value.contains("${")) {
+        *value = providers.value(value).map_err(|reason| SettingError::new(name, reason))?;
+    }
+    Ok(values)
+}
+
 impl Providers {
     /// Reads `config.providers` and what belongs to it.
     ///

@@ -130,6 +130,12 @@ pub trait SourceTask: Send {
         false
     }
 
+    /// Hears at which offset of its partition a record was written, in the order of the records.
+    /// In a transaction, the record may still be aborted.
+    fn delivered(&mut self, partition: &Arc<JsonObject>, offset: &JsonObject, written_at: i64) {
+        let _ = (partition, offset, written_at);
+    }
+
     /// Hears that all records up to these offsets are safe: the source may forget them.
     ///
     /// # Errors

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use client::Delivery;
-use connector::JsonObject;
+use client::{Delivered, Delivery};
+use connector::{JsonObject, SourceTask};
 
 /// Partitions of a source with their offsets.
 pub(super) type Offsets = Vec<(JsonObject, JsonObject)>;
@@ -34,14 +34,19 @@ impl Sent {
         self.waiting.push_back(Waiting { partition, offset, delivery });
     }
 
-    /// Notes which records are safe. Stops at one that was given up, and returns why.
-    pub(super) fn collect(&mut self) -> Option<Arc<client::Error>> {
+    /// Notes which records are safe, and tells the task. Stops at one that was given up, and returns
+    /// why.
+    pub(super) fn collect(&mut self, task: &mut dyn SourceTask) -> Option<Arc<client::Error>> {
         while let Some(first) = self.waiting.front() {
             match first.delivery.as_ref().map(Delivery::outcome) {
                 Some(None) => return None,
                 Some(Some(Err(error))) => return Some(error),
-                Some(Some(Ok(_))) | None => self.pass(),
+                Some(Some(Ok(Delivered { offset: Some(offset), .. }))) => {
+                    task.delivered(&first.partition, &first.offset, offset);
+                }
+                Some(Some(Ok(_))) | None => {}
             }
+            self.pass();
         }
         None
     }
@@ -91,9 +96,10 @@ fn note(
     partition: &Arc<JsonObject>,
     offset: &Arc<JsonObject>,
 ) {
-    let is_same = |known: &Arc<JsonObject>| Arc::ptr_eq(known, partition) || **known == **partition;
-    match offsets.iter_mut().find(|(known, _)| is_same(known)) {
-        Some((_, last)) => *last = Arc::clone(offset),
+    // With many partitions, comparing their contents for every record would dominate.
+    let same = offsets.iter().position(|(known, _)| Arc::ptr_eq(known, partition));
+    match same.or_else(|| offsets.iter().position(|(known, _)| known == partition)) {
+        Some(at) => offsets[at].1 = Arc::clone(offset),
         None => offsets.push((Arc::clone(partition), Arc::clone(offset))),
     }
 }

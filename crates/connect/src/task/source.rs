@@ -157,6 +157,7 @@ impl SourceRun<'_> {
                         .polled(records.iter().filter(|r| !r.is_checkpoint()).count());
                     let began = env.now();
                     self.send(records).await?;
+                    self.collect(task).await?;
                     if self.transactions.as_ref().is_some_and(Transactions::ends_with_poll) {
                         self.commit(task).await?;
                     }
@@ -202,7 +203,7 @@ impl SourceRun<'_> {
         if let Some(transactions) = &mut self.transactions {
             transactions.has_part = false;
         }
-        self.collect().await
+        Ok(())
     }
 
     /// Transforms, converts and sends a record.
@@ -285,8 +286,8 @@ impl SourceRun<'_> {
     }
 
     /// Notes which of the records that were sent are safe.
-    async fn collect(&mut self) -> Result<(), Error> {
-        while let Some(error) = self.sent.collect() {
+    async fn collect(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
+        while let Some(error) = self.sent.collect(task) {
             if self.transactions.is_some() {
                 // None of the transaction is written, so none can be left out alone.
                 return Err(failed(self.sent.failure().as_deref().unwrap_or(&error)));
@@ -303,7 +304,7 @@ impl SourceRun<'_> {
             return self.commit_transaction(task).await;
         }
         let began = self.context.env.now();
-        let collected = self.collect().await;
+        let collected = self.collect(task).await;
         let offsets = self.sent.safe();
         if offsets.is_empty() {
             return collected;
@@ -356,6 +357,7 @@ impl SourceRun<'_> {
             return Err(failed(self.sent.failure().as_deref().unwrap_or(&error)));
         }
         transactions.is_open = false;
+        self.sent.collect(task);
         self.sent.clear();
         self.tell_source(task, offsets).await
     }
