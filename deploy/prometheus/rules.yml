@@ -65,6 +65,16 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "No backup was completed for {{ $value | humanizeDuration }}"}
+      - alert: MirrorBehind
+        expr: max by (link) (ottla_mirror_lag_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "Mirror link {{ $labels.link }} is {{ $value | humanizeDuration }} behind"}
+      - alert: MirrorProblem
+        expr: max by (link) (ottla_mirror_problems) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "Mirror link {{ $labels.link }} has a problem; see ottla mirror status"}
       - alert: DataThreadsBusy
         expr: kafka_network_socketserver_networkprocessoravgidle_percent < 0.1
         for: 10m

@@ -15,7 +15,7 @@ use wire::{ErrorCode, Str};
 use crate::brokers::{self, EARLIEST, LATEST, Layout, RETRY_FOR, Retry, TopicLayout, retrying};
 use crate::cut::Hold;
 use crate::fetch::{Cursor, Event, Reader};
-use crate::import::{Importer, convert};
+use crate::import::Importer;
 use crate::metadata::TopicSettings;
 use crate::repository::try_all;
 use crate::{Error, Progress, gate, topics};
@@ -310,10 +310,11 @@ impl Branch<'_> {
                     }
                 };
                 let mut batches = Vec::with_capacity(run.bytes.len());
-                (records::batches(&run.bytes).try_for_each(|batch| convert(&batch?, &mut batches)))
-                    .map_err(|error| {
-                        Error::Rejected(format!("{}-{index} is corrupt: {error}", self.parent))
-                    })?;
+                (records::batches(&run.bytes)
+                    .try_for_each(|batch| batch?.write_in_current_format(&mut batches)))
+                .map_err(|error| {
+                    Error::Rejected(format!("{}-{index} is corrupt: {error}", self.parent))
+                })?;
                 progress.add(
                     (run.end - importers[index].end.max(self.starts[index])) as u64,
                     run.bytes.len() as u64,

@@ -6,20 +6,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Cluster, check};
-use records::{BatchBuilder, BatchView, Compressor};
-use wire::extension::Extension as _;
-use wire::extensions::{ImportRequest, ImportResponse};
-use wire::messages::ProduceRequest;
+use client::Cluster;
+use wire::extensions::ImportRequest;
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::Error;
-use crate::brokers::{self, Layout, RETRY_FOR, Retry};
+use crate::brokers::{Layout, RETRY_FOR, Retry};
 
 /// For the replicas; less than the client waits for the response.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// For the records of a batch in an old format.
-const DECOMPRESSED_MAX: usize = 256 << 20;
 
 pub(crate) struct Importer<'a> {
     cluster: &'a Cluster,
@@ -96,7 +91,7 @@ impl<'a> Importer<'a> {
     /// Makes the log span at least `start..end`, and ends the producers of its records.
     pub(crate) async fn finish(&mut self, start: i64, end: i64) -> Result<(), Error> {
         if self.end < end {
-            self.append(empty_batch(end - 1)).await?;
+            self.append(records::empty_batch(end - 1)).await?;
         }
         let request =
             ImportRequest { end_producers: true, log_start_offset: start, ..self.target.clone() };
@@ -132,37 +127,9 @@ impl<'a> Importer<'a> {
         };
         let leader =
             leader.ok_or_else(|| Error::Interrupted(format!("{} has no leader", self.name())))?;
-        let unknown_tagged_fields = request.to_tags().map_err(client::Error::from)?;
-        let carrier =
-            ProduceRequest { acks: -1, unknown_tagged_fields, ..ProduceRequest::default() };
-        let response = self.cluster.broker(leader).await?.call(&carrier).await?;
-        let response: ImportResponse = brokers::extension(leader, &response.unknown_tagged_fields)?;
-        check(response.error_code, response.error_message.as_deref())
-            .map_err(|it| Error::about(self.name(), it))?;
+        let end = self.cluster.import(leader, request).await;
+        let end = end.map_err(|it| Error::about(self.name(), it))?;
         self.leader = Some(leader);
-        Ok(response.log_end_offset)
+        Ok(end)
     }
-}
-
-/// A batch without records, like those that compaction leaves, by which a log ends after `offset`.
-fn empty_batch(offset: i64) -> Bytes {
-    let mut builder = BatchBuilder::new(offset);
-    builder.push_key_value(records::NO_TIMESTAMP, None, None);
-    let batch = builder.build();
-    let empty = BatchView::first(&batch).ok().flatten().map(|batch| batch.without_records());
-    empty.map_or_else(Bytes::new, |header| Bytes::copy_from_slice(&header))
-}
-
-/// Appends a batch to `out` in the current format, which is the only one that is imported.
-pub(crate) fn convert(batch: &BatchView<'_>, out: &mut Vec<u8>) -> Result<(), records::Error> {
-    if batch.is_v2() {
-        out.extend_from_slice(batch.bytes());
-        return Ok(());
-    }
-    let records = batch.records(DECOMPRESSED_MAX)?;
-    let records = records.iter().collect::<Result<Vec<_>, _>>()?;
-    if !records.is_empty() {
-        out.extend_from_slice(&batch.with_records(&records, None, &mut Compressor::default())?);
-    }
-    Ok(())
 }

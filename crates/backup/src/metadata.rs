@@ -62,12 +62,13 @@ impl TopicSettings {
     }
 }
 
-/// Throttles name brokers, and belong to one reassignment.
+/// Throttles name brokers, and belong to one reassignment. The copy of a mirror is no mirror.
 fn values(
     entries: &[ConfigEntry],
     wanted: &dyn Fn(&ConfigEntry) -> bool,
 ) -> BTreeMap<String, String> {
-    let entries = entries.iter().filter(|it| wanted(it) && !it.name.contains(".throttled."));
+    let is_local = |name: &str| name.contains(".throttled.") || name == "mirror.link";
+    let entries = entries.iter().filter(|it| wanted(it) && !is_local(&it.name));
     entries.filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string()))).collect()
 }
 

@@ -13,6 +13,7 @@ pub(crate) fn is_left_out(name: &str) -> bool {
             | TRANSACTIONS
             | "__share_group_state"
             | "__remote_log_metadata"
+            | "_ottla_mirrors"
             | "_ottla_schema_requests"
     )
 }

@@ -53,6 +53,7 @@ pub(crate) fn append(error: &AppendError) -> ErrorCode {
         AppendError::Refused(refusal) => refused(*refusal),
         AppendError::NotEnoughReplicasAfterAppend => ErrorCode::NotEnoughReplicasAfterAppend,
         AppendError::TimedOut => ErrorCode::RequestTimedOut,
+        AppendError::Mirrored(_) | AppendError::NotMirrored => ErrorCode::PolicyViolation,
         AppendError::Producer(error) => producer(error),
         AppendError::Log(error) => log(error),
     }

@@ -1,4 +1,4 @@
-//! Ottla's own requests, for backup, restore and topic branches (`wire::extension`).
+//! Ottla's own requests, for backup, restore, topic branches and mirrors (`wire::extension`).
 //!
 //! All of them need Alter on the cluster. Those about a topic also need Write or Read on it, and
 //! exporting credentials needs ClusterAction, as reading them from the metadata log does.

@@ -51,7 +51,7 @@ pub use lifecycle::{Introduction, Lifecycle, Refused, ShutdownOrder};
 pub use loggers::{LogLevel, LogLevels, LogOutput, Loggers, ROOT as ROOT_LOGGER};
 pub use remote_metadata_topic::RemoteMetadataTopic;
 pub use schemas::{SchemaChecks, SchemaRules, SchemaVerdict};
-pub use state::{Broker, BrokerParts, KRaftVersion};
+pub use state::{Broker, BrokerParts, KRaftVersion, ServiceMetrics};
 pub use storage::{BackupFigure, BackupFigures, BackupReport};
 pub use telemetry::Receiver as TelemetryReceiver;
 pub use view::View;

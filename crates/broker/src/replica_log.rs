@@ -138,6 +138,7 @@ fn append_error(error: &AppendError) -> LogError {
         AppendError::Fenced { .. } => LogError::NotLeader,
         AppendError::NotEnoughReplicasAfterAppend => LogError::NotEnoughReplicas,
         AppendError::TimedOut => LogError::TimedOut,
+        AppendError::Mirrored(_) | AppendError::NotMirrored => LogError::Storage(error.to_string()),
         AppendError::Producer(error) => producer_error(error),
         AppendError::Log(error) => log_error(error),
     }

@@ -112,10 +112,16 @@ pub struct Broker {
     pub(crate) writers: Writers,
     pub(crate) holds: Holds,
     pub(crate) backups: OnceLock<crate::BackupReport>,
+    /// Signals that the metadata has changed, to services beside the broker.
+    pub changes: tokio::sync::watch::Sender<()>,
+    /// Adds the metrics of such a service to the node's.
+    pub service_metrics: OnceLock<ServiceMetrics>,
     /// The request times of the client listeners, once they exist.
     pub(crate) meter: OnceLock<net::Meter>,
     schema_checks: OnceLock<Arc<dyn SchemaChecks>>,
 }
+
+pub type ServiceMetrics = Box<dyn Fn(&mut metrics::Text) + Send + Sync>;
 
 /// Numbers of requested partitions that this broker does not have.
 #[derive(Debug, Default)]
@@ -166,6 +172,8 @@ impl Broker {
             writers: Writers::default(),
             holds: Holds::default(),
             backups: OnceLock::new(),
+            changes: tokio::sync::watch::Sender::new(()),
+            service_metrics: OnceLock::new(),
             meter: OnceLock::new(),
             schema_checks: OnceLock::new(),
         })

@@ -9,6 +9,7 @@ mod config;
 pub mod doctor;
 mod group;
 mod lag;
+mod mirror;
 mod reach;
 mod record;
 mod rights;
@@ -141,6 +142,17 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
+    /// Mirrors another Kafka cluster with its offsets, for disaster recovery or a migration.
+    ///
+    /// Example: ottla mirror create dr --from kafka:9092
+    Mirror {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<mirror::MirrorCommand>,
+        /// The cluster that has the mirror.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
 }
 
 impl ClusterCommand {
@@ -155,6 +167,7 @@ impl ClusterCommand {
             | Self::WhyDenied { to, .. }
             | Self::Top { to, .. }
             | Self::Backup { to, .. }
+            | Self::Mirror { to, .. }
             | Self::Cluster { to, .. } => to,
         }
     }
@@ -281,6 +294,9 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         ClusterCommand::WhoCan { question, .. } => rights::who_can(&question, &mut context).await,
         ClusterCommand::WhyDenied { denied, .. } => denied.run(&mut context).await,
         ClusterCommand::Backup { command, .. } => backup::run(command, &mut context).await,
+        ClusterCommand::Mirror { command, .. } => {
+            mirror::run(command.unwrap_or(mirror::MirrorCommand::List), &mut context).await
+        }
         ClusterCommand::Top { arguments, .. } => top::run(arguments, &mut context).await,
         ClusterCommand::Cluster { command, .. } => cluster::run(command, &mut context).await,
     }

@@ -8,6 +8,7 @@ mod consumer;
 mod error;
 mod foreign;
 mod group_session;
+mod import;
 mod kerberos;
 mod membership;
 mod producer;

@@ -41,3 +41,6 @@ pub use setting::{DefaultValue, Effect, Importance, Kind, Mode, Setting, Synonym
 pub use static_config::{Origin, Sources, StaticConfig, built_in};
 pub use valid::{Items, Valid};
 pub use value::{Password, Value};
+
+/// The topic with a cluster's mirror links.
+pub const MIRROR_STATE_TOPIC: &str = "_ottla_mirrors";

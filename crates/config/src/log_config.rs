@@ -39,6 +39,8 @@ typed! {
         min_cleanable_dirty_ratio: f64 = "min.cleanable.dirty.ratio",
         min_compaction_lag_ms: i64 = "min.compaction.lag.ms",
         min_insync_replicas: i32 = "min.insync.replicas",
+        /// Empty unless the topic is a mirror.
+        mirror_link: String = "mirror.link",
         preallocate: bool = "preallocate",
         remote_log_copy_disable: bool = "remote.log.copy.disable",
         remote_log_delete_on_disable: bool = "remote.log.delete.on.disable",

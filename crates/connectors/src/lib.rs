@@ -23,6 +23,7 @@ pub fn plugins(env: &Env) -> Vec<Plugin> {
         connector_cassandra::plugins(env),
         connector_syslog::plugins(env),
         connector_spooldir::plugins(env),
+        connector_mirror::plugins(env),
     ];
     let mut plugins: Vec<_> = crates.into_iter().flatten().collect();
     plugins.sort_by_key(|plugin| matches!(plugin, Plugin::Sink(_)));

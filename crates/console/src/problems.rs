@@ -31,6 +31,8 @@ pub(crate) enum Kind {
     Lag,
     /// Uploads to tiered storage or backups are behind.
     Storage,
+    /// A mirror link is behind, or has a problem.
+    Mirror,
 }
 
 /// Something that is wrong, for people.
@@ -88,6 +90,7 @@ impl Problem {
             Kind::Connector => "connector",
             Kind::Lag => "lag",
             Kind::Storage => "storage",
+            Kind::Mirror => "mirror",
         };
         format!("{kind}/{}", self.subject)
     }
@@ -151,6 +154,7 @@ pub(crate) fn find(picture: &ClusterSnapshot, connectors: &[Connector]) -> Vec<P
     replicas(picture, &mut problems);
     disks(picture, FREE_RATIO_MIN, &mut problems);
     storage(picture, &mut problems);
+    mirrors(picture, &mut problems);
     problems.extend(connectors.iter().filter_map(Problem::failed_tasks));
     lags(picture, connectors, &mut problems);
     problems
@@ -262,6 +266,25 @@ pub(crate) fn storage(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
         let advice = format!("One is due every {}. {cause}", duration(backups.interval_ms));
         let subject = (Kind::Storage, "backups");
         problems.push(Problem::new(subject, Level::Error, title, advice, "/storage"));
+    }
+}
+
+/// Mirror links that have a problem or are behind, also paused ones.
+pub(crate) fn mirrors(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    for link in picture.mirrors.iter().filter(|link| !link.phase.has_ended()) {
+        let name = &link.name;
+        let (level, title, advice) = if let Some(first) = link.problems.first() {
+            (Level::Error, format!("Mirror link {name} has a problem"), format!("{first}."))
+        } else if link.lag_ms > crate::survey::mirrors::LAG_MAX_MS {
+            let title =
+                format!("Mirror link {name} is {} behind", duration(link.lag_ms.unsigned_abs()));
+            let advice =
+                format!("It is {}. A failover now would lose that much.", link.phase.name());
+            (Level::Warning, title, advice)
+        } else {
+            continue;
+        };
+        problems.push(Problem::new((Kind::Mirror, name), level, title, advice, "/mirrors"));
     }
 }
 

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use web::api::{About, Parameter, Route};
 
 use crate::api::{
-    access, alerts, assistants, brokers, flow, groups, history, metrics, moves, overview, policies,
-    produce, records, reset, settings, sql, storage, topics,
+    access, alerts, assistants, brokers, flow, groups, history, metrics, mirrors, moves, overview,
+    policies, produce, records, reset, settings, sql, storage, topics,
 };
 use crate::call::Action;
 use crate::chat;
@@ -238,6 +238,11 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         "/api/brokers",
         |call| Box::pin(brokers::list(call)),
         "List brokers, log directories and the controller quorum",
+    ),
+    get(
+        "/api/mirrors",
+        |call| Box::pin(mirrors::show(call)),
+        "Get the mirror links, with their lag and problems",
     ),
     get(
         "/api/storage",

@@ -9,6 +9,7 @@ pub mod connect;
 pub mod console;
 pub mod groups;
 pub mod logs;
+pub mod mirror;
 pub mod network;
 pub mod partitions;
 pub mod process;
@@ -41,6 +42,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Brokers and controller", rows: cluster::ROWS },
     Area { title: "Metadata quorum", rows: quorum::ROWS },
     Area { title: "Backups", rows: backup::ROWS },
+    Area { title: "Mirror links", rows: mirror::ROWS },
     Area { title: "Process", rows: process::ROWS },
     Area { title: "Kafka Connect (at /metrics of its REST API)", rows: connect::ROWS },
     Area { title: "SQL (at /metrics of its REST API)", rows: sql::ROWS },

@@ -7,6 +7,7 @@ mod active_controller;
 mod auto_join;
 mod backlog;
 mod bootstrap;
+mod broker_view;
 mod cluster_metadata;
 mod data_dirs;
 mod error;
@@ -26,6 +27,7 @@ pub mod settings;
 pub mod tiered;
 
 pub use broker::Loggers;
+pub use broker_view::BrokerView;
 pub use error::StartError;
 pub use join::join;
 pub use monitoring::Life;

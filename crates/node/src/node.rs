@@ -179,6 +179,11 @@ impl Node {
         }
     }
 
+    /// `None` on a node that is only a controller.
+    pub fn broker_view(&self) -> Option<crate::BrokerView> {
+        Some(crate::BrokerView::of(&self.broker.as_ref()?.broker.upgrade()?))
+    }
+
     /// Tells whether it lives.
     pub fn life(&self) -> Life {
         self.watch.life(&self.env)

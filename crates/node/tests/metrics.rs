@@ -105,7 +105,7 @@ fn everything_in_the_table_is_told() {
         // Only followers lag behind a leader; the test `replication` looks at one.
         let elsewhere = |name: &str| {
             name == FOLLOWERS_LAG
-                || ["_connect_", "_console_", "_sql_", "_backup_", "remote"]
+                || ["_connect_", "_console_", "_sql_", "_backup_", "_mirror_", "remote"]
                     .iter()
                     .any(|it| name.contains(it))
         };

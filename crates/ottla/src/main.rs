@@ -19,12 +19,12 @@ use ottla::commands::recover_quorum::{self, RecoverArguments};
 use ottla::launch::container;
 use ottla::launch::server_start;
 use ottla::launch::start::{self, StartArguments};
-use ottla::services::connect_worker;
 use ottla::services::console::{self, ConsoleArguments};
 use ottla::services::mcp::{self, McpArguments};
 use ottla::services::rest_proxy::{self, RestArguments};
 use ottla::services::schema_registry::{self, RegistryArguments};
 use ottla::services::sql::{self, SqlServerArguments};
+use ottla::services::{connect_worker, mirror_maker};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -57,6 +57,7 @@ Use it
   ottla top                              watch throughput and consumer lag
   ottla sql                              query streams, tables and topics in SQL
   ottla backup create s3://bucket/path   back up the running cluster
+  ottla mirror create dr --from H:9092   mirror another cluster, with its offsets
   ottla connector list --available       list the Kafka Connect plugins
 
 Apache Kafka tools
@@ -99,7 +100,7 @@ fn tools() -> String {
 /// The names of all tools.
 fn all_tools() -> impl Iterator<Item = &'static str> {
     kafka_tools::tools()
-        .chain([server_start::NAME, sql_shell::TOOL_NAME])
+        .chain([server_start::NAME, mirror_maker::NAME, sql_shell::TOOL_NAME])
         .chain(connect_worker::NAMES)
 }
 
@@ -110,6 +111,9 @@ fn run_tool(name: &str, words: &[String]) -> Option<ExitCode> {
     }
     if connect_worker::NAMES.contains(&name) {
         return Some(connect_worker::run(name, words));
+    }
+    if name == mirror_maker::NAME {
+        return Some(mirror_maker::run(words));
     }
     if name == sql_shell::TOOL_NAME {
         return Some(sql_shell::run_tool(words));

@@ -10,8 +10,8 @@ use crate::process::{BINARY, Process};
 /// Between the outputs of two blocks.
 const MARK: &str = "==== block ";
 
-/// A node for one page, and others of its cluster, which run until this is dropped.
-struct Node(Process, #[allow(dead_code, reason = "nobody talks to them")] Vec<Process>);
+/// A node for one page, and others of its cluster or of another, which run until this is dropped.
+struct Node(Process, Vec<Process>);
 
 impl Node {
     fn start(page: &str) -> Self {
@@ -85,6 +85,8 @@ impl Node {
         let server = (!is_secure).then(|| format!("127.0.0.1:{}", self.0.port));
         let script = script.replace("localhost:9093", &format!("127.0.0.1:{}", self.0.port));
         let script = script.replace("localhost:9092", &format!("127.0.0.1:{}", self.0.port));
+        let other = format!("127.0.0.1:{}", self.1.first().map_or(0, |other| other.port));
+        let script = script.replace("primary:9092", &other).replace("old-kafka:9092", &other);
         let schemas = format!("127.0.0.1:{}", self.0.schemas_port);
         let script = script.replace("localhost:8081", &schemas);
         let rest = format!("127.0.0.1:{}", self.0.rest_port);
@@ -166,6 +168,10 @@ fn commands_of_the_guide_work() {
         let node = match &*name {
             "cluster" | "scaling" | "upgrades" => Node::start_three(&read("cluster.md")),
             "security" | "authorization" => Node::start_secure(&read("security.md")),
+            "disaster-recovery" | "migration-by-mirror" => {
+                let start = |side| Process::start_with(&format!("guide-{name}-{side}"), "");
+                Node::with(start("mirror"), vec![start("source")])
+            }
             name => Node::start(name),
         };
         let outputs = node.run(&blocks);

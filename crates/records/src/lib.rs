@@ -22,6 +22,7 @@ mod compression;
 mod control;
 mod error;
 mod header;
+mod import;
 mod legacy;
 mod produce;
 mod record;
@@ -37,6 +38,7 @@ pub use compression::{Codec, Compressor, Decompressor};
 pub use control::{ControlType, EndTxnMarker};
 pub use error::{Corruption, Error};
 pub use header::{BatchHeader, Compression, TimestampType, layout};
+pub use import::{empty_batch, in_current_format};
 pub use produce::{
     Codecs, InvalidBatch, ProduceRules, ProducedBatch, RecordError, RecordErrors, RecordFault,
     Rejection, ValidBatch,

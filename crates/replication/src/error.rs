@@ -39,6 +39,12 @@ pub enum AppendError {
     /// Not all in-sync replicas had the batch by the deadline; it may still be committed.
     #[error("timed out waiting for the in-sync replicas to acknowledge")]
     TimedOut,
+    /// The topic belongs to a mirror link, which is not the caller.
+    #[error("the topic is read-only, because it is a mirror (mirror.link={0})")]
+    Mirrored(String),
+    /// The caller is a mirror link, and the topic is not a mirror.
+    #[error("the topic is not a mirror")]
+    NotMirrored,
     /// The producer's epoch or sequence numbers do not fit.
     #[error(transparent)]
     Producer(#[from] ProducerError),
@@ -52,6 +58,7 @@ impl AppendError {
     pub fn answered_message(&self) -> Option<String> {
         match self {
             Self::Log(error) if error.is_for_want_of_space() => Some(error.to_string()),
+            Self::Mirrored(_) => Some(self.to_string()),
             _ => None,
         }
     }

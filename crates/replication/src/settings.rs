@@ -29,6 +29,8 @@ pub struct TopicSettings {
     pub throttled_followers: ThrottledReplicas,
     /// Whether records may be deleted from the front (`cleanup.policy` has `delete`).
     pub deletable: bool,
+    /// `mirror.link`: unless it is empty, only imports in its name are appended.
+    pub mirror_link: String,
     /// `None` without `remote.storage.enable`.
     pub tiered: Option<TieredSettings>,
 }
@@ -86,6 +88,7 @@ impl TopicSettings {
             throttled_leaders: config.leader_replication_throttled_replicas.clone(),
             throttled_followers: config.follower_replication_throttled_replicas.clone(),
             deletable: config.cleanup_policy.delete || !config.cleanup_policy.compact,
+            mirror_link: config.mirror_link.clone(),
             tiered: config.remote_storage_enable.then(|| tiered_settings(config)),
         }
     }

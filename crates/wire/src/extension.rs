@@ -14,6 +14,15 @@ use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 /// stored, and Apache Kafka rejects it.
 pub const INITIAL_LEADER_EPOCH: &str = "ottla.initial.leader.epoch";
 
+/// Set in the IDs of imported producers. No controller allocates such an ID.
+pub const IMPORTED_PRODUCER: i64 = 1 << 62;
+
+/// The ID that a producer of a source has in its mirror. A mirror of that mirror has the original
+/// again, so the markers that come back after a failback end the right transactions.
+pub fn mirrored_producer_id(id: i64) -> i64 {
+    if id < 0 { id } else { id ^ IMPORTED_PRODUCER }
+}
+
 /// A message that is sent as a tagged field.
 pub trait Extension: Message {
     const TAG: u32;

@@ -9,7 +9,7 @@ use wire::Str;
 use super::time::marker_of;
 use super::{Plan, TargetState, TopicPlan};
 use crate::brokers::{self, LATEST, Layout, retrying};
-use crate::import::{Importer, convert};
+use crate::import::Importer;
 use crate::manifest::Chunk;
 use crate::metadata::TopicSettings;
 use crate::repository::{damaged, pack_key, try_all};
@@ -240,7 +240,7 @@ impl Plan {
                     ));
                     out[position..][..8].copy_from_slice(&batch.base_offset().to_be_bytes());
                 }
-                None => convert(&batch, out)?,
+                None => batch.write_in_current_format(out)?,
             }
             if let Some(offset) = out[position..].first_chunk_mut::<8>() {
                 *offset = i64::from_be_bytes(*offset).saturating_add(shift).to_be_bytes();

@@ -16,7 +16,10 @@ pub(super) async fn handle(
     request: &Request,
     message: ImportRequest,
 ) -> Result<ImportResponse, Refused> {
-    let ImportRequest { topic, records, end_producers, log_start_offset, .. } = message;
+    let ImportRequest { topic, records, end_producers, log_start_offset, link, .. } = message;
+    if topic.is_empty() && !link.is_empty() {
+        return Ok(ImportResponse::default());
+    }
     if !request.may(Operation::Write, Resource::Topic(&topic))
         || (log_start_offset > 0 && !request.may(Operation::Delete, Resource::Topic(&topic)))
     {
@@ -39,8 +42,8 @@ pub(super) async fn handle(
     let deadline = env.now() + Duration::from_millis(message.timeout_ms.try_into().unwrap_or(0));
     let (leader, now_ms) = (Arc::clone(&replica), env.clock().wall_ms());
     // Megabytes are checked and copied, which would stall the other connections of this thread.
-    let append = move || match leader.append_imported(&records, expected_end, now_ms)? {
-        appended if end_producers => leader.end_producers(now_ms).map(|ended| {
+    let append = move || match leader.append_imported(&records, expected_end, &link, now_ms)? {
+        appended if end_producers => leader.end_producers(&link, now_ms).map(|ended| {
             if ended.base_offset < ended.awaits.end_offset { ended } else { appended }
         }),
         appended => Ok(appended),

@@ -84,7 +84,8 @@ fn find(request: &Request, topic: &Str, index: i32) -> Result<Arc<Partition>, Er
         request.broker.replicas.get(topic, index).map_err(|error| error_map::lookup(&error))?;
     let describes_tier =
         **topic == *tier::METADATA_TOPIC && request.broker.replicas.tiering().is_some();
-    if !replica.settings().deletable || describes_tier {
+    let settings = replica.settings();
+    if !settings.deletable || describes_tier || !settings.mirror_link.is_empty() {
         return Err(ErrorCode::PolicyViolation);
     }
     Ok(replica)

@@ -431,7 +431,10 @@ fn resolve(request: &Request, topic: &TopicProduceData) -> Result<Str, ErrorCode
         let known = request.image.topics.by_id(topic.topic_id);
         known.map(|topic| topic.name.clone()).ok_or(ErrorCode::UnknownTopicId)?
     };
-    match request.may(Operation::Write, Resource::Topic(&name)) {
+    // Brokers carry out the links in that topic with their own permissions.
+    let is_denied =
+        *name == *config::MIRROR_STATE_TOPIC && !request.may(Operation::Alter, Resource::Cluster);
+    match !is_denied && request.may(Operation::Write, Resource::Topic(&name)) {
         true => Ok(name),
         false => Err(ErrorCode::TopicAuthorizationFailed),
     }

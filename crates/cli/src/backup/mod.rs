@@ -17,7 +17,7 @@ use super::{Context, Format};
 
 const PASSPHRASE: &str = "OTTLA_BACKUP_PASSPHRASE";
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
-const DRY_RUN: &str = "Dry run: nothing was changed. Add --execute to apply this plan.";
+pub(super) const DRY_RUN: &str = "Dry run: nothing was changed. Add --execute to apply this plan.";
 
 /// The commands for backups.
 #[derive(Debug, Subcommand)]
@@ -293,7 +293,7 @@ pub(super) async fn branch(
 }
 
 /// A client that outlasts a failover, unlike that of the quick commands.
-fn patient(context: &Context<'_>) -> Cluster {
+pub(super) fn patient(context: &Context<'_>) -> Cluster {
     let config = context.admin.cluster().config().clone();
     Cluster::new(&context.env, ClientConfig { api_timeout: Duration::from_secs(60), ..config })
 }
@@ -329,13 +329,13 @@ fn size(context: &Context<'_>, count: u64) -> Cell {
 }
 
 /// Writes a line to standard error, after what has gone to standard output.
-fn note(context: &mut Context<'_>, text: &str) -> Result<(), Error> {
+pub(super) fn note(context: &mut Context<'_>, text: &str) -> Result<(), Error> {
     context.terminal.flush()?;
     context.terminal.complain(printable(text));
     Ok(())
 }
 
-fn warn(context: &mut Context<'_>, text: &str) {
+pub(super) fn warn(context: &mut Context<'_>, text: &str) {
     _ = note(context, &format!("warning: {text}"));
 }
 

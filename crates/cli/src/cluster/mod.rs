@@ -78,7 +78,7 @@ struct Speed {
     throttle: u64,
 }
 
-fn parse_rate(text: &str) -> Result<u64, String> {
+pub(super) fn parse_rate(text: &str) -> Result<u64, String> {
     parse_bytes(text).map(|rate| rate as u64)
 }
 

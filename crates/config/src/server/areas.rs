@@ -57,6 +57,7 @@ typed! {
         /// Empty: no scheduled backups.
         backup_url: String = "backup.url",
         schema_registry_url: String = "confluent.schema.registry.url",
+        mirror_secret_key: Option<Password> = "mirror.secret.key",
         console_assistant_api_key: Option<Password> = "console.assistant.api.key",
         console_assistant_model: String = "console.assistant.model",
         console_assistant_url: String = "console.assistant.url",

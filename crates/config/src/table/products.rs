@@ -69,6 +69,10 @@ pub(super) const ROWS: &[Setting] = &[
          `schema.registry.listeners`. Its other settings keep ksqlDB's names, such as \
          `ksql.service.id`.",
     ),
+    password("mirror.secret.key").cluster_wide().own().works().doc(
+        "Encrypts the credentials of mirror links; the same on all brokers. If it is not set, the \
+         cluster generates one and stores it as a dynamic setting.",
+    ),
     list("rest.proxy.listeners", "http://localhost:8082")
         .items(Items::ANY)
         .own()

@@ -157,6 +157,10 @@ pub(super) const ROWS: &[Setting] = &[
             "Minimum number of in-sync replicas for a write with acks=all; with fewer, the write \
              is rejected.",
         ),
+    string("mirror.link", "").own().works().doc(
+        "The mirror link that writes to this topic; clients cannot. `ottla mirror` sets and removes \
+         it.",
+    ),
     boolean("preallocate", false)
         .synonyms(&[same_as("log.preallocate")])
         .doc("Preallocate segment files at their full size."),

@@ -36,8 +36,15 @@ pub(crate) async fn find(
         Ok(picture) => picture,
         Err(error) => {
             found.problems.push(Problem::unreachable(&error.message));
-            let of_picture =
-                [Kind::Broker, Kind::Leader, Kind::Replica, Kind::Disk, Kind::Lag, Kind::Storage];
+            let of_picture = [
+                Kind::Broker,
+                Kind::Leader,
+                Kind::Replica,
+                Kind::Disk,
+                Kind::Lag,
+                Kind::Storage,
+                Kind::Mirror,
+            ];
             found.unknown.extend(of_picture);
             return found;
         }
@@ -50,6 +57,7 @@ pub(crate) async fn find(
         problems::disks(picture, room_min, &mut found.problems);
     }
     problems::storage(picture, &mut found.problems);
+    problems::mirrors(picture, &mut found.problems);
     if settings.lag_seconds > 0 && late(console, settings, picture, &mut found).await.is_err() {
         found.unknown.push(Kind::Lag);
     }

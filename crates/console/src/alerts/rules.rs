@@ -56,6 +56,7 @@ pub(super) fn text(settings: &Settings) -> String {
         ));
     }
     rules.extend(storage());
+    rules.extend(mirrors());
     let mut text = "groups:\n  - name: ottla-console\n    rules:\n".to_owned();
     for (name, time, severity, expression, says) in rules {
         // What JSON quotes, YAML reads.
@@ -84,6 +85,22 @@ fn storage() -> [Rule; 2] {
     [
         ("UploadsBehind", "1m", "warning", uploads, says),
         ("BackupsBehind", "1m", "critical", backups, "Scheduled backups are behind"),
+    ]
+}
+
+fn mirrors() -> [Rule; 2] {
+    let seconds = crate::survey::mirrors::LAG_MAX_MS / 1_000;
+    let behind = format!("max by (link) (ottla_mirror_lag_seconds) > {seconds}");
+    let problems = "max by (link) (ottla_mirror_problems) > 0".to_owned();
+    [
+        ("MirrorBehind", "1m", "warning", behind, "Mirror link {{ $labels.link }} is behind"),
+        (
+            "MirrorProblem",
+            "2m",
+            "critical",
+            problems,
+            "Mirror link {{ $labels.link }} has a problem",
+        ),
     ]
 }
 

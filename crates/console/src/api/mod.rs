@@ -8,6 +8,7 @@ pub(crate) mod flow;
 pub(crate) mod groups;
 pub(crate) mod history;
 pub(crate) mod metrics;
+pub(crate) mod mirrors;
 pub(crate) mod moves;
 pub(crate) mod other;
 pub(crate) mod overview;

@@ -5,6 +5,7 @@ mod groups;
 mod history;
 pub(crate) mod lag;
 pub(crate) mod members;
+pub(crate) mod mirrors;
 mod offsets;
 mod picture;
 mod rate;
@@ -258,6 +259,8 @@ impl Survey {
         if is_slow_due {
             note("log sizes", sizes::survey(cluster, &mut picture).await);
             picture.storage = Arc::new(storage::survey(cluster, &picture).await);
+            let links = mirrors::survey(cluster, &picture).await;
+            note("mirror links", links.map(|links| picture.mirrors = Arc::new(links)));
         }
         let connectors = Arc::clone(&lock(&self.0.connectors));
         match groups::survey(cluster, &picture, &connectors).await {

@@ -22,6 +22,7 @@ pub(crate) struct ClusterSnapshot {
     /// Sorted by id.
     pub(crate) groups: Option<Vec<Group>>,
     pub(crate) storage: Arc<Storage>,
+    pub(crate) mirrors: Arc<Vec<mirror::LinkReport>>,
     /// When sizes and first offsets were last asked for, which happens less often.
     pub(crate) slow_part: Option<Instant>,
     /// What could not be asked, in words.
@@ -218,6 +219,7 @@ impl ClusterSnapshot {
             topics,
             groups: Some(Vec::new()),
             storage: Arc::default(),
+            mirrors: Arc::default(),
             slow_part: None,
             missing: Vec::new(),
         }

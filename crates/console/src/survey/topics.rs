@@ -35,6 +35,7 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
         topics,
         groups: None,
         storage: Default::default(),
+        mirrors: Default::default(),
         slow_part: None,
         missing: Vec::new(),
     })
@@ -105,6 +106,7 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
 /// Takes over sizes and first offsets, which are not asked for each time.
 pub(super) fn keep_slow_part(picture: &mut ClusterSnapshot, before: &ClusterSnapshot) {
     picture.storage.clone_from(&before.storage);
+    picture.mirrors.clone_from(&before.mirrors);
     for broker in &mut picture.brokers {
         if let Some(known) = before.brokers.iter().find(|known| known.id == broker.id) {
             broker.dirs.clone_from(&known.dirs);

@@ -73,6 +73,9 @@ async fn write(
         tiered::write(&sources, &mut page).await;
         quorum::write(&sources, &mut page.text);
         backup::write(&sources, &mut page.text);
+        if let Some(write) = sources.parts.broker.service_metrics.get() {
+            write(&mut page.text);
+        }
         cluster::write(&sources, &mut page).await;
         let mut left_out = partitions::LeftOut::default();
         topics::write(&sources, &mut page, &mut left_out).await;

@@ -98,6 +98,7 @@ const NOT_AT_ONCE: &[&str] = &[
     "ottla cluster grow",
     "ottla install-tools",
     "ottla man",
+    "ottla mirror",
     "ottla record read orders --f",
     "ottla kafka-console-",
     "ottla kafka-consumer-perf-test",

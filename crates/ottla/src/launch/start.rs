@@ -22,6 +22,7 @@ use crate::launch::secure::{self, Chosen, Secure};
 use crate::launch::systemd::Systemd;
 use crate::services::backups::{self, Backups};
 use crate::services::embedded::Services;
+use crate::services::mirrors::Mirrors;
 
 /// Starts a Kafka node.
 ///
@@ -187,17 +188,16 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
     let systemd = Systemd::from_environment();
     let serving = env.clone();
     let result = env.block_on(async move {
-        let termination = serving.termination();
-        let options = NodeOptions {
-            config: config.clone(),
-            cluster_id,
-            data_threads,
-            loggers: loggers.clone(),
-        };
-        let mut node = Box::pin(systemd.wait_for(&serving, Node::start(&serving, options))).await?;
+        let mut termination = Box::pin(serving.termination());
+        let options = NodeOptions { config: config.clone(), cluster_id, data_threads, loggers };
+        let loggers = options.loggers.clone();
+        let starting = Box::pin(systemd.wait_for(&serving, Node::start(&serving, options)));
+        let Some(node) = unless_terminated(starting, &mut termination).await else { return Ok(()) };
+        let mut node = node?;
         let addresses = node.addresses();
         let services = Services::start(&serving, &config, &addresses, &loggers).await;
         let backups = Backups::start(&serving, &config, &node, &addresses).await?;
+        let mirrors = Mirrors::start(&serving, &config, &node);
         greeting.print(&node, &config, &services, began.elapsed());
         warn_of_strangers(&node, &config);
         let _renewal = match secure {
@@ -218,7 +218,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
             never = giving_back => match never {},
         }
         systemd.stopping();
-        drop(backups);
+        drop((backups, mirrors));
         node.keep_replicas_in_memory();
         systemd.wait_for(&serving, services.stop()).await;
         systemd.wait_for(&serving, node.stop()).await;
@@ -226,6 +226,16 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
     });
     env.shutdown(STOP_TIMEOUT);
     result
+}
+
+/// Waits for a start, which may wait for a quorum for ever. Meanwhile a signal ends the process by
+/// itself, except the first process of a container, which gets only signals that it handles.
+async fn unless_terminated<T>(starting: impl Future<Output = T>, signal: impl Future) -> Option<T> {
+    tokio::select! {
+        biased;
+        _ = signal, if std::process::id() == 1 => None,
+        started = starting => Some(started),
+    }
 }
 
 /// Tells how to connect to a secure node, and keeps its certificate young. Without the first user

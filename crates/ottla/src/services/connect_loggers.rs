@@ -9,7 +9,7 @@ use crate::launch::logging::names::old_name;
 
 /// Names of Java's packages that people use with Kafka Connect, and what does their work here. Longer
 /// names come first.
-const PACKAGES: [(&str, &str); 19] = [
+const PACKAGES: [(&str, &str); 20] = [
     ("com.clickhouse.kafka.connect", "connector_clickhouse"),
     ("com.datastax.oss.kafka.sink", "connector_cassandra"),
     ("com.mongodb.kafka.connect", "connector_mongodb"),
@@ -27,6 +27,7 @@ const PACKAGES: [(&str, &str); 19] = [
     ("io.debezium.connector.mongodb", "connector_mongodb"),
     ("io.debezium", "connector_cdc"),
     ("org.apache.kafka.clients", "client"),
+    ("org.apache.kafka.connect.mirror", "connector_mirror"),
     ("org.apache.kafka.connect", "connect"),
     ("org.apache.kafka", "client"),
 ];

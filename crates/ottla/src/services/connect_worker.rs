@@ -152,6 +152,7 @@ async fn open(
     values: BTreeMap<String, String>,
     loggers: Arc<ConnectLoggers>,
 ) -> Result<(Herder, Running), StartError> {
+    let values = connect::resolve_worker_settings(env, values).map_err(start_error)?;
     let get = |name: &str| values.get(name).map(|text| text.trim()).filter(|text| !text.is_empty());
     let listeners: Vec<String> = get("listeners")
         .unwrap_or(LISTENERS)

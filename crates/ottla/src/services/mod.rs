@@ -10,6 +10,8 @@ pub(crate) mod embedded;
 pub(crate) mod http_access;
 pub(crate) mod http_users;
 pub mod mcp;
+pub mod mirror_maker;
+pub(crate) mod mirrors;
 pub(crate) mod products;
 pub mod rest_proxy;
 pub mod schema_registry;

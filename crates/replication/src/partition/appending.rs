@@ -58,6 +58,11 @@ impl Partition {
         let batch = transactions::marker(end, now_ms)?;
         let mut state = self.lock_to_serve()?;
         state.admit(ALL, leader_epoch)?;
+        if self.admit_writer("").is_err() {
+            // The transaction has no record in a mirror, and its marker would take an offset.
+            let end = state.log.log_end_offset();
+            return Ok(state.appended((end, end - 1), ALL, -1, false));
+        }
         state.log.producers().check_end(end)?;
         state.verifications.on_end(end.producer_id, end.producer_epoch);
         self.write(state, batch, ALL, -1, now_ms)
@@ -86,6 +91,7 @@ impl Partition {
         let mut state = self.lock_to_serve()?;
         self.traffic.count_attempt();
         state.admit(by.acks, by.leader_epoch)?;
+        self.admit_writer("")?;
         let is_of_client = by.origin == AppendOrigin::Client;
         if is_of_client && by.acks == ALL && self.is_isolated() && state.replica.needs_others() {
             // Those who would have to acknowledge it may follow another leader.

@@ -8,16 +8,24 @@
 use records::{EndTxnMarker, Producer, StampedBatch};
 use replica::ActiveProducer;
 use wire::Bytes;
+use wire::extension::{IMPORTED_PRODUCER, mirrored_producer_id};
 
 use super::{ALL, Appended, Partition, Visibility};
 use crate::error::AppendError;
 
-/// Set in the ID of an imported producer.
-const IMPORTED: i64 = 1 << 62;
-
 impl Partition {
+    /// Whether a mirror link may append, or with "" anyone else. The caller holds the lock.
+    pub(super) fn admit_writer(&self, link: &str) -> Result<(), AppendError> {
+        match self.settings.load().mirror_link.as_str() {
+            own if own == link => Ok(()),
+            "" => Err(AppendError::NotMirrored),
+            own => Err(AppendError::Mirrored(own.to_owned())),
+        }
+    }
+
     /// Appends batches with their offsets, which may have gaps, as leader. The result is
-    /// acknowledged as with acks=all. Without batches it stands for the log as it is.
+    /// acknowledged as with acks=all. Without batches it stands for the log as it is. `link` is
+    /// the mirror link that appends, or "".
     ///
     /// # Errors
     /// [`log::Error::UnexpectedOffset`] if the log does not end at `expected_end`; a batch that is
@@ -26,11 +34,15 @@ impl Partition {
         &self,
         records: &Bytes,
         expected_end: Option<i64>,
+        link: &str,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
         let leader_epoch = self.lock_to_serve()?.replica.leader_epoch();
-        let stamped = stamp(records, leader_epoch).map_err(log::Error::InvalidBatch)?;
-        self.append_stamped(&stamped, leader_epoch, expected_end, now_ms)
+        let producer_id =
+            if link.is_empty() { |id| id | IMPORTED_PRODUCER } else { mirrored_producer_id };
+        let stamped =
+            stamp(records, leader_epoch, producer_id).map_err(log::Error::InvalidBatch)?;
+        self.append_stamped(&stamped, (leader_epoch, link), expected_end, now_ms)
     }
 
     /// Ends what the producers of another topic or cluster have left in this log: aborts their open
@@ -39,7 +51,7 @@ impl Partition {
     ///
     /// # Errors
     /// As with any append.
-    pub fn end_producers(&self, now_ms: i64) -> Result<Appended, AppendError> {
+    pub fn end_producers(&self, link: &str, now_ms: i64) -> Result<Appended, AppendError> {
         let state = self.lock_to_serve()?;
         let (leader_epoch, end) = (state.replica.leader_epoch(), state.log.log_end_offset());
         let producers: Vec<_> = state.log.producers().active().collect();
@@ -55,18 +67,19 @@ impl Partition {
                 stamped.extend_from_slice(&batch.to_bytes());
             }
         }
-        self.append_stamped(&stamped.into(), leader_epoch, Some(end), now_ms)
+        self.append_stamped(&stamped.into(), (leader_epoch, link), Some(end), now_ms)
     }
 
     fn append_stamped(
         &self,
         batches: &Bytes,
-        leader_epoch: i32,
+        (leader_epoch, link): (i32, &str),
         expected_end: Option<i64>,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
         let mut state = self.lock_to_serve()?;
         state.admit(ALL, Some(leader_epoch))?;
+        self.admit_writer(link)?;
         let end = state.log.log_end_offset();
         if let Some(offset) = expected_end.filter(|expected| *expected != end) {
             return Err(log::Error::UnexpectedOffset { offset, expected: end }.into());
@@ -84,6 +97,12 @@ impl Partition {
         let appended = state.appended((end, offsets.log_end_offset - 1), ALL, -1, awaits_disk);
         let published = self.view.publish(&mut state);
         let wanted = state.next_flush(now_ms);
+        let records = result
+            .as_ref()
+            .ok()
+            .and_then(Option::as_ref)
+            .map_or(0, |it| it.last_offset + 1 - it.base_offset);
+        self.traffic.count_append(records.unsigned_abs(), batches.len() as u64);
         let has_followers = !state.replica.remote_replicas().is_empty();
         drop(state);
         if has_followers {
@@ -99,7 +118,11 @@ impl Partition {
 }
 
 /// Gives the batches their leader epoch and producer IDs.
-fn stamp(records: &Bytes, leader_epoch: i32) -> Result<Bytes, records::Error> {
+fn stamp(
+    records: &Bytes,
+    leader_epoch: i32,
+    producer_id: fn(i64) -> i64,
+) -> Result<Bytes, records::Error> {
     let mut stamped = Vec::with_capacity(records.len());
     for view in records::batches(records) {
         let view = view?;
@@ -109,7 +132,7 @@ fn stamp(records: &Bytes, leader_epoch: i32) -> Result<Bytes, records::Error> {
         batch.stamp(view.base_offset(), leader_epoch);
         if view.has_producer_id() {
             batch.stamp_producer(Producer {
-                id: view.producer_id() | IMPORTED,
+                id: producer_id(view.producer_id()),
                 epoch: view.producer_epoch(),
                 base_sequence: view.base_sequence(),
             });
@@ -126,7 +149,7 @@ fn stamp(records: &Bytes, leader_epoch: i32) -> Result<Bytes, records::Error> {
 /// its epoch changes, and at epoch 0 it is not fenced whichever epoch it has now.
 fn marker_epochs(producer: &ActiveProducer) -> impl Iterator<Item = i16> + use<> {
     let is_open = producer.current_txn_first_offset.is_some();
-    let epochs = match producer.producer_id & IMPORTED != 0 {
+    let epochs = match producer.producer_id & IMPORTED_PRODUCER != 0 {
         true => [is_open.then_some(producer.epoch), None],
         false if !is_open && producer.last_sequence < 0 => [None, None],
         false => [(producer.epoch == 0).then_some(1), Some(0)],

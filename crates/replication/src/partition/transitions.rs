@@ -65,9 +65,10 @@ impl Partition {
         let outcome = self.context.with(|context| state.replica.on_rules(rules, offsets, context));
         let published = self.view.publish(state);
         let wanted = state.commit_on_disk(self.context.wall_ms());
+        // Under the lock, since `mirror.link` decides who may append.
+        self.settings.store(settings);
         drop(guard);
         self.context.flusher.start(self, wanted);
-        self.settings.store(settings);
         self.tell(published, None);
         self.context.propose(self, outcome.proposal);
     }

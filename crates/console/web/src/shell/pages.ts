@@ -22,6 +22,7 @@ export const PAGES: PageLink[] = [
   { name: "SQL", to: "/sql", icon: "sql", key: "q" },
   { name: "Brokers", to: "/brokers", icon: "broker", key: "b", section: "Cluster" },
   { name: "Storage", to: "/storage", icon: "database", key: "d" },
+  { name: "Mirrors", to: "/mirrors", icon: "copy", key: "m" },
   { name: "Security", to: "/access", icon: "shield", key: "a" },
   { name: "Alerts", to: "/alerts", icon: "bell", key: "l" },
 ];

@@ -11,6 +11,7 @@ const Groups = lazy(async () => (await import("../pages/groups")).GroupsPage);
 const Group = lazy(async () => (await import("../pages/group")).GroupPage);
 const Brokers = lazy(async () => (await import("../pages/brokers")).BrokersPage);
 const Broker = lazy(async () => (await import("../pages/brokers")).BrokerPage);
+const Mirrors = lazy(async () => (await import("../pages/mirrors")).MirrorsPage);
 const Storage = lazy(async () => (await import("../pages/storage")).StoragePage);
 const Access = lazy(async () => (await import("../pages/access")).AccessPage);
 const Alerts = lazy(async () => (await import("../pages/alerts")).AlertsPage);
@@ -47,6 +48,8 @@ export function Page(): JSX.Element {
       return name === undefined ? <Groups /> : <Group key={name} id={name} />;
     case "brokers":
       return name === undefined ? <Brokers /> : <Broker key={name} id={name} tab={tab} />;
+    case "mirrors":
+      return <Mirrors />;
     case "storage":
       return <Storage />;
     case "access":

@@ -16,6 +16,7 @@ pub(super) const CRATES: &[&str] = &[
     "connector_http",
     "connector_io",
     "connector_jdbc",
+    "connector_mirror",
     "connector_mongodb",
     "connector_rabbitmq",
     "connector_redis",
@@ -31,6 +32,7 @@ pub(super) const CRATES: &[&str] = &[
     "kafka_tools",
     "kerberos",
     "log",
+    "mirror",
     "net",
     "node",
     "object_storage",
@@ -197,6 +199,8 @@ mod tests {
         let from_engines = layers.split("layer engines").nth(1).unwrap();
         let shipped = from_engines.split("layer development").next().unwrap();
         let crates = shipped.lines().skip(1).filter(|line| line.starts_with("    "));
+        // The operator is a binary of its own.
+        let crates = crates.filter(|line| line.trim() != "operator");
         for directory in crates.map(|line| line.split_whitespace().next().unwrap()) {
             let other = LIBRARIES.iter().find(|(known, _)| *known == directory);
             let name = other.map_or(directory, |(_, library)| library).replace('-', "_");

@@ -18,6 +18,7 @@ pub struct ImportRequest {
     pub end_producers: bool,
     pub log_start_offset: i64,
     pub timeout_ms: i32,
+    pub link: Str,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -32,6 +33,7 @@ impl Default for ImportRequest {
             end_producers: false,
             log_start_offset: -1,
             timeout_ms: 0,
+            link: Str::new(),
             unknown_tagged_fields: TaggedFields::new(),
         }
     }
@@ -56,7 +58,16 @@ impl ImportRequest {
         let end_producers = r.bool()?;
         let log_start_offset = r.i64()?;
         let timeout_ms = r.i32()?;
-        let unknown_tagged_fields = r.tagged_fields()?;
+        let mut link = Str::new();
+        let mut unknown_tagged_fields = TaggedFields::new();
+        for _ in 0..r.tag_count()? {
+            let (tag, end) = r.tag()?;
+            match tag {
+                0 => link = r.str(true)?,
+                _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
+            }
+            r.end_tag(tag, end)?;
+        }
         Ok(Self {
             topic,
             topic_id,
@@ -66,6 +77,7 @@ impl ImportRequest {
             end_producers,
             log_start_offset,
             timeout_ms,
+            link,
             unknown_tagged_fields,
         })
     }
@@ -82,7 +94,13 @@ impl ImportRequest {
         w.bool(self.end_producers);
         w.i64(self.log_start_offset);
         w.i32(self.timeout_ms);
-        w.tagged_fields(&self.unknown_tagged_fields);
+        let mut tags = w.begin_tags();
+        if !self.link.is_empty() {
+            w.tag(&mut tags, 0, &self.unknown_tagged_fields)?;
+            w.str(&self.link, true)?;
+            w.end_tag(&tags);
+        }
+        w.end_tags(tags, &self.unknown_tagged_fields);
         Ok(())
     }
 }

@@ -6859,6 +6859,7 @@ impl Filled for extensions::import_request::ImportRequest {
         let end_producers = f.bool("end_producers");
         let log_start_offset = f.i64("log_start_offset");
         let timeout_ms = f.i32("timeout_ms");
+        let link = if f.present("link") { f.str("link") } else { Str::new() };
         let unknown_tagged_fields = f.tags();
         Self {
             topic,
@@ -6869,6 +6870,7 @@ impl Filled for extensions::import_request::ImportRequest {
             end_producers,
             log_start_offset,
             timeout_ms,
+            link,
             unknown_tagged_fields,
         }
     }

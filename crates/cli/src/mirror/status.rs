@@ -1,0 +1,112 @@
+//! Shows mirror links.
+
+use kafka_tools::error::Error;
+use mirror::{LinkReport, TopicReport};
+use serde_json::{Value, json};
+
+use crate::backup::note;
+use crate::show::{Cell, Tint, bytes, counted, printable, table};
+use crate::{Context, Format};
+
+/// Topics that are neither behind nor stopped are listed only up to this many.
+const TOPICS_MAX: usize = 30;
+
+pub(super) fn seconds(ms: i64) -> String {
+    format!("{:.1} s", ms as f64 / 1_000.0)
+}
+
+pub(super) fn list(context: &mut Context<'_>, links: &[LinkReport]) -> Result<(), Error> {
+    if context.format == Format::Json {
+        return say_json(context, &json!(links));
+    }
+    if links.is_empty() {
+        return note(
+            context,
+            "no mirror links; create one with: ottla mirror create NAME --from HOST:PORT",
+        );
+    }
+    let row = |link: &LinkReport| {
+        vec![
+            Cell::from(&*link.name),
+            Cell::from(&*link.source),
+            Cell::from(link.phase.name()),
+            Cell::Number(link.topics.len() as i64),
+            Cell::Number(link.lag_records),
+            Cell::Measure(seconds(link.lag_ms)),
+            Cell::Number(link.problems.len() as i64)
+                .tinted((!link.problems.is_empty()).then_some(Tint::Bad)),
+        ]
+    };
+    let header = ["link", "source", "state", "topics", "lag", "behind", "problems"];
+    table(context, &header, links.iter().map(row).collect())
+}
+
+fn say_json(context: &mut Context<'_>, value: &Value) -> Result<(), Error> {
+    Ok(context.terminal.say(format!("{value:#}"))?)
+}
+
+pub(super) fn show(context: &mut Context<'_>, link: &LinkReport) -> Result<(), Error> {
+    if context.format == Format::Json {
+        return say_json(context, &json!(link));
+    }
+    let now_ms = context.env.clock().wall_ms();
+    let contact = link.contact_ms.map_or_else(
+        || "has not answered yet".to_owned(),
+        |contact_ms| format!("last seen {} ago", seconds((now_ms - contact_ms).max(0))),
+    );
+    let partitions: i64 = link.topics.iter().map(|topic| i64::from(topic.partitions)).sum();
+    let lag = if link.phase.has_ended() { "missing" } else { "lag    " };
+    let mut lines = vec![
+        format!("link     {} ({})", link.name, link.phase.name()),
+        format!("source   {} ({contact})", link.source),
+        format!(
+            "copies   {} with {}, {}",
+            counted(link.topics.len() as u64, "topic"),
+            counted(partitions, "partition"),
+            counted(link.groups as u64, "group")
+        ),
+        format!("{lag}  {}, {}", counted(link.lag_records, "record"), seconds(link.lag_ms)),
+    ];
+    lines.extend(link.options.throttle.map(|rate| format!("throttle {}/s", bytes(rate as i64))));
+    lines.extend(link.waiting_for.as_ref().map(|what| format!("waiting  for {what}")));
+    for line in lines {
+        context.terminal.say(printable(&line))?;
+    }
+    topics(context, &link.topics)?;
+    for (title, texts) in [("Problems:", &link.problems), ("Not copied:", &link.not_copied)] {
+        if !texts.is_empty() {
+            context.terminal.say(format!("\n{title}"))?;
+        }
+        for text in texts {
+            context.terminal.say(format!("  {}", printable(text)))?;
+        }
+    }
+    Ok(())
+}
+
+fn topics(context: &mut Context<'_>, topics: &[TopicReport]) -> Result<(), Error> {
+    let is_shown = |it: &&TopicReport| {
+        topics.len() <= TOPICS_MAX || it.lag_records > 0 || !it.stopped_partitions.is_empty()
+    };
+    let row = |topic: &TopicReport| {
+        let (state, tint) = match (topic.stopped_partitions.len(), topic.lag_records, topic.lag_ms)
+        {
+            (0, 0, 0) => ("in sync".to_owned(), Tint::Good),
+            (0, _, _) => ("behind".to_owned(), Tint::Warning),
+            (stopped, _, _) => (format!("{stopped} stopped"), Tint::Bad),
+        };
+        vec![
+            Cell::from(&*topic.name),
+            Cell::Number(topic.partitions.into()),
+            Cell::Number(topic.lag_records),
+            Cell::Measure(seconds(topic.lag_ms)),
+            Cell::Text(state).tinted(Some(tint)),
+        ]
+    };
+    let rows: Vec<_> = topics.iter().filter(is_shown).map(row).collect();
+    if rows.is_empty() {
+        return Ok(());
+    }
+    context.terminal.say("")?;
+    table(context, &["topic", "partitions", "lag", "behind", "state"], rows)
+}

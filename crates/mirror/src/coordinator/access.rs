@@ -1,0 +1,152 @@
+//! Copies ACLs and quotas, and lists the SCRAM users that cannot be copied.
+//!
+//! What the link creates is recorded first. It changes and removes only that.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{AclRule, Admin, Cluster, QuotaOp, ResourcePattern};
+use serde::{Deserialize, Serialize};
+use wire::{ErrorCode, Str};
+
+use super::Notes;
+use crate::Error;
+use crate::error::During as _;
+use crate::state::Key;
+use crate::supervisor::Context;
+
+/// Its JSON is part of a stored key.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Item {
+    /// Resource type, name and pattern type; principal, host, operation and permission.
+    Acl((i8, String, i8), (String, String, i8, i8)),
+    /// The entity and the quota's name.
+    Quota(Vec<(String, Option<String>)>, String),
+}
+
+/// With the values of quotas.
+type Items = BTreeMap<Item, f64>;
+
+pub(super) async fn copy(context: &Context, source: &Cluster) -> Result<Notes, Error> {
+    let (source, local, mut notes) =
+        (Admin::new(source), Admin::new(&context.local), Notes::default());
+    let options = &context.link.options;
+    for is_acl in [true, false]
+        .into_iter()
+        .filter(|is_acl| if *is_acl { options.acls } else { options.quotas })
+    {
+        let what = if is_acl { "ACLs" } else { "quotas" };
+        let read = async |admin| if is_acl { acls(admin).await } else { quotas(admin).await };
+        let theirs = match read(&source).await {
+            Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => continue,
+            Err(error) if !error.may_pass() => {
+                notes.not_copied.push(format!("{what}: {error}"));
+                continue;
+            }
+            theirs => theirs.during(format!("read the source's {what}"))?,
+        };
+        match read(&local).await {
+            Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
+                let text = format!("{} ACLs: this cluster has no authorizer", theirs.len());
+                notes.not_copied.extend((!theirs.is_empty()).then_some(text));
+            }
+            ours => {
+                let ours = ours.during(format!("read this cluster's {what}"))?;
+                reconcile(context, is_acl, (&ours, &theirs), &mut notes).await?;
+            }
+        }
+    }
+    if let Ok(theirs) = source.describe_scram(None).await {
+        let ours = local.describe_scram(None).await.during("list this cluster's users")?;
+        let missing = theirs.iter().filter(|(user, _)| ours.iter().all(|(own, _)| own != user));
+        notes.not_copied.extend(missing.map(|(user, _)| {
+            format!("the password of user {user}: SCRAM credentials cannot be read, so create the user here")
+        }));
+    }
+    Ok(notes)
+}
+
+async fn reconcile(
+    context: &Context,
+    is_acl: bool,
+    (ours, theirs): (&Items, &Items),
+    notes: &mut Notes,
+) -> Result<(), Error> {
+    let text = |item: &Item| serde_json::to_string(item).unwrap_or_default();
+    let mut copied: BTreeSet<Item> = context.store.with(&context.name, |state| {
+        state.copied.iter().filter_map(|text| serde_json::from_str(text).ok()).collect()
+    });
+    copied.retain(|item| matches!(item, Item::Acl(..)) == is_acl);
+    let new = theirs.keys().filter(|item| !ours.contains_key(item) && !copied.contains(item));
+    context
+        .store
+        .write(new.map(|item| Key::Copied(&text(item)).put(&context.name, &true)).collect())
+        .await?;
+    let local = Admin::new(&context.local);
+    for (item, value) in theirs {
+        if ours.get(item).is_none_or(|own| own != value && copied.contains(item)) {
+            match set(&local, item, Some(*value)).await {
+                Err(error) if !error.may_pass() => {
+                    notes.not_copied.push(format!("{}: {error}", text(item)))
+                }
+                result => result.during("copy an ACL or quota")?,
+            }
+        }
+    }
+    for item in copied.iter().filter(|item| !theirs.contains_key(item)) {
+        if ours.contains_key(item) {
+            set(&local, item, None).await.during("remove an ACL or quota")?;
+        }
+        context.store.write(vec![Key::Copied(&text(item)).remove(&context.name)]).await?;
+    }
+    Ok(())
+}
+
+async fn acls(admin: &Admin) -> Result<Items, client::Error> {
+    let item = |(on, rule): (ResourcePattern, AclRule)| {
+        let who =
+            (rule.principal.to_string(), rule.host.to_string(), rule.operation, rule.permission);
+        (Item::Acl((on.resource_type, on.name.to_string(), on.pattern_type), who), 0.0)
+    };
+    Ok(admin.describe_acls(None).await?.into_iter().map(item).collect())
+}
+
+async fn quotas(admin: &Admin) -> Result<Items, client::Error> {
+    let mut items = Items::new();
+    for entry in admin.describe_quotas(&[], false).await? {
+        let part = |(kind, name): &(Str, Option<Str>)| {
+            (kind.to_string(), name.as_ref().map(Str::to_string))
+        };
+        let mut entity: Vec<_> = entry.entity.iter().map(part).collect();
+        entity.sort();
+        items.extend(
+            entry
+                .values
+                .iter()
+                .map(|(key, value)| (Item::Quota(entity.clone(), key.to_string()), *value)),
+        );
+    }
+    Ok(items)
+}
+
+/// Creates or changes an item, or with `None` removes it.
+async fn set(admin: &Admin, item: &Item, value: Option<f64>) -> Result<(), client::Error> {
+    match item.clone() {
+        Item::Acl(
+            (resource_type, name, pattern_type),
+            (principal, host, operation, permission),
+        ) => {
+            let pattern = ResourcePattern { resource_type, name: name.into(), pattern_type };
+            let rules =
+                [AclRule { principal: principal.into(), host: host.into(), operation, permission }];
+            match value {
+                Some(_) => admin.create_acls(&pattern, &rules).await,
+                None => admin.delete_acls(&pattern, &rules).await,
+            }
+        }
+        Item::Quota(entity, key) => {
+            let entity = entity.into_iter().map(|(kind, name)| (kind.into(), name.map(Str::from)));
+            admin.alter_quotas(entity.collect(), vec![QuotaOp { key: key.into(), value }]).await
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Copies the records of the source's Schema Registry, so that every schema keeps its ID.
+//!
+//! The topic is not mirrored with its offsets, because a running registry has written to it already.
+//! Its records are appended instead, and the registry is in READONLY mode until the link ends.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use client::{Cluster, Isolation, Producer, ProducerConfig, ProducerRecord, StateTopic};
+use serde_json::Value;
+use wire::Str;
+
+use super::Notes;
+use crate::Error;
+use crate::error::During as _;
+use crate::layout::{self, EARLIEST, LATEST, Layout};
+use crate::state::{Key, Schemas, id_text};
+use crate::supervisor::Context;
+use crate::verify::Reader;
+
+pub(super) const TOPIC: &str = "_schemas";
+const MODE_KEY: &str = r#"{"keytype":"MODE","magic":0}"#;
+const RECORD_BYTES_MAX: usize = 16 << 20;
+
+type Records = Vec<(Bytes, Option<Bytes>)>;
+
+pub(super) async fn copy(
+    context: &Context,
+    source: &Cluster,
+    remote: &Layout,
+) -> Result<Notes, Error> {
+    let mut notes = Notes::default();
+    let copied = context.store.with(&context.name, |state| state.schemas.clone());
+    let Some(topic) = remote.topics.get(TOPIC).filter(|_| context.link.options.schemas) else {
+        return Ok(notes);
+    };
+    let source_id = id_text(topic.id);
+    let from = copied.as_ref().filter(|it| it.source_id == source_id).map(|it| it.next_offset);
+    let (mut records, next_offset) = match read(source, from.unwrap_or(0)).await {
+        Err(error) if error.code() == Some(wire::ErrorCode::TopicAuthorizationFailed) => {
+            notes.not_copied.push(format!("schemas: {error}"));
+            return Ok(notes);
+        }
+        read => read?,
+    };
+    if from == Some(next_offset) {
+        return Ok(notes);
+    }
+    records.retain(|(key, _)| is_copied(key));
+    if from.is_none() {
+        let topic = StateTopic::new(&context.local, Str::from_static(TOPIC));
+        topic.ensure_compacted(3).await.during(format!("create topic {TOPIC}"))?;
+        check_no_conflict(&read(&context.local, 0).await?.0, &records)?;
+        // The record comes first, so that the end of the link always lifts the mode.
+        let begun = Schemas { source_id: "-".to_owned(), next_offset: 0 };
+        context.store.write(vec![Key::Schemas.put(&context.name, &begun)]).await?;
+        records.insert(0, (MODE_KEY.into(), Some(r#"{"mode":"READONLY"}"#.into())));
+    }
+    write(context, records).await?;
+    context
+        .store
+        .write(vec![Key::Schemas.put(&context.name, &Schemas { source_id, next_offset })])
+        .await?;
+    Ok(notes)
+}
+
+/// Lets the registry take writes again.
+pub(super) async fn release(context: &Context) -> Result<(), Error> {
+    match context.store.with(&context.name, |state| state.schemas.is_some()) {
+        true => {
+            write(context, vec![(MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()))]).await
+        }
+        false => Ok(()),
+    }
+}
+
+fn json(bytes: &[u8]) -> Value {
+    serde_json::from_slice(bytes).unwrap_or_default()
+}
+
+/// Modes are left out, since one of a subject would let clients register schemas here.
+fn is_copied(key: &[u8]) -> bool {
+    json(key)["keytype"].as_str().is_some_and(|kind| !matches!(kind, "NOOP" | "MODE"))
+}
+
+/// A schema that only this cluster has could have an ID that the source gives to another.
+fn check_no_conflict(ours: &Records, theirs: &Records) -> Result<(), Error> {
+    let ids = |records: &Records| {
+        let mut ids = BTreeMap::new();
+        for (key, value) in records {
+            let key = json(key);
+            if key["keytype"] == "SCHEMA" {
+                let version = (
+                    key["subject"].as_str().unwrap_or_default().to_owned(),
+                    key["version"].as_i64(),
+                );
+                let value = value.as_deref().map(json);
+                ids.insert(version, value.map(|it| (it["id"].clone(), it["schema"].clone())));
+            }
+        }
+        ids
+    };
+    let theirs = ids(theirs);
+    let differs = |(version, schema): &(_, Option<_>)| {
+        schema.is_some()
+            && theirs.get(version).is_none_or(|theirs| theirs.is_some() && theirs != schema)
+    };
+    match ids(ours).into_iter().find(differs) {
+        None => Ok(()),
+        Some(((subject, _), _)) => Err(Error::Rejected(format!(
+            "schemas are not copied, because this cluster has a schema of subject {subject} that the \
+             source lacks; delete it permanently, or update the link with --schemas=false"
+        ))),
+    }
+}
+
+/// Returns the records from an offset on, and the offset after them.
+async fn read(cluster: &Cluster, from: i64) -> Result<(Records, i64), Error> {
+    let at = (Str::from_static(TOPIC), 0);
+    let offset = async |which| {
+        Ok::<_, Error>(layout::offsets_of(cluster, (at.0.clone(), 1), (which, true)).await?[0])
+    };
+    let (end, mut records) = (offset(LATEST).await?, Records::new());
+    if end != from {
+        let start = offset(EARLIEST).await?.max(if end < from { 0 } else { from });
+        let mut reader = Reader::new(cluster, &at, (start, end), Isolation::ReadCommitted);
+        while let Some(record) = reader.next().await? {
+            records.extend(record.key.map(|key| (key, record.value)));
+        }
+    }
+    Ok((records, end))
+}
+
+async fn write(context: &Context, records: Records) -> Result<(), Error> {
+    let topic = Str::from_static(TOPIC);
+    let step = format!("write to topic {topic}");
+    let config = ProducerConfig { request_size_max: RECORD_BYTES_MAX, ..ProducerConfig::default() };
+    let producer = Producer::new(&context.local, config);
+    let mut deliveries = Vec::new();
+    for (key, value) in records {
+        let record = ProducerRecord {
+            topic: topic.clone(),
+            partition: Some(0),
+            key: Some(key),
+            value,
+            ..Default::default()
+        };
+        deliveries.push(producer.send(record).await.during(&step)?);
+    }
+    for delivery in deliveries {
+        delivery.settled().await.map_err(Arc::unwrap_or_clone).during(&step)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,336 @@
+//! Copies the partitions that one broker of the source leads.
+//!
+//! One response is appended while the next is fetched. After any error a partition is *opened*
+//! again: its position is asked of the log, and its last batch is compared with the source's.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Admin, Cluster, Connection, check};
+use env::{Backoff, Instant};
+use futures_util::future::{join, join_all};
+use wire::messages::fetch_response::PartitionData;
+use wire::messages::{FetchResponse, MetadataRequest};
+use wire::{ApiKey, ErrorCode, Str, Uuid};
+
+use super::cursor::{Append, Cursor, Fetched, Stop};
+use super::session::Session;
+use super::target::Target;
+use super::{Assigned, Shared};
+use crate::Error;
+use crate::error::During as _;
+use crate::layout::{EARLIEST, check_identity};
+use crate::state::{Finding, Key, id_text};
+
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
+const WAIT: Duration = Duration::from_secs(5);
+/// While a partition waits to be opened.
+const SHORT_WAIT: Duration = Duration::from_millis(100);
+/// One response per round trip: this keeps 100 ms of distance above 300 MB/s.
+const RESPONSE_BYTES: i32 = 32 << 20;
+/// A reader that stays behind for this long is treated like one that was away.
+const SLOW_MS: i64 = 600_000;
+const CONCURRENCY: usize = 128;
+/// The first version of Fetch with the last fetched epoch, and the last with topic names.
+const WITH_EPOCHS: i16 = 12;
+
+pub(super) struct Fetcher {
+    shared: Arc<Shared>,
+    source: Cluster,
+    broker: i32,
+    target: Target,
+    assigned: Vec<Assigned>,
+    /// By topic ID or name, as the responses have them.
+    slots: HashMap<(Uuid, Str, i32), usize>,
+    cursors: BTreeMap<usize, Cursor>,
+    /// The partitions to open, with their last errors.
+    closed: BTreeMap<usize, Option<String>>,
+    open_at: Instant,
+    backoff: Backoff,
+    session: Session,
+}
+
+impl Fetcher {
+    pub(super) fn new(shared: &Arc<Shared>, broker: i32, assigned: Vec<Assigned>) -> Self {
+        let context = &shared.context;
+        let keys = assigned.iter().enumerate().flat_map(|(slot, it)| {
+            [
+                ((it.source_id, Str::new(), it.index), slot),
+                ((Uuid::ZERO, it.topic.clone(), it.index), slot),
+            ]
+        });
+        let link = Str::copy_from(&context.name);
+        Fetcher {
+            source: shared.source.separate(),
+            broker,
+            target: Target {
+                cluster: context.local.separate(),
+                broker: context.host.node_id,
+                link,
+            },
+            slots: keys.collect(),
+            cursors: BTreeMap::new(),
+            closed: (0..assigned.len()).map(|slot| (slot, None)).collect(),
+            open_at: context.env().now(),
+            backoff: BACKOFF,
+            session: Session::default(),
+            assigned,
+            shared: Arc::clone(shared),
+        }
+    }
+
+    pub(super) async fn run(mut self) {
+        let (env, mut backoff) = (self.source.env().clone(), BACKOFF);
+        loop {
+            let began = env.now();
+            let Err(error) = self.copy().await;
+            self.shared.report(self.broker, Some(error.to_string()));
+            self.shared.refresh.notify_one();
+            // The source may have restarted and lost records.
+            for slot in std::mem::take(&mut self.cursors).into_keys() {
+                self.closed.insert(slot, None);
+            }
+            (self.session, self.open_at) = (Session::default(), env.now());
+            if env.now() - began > WAIT * 2 {
+                backoff.reset();
+            }
+            env.sleep(backoff.next(env.random())).await;
+        }
+    }
+
+    /// Connects, and makes sure that the broker is one of the link's source.
+    async fn connect(&self) -> Result<(Connection, i16), Error> {
+        let step = format!("reach broker {} of the source", self.broker);
+        let connection = self.source.broker(self.broker).await.during(&step)?;
+        let nothing = MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() };
+        let found = connection.call(&nothing).await.during(&step)?.cluster_id.unwrap_or_default();
+        check_identity(&found, &self.shared.context.link.cluster_id)?;
+        let has_ids = self.assigned.iter().all(|it| it.source_id != Uuid::ZERO);
+        let version =
+            connection.version(ApiKey::Fetch, if has_ids { i16::MAX } else { WITH_EPOCHS });
+        Ok((connection, version.during(&step)?))
+    }
+
+    /// Runs until the connection fails.
+    async fn copy(&mut self) -> Result<std::convert::Infallible, Error> {
+        let (env, (connection, version)) = (self.source.env().clone(), self.connect().await?);
+        let step = format!("fetch from broker {} of the source", self.broker);
+        let mut appends = Vec::new();
+        loop {
+            if self.session.is_empty() {
+                env.sleep_until(if self.closed.is_empty() {
+                    env.now() + WAIT
+                } else {
+                    self.open_at
+                })
+                .await;
+            }
+            if !self.closed.is_empty() && env.now() >= self.open_at {
+                self.open().await;
+            }
+            let mut request = {
+                let max_bytes = self.shared.throttle.response_bytes(RESPONSE_BYTES);
+                let request =
+                    self.session.request(&self.assigned, max_bytes, version >= WITH_EPOCHS);
+                wire::messages::FetchRequest { max_bytes, min_bytes: 1, ..request }
+            };
+            // A failed append is noticed only when the fetch returns.
+            let is_calm = self.closed.is_empty() && appends.is_empty();
+            request.max_wait_ms = if is_calm { WAIT } else { SHORT_WAIT }.as_millis() as i32;
+            let timeout = self.source.config().request_timeout + WAIT;
+            let fetch = connection.call_version(&request, version, timeout);
+            let (response, failed) = join(fetch, self.append(std::mem::take(&mut appends))).await;
+            for (slot, error) in failed {
+                self.append_failed(slot, &error);
+            }
+            let response = response.during(&step)?;
+            match ErrorCode::from_code(response.error_code) {
+                Some(ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch) => {
+                    self.session.restart();
+                }
+                _ => {
+                    check(response.error_code, None).during(&step)?;
+                    let throttled =
+                        Duration::from_millis(response.throttle_time_ms.try_into().unwrap_or(0));
+                    appends = self.accept(response).await;
+                    let bytes = appends.iter().map(|(_, append)| append.records.len()).sum();
+                    env.sleep_until(
+                        self.shared.throttle.admit(env.now(), bytes).max(env.now() + throttled),
+                    )
+                    .await;
+                }
+            }
+            self.shared.report(self.broker, self.error());
+        }
+    }
+
+    fn error(&self) -> Option<String> {
+        let mut errors =
+            self.closed.iter().filter_map(|(slot, error)| Some((slot, error.as_ref()?)));
+        let ((slot, error), others) = (errors.next()?, errors.count());
+        let others =
+            if others > 0 { format!(" and {others} other partitions") } else { String::new() };
+        Some(format!("{}{others}: {error}", self.assigned[*slot]))
+    }
+
+    async fn open(&mut self) {
+        let slots: Vec<usize> = self.closed.keys().copied().collect();
+        for some in slots.chunks(CONCURRENCY) {
+            let opened =
+                join_all(some.iter().map(|slot| self.target.open(&self.assigned[*slot]))).await;
+            for (slot, cursor) in some.iter().zip(opened) {
+                match cursor {
+                    Ok(cursor) => self.place(*slot, cursor),
+                    Err(error) => self.close(*slot, format!("cannot append: {error}")),
+                }
+            }
+        }
+        let env = self.source.env();
+        self.open_at = env.now() + self.backoff.next(env.random());
+    }
+
+    fn place(&mut self, slot: usize, cursor: Cursor) {
+        self.session.set(slot, Some((cursor.fetch_offset(), cursor.epoch)));
+        self.session.restart();
+        self.closed.remove(&slot);
+        self.cursors.insert(slot, cursor);
+    }
+
+    fn close(&mut self, slot: usize, error: String) {
+        self.cursors.remove(&slot);
+        self.session.set(slot, None);
+        // A leader may have changed.
+        self.shared.refresh.notify_one();
+        self.closed.insert(slot, Some(error));
+    }
+
+    /// Returns the appends that failed.
+    async fn append(&self, mut appends: Vec<(usize, Append)>) -> Vec<(usize, client::Error)> {
+        let mut failed = Vec::new();
+        while !appends.is_empty() {
+            let some = appends.split_off(appends.len().saturating_sub(CONCURRENCY));
+            let sent = some.into_iter().map(|(slot, append)| async move {
+                self.target.append(&self.assigned[slot], append).await.err().map(|it| (slot, it))
+            });
+            failed.extend(join_all(sent).await.into_iter().flatten());
+        }
+        failed
+    }
+
+    fn append_failed(&mut self, slot: usize, error: &client::Error) {
+        // Corruption in transit passes; on the source's disk it stays visible as this error.
+        let text = match error {
+            client::Error::Refused { code: ErrorCode::InvalidRecord, message } => {
+                format!("the source has sent an invalid batch: {message}")
+            }
+            error => format!("cannot append: {error}"),
+        };
+        self.close(slot, text);
+    }
+
+    async fn accept(&mut self, response: FetchResponse) -> Vec<(usize, Append)> {
+        let (mut appends, mut out_of_range, mut last) = (Vec::new(), BTreeSet::new(), None);
+        for topic in response.responses {
+            for data in topic.partitions {
+                let key = (topic.topic_id, topic.topic.clone(), data.partition_index);
+                let slot = self.slots.get(&key).filter(|slot| self.cursors.contains_key(slot));
+                let Some(slot) = slot.copied() else { continue };
+                if data.error_code == ErrorCode::OffsetOutOfRange.code() {
+                    out_of_range.insert(slot);
+                } else if let Err(error) = check(data.error_code, None) {
+                    self.close(slot, format!("cannot fetch: {error}"));
+                } else {
+                    match self.advance(slot, data) {
+                        Ok(append) => {
+                            last = append.as_ref().map(|_| slot).or(last);
+                            appends.extend(append.map(|append| (slot, append)));
+                        }
+                        Err(stop) => self.stop(slot, &stop).await,
+                    }
+                }
+            }
+        }
+        self.session.answered(response.session_id, last);
+        if self.closed.is_empty() && !appends.is_empty() {
+            self.backoff.reset();
+        }
+        if !out_of_range.is_empty() {
+            self.follow_starts(out_of_range).await;
+        }
+        appends
+    }
+
+    fn advance(&mut self, slot: usize, data: PartitionData) -> Result<Option<Append>, Stop> {
+        let Some(cursor) = self.cursors.get_mut(&slot) else { return Ok(None) };
+        if data.diverging_epoch.epoch >= 0 {
+            return Err(cursor.truncated());
+        }
+        let (context, at) = (&self.shared.context, &self.assigned[slot]);
+        let gaps_are_unsafe = at.tombstone_retention_ms.is_some_and(|retention| {
+            let synced_ms = context.store.with(&context.name, |state| state.synced_ms(&at.topic));
+            let behind_ms = context.now_ms() - synced_ms;
+            behind_ms > retention && (cursor.is_resuming || behind_ms > SLOW_MS)
+        });
+        let records =
+            data.records.as_ref().and_then(|it| it.as_bytes()).cloned().unwrap_or_default();
+        let PartitionData { high_watermark, log_start_offset, .. } = data;
+        let append = cursor
+            .accept(&Fetched { records, high_watermark, log_start_offset }, gaps_are_unsafe)?;
+        self.session.set(slot, Some((cursor.fetch_offset(), cursor.epoch)));
+        Ok(append)
+    }
+
+    /// Continues at the source's log start where that is beyond the mirror.
+    async fn follow_starts(&mut self, slots: BTreeSet<usize>) {
+        let key = |it: &Assigned| (it.topic.clone(), it.index);
+        let asked = slots.iter().map(|slot| (key(&self.assigned[*slot]), EARLIEST)).collect();
+        let mut starts =
+            Admin::new(&self.source).list_offsets(asked, false).await.unwrap_or_default();
+        for slot in slots {
+            let found = (self.cursors.remove(&slot), starts.remove(&key(&self.assigned[slot])));
+            let (Some(mut cursor), Some(Ok(start))) = found else {
+                self.close(slot, "cannot find the source's log start offset".to_owned());
+                continue;
+            };
+            match cursor.out_of_range(start.offset) {
+                Ok(None) => self.place(slot, cursor),
+                Ok(Some(gap)) => self.skip(slot, gap).await,
+                Err(stop) => self.stop(slot, &stop).await,
+            }
+        }
+    }
+
+    /// Goes on after offsets that are lost.
+    async fn skip(&mut self, slot: usize, (first, last): (i64, i64)) {
+        let text = format!("the source deleted offsets {first} to {last} before they were copied");
+        if let Err(error) = self.record(slot, text, false).await {
+            return self.close(slot, error.to_string());
+        }
+        match self.target.abort_transactions(&self.assigned[slot]).await {
+            Ok(mut cursor) if cursor.fetch_offset() <= last + 1 => {
+                let _ = cursor.out_of_range(last + 1);
+                self.place(slot, cursor);
+            }
+            // The abort markers have taken offsets of the source's records.
+            Ok(_) => self.stop(slot, &Stop::Diverged(last + 1)).await,
+            Err(error) => self.close(slot, format!("cannot append: {error}")),
+        }
+    }
+
+    async fn stop(&mut self, slot: usize, stop: &Stop) {
+        self.cursors.remove(&slot);
+        self.session.set(slot, None);
+        if let Err(error) = self.record(slot, stop.to_string(), true).await {
+            self.close(slot, format!("{stop}; {error}"));
+        }
+    }
+
+    async fn record(&self, slot: usize, text: String, is_stopped: bool) -> Result<(), Error> {
+        let (context, at) = (&self.shared.context, &self.assigned[slot]);
+        tracing::warn!("mirror link {}: {at}: {text}", context.name);
+        let finding = Finding { local_id: id_text(at.local_id), text, is_stopped };
+        let key = format!("{}/{}", at.topic, at.index);
+        context.store.write(vec![Key::Finding(&key).put(&context.name, &finding)]).await
+    }
+}

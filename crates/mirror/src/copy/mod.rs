@@ -1,0 +1,220 @@
+//! Copies the records of a link that belong on this broker: one fetcher for each source broker.
+
+mod cursor;
+mod fetcher;
+mod session;
+mod target;
+mod throttle;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use client::Cluster;
+use env::Instant;
+use tokio::sync::Notify;
+use wire::{Str, Uuid};
+
+use self::fetcher::Fetcher;
+use self::throttle::Throttle;
+use crate::Error;
+use crate::layout::Layout;
+use crate::state::{Errors, Key, LinkState, id_text};
+use crate::supervisor::{Context, Running};
+
+/// Leaders are looked up this often, and after every error and change of the local metadata.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
+const REFRESH_DELAY: Duration = Duration::from_millis(100);
+/// While something fails.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Shorter errors are those of a leader election.
+const REPORT_AFTER: Duration = Duration::from_secs(3);
+/// Errors are written again this often. A report leaves out those that are older than twice that.
+pub(crate) const REPORT_INTERVAL_MS: i64 = 20_000;
+/// Stands for the link's own error among those of the source's brokers.
+const NO_BROKER: i32 = -1;
+
+/// A partition to copy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Assigned {
+    topic: Str,
+    index: i32,
+    source_id: Uuid,
+    local_id: Uuid,
+    /// The source's. Its broker rejects a fetch with another, so no election goes unnoticed.
+    leader_epoch: i32,
+    tombstone_retention_ms: Option<i64>,
+}
+
+impl std::fmt::Display for Assigned {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}-{}", self.topic, self.index)
+    }
+}
+
+/// What the fetchers of a link share.
+struct Shared {
+    context: Arc<Context>,
+    source: Cluster,
+    throttle: Throttle,
+    refresh: Notify,
+    /// By source broker, with the time of the first.
+    errors: Mutex<BTreeMap<i32, (Instant, String)>>,
+}
+
+impl Shared {
+    fn report(&self, broker: i32, error: Option<String>) {
+        let mut errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
+        let since =
+            errors.remove(&broker).map_or_else(|| self.context.env().now(), |(since, _)| since);
+        errors.extend(error.map(|error| (broker, (since, error))));
+    }
+
+    /// The errors that have lasted, and whether there are any at all.
+    fn errors(&self) -> (Vec<String>, bool) {
+        let (errors, now) =
+            (self.errors.lock().unwrap_or_else(PoisonError::into_inner), self.context.env().now());
+        let lasting = errors.values().filter(|(since, _)| now - *since >= REPORT_AFTER);
+        (lasting.map(|(_, text)| text.clone()).collect(), !errors.is_empty())
+    }
+}
+
+type Assignment = BTreeMap<i32, Vec<Assigned>>;
+
+/// Runs until it is dropped.
+pub(crate) async fn run(context: Arc<Context>) {
+    let env = context.env().clone();
+    let source = loop {
+        match context.source() {
+            Ok(source) => break source,
+            Err(error) => publish(&context, vec![error.to_string()]).await,
+        }
+        env.sleep(REPORT_AFTER).await;
+    };
+    let (throttle, refresh, errors) = Default::default();
+    let shared =
+        Arc::new(Shared { context: Arc::clone(&context), source, throttle, refresh, errors });
+    let (mut metadata, mut state) = (context.host.metadata.clone(), context.store.changes());
+    let mut fetchers: BTreeMap<i32, (Vec<Assigned>, Running)> = BTreeMap::new();
+    loop {
+        let began = env.now();
+        metadata.mark_unchanged();
+        state.mark_unchanged();
+        match assign(&shared).await {
+            Ok(assignment) => {
+                for (broker, _) in fetchers
+                    .extract_if(.., |broker, (known, _)| assignment.get(broker) != Some(known))
+                {
+                    shared.report(broker, None);
+                }
+                for (broker, assigned) in assignment {
+                    fetchers.entry(broker).or_insert_with(|| {
+                        let fetcher = Fetcher::new(&shared, broker, assigned.clone());
+                        (assigned, Running(env.spawn("mirror fetcher", fetcher.run())))
+                    });
+                }
+            }
+            Err(error) => shared.report(NO_BROKER, Some(error.to_string())),
+        }
+        let (errors, is_failing) = shared.errors();
+        // With many partitions a lookup is expensive, so it takes a tenth of the time at most.
+        let delay = ((env.now() - began) * 10).clamp(REFRESH_DELAY, RETRY_INTERVAL);
+        publish(&context, errors).await;
+        env.sleep(delay).await;
+        tokio::select! {
+            biased;
+            Ok(()) = state.changed() => {}
+            Ok(()) = metadata.changed() => {}
+            () = shared.refresh.notified() => {}
+            () = env.sleep(if is_failing { RETRY_INTERVAL } else { REFRESH_INTERVAL }) => {}
+        }
+    }
+}
+
+async fn publish(context: &Context, texts: Vec<String>) {
+    let (broker, time_ms) = (context.host.node_id.to_string(), context.now_ms());
+    let stored = context.store.with(&context.name, |state| state.errors.get(&broker).cloned());
+    let is_new = stored.as_ref().map_or(&Vec::new(), |stored| &stored.texts) != &texts;
+    if !is_new && stored.is_none_or(|stored| time_ms - stored.time_ms < REPORT_INTERVAL_MS) {
+        return;
+    }
+    for text in texts.iter().filter(|_| is_new) {
+        tracing::warn!("mirror link {}: {text}", context.name);
+    }
+    let change = match texts.is_empty() {
+        true => Key::Errors(&broker).remove(&context.name),
+        false => Key::Errors(&broker).put(&context.name, &Errors { time_ms, texts }),
+    };
+    if let Err(error) = context.store.write(vec![change]).await {
+        tracing::debug!("mirror link {}: {error}", context.name);
+    }
+}
+
+/// Finds the partitions that this broker leads, by their leaders in the source.
+async fn assign(shared: &Shared) -> Result<Assignment, Error> {
+    let Shared { context, source, throttle, .. } = shared;
+    let names = |state: &LinkState| state.topics.keys().map(|it| Str::copy_from(it)).collect();
+    let names: Vec<Str> = context.store.with(&context.name, names);
+    let local = Layout::local(&context.local, Some(&names)).await?;
+    let leaders = |name: &Str| {
+        local.topics.get(name).into_iter().flat_map(|it| &it.partitions).map(|it| it.leader_id)
+    };
+    let brokers: BTreeSet<i32> = names.iter().flat_map(leaders).filter(|id| *id >= 0).collect();
+    throttle.set_rate(context.link.options.throttle.map(|rate| rate / brokers.len().max(1) as u64));
+    let led: Vec<Str> = names
+        .iter()
+        .filter(|name| leaders(name).any(|id| id == context.host.node_id))
+        .cloned()
+        .collect();
+    let mut assignment = Assignment::new();
+    let mut leaderless = None;
+    if !led.is_empty() {
+        let remote = Layout::source(source, Some(&led), &context.link.cluster_id).await?;
+        context.store.with(&context.name, |state| {
+            for (leader, assigned) in
+                led.iter().flat_map(|name| of_topic(context, state, name, (&local, &remote)))
+            {
+                match leader {
+                    Some(leader) => assignment.entry(leader).or_default().push(assigned),
+                    None => leaderless = Some(format!("{assigned} has no leader in the source")),
+                }
+            }
+        });
+    }
+    shared.report(NO_BROKER, leaderless);
+    Ok(assignment)
+}
+
+/// The coordinator reports the topics that are left out here.
+fn of_topic(
+    context: &Context,
+    state: &LinkState,
+    name: &Str,
+    (local, remote): (&Layout, &Layout),
+) -> Vec<(Option<i32>, Assigned)> {
+    let (Some(topic), Some(ours), Some(theirs)) =
+        (state.topics.get(name.as_str()), local.topics.get(name), remote.topics.get(name))
+    else {
+        return Vec::new();
+    };
+    if id_text(ours.id) != topic.local_id || id_text(theirs.id) != topic.source_id {
+        return Vec::new();
+    }
+    let is_copied = |index: &i32| {
+        local.leader(name, *index).is_some_and(|(leader, _)| leader == context.host.node_id)
+            && !state.finding(name, *index).is_some_and(|finding| finding.is_stopped)
+    };
+    let assigned = |index| {
+        let (leader, epoch) = remote.leader(name, index).unzip();
+        let assigned = Assigned {
+            topic: name.detach(),
+            index,
+            source_id: theirs.id,
+            local_id: ours.id,
+            leader_epoch: epoch.unwrap_or(-1),
+            tombstone_retention_ms: topic.tombstone_retention_ms,
+        };
+        (leader, assigned)
+    };
+    (0..topic.partitions).filter(is_copied).map(assigned).collect()
+}

@@ -1,0 +1,101 @@
+//! The requests of a fetcher to its own broker.
+
+use std::time::Duration;
+
+use client::{Cluster, check};
+use records::BatchView;
+use wire::extensions::ImportRequest;
+use wire::messages::FetchRequest;
+use wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use wire::{ErrorCode, Str};
+
+use super::Assigned;
+use super::cursor::{Append, Cursor, Fingerprint};
+
+/// For the replicas; less than the client waits for a response.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// For a batch that has to be loaded from tiered storage.
+const READ_WAIT_MS: i32 = 2_000;
+
+pub(super) struct Target {
+    /// With connections of its own, since responses wait for each other.
+    pub(super) cluster: Cluster,
+    pub(super) broker: i32,
+    pub(super) link: Str,
+}
+
+impl Target {
+    fn request(&self, at: &Assigned) -> ImportRequest {
+        ImportRequest {
+            topic: at.topic.clone(),
+            topic_id: at.local_id,
+            partition: at.index,
+            link: self.link.clone(),
+            timeout_ms: TIMEOUT.as_millis() as i32,
+            ..ImportRequest::default()
+        }
+    }
+
+    /// Returns a cursor at the end of the log, once all in-sync replicas have it.
+    pub(super) async fn open(&self, at: &Assigned) -> Result<Cursor, client::Error> {
+        let end = self.cluster.import(self.broker, &self.request(at)).await?;
+        let last = if end == 0 { None } else { self.batch_at(at, end - 1).await? };
+        Ok(Cursor::new(end, last))
+    }
+
+    pub(super) async fn append(&self, at: &Assigned, append: Append) -> Result<(), client::Error> {
+        let Append { expected_end: expected_end_offset, records, log_start_offset } = append;
+        let request =
+            ImportRequest { expected_end_offset, records, log_start_offset, ..self.request(at) };
+        self.cluster.import(self.broker, &request).await.map(drop)
+    }
+
+    /// Aborts the open transactions, whose markers the source has deleted.
+    pub(super) async fn abort_transactions(&self, at: &Assigned) -> Result<Cursor, client::Error> {
+        let request = ImportRequest { end_producers: true, ..self.request(at) };
+        Ok(Cursor::new(self.cluster.import(self.broker, &request).await?, None))
+    }
+
+    /// `None` if retention has deleted it.
+    async fn batch_at(
+        &self,
+        at: &Assigned,
+        offset: i64,
+    ) -> Result<Option<Fingerprint>, client::Error> {
+        let partition = FetchPartition {
+            partition: at.index,
+            fetch_offset: offset,
+            partition_max_bytes: 1,
+            ..Default::default()
+        };
+        let topics = vec![FetchTopic {
+            topic_id: at.local_id,
+            partitions: vec![partition],
+            ..Default::default()
+        }];
+        let request =
+            FetchRequest { max_wait_ms: READ_WAIT_MS, min_bytes: 1, topics, ..Default::default() };
+        let response = self.cluster.broker(self.broker).await?.call(&request).await?;
+        check(response.error_code, None)?;
+        let data = response
+            .responses
+            .into_iter()
+            .flat_map(|topic| topic.partitions)
+            .next()
+            .unwrap_or_default();
+        if data.error_code == ErrorCode::OffsetOutOfRange.code() {
+            return Ok(None);
+        }
+        check(data.error_code, None)?;
+        let bytes = data.records.as_ref().and_then(|records| records.as_bytes());
+        let bytes =
+            bytes.and_then(|bytes| records::in_current_format(bytes).ok()).unwrap_or_default();
+        match BatchView::first(&bytes) {
+            Ok(Some(batch)) => Ok(Some(Fingerprint::of_mirror(&batch))),
+            _ => Err(client::Error::refused(
+                ErrorCode::OffsetNotAvailable.code(),
+                Some("the mirror's last batch cannot be read yet"),
+            )),
+        }
+    }
+}

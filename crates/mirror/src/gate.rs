@@ -1,0 +1,121 @@
+//! Topic settings: which ones a mirror takes from its source, and `mirror.link`, the *gate* that
+//! keeps clients from writing.
+
+use std::collections::BTreeMap;
+
+use client::{Admin, Cluster, ConfigChange, ConfigEntry, TOPIC_RESOURCE};
+use config::table;
+use wire::Str;
+
+use crate::Error;
+use crate::error::During as _;
+
+pub(crate) const GATE: &str = "mirror.link";
+// Sources of a value in DescribeConfigs.
+const SET_FOR_TOPIC: i8 = 1;
+const TOPICS_PER_REQUEST: usize = 200;
+
+/// A mirror takes these even where the source has them from its brokers: with other values it would
+/// delete records that the source keeps, or reject what the source's producers send.
+const ALWAYS: [&str; 7] = [
+    "cleanup.policy",
+    "delete.retention.ms",
+    "max.message.bytes",
+    "message.timestamp.type",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+];
+/// Prefixes of the settings that depend on a cluster's own brokers and storage.
+const NEVER: [&str; 8] = [
+    "follower.replication.",
+    "leader.replication.",
+    "local.retention.",
+    "message.format.version",
+    "min.insync.replicas",
+    GATE,
+    "remote.",
+    "unclean.leader.election.enable",
+];
+
+/// The gate's value while a link stops: it admits neither clients nor copiers.
+pub(crate) fn stopping(link: &str) -> String {
+    format!("{link}:stopping")
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Settings(Vec<ConfigEntry>);
+
+pub(crate) type Changes = Vec<(Str, ConfigChange)>;
+
+impl Settings {
+    pub(crate) async fn of(
+        cluster: &Cluster,
+        topics: &[Str],
+    ) -> Result<BTreeMap<Str, Result<Self, client::Error>>, Error> {
+        let (admin, mut all) = (Admin::new(cluster), BTreeMap::new());
+        for some in topics.chunks(TOPICS_PER_REQUEST) {
+            let described = admin.describe_configs(TOPIC_RESOURCE, some).await;
+            let described = described.during("read topic settings")?.into_iter();
+            all.extend(described.map(|(topic, entries)| (topic, entries.map(Settings))));
+        }
+        Ok(all)
+    }
+
+    fn entry(&self, name: &str) -> Option<&ConfigEntry> {
+        self.0.iter().find(|entry| *entry.name == *name)
+    }
+
+    /// The value in effect, or "".
+    pub(crate) fn get(&self, name: &str) -> &str {
+        self.entry(name).and_then(|entry| entry.value.as_deref()).unwrap_or_default()
+    }
+
+    pub(crate) fn tombstone_retention_ms(&self) -> Option<i64> {
+        let is_compacted = self.get("cleanup.policy").contains("compact");
+        is_compacted.then(|| self.get("delete.retention.ms").parse().unwrap_or(0))
+    }
+
+    /// Of a source topic: the settings for its mirror, and the names of those that Ottla rejects.
+    pub(crate) fn for_mirror(&self) -> (Vec<(Str, Str)>, Vec<Str>) {
+        let (mut taken, mut rejected) = (Vec::new(), Vec::new());
+        for ConfigEntry { name, value, config_source, .. } in &self.0 {
+            let is_wanted = *config_source == SET_FOR_TOPIC || ALWAYS.contains(&name.as_str());
+            let Some(value) = value.as_ref().filter(|_| is_wanted && is_copied(name)) else {
+                continue;
+            };
+            match table::find(table::TOPIC, name).is_some_and(|row| row.parse(value).is_ok()) {
+                true => taken.push((name.clone(), value.clone())),
+                false => rejected.push(name.clone()),
+            }
+        }
+        (taken, rejected)
+    }
+
+    /// Of a mirror topic: what makes its settings these.
+    pub(crate) fn changes_to(&self, wanted: &[(Str, Str)]) -> Changes {
+        let differing = wanted.iter().filter(|(name, value)| self.get(name) != value.as_str());
+        let set = differing.map(|(name, value)| (name.clone(), ConfigChange::Set(value.clone())));
+        let surplus = self.0.iter().filter(|entry| {
+            entry.config_source == SET_FOR_TOPIC
+                && is_copied(&entry.name)
+                && wanted.iter().all(|(name, _)| *name != entry.name)
+        });
+        set.chain(surplus.map(|entry| (entry.name.clone(), ConfigChange::Delete))).collect()
+    }
+}
+
+fn is_copied(name: &str) -> bool {
+    !NEVER.iter().any(|prefix| name.starts_with(prefix))
+}
+
+pub(crate) async fn alter(cluster: &Cluster, topic: &Str, changes: Changes) -> Result<(), Error> {
+    let altered = Admin::new(cluster).alter_configs(TOPIC_RESOURCE, topic, changes).await;
+    altered.during(format!("change the settings of topic {topic}"))
+}
+
+/// Sets the gate, or with `None` opens the topic to clients.
+pub(crate) async fn set(cluster: &Cluster, topic: &Str, value: Option<&str>) -> Result<(), Error> {
+    let change = value.map_or(ConfigChange::Delete, |it| ConfigChange::Set(Str::copy_from(it)));
+    alter(cluster, topic, vec![(Str::from_static(GATE), change)]).await
+}

@@ -1,0 +1,39 @@
+//! Mirror links: topics of another Kafka cluster, replicated batch for batch with their offsets.
+//!
+//! All of it is a client of both clusters. Links and their progress are records of a compacted
+//! topic. Every broker runs a [`Service`], which copies the mirrored partitions that it leads. The
+//! leader of that topic also *coordinates*: it creates topics, copies what is not records, measures
+//! the lag, and carries out a promotion or failover. [`Links`] is what commands use.
+//!
+//! **Invariants.**
+//! - A mirrored partition is a prefix of its source. Whenever copying begins, its last batch is
+//!   compared with the source's, and a partition that differs stops.
+//! - The topic setting `mirror.link` decides who writes: that link, or clients. Brokers check it
+//!   under the partition's lock, so neither a stale copier nor a stale coordinator can append.
+//! - An append names the log end that it expects, so none is ever repeated.
+
+mod coordinator;
+mod copy;
+mod error;
+mod gate;
+mod layout;
+mod link;
+mod links;
+mod report;
+mod reverse;
+mod secrets;
+mod state;
+mod store;
+mod supervisor;
+mod verify;
+
+pub use error::Error;
+pub use link::{Filter, LinkOptions, Source};
+pub use links::{Command, Links};
+pub use report::{LinkReport, Phase, TopicReport};
+pub use reverse::{Reversal, Surplus};
+pub use supervisor::{Host, Service};
+pub use verify::{Verdict, Verified, Verifier};
+
+/// The topic with the links. It exists once the first one was created.
+pub const STATE_TOPIC: &str = config::MIRROR_STATE_TOPIC;

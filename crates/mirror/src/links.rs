@@ -1,0 +1,234 @@
+//! Creates, changes and shows links, as a client of the cluster that has them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::{BoxFuture, ClientConfig, Cluster};
+use wire::ErrorCode;
+use wire::extensions::ImportRequest;
+
+use crate::error::During as _;
+use crate::layout::{Layout, check_identity};
+use crate::link::{Goal, Link, LinkOptions, Source, check_name};
+use crate::report::{LinkReport, Phase};
+use crate::state::{Key, LinkState};
+use crate::store::Store;
+use crate::{Error, secrets};
+
+const KEY_POLL: Duration = Duration::from_millis(100);
+const KEY_POLLS: usize = 300;
+
+type Call<'a, T> = BoxFuture<'a, Result<T, Error>>;
+
+/// What an operator can ask of a link. The brokers carry it out, also if the caller goes away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Command {
+    Pause,
+    /// Also cancels a promotion that is still waiting.
+    Resume,
+    Promote,
+    Failover,
+}
+
+/// The links of a cluster.
+pub struct Links {
+    pub(crate) cluster: Cluster,
+    /// `None` until the cluster has had a link.
+    store: Option<Store>,
+}
+
+impl Links {
+    /// Reads the links, and follows their changes from then on.
+    ///
+    /// # Errors
+    /// The state topic exists and cannot be read.
+    pub fn open(cluster: &Cluster) -> Call<'_, Self> {
+        Box::pin(async move {
+            let topics = [crate::STATE_TOPIC.into()];
+            let found = cluster.metadata(Some(&topics)).await.during("reach the cluster")?.topics;
+            let code = found.first().map_or(0, |topic| topic.error_code);
+            let mut links = Links { cluster: cluster.clone(), store: None };
+            if code != ErrorCode::UnknownTopicOrPartition.code() {
+                links.store.insert(Store::open(cluster)).catch_up().await?;
+            }
+            Ok(links)
+        })
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.cluster.env().clock().wall_ms()
+    }
+
+    pub fn reports(&self) -> Vec<LinkReport> {
+        self.store.iter().flat_map(|store| LinkReport::all(&store.state(), self.now_ms())).collect()
+    }
+
+    /// # Errors
+    /// There is no such link.
+    pub fn report(&self, name: &str) -> Result<LinkReport, Error> {
+        let of =
+            |store: &Store| store.with(name, |state| LinkReport::of(name, state, self.now_ms()));
+        self.store.as_ref().and_then(of).ok_or_else(|| self.unknown(name))
+    }
+
+    fn unknown(&self, name: &str) -> Error {
+        let names: Vec<String> = self.reports().into_iter().map(|link| link.name).collect();
+        let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        Error::Rejected(format!("mirror link {name} does not exist (links: {known})"))
+    }
+
+    pub(crate) fn find(&self, name: &str) -> Result<(&Store, Link, LinkState), Error> {
+        let found = self.store.as_ref().and_then(|store| {
+            store.with(name, |state| Some((store, state.link.clone()?, state.clone())))
+        });
+        found.ok_or_else(|| self.unknown(name))
+    }
+
+    /// # Errors
+    /// The name is taken, an option is invalid, or the source cannot be reached from here.
+    pub fn create<'a>(
+        &'a mut self,
+        name: &'a str,
+        source: &'a Source,
+        options: LinkOptions,
+    ) -> Call<'a, ()> {
+        Box::pin(self.create_continuing(name, source, options, BTreeMap::new()))
+    }
+
+    pub(crate) async fn create_continuing(
+        &mut self,
+        name: &str,
+        source: &Source,
+        options: LinkOptions,
+        continued: BTreeMap<String, i64>,
+    ) -> Result<(), Error> {
+        check_name(name)?;
+        options.check()?;
+        if self.report(name).is_ok() {
+            return Err(Error::Rejected(format!("mirror link {name} exists already")));
+        }
+        let (remote, local) = (self.identify(source).await?, self.check_brokers().await?);
+        // Clusters from one template often have the same ID.
+        let is_own = |address| local.brokers.values().any(|own| own == address);
+        if remote.cluster_id == local.cluster_id && remote.brokers.values().any(is_own) {
+            return Err(Error::Rejected(format!("{} is this cluster itself", source.servers)));
+        }
+        let cluster_id = remote.cluster_id;
+        if self.store.is_none() {
+            Store::create(&self.cluster).await?;
+        }
+        let store = &*self.store.get_or_insert_with(|| Store::open(&self.cluster));
+        store.catch_up().await?;
+        let (servers, sealed) = (source.servers.clone(), seal(&self.cluster, store, source).await?);
+        let link = Link { servers, cluster_id, sealed, options, goal: Goal::Mirror, continued };
+        // Brokers may have written records of an earlier link with this name after its deletion.
+        let mut changes = store.with(name, |state| state.tombstones(name));
+        changes.push(Key::Link.put(name, &link));
+        store.write(changes).await
+    }
+
+    async fn identify(&self, source: &Source) -> Result<Layout, Error> {
+        let client = source.client(self.cluster.env())?;
+        Layout::of(&client, Some(&[]), "the source").await
+    }
+
+    /// Returns the brokers, unless one does not know of links, and so would take writes.
+    pub(crate) async fn check_brokers(&self) -> Result<Layout, Error> {
+        let layout = Layout::local(&self.cluster, Some(&[])).await?;
+        for &broker in layout.brokers.keys() {
+            let probe = ImportRequest { link: "probe".into(), ..ImportRequest::default() };
+            match self.cluster.import(broker, &probe).await {
+                Err(client::Error::Refused {
+                    code: ErrorCode::UnknownTopicOrPartition, ..
+                }) => {
+                    return Err(Error::Rejected(format!(
+                        "broker {broker} is too old for mirror links"
+                    )));
+                }
+                probed => probed.during(format!("mirror to broker {broker}"))?,
+            };
+        }
+        Ok(layout)
+    }
+
+    /// Gives a link other options, and with `source` another address or credentials.
+    ///
+    /// # Errors
+    /// An option is invalid, or the source is another cluster.
+    pub fn update<'a>(
+        &'a self,
+        name: &'a str,
+        source: Option<&'a Source>,
+        options: LinkOptions,
+    ) -> Call<'a, ()> {
+        Box::pin(async move {
+            let (store, mut link, _) = self.find(name)?;
+            options.check()?;
+            if let Some(source) = source {
+                check_identity(&self.identify(source).await?.cluster_id, &link.cluster_id)?;
+                link.sealed = seal(&self.cluster, store, source).await?;
+                link.servers.clone_from(&source.servers);
+            }
+            store.write(vec![Key::Link.put(name, &Link { options, ..link })]).await
+        })
+    }
+
+    /// # Errors
+    /// The link has stopped, or the state topic cannot be written.
+    pub fn command<'a>(&'a self, name: &'a str, command: Command) -> Call<'a, ()> {
+        Box::pin(async move {
+            let ((store, link, _), phase) = (self.find(name)?, self.report(name)?.phase);
+            let goal = match (command, phase) {
+                (Command::Promote | Command::Failover, Phase::Stopping) => return Ok(()),
+                _ if phase == Phase::Stopping || phase.has_ended() => {
+                    let text = format!("mirror link {name} is {}, which is final", phase.name());
+                    return Err(Error::Rejected(text));
+                }
+                (Command::Pause, _) => Goal::Pause,
+                (Command::Resume, _) => Goal::Mirror,
+                (Command::Promote, _) => Goal::Promote,
+                (Command::Failover, _) => Goal::Failover,
+            };
+            store.write(vec![Key::Link.put(name, &Link { goal, ..link })]).await
+        })
+    }
+
+    /// Forgets a link. The topics of a paused one stay read-only, and a link of the same name
+    /// continues them.
+    ///
+    /// # Errors
+    /// The link is neither paused nor ended.
+    pub fn delete<'a>(&'a self, name: &'a str) -> Call<'a, ()> {
+        Box::pin(async move {
+            let ((store, _, state), phase) = (self.find(name)?, self.report(name)?.phase);
+            if phase != Phase::Paused && !phase.has_ended() {
+                return Err(Error::Rejected(format!(
+                    "mirror link {name} is {}; promote it, fail it over or pause it first",
+                    phase.name()
+                )));
+            }
+            store.write(state.tombstones(name)).await
+        })
+    }
+}
+
+/// Encrypts the connection properties, once the brokers have published their key.
+async fn seal(cluster: &Cluster, store: &Store, source: &Source) -> Result<Option<String>, Error> {
+    let mut properties = source.properties.clone();
+    properties.retain(|name, _| ClientConfig::is_property(name) && name != "bootstrap.servers");
+    if properties.is_empty() {
+        return Ok(None);
+    }
+    for _ in 0..KEY_POLLS {
+        let key = store.state().public_key.clone();
+        if let Some(key) = key {
+            let sealed = secrets::seal(cluster.env().random(), &key, &source.servers, &properties);
+            let invalid = || Error::Rejected("the brokers' public key is invalid".to_owned());
+            return sealed.map(Some).ok_or_else(invalid);
+        }
+        cluster.env().sleep(KEY_POLL).await;
+    }
+    Err(Error::Unavailable(
+        "no broker has published the key for credentials; see their logs".to_owned(),
+    ))
+}

@@ -1,0 +1,179 @@
+//! A link as commands, metrics and the console show it.
+
+use serde::Serialize;
+
+use crate::copy::REPORT_INTERVAL_MS;
+use crate::link::{Goal, LinkOptions};
+use crate::state::{LinkState, State, Status};
+
+/// A status that is older has no coordinator.
+const STALE_MS: i64 = 120_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Phase {
+    /// No broker has reported on it yet.
+    Starting,
+    Mirroring,
+    Paused,
+    /// It waits until the source's producers have stopped and everything is copied.
+    Promoting,
+    /// The topics are being opened to clients.
+    Stopping,
+    Promoted,
+    FailedOver,
+    /// The old source now mirrors this cluster.
+    Reversed,
+}
+
+impl Phase {
+    pub fn name(self) -> &'static str {
+        match self {
+            Phase::Starting => "starting",
+            Phase::Mirroring => "mirroring",
+            Phase::Paused => "paused",
+            Phase::Promoting => "promoting",
+            Phase::Stopping => "stopping",
+            Phase::Promoted => "promoted",
+            Phase::FailedOver => "failed over",
+            Phase::Reversed => "reversed",
+        }
+    }
+
+    /// Whether the topics belong to clients again.
+    pub fn has_ended(self) -> bool {
+        matches!(self, Phase::Promoted | Phase::FailedOver | Phase::Reversed)
+    }
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct LinkReport {
+    pub name: String,
+    /// The source's bootstrap servers.
+    pub source: String,
+    pub source_cluster_id: String,
+    pub has_credentials: bool,
+    pub options: LinkOptions,
+    pub phase: Phase,
+    /// When a broker last reported on it.
+    pub reported_ms: Option<i64>,
+    /// When the source last answered.
+    pub contact_ms: Option<i64>,
+    /// Offsets that the source had then, and the mirror lacks.
+    pub lag_records: i64,
+    /// The mirror has everything that is older. For a link that has ended, at its end.
+    pub lag_ms: i64,
+    pub topics: Vec<TopicReport>,
+    /// The groups whose offsets are copied.
+    pub groups: usize,
+    /// Those of them that have members on the source.
+    pub active_groups: Vec<String>,
+    /// What an operator has to fix.
+    pub problems: Vec<String>,
+    /// Records that were lost to the source's retention, and what a link cannot copy.
+    pub not_copied: Vec<String>,
+    /// What a promotion is waiting for.
+    pub waiting_for: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct TopicReport {
+    pub name: String,
+    pub partitions: i32,
+    pub lag_records: i64,
+    pub lag_ms: i64,
+    pub stopped_partitions: Vec<i32>,
+    /// Where the source's records end in each partition, once the link has stopped.
+    pub ends: Option<Vec<i64>>,
+    /// The partitions whose open transactions were aborted then.
+    pub aborted_partitions: Vec<i32>,
+}
+
+impl LinkReport {
+    pub(crate) fn all(state: &State, now_ms: i64) -> Vec<Self> {
+        state.links.iter().filter_map(|(name, link)| Self::of(name, link, now_ms)).collect()
+    }
+
+    pub(crate) fn of(name: &str, state: &LinkState, now_ms: i64) -> Option<Self> {
+        let (link, status) = (state.link.as_ref()?, state.status.clone().unwrap_or_default());
+        let phase = match (&state.switch, link.goal) {
+            (_, Goal::Reversed) => Phase::Reversed,
+            (Some(switch), _) if switch.finished_ms.is_none() => Phase::Stopping,
+            (Some(switch), _) if switch.is_planned => Phase::Promoted,
+            (Some(_), _) => Phase::FailedOver,
+            (None, Goal::Failover) => Phase::Stopping,
+            (None, Goal::Promote) => Phase::Promoting,
+            (None, Goal::Pause) => Phase::Paused,
+            (None, Goal::Mirror) if state.status.is_none() => Phase::Starting,
+            (None, Goal::Mirror) => Phase::Mirroring,
+        };
+        let is_stale =
+            state.status.is_some() && now_ms - status.time_ms > STALE_MS && !phase.has_ended();
+        let measured_ms = match &state.switch {
+            Some(switch) => switch.began_ms,
+            None if is_stale => now_ms,
+            None => status.time_ms,
+        };
+        let (mut problems, mut not_copied) = (status.problems.clone(), status.not_copied.clone());
+        problems.extend(is_stale.then(|| "no broker coordinates this link".to_owned()));
+        let is_copying = matches!(phase, Phase::Starting | Phase::Mirroring | Phase::Promoting);
+        let errors = state
+            .errors
+            .values()
+            .filter(|it| is_copying && now_ms - it.time_ms < REPORT_INTERVAL_MS * 2);
+        for text in errors.flat_map(|errors| &errors.texts) {
+            if !problems.contains(text) {
+                problems.push(text.clone());
+            }
+        }
+        let mut topics = topics(state, &status, measured_ms);
+        for (key, finding) in &state.findings {
+            let Some((name, Ok(index))) = key.split_once('/').map(|(name, it)| (name, it.parse()))
+            else {
+                continue;
+            };
+            let at = topics.binary_search_by(|topic| topic.name.as_str().cmp(name));
+            match (at, state.finding(name, index)) {
+                (Ok(at), Some(_)) if finding.is_stopped => {
+                    topics[at].stopped_partitions.push(index);
+                    let advice =
+                        if is_copying { "; delete the mirror topic to copy it anew" } else { "" };
+                    problems.push(format!("{name}-{index} has stopped: {}{advice}", finding.text));
+                }
+                (_, Some(_)) => not_copied.push(format!("{name}-{index}: {}", finding.text)),
+                (_, None) => {}
+            }
+        }
+        Some(LinkReport {
+            name: name.to_owned(),
+            source: link.servers.clone(),
+            source_cluster_id: link.cluster_id.clone(),
+            has_credentials: link.sealed.is_some(),
+            options: link.options.clone(),
+            phase,
+            reported_ms: state.status.as_ref().map(|status| status.time_ms),
+            contact_ms: status.contact_ms,
+            lag_records: status.lag_records,
+            lag_ms: topics.iter().map(|topic| topic.lag_ms).max().unwrap_or(0),
+            topics,
+            groups: status.groups,
+            active_groups: status.active_groups,
+            problems,
+            not_copied,
+            waiting_for: status.waiting_for.filter(|_| phase == Phase::Promoting),
+        })
+    }
+}
+
+fn topics(state: &LinkState, status: &Status, measured_ms: i64) -> Vec<TopicReport> {
+    let report = |(name, topic): (&String, &crate::state::Topic)| TopicReport {
+        name: name.clone(),
+        partitions: topic.partitions,
+        lag_records: status.behind.get(name).map_or(0, |lag| lag.records),
+        lag_ms: (measured_ms - state.synced_ms(name)).max(0),
+        stopped_partitions: Vec::new(),
+        ends: topic.ends.clone(),
+        aborted_partitions: topic.aborted.clone(),
+    };
+    state.topics.iter().map(report).collect()
+}

@@ -1,0 +1,224 @@
+//! What a broker runs for the links: a copier for each, and the coordinators if it leads the state
+//! topic.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use client::{Admin, BoxFuture, Cluster, ConfigChange};
+use env::{Env, Task};
+use metrics::Text;
+use metrics::table::mirror as table;
+use tokio::sync::watch;
+use wire::Str;
+
+use crate::error::During as _;
+use crate::layout::Layout;
+use crate::link::{Goal, Link, Source};
+use crate::report::LinkReport;
+use crate::state::Key;
+use crate::store::Store;
+use crate::{Error, STATE_TOPIC, coordinator, copy, secrets};
+
+const SECRET: &str = "mirror.secret.key";
+const BROKER_RESOURCE: i8 = 4;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Between two reactions to changes of the metadata.
+const DELAY: Duration = Duration::from_millis(50);
+
+type Figure = fn(&LinkReport) -> f64;
+
+/// The broker that runs the service.
+pub struct Host {
+    pub node_id: i32,
+    /// Signals changes of the cluster's metadata.
+    pub metadata: watch::Receiver<()>,
+    /// Returns the current value of `mirror.secret.key`.
+    pub secret: Box<dyn Fn() -> Option<String> + Send + Sync>,
+    /// The topics of this cluster's Connect workers, which would run whatever is mirrored there.
+    pub connect_topics: Vec<String>,
+}
+
+/// What the tasks of one link have. They are restarted when the link changes.
+pub(crate) struct Context {
+    pub(crate) name: String,
+    pub(crate) link: Link,
+    pub(crate) host: Arc<Host>,
+    pub(crate) local: Cluster,
+    pub(crate) store: Arc<Store>,
+}
+
+impl Context {
+    pub(crate) fn env(&self) -> &Env {
+        self.local.env()
+    }
+
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.env().clock().wall_ms()
+    }
+
+    pub(crate) fn source(&self) -> Result<Cluster, Error> {
+        let Link { servers, sealed, .. } = &self.link;
+        let open = |sealed: &String| secrets::open(&(self.host.secret)()?, servers, sealed);
+        let properties = sealed.as_ref().map_or_else(|| Some(BTreeMap::new()), open).ok_or_else(|| {
+            Error::Rejected(format!(
+                "broker {} cannot decrypt the credentials, because its {SECRET} has changed; give \
+                 them again with ottla mirror update",
+                self.host.node_id
+            ))
+        })?;
+        Source { servers: servers.clone(), properties }.client(self.env())
+    }
+}
+
+/// A task that ends when this is dropped.
+pub(crate) struct Running(pub(crate) Task<()>);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Copier,
+    Coordinator,
+}
+
+/// Mirroring on one broker. Start it once [`STATE_TOPIC`] exists.
+pub struct Service {
+    host: Arc<Host>,
+    local: Cluster,
+    store: Arc<Store>,
+    is_coordinator: AtomicBool,
+}
+
+impl Service {
+    /// `local` is a client of the broker's own cluster that may do everything.
+    pub fn new(local: &Cluster, host: Host) -> Self {
+        let store = Arc::new(Store::open(local));
+        Service { host: Arc::new(host), local: local.clone(), store, is_coordinator: false.into() }
+    }
+
+    /// Runs until it is dropped.
+    pub fn run(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let env = self.local.env();
+            let (mut metadata, mut state) = (self.host.metadata.clone(), self.store.changes());
+            let mut tasks = BTreeMap::new();
+            while self.store.catch_up().await.is_err() {
+                env.sleep(RETRY_DELAY).await;
+            }
+            loop {
+                metadata.mark_unchanged();
+                state.mark_unchanged();
+                let elected = self.elect().await;
+                self.reconcile(&mut tasks);
+                if let Err(error) = elected {
+                    tracing::debug!("mirror links: {error}");
+                    env.sleep(RETRY_DELAY).await;
+                    continue;
+                }
+                env.sleep(DELAY).await;
+                tokio::select! {
+                    biased;
+                    Ok(()) = state.changed() => {}
+                    Ok(()) = metadata.changed() => {}
+                    else => return,
+                }
+            }
+        })
+    }
+
+    async fn elect(&self) -> Result<(), Error> {
+        let was_coordinator = self.is_coordinator.swap(false, Ordering::Relaxed);
+        let layout = Layout::local(&self.local, Some(&[Str::from_static(STATE_TOPIC)])).await?;
+        if layout.leader(STATE_TOPIC, 0).is_some_and(|(leader, _)| leader == self.host.node_id) {
+            if !was_coordinator {
+                self.store.catch_up().await?;
+            }
+            self.is_coordinator.store(true, Ordering::Relaxed);
+            self.publish_key().await?;
+        }
+        Ok(())
+    }
+
+    /// Makes a secret for the cluster unless the operator has set one.
+    async fn publish_key(&self) -> Result<(), Error> {
+        let (secret, published) = ((self.host.secret)(), self.store.state().public_key.clone());
+        let Some(secret) = secret else {
+            let secret = Str::from(secrets::generate(self.local.env().random()));
+            let change = vec![(Str::from_static(SECRET), ConfigChange::Set(secret))];
+            let altered =
+                Admin::new(&self.local).alter_configs(BROKER_RESOURCE, &Str::new(), change).await;
+            altered.during(format!("set {SECRET}"))?;
+            // Until the broker has the value, another one would be made.
+            for _ in 0..100 {
+                if (self.host.secret)().is_some() {
+                    break;
+                }
+                self.local.env().sleep(DELAY).await;
+            }
+            return Ok(());
+        };
+        match secrets::public_key(&secret).filter(|key| Some(key) != published.as_ref()) {
+            Some(key) => self.store.write(vec![Key::Encryption.put("", &key)]).await,
+            None => Ok(()),
+        }
+    }
+
+    fn reconcile(&self, tasks: &mut BTreeMap<(String, Role), (Link, Running)>) {
+        let mut wanted = BTreeMap::new();
+        for (name, state) in &self.store.state().links {
+            let Some(link) = &state.link else { continue };
+            if state.switch.is_none() && matches!(link.goal, Goal::Mirror | Goal::Promote) {
+                // A promotion does not interrupt the copier.
+                let link = Link { goal: Goal::Mirror, ..link.clone() };
+                wanted.insert((name.clone(), Role::Copier), link);
+            }
+            if self.is_coordinator.load(Ordering::Relaxed) {
+                wanted.insert((name.clone(), Role::Coordinator), link.clone());
+            }
+        }
+        tasks.retain(|key, (link, _)| wanted.get(key) == Some(link));
+        for ((name, role), link) in wanted {
+            tasks.entry((name.clone(), role)).or_insert_with(|| {
+                let (host, store) = (Arc::clone(&self.host), Arc::clone(&self.store));
+                let local = self.local.separate();
+                let context = Arc::new(Context { name, link: link.clone(), host, local, store });
+                let task = match role {
+                    Role::Copier => self.local.env().spawn("mirror copier", copy::run(context)),
+                    Role::Coordinator => {
+                        self.local.env().spawn("mirror coordinator", coordinator::run(context))
+                    }
+                };
+                (link, Running(task))
+            });
+        }
+    }
+
+    /// Writes the metrics of all links, on the broker that coordinates them.
+    pub fn write_metrics(&self, text: &mut Text) {
+        if !self.is_coordinator.load(Ordering::Relaxed) {
+            return;
+        }
+        let mut links = LinkReport::all(&self.store.state(), self.local.env().clock().wall_ms());
+        links.retain(|link| !link.phase.has_ended());
+        let figures: [(_, Figure); 4] = [
+            (&table::LAG_RECORDS, |link| link.lag_records as f64),
+            (&table::LAG_SECONDS, |link| link.lag_ms as f64 / 1_000.0),
+            (&table::PROBLEMS, |link| link.problems.len() as f64),
+            (&table::PARTITIONS, |link| {
+                link.topics.iter().map(|it| f64::from(it.partitions)).sum()
+            }),
+        ];
+        for (metric, figure) in figures {
+            let mut family = text.family(metric);
+            for link in &links {
+                family.sample([&link.name], figure(link));
+            }
+        }
+    }
+}

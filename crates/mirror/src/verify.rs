@@ -1,0 +1,229 @@
+//! Compares mirror topics with their sources as a `read_committed` consumer sees them.
+
+use std::collections::{HashMap, VecDeque};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::time::Duration;
+
+use client::{
+    BoxFuture, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset,
+    TopicPartition,
+};
+use wire::Str;
+
+use crate::error::During as _;
+use crate::layout::{self, EARLIEST, LATEST, Layout};
+use crate::state::Topic;
+use crate::{Error, Links};
+
+const POLL_TIMEOUT: Duration = Duration::from_millis(200);
+/// Without progress.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Reads the records of a partition in a range of offsets.
+pub(crate) struct Reader {
+    cluster: Cluster,
+    consumer: Consumer,
+    at: TopicPartition,
+    end: i64,
+    records: VecDeque<ConsumedRecord>,
+}
+
+impl Reader {
+    pub(crate) fn new(
+        cluster: &Cluster,
+        at: &TopicPartition,
+        range: (i64, i64),
+        isolation: Isolation,
+    ) -> Self {
+        let config = ConsumerConfig {
+            isolation,
+            offset_reset: OffsetReset::None,
+            may_create_topics: false,
+            poll_records_max: 10_000,
+            fetch_wait_max: POLL_TIMEOUT,
+            ..ConsumerConfig::default()
+        };
+        let mut consumer = Consumer::new(cluster, config);
+        consumer.assign(std::slice::from_ref(at));
+        consumer.seek(at, range.0);
+        Reader {
+            cluster: cluster.clone(),
+            consumer,
+            at: at.clone(),
+            end: range.1,
+            records: VecDeque::new(),
+        }
+    }
+
+    pub(crate) async fn next(&mut self) -> Result<Option<ConsumedRecord>, Error> {
+        let (env, (topic, index)) = (self.cluster.env(), &self.at);
+        let mut progress = (self.consumer.position(&self.at), env.now());
+        while self.records.is_empty() && progress.0.is_none_or(|position| position < self.end) {
+            let polled = self.consumer.poll_once(POLL_TIMEOUT).await;
+            self.records = polled.during(format!("read {topic}-{index}"))?.into();
+            let position = self.consumer.position(&self.at);
+            if position != progress.0 {
+                progress = (position, env.now());
+            } else if env.now() - progress.1 > TIMEOUT {
+                return Err(Error::Unavailable(format!("{topic}-{index} returns no records")));
+            }
+        }
+        Ok(self.records.pop_front().filter(|record| record.offset < self.end))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Equal,
+    /// The first offset at which they differ.
+    DiffersAt(i64),
+    /// The number of keys of a compacted topic whose last values differ.
+    KeysDiffer(usize),
+    /// The source has no such partition, or the topic was re-created.
+    NoSource,
+}
+
+#[derive(Clone, Debug)]
+pub struct Verified {
+    pub topic: String,
+    pub partition: i32,
+    /// The offsets that both clusters still have.
+    pub range: (i64, i64),
+    pub records: u64,
+    pub verdict: Verdict,
+}
+
+/// Verifies the topics of a link, one at a time.
+pub struct Verifier {
+    local: Cluster,
+    source: Cluster,
+    layout: Layout,
+    topics: VecDeque<(String, Topic)>,
+}
+
+impl Verifier {
+    /// `only` limits it to these topics, unless it is empty.
+    ///
+    /// # Errors
+    /// The link or a topic does not exist, or `source` is not the link's.
+    pub fn new<'a>(
+        links: &'a Links,
+        name: &'a str,
+        source: &'a Cluster,
+        only: &'a [String],
+    ) -> BoxFuture<'a, Result<Self, Error>> {
+        Box::pin(async move {
+            let (_, link, mut state) = links.find(name)?;
+            if let Some(topic) = only.iter().find(|topic| !state.topics.contains_key(*topic)) {
+                return Err(Error::Rejected(format!("link {name} does not mirror topic {topic}")));
+            }
+            state.topics.retain(|topic, _| only.is_empty() || only.contains(topic));
+            let layout = Layout::source(source, None, &link.cluster_id).await?;
+            let (local, source) = (links.cluster.clone(), source.clone());
+            Ok(Verifier { local, source, layout, topics: state.topics.into_iter().collect() })
+        })
+    }
+
+    pub fn topics_left(&self) -> usize {
+        self.topics.len()
+    }
+
+    /// Returns the partitions of the next topic; none after the last.
+    ///
+    /// # Errors
+    /// A partition cannot be read.
+    pub fn next_topic(&mut self) -> BoxFuture<'_, Result<Vec<Verified>, Error>> {
+        Box::pin(async move {
+            let Some((name, topic)) = self.topics.pop_front() else { return Ok(Vec::new()) };
+            let verified = |partition, range, (records, verdict)| Verified {
+                topic: name.clone(),
+                partition,
+                range,
+                records,
+                verdict,
+            };
+            let found = self.layout.topics.get(name.as_str());
+            if found.is_none_or(|it| crate::state::id_text(it.id) != topic.source_id) {
+                return Ok((0..topic.partitions)
+                    .map(|it| verified(it, (0, 0), (0, Verdict::NoSource)))
+                    .collect());
+            }
+            let offsets = async |cluster, which| {
+                layout::offsets_of(cluster, (Str::copy_from(&name), topic.partitions), which).await
+            };
+            let (local, source) = (&self.local, &self.source);
+            let starts = [
+                offsets(local, (EARLIEST, false)).await?,
+                offsets(source, (EARLIEST, false)).await?,
+            ];
+            // The mirror's end is read first, so a source that ends before it has lost records.
+            let ends = match &topic.ends {
+                Some(ends) => ends.clone(),
+                None => offsets(local, (LATEST, true)).await?,
+            };
+            let source_ends = offsets(source, (LATEST, true)).await?;
+            let mut results = Vec::new();
+            for (index, (end, source_end)) in ends.into_iter().zip(source_ends).enumerate() {
+                let at = (Str::copy_from(&name), index as i32);
+                let end = if topic.ends.is_some() { end.min(source_end) } else { end };
+                let start = starts.iter().map(|it| it[index]).max().unwrap_or(0).min(end);
+                let read = |cluster, end| {
+                    Reader::new(cluster, &at, (start, end), Isolation::ReadCommitted)
+                };
+                let result = if source_end < end {
+                    (0, Verdict::DiffersAt(source_end))
+                } else if topic.tombstone_retention_ms.is_some() {
+                    let local_end = offsets(local, (LATEST, true)).await?[index];
+                    compare_keys([read(local, local_end), read(source, source_end)], end).await?
+                } else {
+                    compare_records(read(local, end), read(source, end)).await?
+                };
+                results.push(verified(at.1, (start, end), result));
+            }
+            Ok(results)
+        })
+    }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+fn digest(record: &ConsumedRecord) -> u64 {
+    let headers: Vec<_> = record.headers.iter().map(|it| (&it.key, &it.value)).collect();
+    hash((record.offset, record.timestamp, &record.key, &record.value, headers))
+}
+
+async fn compare_records(mut ours: Reader, mut theirs: Reader) -> Result<(u64, Verdict), Error> {
+    for count in 0.. {
+        let pair = [ours.next().await?, theirs.next().await?];
+        let Some(offset) = pair.iter().flatten().map(|record| record.offset).min() else {
+            return Ok((count, Verdict::Equal));
+        };
+        if pair[0].as_ref().map(digest) != pair[1].as_ref().map(digest) {
+            return Ok((count, Verdict::DiffersAt(offset)));
+        }
+    }
+    Ok((0, Verdict::Equal))
+}
+
+/// Each cluster compacts at its own time, so only the last value of each key must be equal. A key
+/// with a record at or after `end` says nothing: that record may have replaced the earlier ones.
+async fn compare_keys(readers: [Reader; 2], end: i64) -> Result<(u64, Verdict), Error> {
+    let (mut keys, mut count) = (HashMap::<u64, ([Option<u64>; 2], bool)>::new(), 0);
+    for (side, mut reader) in readers.into_iter().enumerate() {
+        while let Some(record) = reader.next().await? {
+            let (values, is_later) = keys.entry(hash(&record.key)).or_default();
+            values[side] = record.value.is_some().then(|| digest(&record));
+            *is_later |= record.offset >= end;
+            count += u64::from(side == 0 && record.offset < end);
+        }
+    }
+    let differing = keys.values().filter(|([ours, theirs], is_later)| !is_later && ours != theirs);
+    Ok((
+        count,
+        Some(differing.count()).filter(|it| *it > 0).map_or(Verdict::Equal, Verdict::KeysDiffer),
+    ))
+}

@@ -1,0 +1,168 @@
+//! Sources that change under a link: nothing diverges silently.
+
+use client::Isolation;
+use mirror::{Command, Verdict};
+use wire::Str;
+
+use crate::support::*;
+
+async fn linked(world: &World, configs: &[(&str, &str)]) -> (Site, Site, Link) {
+    let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+    a.create("t", 1, configs).await;
+    a.write("t", &["a", "b"]).await;
+    let link = b.mirror(&a).await;
+    link.in_sync().await;
+    (a, b, link)
+}
+
+#[test]
+fn a_source_that_has_lost_records_stops_the_partition_until_the_mirror_is_deleted() {
+    for (seed, later) in [(1, &[][..]), (2, &["x", "y", "z"][..])] {
+        run(seed, async |world| {
+            let (mut a, b, link) = linked(world, &[]).await;
+            // The source comes back with a copy of its directory from now.
+            a.hosts[0].kill();
+            let files = a.hosts[0].start();
+            copy(files.files(), "/data".as_ref(), "/copy".as_ref());
+            a.hosts[0].kill();
+            a.start(0);
+            a.wait_for_brokers().await;
+            a.write("t", &["c", "d"]).await;
+            link.in_sync().await;
+            link.command(Command::Pause).await;
+            a.hosts[0].kill();
+            a.use_directory("/copy");
+            a.start(0);
+            a.wait_for_brokers().await;
+            a.write("t", later).await;
+            link.command(Command::Resume).await;
+            link.problem("t-0 has stopped: the source has").await;
+            assert_eq!(b.values("t").await, ["a", "b", "c", "d"]);
+            assert_eq!(link.verify(&a).await, [Verdict::DiffersAt(2)]);
+            b.delete("t").await;
+            link.in_sync().await;
+            assert_eq!(b.values("t").await, a.values("t").await);
+        });
+    }
+}
+
+fn copy(files: &env::Files, from: &std::path::Path, to: &std::path::Path) {
+    files.create_dir_all(to).expect("the file system works");
+    for entry in files.read_dir(from).expect("the file system works") {
+        let (from, to) = (from.join(&entry.name), to.join(&entry.name));
+        match entry.is_dir {
+            true => copy(files, &from, &to),
+            false => files
+                .write_atomically(to, &files.read(from).expect("the file system works"))
+                .expect("the file system works"),
+        }
+    }
+}
+
+#[test]
+fn a_topic_that_is_created_again_or_another_cluster_is_not_followed() {
+    run(3, async |world| {
+        let (mut a, b, link) = linked(world, &[]).await;
+        a.delete("t").await;
+        link.until(|it| it.not_copied.iter().any(|it| it.contains("gone from the source"))).await;
+        a.create("t", 1, &[]).await;
+        a.write("t", &["x", "y", "z"]).await;
+        link.problem("re-created").await;
+        a.hosts[0].kill();
+        a.cluster_id = "other";
+        a.use_directory("/other");
+        a.start(0);
+        a.wait_for_brokers().await;
+        a.create("t", 1, &[]).await;
+        a.write("t", &["x", "y", "z"]).await;
+        link.problem("another cluster answers").await;
+        assert_eq!(b.values("t").await, ["a", "b"]);
+    });
+}
+
+#[test]
+fn the_mirror_follows_the_log_start_and_reports_what_it_has_missed() {
+    run(4, async |world| {
+        let (a, b, link) = linked(world, &[]).await;
+        let delete = async |offset| {
+            a.admin().delete_records([((Str::from("t"), 0), offset)].into()).await.unwrap()
+        };
+        delete(1).await;
+        until(&world.env, "the start moves", async || b.offset(("t", 0), -2).await == 1).await;
+        let writer = a.producer(Some("writer"));
+        writer.init_transactions().await.unwrap();
+        writer.begin_transaction().unwrap();
+        write(&writer, ("t", 0), "k", Some("c")).await.unwrap();
+        link.in_sync().await;
+        link.command(Command::Pause).await;
+        writer.commit_transaction().await.unwrap();
+        a.write("t", &["d", "e"]).await;
+        delete(6).await;
+        link.command(Command::Resume).await;
+        assert_eq!(
+            link.in_sync().await.not_copied,
+            ["t-0: the source deleted offsets 3 to 5 before they were copied"]
+        );
+        a.write("t", &["f"]).await;
+        link.in_sync().await;
+        assert_eq!(
+            b.read(("t", 0), Isolation::ReadCommitted).await,
+            [(6, "f".to_owned(), Some("f".to_owned()))]
+        );
+    });
+}
+
+#[test]
+fn tombstones_that_expire_during_a_pause_stop_the_partition() {
+    run(5, async |world| {
+        let configs = [
+            ("cleanup.policy", "compact"),
+            ("delete.retention.ms", "3000"),
+            ("segment.ms", "100"),
+            ("min.cleanable.dirty.ratio", "0"),
+        ];
+        let (a, b, link) = linked(world, &configs).await;
+        link.command(Command::Pause).await;
+        write(&a.producer(None), ("t", 0), "a", None).await.unwrap();
+        for _ in 0..8 {
+            world.env.sleep(SECOND).await;
+            a.write("t", &["c"]).await;
+        }
+        assert!(a.read(("t", 0), Isolation::ReadCommitted).await.iter().all(|row| row.1 != "a"));
+        link.command(Command::Resume).await;
+        link.problem("deleted keys may live on").await;
+        assert_eq!(link.verify(&a).await, [Verdict::KeysDiffer(1)]);
+        b.delete("t").await;
+        link.in_sync().await;
+        assert_eq!(link.verify(&a).await, [Verdict::Equal]);
+    });
+}
+
+#[test]
+fn a_local_topic_with_records_is_left_alone_and_holds_up_a_promotion() {
+    run(6, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        for site in [&a, &b] {
+            site.create("empty", 1, &[]).await;
+            site.create("used", 1, &[]).await;
+        }
+        a.write("empty", &["a"]).await;
+        b.write("used", &["b"]).await;
+        let link = b.mirror(&a).await;
+        link.links.command(LINK, Command::Promote).await.unwrap();
+        link.until(|it| {
+            it.waiting_for
+                .as_ref()
+                .is_some_and(|it| it.contains("used has records in this cluster"))
+        })
+        .await;
+        link.command(Command::Resume).await;
+        b.write("used", &["c"]).await;
+        a.set("empty", "segment.ms", "777777").await;
+        until(&world.env, "settings follow", async || {
+            b.setting("empty", "segment.ms").await == "777777"
+        })
+        .await;
+        assert_eq!(b.values("empty").await, ["a"]);
+    });
+}

@@ -1,0 +1,6 @@
+//! Mirror links between simulated clusters.
+
+mod faults;
+mod seeds;
+mod support;
+mod verbs;

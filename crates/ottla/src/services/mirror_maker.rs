@@ -1,0 +1,129 @@
+//! `connect-mirror-maker MM2.properties`: a Connect worker with MirrorMaker 2's connectors for each
+//! direction of the file.
+
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::{Arg, ArgAction, ArgMatches};
+use connect::{Catalogue, ConnectorFile, Herder, Worker, WorkerSettings};
+use connector_mirror::{DedicatedWorker, dedicated_workers};
+use env::{Backoff, Env, OsOptions};
+use node::StartError;
+use tokio::sync::mpsc;
+
+use crate::launch::logging;
+use crate::launch::start::{environment, log_format_of, read};
+use crate::services::products::start_error;
+
+pub const NAME: &str = "connect-mirror-maker";
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
+
+pub(crate) fn definition() -> clap::Command {
+    clap::Command::new(NAME)
+        .about("Runs MirrorMaker 2.")
+        .after_help("Example: connect-mirror-maker mm2.properties --clusters backup")
+        .arg(Arg::new("FILE").required(true).help("A MirrorMaker 2 properties file."))
+        .arg(
+            Arg::new("clusters")
+                .long("clusters")
+                .value_name("CLUSTER")
+                .num_args(1..)
+                .action(ArgAction::Append)
+                .help("Runs only the flows into these clusters."),
+        )
+}
+
+/// Runs until it is asked to stop.
+pub fn run(words: &[String]) -> ExitCode {
+    match start(&definition().no_binary_name(true).bin_name(NAME).get_matches_from(words)) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("{NAME}: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn start(arguments: &ArgMatches) -> Result<(), StartError> {
+    let _loggers = logging::start(None, log_format_of(&environment()?)?)?;
+    let file = Path::new(arguments.get_one::<String>("FILE").map_or("", String::as_str));
+    let invalid =
+        |error: &dyn std::fmt::Display| start_error(format!("{}: {error}", file.display()));
+    let properties = config::properties::parse(&read(file)?).map_err(|error| invalid(&error))?;
+    let properties: BTreeMap<_, _> = properties.into_iter().map(|it| (it.name, it.value)).collect();
+    let (mut workers, warnings) =
+        dedicated_workers(&properties).map_err(|error| invalid(&error))?;
+    warnings.iter().for_each(|warning| tracing::warn!("{}: {warning}", file.display()));
+    let targets: Vec<&String> = arguments.get_many("clusters").into_iter().flatten().collect();
+    if let Some(unknown) = targets.iter().find(|name| workers.iter().all(|it| it.target != ***name))
+    {
+        return Err(invalid(&format!("no flow leads to the cluster {unknown} (--clusters)")));
+    }
+    workers.retain(|worker| targets.is_empty() || targets.contains(&&worker.target));
+    let env = Env::os(&OsOptions::default()).map_err(StartError::Thread)?;
+    env.block_on(serve(&env, workers))
+}
+
+/// Each direction starts by itself, so one cluster that is down does not hold up the others.
+async fn serve(env: &Env, workers: Vec<DedicatedWorker>) -> Result<(), StartError> {
+    let (sender, mut started) = mpsc::channel(1);
+    for worker in workers {
+        let settings = connect::resolve_worker_settings(env, worker.settings.clone());
+        let settings = settings.and_then(WorkerSettings::new);
+        let settings =
+            settings.map_err(|error| start_error(format!("{}: {error}", worker.name)))?;
+        let (own, sender) = (env.clone(), sender.clone());
+        drop(env.spawn("mirror maker", async move {
+            let _ = sender.send(open(&own, worker, settings).await).await;
+        }));
+    }
+    let (mut herders, mut termination) = (Vec::new(), std::pin::pin!(env.termination()));
+    let result = loop {
+        tokio::select! {
+            Some(herder) = started.recv() => match herder {
+                Ok(herder) => herders.push(herder),
+                Err(error) => break Err(error),
+            },
+            _ = &mut termination => break Ok(()),
+            task = env.task_panicked() => {
+                break Err(StartError::Failed(format!("task \"{task}\" panicked; this is a bug in Ottla")));
+            }
+        }
+    };
+    for herder in herders {
+        herder.shut_down().await;
+    }
+    result
+}
+
+/// All workers of a direction have one ID and no listener, so each stores its changes itself.
+async fn open(
+    env: &Env,
+    flow: DedicatedWorker,
+    settings: WorkerSettings,
+) -> Result<Herder, StartError> {
+    let (name, mut backoff) = (flow.name, BACKOFF);
+    let failed = |error: connect::ApiError| start_error(format!("{name}: {error}"));
+    let catalogue = Catalogue::new(connector_mirror::plugins(env), &[]);
+    let worker = loop {
+        match Worker::new(env, name.clone(), settings.clone(), catalogue.clone()).await {
+            Ok(worker) => break worker,
+            Err(error) if error.status < 500 => return Err(failed(error)),
+            Err(error) => tracing::warn!("{name}: {error}; trying again"),
+        }
+        env.sleep(backoff.next(env.random())).await;
+    };
+    let herder = Herder::start(&worker).await.map_err(failed)?;
+    for settings in flow.connectors {
+        let name = settings.get("name").cloned().unwrap_or_default();
+        let file =
+            ConnectorFile { name, settings: settings.into_iter().collect(), initial_state: None };
+        herder.put_file(file).await.map_err(failed)?;
+    }
+    // A closed stdout is no reason not to serve.
+    let _ = writeln!(std::io::stdout(), "MirrorMaker 2 has started {name}");
+    Ok(herder)
+}
