@@ -27,6 +27,7 @@ import gaps  # noqa: E402
 import groups  # noqa: E402
 import http_load  # noqa: E402
 import many  # noqa: E402
+import mirroring  # noqa: E402
 import nodes  # noqa: E402
 import page  # noqa: E402
 import security  # noqa: E402
@@ -176,6 +177,8 @@ def measure_part(part, options):
         return command_line.measure(options.quick, options.only)
     if part == "changes":
         return changes.measure(options.quick, options.only)
+    if part == "mirror":
+        return mirroring.measure(options.quick)
     if part == "budget":
         return budget.measure(options.quick)
     if part == "size":
@@ -226,6 +229,7 @@ def main():
     arguments.add_argument("--gigabytes", type=float, default=20, help="what --disk restart writes")
     arguments.add_argument("--console", action="store_true", help="the console of Ottla in a browser only")
     arguments.add_argument("--many", action="store_true", help="many connections and partitions")
+    arguments.add_argument("--mirror", action="store_true", help="a mirror link beside MirrorMaker 2")
     arguments.add_argument("--security", nargs="?", const="all", choices=["all", *security.PARTS], help="TLS, rights, logins and strangers")
     arguments.add_argument("--size", action="store_true", help="100,000 partitions, Ottla alone")
     arguments.add_argument("--sql", nargs="?", const="all", choices=["all", *sql_server.PARTS], help="the SQL server, Ottla alone")
@@ -240,7 +244,7 @@ def main():
         import browser
         print(browser.text())
         return
-    parts = ("tools", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
+    parts = ("tools", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
     if options.page is None:
         part = next((part for part in parts if getattr(options, part)), "records")
         print(page.as_text(measure_part(part, options)))

@@ -49,6 +49,9 @@ PARTS: dict[str, tuple[str, str, str]] = {
                "cores as the paced producer. New replicas start at the last tiered offset (KIP-1023). The MinIO rows have 128 MiB "
                "segments, a cold cache, and a proxy that adds the latency. Their requests include the ownership checks, here four a "
                "second and by default one in five seconds. Start-up is measured on a directory store, with `ottla record read`."),
+    "mirror": ("Mirroring", "--mirror",
+               "A mirror link, and Apache Kafka's MirrorMaker 2 with one task, copy a backlog between the same two Ottla nodes: six "
+               "partitions, batches of 128 KB, LZ4. CPU is that of both nodes and of MirrorMaker, which has copied as much before."),
     "tools": ("Command-line tools", "--tools",
               "The same command lines against one node, including process startup."),
     # These need perf, which some machines lack; all others are written before.

@@ -106,7 +106,8 @@ def logins(api: Api) -> None:
     """Every route but the probes needs a login."""
     for path in ("/healthcheck", "/chc/live", "/v1/metadata/id"):
         assert api.http.get(path, auth=None).status_code == 200, path
-    for path in ("/", "/info", "/status", "/status/a", "/clusterStatus", "/is_valid_property/a", "/metrics", "/ws/query"):
+    for path in ("/", "/info", "/status", "/status/a", "/clusterStatus", "/is_valid_property/a", "/metrics",
+                 "/ws/query"):
         assert api.http.get(path, auth=None).status_code == 401, path
     public = ("/ksql", "/ksql/terminate", "/query", "/query-stream", "/inserts-stream", "/close-query")
     for path in (*public, "/internal/pull", "/internal/report", "/internal/close-query"):

@@ -1,0 +1,90 @@
+"""The peers of mirroring, on loopback: a broker of Apache Kafka 2 or 3 with its ZooKeeper, and MirrorMaker 2."""
+
+import pathlib
+import subprocess
+import sys
+import time
+
+import nodes
+
+SMALL_JVM = ["-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+
+
+def java(artifact: str, version: str) -> list[str]:
+    """The start of a command line that runs a class of one of Apache Kafka's artifacts."""
+    folder = nodes.CACHE / f"apache-{artifact}-{version}"
+    if not (folder / ".complete").exists():
+        pom = nodes.HERE / "apache" / "artifact-pom.xml"
+        subprocess.run(
+            [
+                "mvn",
+                "-q",
+                "-B",
+                "-f",
+                str(pom),
+                f"-Dkafka.artifact={artifact}",
+                f"-Dkafka.version={version}",
+                "dependency:copy-dependencies",
+                f"-DoutputDirectory={folder}",
+            ],
+            check=True,
+            stdout=sys.stderr,
+        )
+        (folder / ".complete").touch()
+    return ["java", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{folder}/*"]
+
+
+def mirror_maker(file: pathlib.Path, *options: str) -> list[str]:
+    return [*java("connect-mirror", nodes.KAFKA), *options, "org.apache.kafka.connect.mirror.MirrorMaker", str(file)]
+
+
+class ZooKeeperBroker(nodes.Node):
+    """ZooKeeper listens on the port that a KRaft node has for its controller."""
+
+    name = "Apache Kafka with ZooKeeper"
+
+    def __init__(self, folder: pathlib.Path, version: str, settings: dict[str, str] | None = None) -> None:
+        super().__init__(folder)
+        self.java = [
+            *java("kafka_2.13", version),
+            *SMALL_JVM,
+            "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaServer=info",
+        ]
+        self.zookeeper: subprocess.Popen[bytes] | None = None
+        self.settings = {
+            **dict.fromkeys(["process.roles", "node.id", "controller.quorum.voters", "controller.listener.names"], ""),
+            "broker.id": 1,
+            "listeners": "PLAINTEXT://127.0.0.1:{port}",
+            "offsets.topic.num.partitions": 2,
+            "transaction.state.log.num.partitions": 2,
+            "zookeeper.connect": f"127.0.0.1:{self.controller_port}",
+            "zookeeper.connection.timeout.ms": 120_000,
+            "log.cleaner.dedupe.buffer.size": 4_000_000,
+            **(settings or {}),
+        }
+
+    def command(self) -> list[str]:
+        if self.zookeeper is None:
+            config = self.folder / "zoo.cfg"
+            config.write_text(
+                f"tickTime=2000\ndataDir={self.folder / 'zookeeper'}\nclientPort={self.controller_port}\n"
+                "clientPortAddress=127.0.0.1\nadmin.enableServer=false\nforceSync=no\n"
+            )
+            with (self.folder / "zookeeper.log").open("ab") as log:
+                main = "org.apache.zookeeper.server.ZooKeeperServerMain"
+                self.zookeeper = subprocess.Popen([*self.java, main, str(config)], stdout=log, stderr=log)
+        return [*self.java, "kafka.Kafka", str(self.file)]
+
+    def wait_ready(self, seconds: float = 60) -> "ZooKeeperBroker":
+        deadline = time.monotonic() + seconds
+        while b"[KafkaServer id=1] started" not in self.log.read_bytes()[self.log_start :]:
+            if self.process.poll() is not None or time.monotonic() > deadline:
+                raise RuntimeError(f"{self.name} has not started; see {self.log}")
+            time.sleep(0.1)
+        return self
+
+    def close(self) -> None:
+        self.stop(kill=True)
+        if self.zookeeper:
+            self.zookeeper.kill()
+            self.zookeeper.wait()
