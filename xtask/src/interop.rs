@@ -15,6 +15,7 @@ use crate::{Outcome, image, workspace};
 pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--answers", "interop/answers.py"),
     ("--backup", "interop/backup.py"),
+    ("--mirror", "interop/mirror.py"),
     ("--cdc", "interop/cdc.py"),
     ("--binlog", "interop/cdc/binlog.py"),
     ("--cdc-postgres", "interop/cdc/postgres_cases.py"),

@@ -3,11 +3,13 @@
 //! `--cluster` those of three nodes that replicate, with `--disks` those in which they start with
 //! the wrong directories, with `--tiered` those with an object store.
 //!
+//! `sim --mirror [--seeds N] [--from S]`: runs the tests of mirror links, with N seeds of two clusters.
+//!
 //! `sim --size NODES,PARTITIONS,REPLICAS`: prints what a cluster of that size costs.
 //!
 //! `sim --canaries`: proves that the simulation can find bugs. Each patch in `crates/sim/canaries`
 //! adds a bug to a copy of the source tree, and seeds run until one fails. Those whose names begin
-//! with `cluster-`, `disks-` or `tiered-` are for runs with that flag.
+//! with `cluster-`, `disks-` or `tiered-` are for runs with that flag, as are those with `mirror-`.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -18,6 +20,7 @@ use crate::{Outcome, workspace};
 
 /// The number of seeds within which a planted bug must be found.
 const CANARY_SEEDS: u64 = 400;
+const MIRROR_CANARY_SEEDS: u64 = 4;
 const SEEDS: u64 = 1_000;
 
 /// The folders that are not copied.
@@ -28,6 +31,7 @@ struct Arguments {
     from: u64,
     seeds: u64,
     canaries: bool,
+    mirror: bool,
     dev: bool,
     size: Option<String>,
     /// The arguments that go to the program unchanged.
@@ -48,6 +52,7 @@ impl Arguments {
                 "--seed" => (parsed.from, parsed.seeds) = (number(value()?)?, 1),
                 "--size" => parsed.size = Some(value()?.clone()),
                 "--canaries" => parsed.canaries = true,
+                "--mirror" => parsed.mirror = true,
                 "--dev" => parsed.dev = true,
                 "--twice" | "--cluster" | "--disks" | "--tiered" => {
                     parsed.rest.push(argument.clone())
@@ -65,6 +70,13 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     let root = workspace::root();
     if arguments.canaries {
         return canaries(&root, arguments.dev);
+    }
+    if arguments.mirror {
+        let seeds = (arguments.from, arguments.seeds);
+        return match mirror_tests(&root, &target_dir(&root), arguments.dev, seeds)? {
+            None => Ok(()),
+            Some(output) => Err(output.into()),
+        };
     }
     let program = build(&root, &target_dir(&root), arguments.dev)?;
     if let Some(size) = arguments.size {
@@ -169,6 +181,30 @@ fn build(root: &Path, target: &Path, dev: bool) -> Result<PathBuf, Box<dyn std::
     Ok(target.join(if dev { "debug" } else { "sim" }).join("sim"))
 }
 
+/// Returns the output of the tests, if one has failed.
+fn mirror_tests(
+    root: &Path,
+    target: &Path,
+    dev: bool,
+    (from, seeds): (u64, u64),
+) -> Result<Option<String>, Box<dyn std::error::Error>> {
+    let test = || {
+        let mut cargo = workspace::cargo();
+        cargo.args(["test", "--quiet", "--package", "ottla-mirror", "--test", "clusters"]);
+        cargo.args(["--profile", if dev { "dev" } else { "sim" }]).current_dir(root);
+        cargo
+            .env("CARGO_TARGET_DIR", target)
+            .env("FROM", from.to_string())
+            .env("SEEDS", seeds.to_string());
+        cargo
+    };
+    if !test().arg("--no-run").status()?.success() {
+        return Err("the tests of mirror links do not build".into());
+    }
+    let output = test().output()?;
+    Ok((!output.status.success()).then(|| String::from_utf8_lossy(&output.stdout).into_owned()))
+}
+
 fn canaries(root: &Path, dev: bool) -> Outcome {
     // The copy needs its own target directory. Cargo identifies crates by their path within the
     // workspace, so in a shared directory it would confuse the crates of the two trees.
@@ -187,13 +223,13 @@ fn canaries(root: &Path, dev: bool) -> Outcome {
         if !applied.success() {
             return Err(format!("{name} no longer applies; update the patch").into());
         }
-        let program = build(&tree, &target, dev)?;
-        let found = find(&program, &name)?;
-        let said = match found {
-            Some(seed) => format!("found by seed {seed}"),
-            None => "not found".to_owned(),
+        let found = match name.starts_with("mirror-") {
+            true => mirror_tests(&tree, &target, dev, (0, MIRROR_CANARY_SEEDS))?
+                .map(|_| "found".to_owned()),
+            false => find(&build(&tree, &target, dev)?, &name)?
+                .map(|seed| format!("found by seed {seed}")),
         };
-        println!("canary {name}: {said}");
+        println!("canary {name}: {}", found.as_deref().unwrap_or("not found"));
         if found.is_none() {
             missed.push(name);
         }
@@ -286,14 +322,16 @@ mod tests {
         assert!(!patches.is_empty());
         for patch in patches {
             let text = fs::read_to_string(&patch).unwrap();
-            let (head, hunks) = text.split_once("\n@@").unwrap();
-            let file = head.lines().find_map(|line| line.strip_prefix("--- a/")).unwrap();
-            let source = fs::read_to_string(root.join(file)).unwrap();
-            for hunk in hunks.split("\n@@") {
-                let lines = hunk.lines().skip(1).filter(|line| !line.starts_with('+'));
-                let before: String =
-                    lines.map(|line| format!("{}\n", line.get(1..).unwrap_or_default())).collect();
-                assert!(source.contains(&before), "{} does not fit {file}", patch.display());
+            for part in text.split("--- a/").skip(1) {
+                let (file, _) = part.split_once('\n').unwrap();
+                let source = fs::read_to_string(root.join(file)).unwrap();
+                for hunk in part.split("\n@@").skip(1) {
+                    let lines = hunk.lines().skip(1).filter(|line| !line.starts_with('+'));
+                    let before: String = lines
+                        .map(|line| format!("{}\n", line.get(1..).unwrap_or_default()))
+                        .collect();
+                    assert!(source.contains(&before), "{} does not fit {file}", patch.display());
+                }
             }
         }
     }

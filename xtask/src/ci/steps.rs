@@ -102,6 +102,12 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Quick, "licenses", "check-licenses"),
     xtask(Tier::Default, "scripts", "lint-scripts").needs(&[PYTHON, NODE]),
     cargo(Tier::Quick, "clippy", "clippy --quiet --workspace --all-targets -- -D warnings"),
+    // The operator's binary is outside the default build.
+    cargo(
+        Tier::Default,
+        "operator",
+        "clippy --quiet -p ottla-operator --features kubernetes --all-targets -- -D warnings",
+    ),
     cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast"),
     // From here on, steps use the binary that the tests built.
     xtask(Tier::Quick, "reference", "docs --check"),
@@ -119,6 +125,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Full, "sim-cluster", "sim --cluster"),
     xtask(Tier::Full, "sim-disks", "sim --disks"),
     xtask(Tier::Full, "sim-tiered", "sim --tiered"),
+    xtask(Tier::Full, "sim-mirror", "sim --mirror --seeds 200"),
     xtask(Tier::Full, "sim-canaries", "sim --canaries"),
     suite("clients-live", "interop", &[KAFKA, NODE, KCAT]),
     suite("guide", "interop --guide", &[KAFKA, NODE, GO]),
@@ -169,6 +176,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("sinks", "interop --sinks", SINKS),
     suite("stores", "interop --stores", &[KAFKA, NODE, CONDA, OPENSSL]),
     suite("backup", "interop --backup", &[KAFKA, NODE, CONDA]),
+    suite("mirror", "interop --mirror", &[KAFKA]),
     suite("tiered", "interop --tiered", &[KAFKA, NODE, CONDA]),
     suite("pipeline", "interop --pipeline", &[KAFKA, Postgres, CONDA]),
     suite("sql", "interop --sql", &[KAFKA, Postgres, OPENSSL]),
