@@ -132,7 +132,7 @@ impl Links {
         Layout::of(&client, Some(&[]), "the source").await
     }
 
-    /// Returns the brokers, unless one does not know of links, and so would take writes.
+    /// Returns the brokers, unless one does not know of links, and so would accept writes.
     pub(crate) async fn check_brokers(&self) -> Result<Layout, Error> {
         let layout = Layout::local(&self.cluster, Some(&[])).await?;
         for &broker in layout.brokers.keys() {

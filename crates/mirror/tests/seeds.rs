@@ -116,7 +116,7 @@ fn the_mirror_is_always_a_prefix_of_its_source() {
                 if is_planned {
                     assert_eq!(copied, a.read(at, Isolation::ReadCommitted).await);
                 }
-                write(&local, at, "k", Some("local")).await.expect("the topic takes writes");
+                write(&local, at, "k", Some("local")).await.expect("the topic accepts writes");
                 assert_eq!(b.read(at, Isolation::ReadCommitted).await.len(), copied.len() + 1);
             }
         });

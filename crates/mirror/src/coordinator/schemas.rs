@@ -65,7 +65,7 @@ pub(super) async fn copy(
     Ok(notes)
 }
 
-/// Lets the registry take writes again.
+/// Lets the registry accept writes again.
 pub(super) async fn release(context: &Context) -> Result<(), Error> {
     match context.store.with(&context.name, |state| state.schemas.is_some()) {
         true => {

@@ -57,7 +57,7 @@ pub(super) async fn run(context: &Context, is_planned: bool) -> Result<(), Error
         result = join_all(opened).await.into_iter().fold(result, Result::and);
     }
     result?;
-    tracing::info!("mirror link {name} has ended; its topics take writes");
+    tracing::info!("mirror link {name} has ended; its topics accept writes");
     let finished_ms = Some(context.now_ms());
     store.write(vec![Key::Switch.put(name, &Switch { finished_ms, ..switch })]).await
 }

@@ -3,11 +3,8 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use bytes::Bytes;
-use records::BatchView;
+use records::{BatchView, layout};
 use wire::extension::mirrored_producer_id;
-
-/// The bytes of a batch before its records.
-const HEADER_BYTES: usize = 61;
 
 /// What identifies a batch in both clusters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +20,7 @@ impl Fingerprint {
         let is_intact = is_dense(batch) && batch.delete_horizon_ms().is_none();
         let content = is_intact.then(|| {
             let mut hasher = DefaultHasher::new();
-            let records = batch.bytes().get(HEADER_BYTES..);
+            let records = batch.bytes().get(layout::BATCH_OVERHEAD..);
             (batch.base_offset(), batch.max_timestamp(), records).hash(&mut hasher);
             hasher.finish()
         });

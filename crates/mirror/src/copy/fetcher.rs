@@ -27,7 +27,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_
 const WAIT: Duration = Duration::from_secs(5);
 /// While a partition waits to be opened.
 const SHORT_WAIT: Duration = Duration::from_millis(100);
-/// One response per round trip: this keeps 100 ms of distance above 300 MB/s.
+/// One response per round trip, so this limits throughput: 335 MB/s at a round-trip time of 100 ms.
 const RESPONSE_BYTES: i32 = 32 << 20;
 /// A reader that stays behind for this long is treated like one that was away.
 const SLOW_MS: i64 = 600_000;
