@@ -65,7 +65,8 @@ impl ShareGroup {
                 begin.insert(topic_id, tracked);
             }
         }
-        let state_epoch = self.epoch.epoch;
+        // A group that has never had a member is stored with epoch 0, but its first states got 1.
+        let state_epoch = self.epoch.epoch.max(crate::Epoch::FIRST.epoch);
         let group_id = self.id.clone();
         let begins = BeginStates { group_id, state_epoch, partitions };
         if begin.is_empty() {
