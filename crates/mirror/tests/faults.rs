@@ -46,6 +46,34 @@ fn a_source_that_has_lost_records_stops_the_partition_until_the_mirror_is_delete
     }
 }
 
+#[test]
+fn appends_that_the_mirror_rejects_are_reported_and_sent_again() {
+    run(7, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 3, &[]).await);
+        a.create("t", 1, &[]).await;
+        b.create("t", 1, &[("min.insync.replicas", "3")]).await;
+        a.write("t", &["a"]).await;
+        let link = b.mirror(&a).await;
+        link.in_sync().await;
+        // No leader changes, so the fetcher stays the same.
+        let in_sync = async || {
+            let metadata = b.cluster.metadata(Some(&["t".into()])).await.ok()?;
+            Some(metadata.topics[0].partitions[0].isr_nodes.clone())
+        };
+        let follower = in_sync().await.unwrap()[2] as usize - 1;
+        b.hosts[follower].kill();
+        until(&world.env, "the ISR shrinks", async || {
+            in_sync().await.is_some_and(|it| it.len() == 2)
+        })
+        .await;
+        a.write("t", &["b"]).await;
+        link.problem("t-0: cannot append").await;
+        b.start(follower);
+        link.in_sync().await;
+        assert_eq!(b.values("t").await, ["a", "b"]);
+    });
+}
+
 fn copy(files: &env::Files, from: &std::path::Path, to: &std::path::Path) {
     files.create_dir_all(to).expect("the file system works");
     for entry in files.read_dir(from).expect("the file system works") {

@@ -228,3 +228,26 @@ fn credentials_are_stored_encrypted_and_a_throttle_limits_the_rate() {
         link.in_sync().await;
     });
 }
+
+#[test]
+fn a_share_group_continues_at_the_sources_start_offset() {
+    run(8, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        a.create("t", 1, &[]).await;
+        a.write("t", &["a", "b", "c"]).await;
+        let (group, key) = (Str::from("workers"), (Str::from("t"), 0));
+        let link = b.mirror(&a).await;
+        for start in [2, 1] {
+            let starts = [(key.clone(), start)].into();
+            a.admin().alter_share_group_offsets(&group, &starts).await.unwrap();
+            until(&world.env, "the start offset follows", async || {
+                let found = b.admin().share_group_offsets(&group).await.unwrap_or_default();
+                found
+                    .get(&key)
+                    .is_some_and(|it| it.as_ref().is_some_and(|it| it.start_offset == start))
+            })
+            .await;
+        }
+        assert_eq!(link.command(Command::Promote).await.phase, Phase::Promoted);
+    });
+}
