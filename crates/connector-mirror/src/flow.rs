@@ -162,6 +162,10 @@ impl Filter {
     }
 }
 
+/// The connector writes these two into the settings of its tasks.
+const TASK_INDEX: Setting = Setting::int("task.index", "").default("0");
+const TASK_COUNT: Setting = Setting::int("task.count", "").default("1").between(1, i32::MAX as i64);
+
 /// The partitions or groups of one task.
 #[derive(Debug)]
 pub(crate) enum Share {
@@ -179,22 +183,20 @@ impl Share {
         let count = if settings.boolean(&ENABLED)? { count } else { 0 };
         let task = |index: usize| {
             let mut values = settings.values().clone();
-            values.insert("task.index".to_owned(), index.to_string());
-            values.insert("task.count".to_owned(), count.to_string());
+            values.insert(TASK_INDEX.name.to_owned(), index.to_string());
+            values.insert(TASK_COUNT.name.to_owned(), count.to_string());
             Settings::from(values)
         };
         Ok((0..count).map(task).collect())
     }
 
-    pub(crate) fn of(settings: &Settings, listed_in: &str) -> Self {
-        let number = |name| settings.given(name).and_then(|text| text.parse::<u32>().ok());
-        match settings.given(listed_in) {
-            Some(list) => Share::Listed(list.split(',').map(str::to_owned).collect()),
-            None => Share::Hashed {
-                index: number("task.index").unwrap_or(0),
-                count: number("task.count").unwrap_or(1).max(1),
-            },
+    pub(crate) fn of(settings: &Settings, listed_in: &str) -> Result<Self, SettingError> {
+        if let Some(list) = settings.given(listed_in) {
+            return Ok(Share::Listed(list.split(',').map(str::to_owned).collect()));
         }
+        let count = settings.integer(&TASK_COUNT)?;
+        let index = settings.integer(&TASK_INDEX.between(0, count - 1))?;
+        Ok(Share::Hashed { index: index as u32, count: count as u32 })
     }
 
     /// The partitions of a topic go to the tasks in turn.
@@ -217,11 +219,15 @@ mod tests {
     #[test]
     fn every_partition_has_exactly_one_task() {
         let tasks = Share::tasks(&Settings::default(), 3).unwrap();
-        let shares: Vec<_> = tasks.iter().map(|it| Share::of(it, "task.assigned")).collect();
+        let shares: Vec<_> =
+            tasks.iter().map(|it| Share::of(it, "task.assigned").unwrap()).collect();
         for topic in ["orders", "a", "A.payments"] {
             let owned = |share: &Share| (0..6).filter(|it| share.has(topic, Some(*it))).count();
             assert_eq!(shares.iter().map(owned).collect::<Vec<_>>(), [2, 2, 2]);
             assert!((0..6).all(|index| shares.iter().any(|it| it.has(topic, Some(index)))));
+        }
+        for index in ["x", "1"] {
+            assert!(Share::of(&[("task.index", index)].into_iter().collect(), "none").is_err());
         }
         assert!(Share::tasks(&[("enabled", "false")].into_iter().collect(), 3).unwrap().is_empty());
     }

@@ -52,7 +52,7 @@ impl Groups {
             target: Admin::new(&target),
             topic_filter: Filter::new(settings, &TOPICS, &TOPICS_EXCLUDE)?,
             group_filter: Filter::new(settings, &GROUPS, &GROUPS_EXCLUDE)?,
-            share: Share::of(settings, "task.assigned.groups"),
+            share: Share::of(settings, "task.assigned.groups")?,
             syncs_topic: (syncs, replay),
             checkpoints_topic: StateTopic::new(&target, policy.checkpoints_topic().into()),
             checkpoints_factor: flow::factor(settings, &CHECKPOINTS_FACTOR)?,

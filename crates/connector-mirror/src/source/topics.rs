@@ -62,7 +62,7 @@ impl Topics {
             target: admin(Side::Target)?,
             policy: Policy::new(settings)?,
             filter: Filter::new(settings, &TOPICS, &TOPICS_EXCLUDE)?,
-            share: Share::of(settings, "task.assigned.partitions"),
+            share: Share::of(settings, "task.assigned.partitions")?,
             replicates_heartbeats: settings.boolean(&REPLICATE_HEARTBEATS)?,
             replication_factor: flow::factor(settings, &REPLICATION_FACTOR)?,
             excluded_configs: Patterns::new(settings, &CONFIGS_EXCLUDE)?,
