@@ -10,8 +10,8 @@ import nodes
 SMALL_JVM = ["-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 
 
-def java(artifact: str, version: str) -> list[str]:
-    """The start of a command line that runs a class of one of Apache Kafka's artifacts."""
+def jars(artifact: str, version: str) -> list[pathlib.Path]:
+    """One of Apache Kafka's artifacts, with its dependencies."""
     folder = nodes.CACHE / f"apache-{artifact}-{version}"
     if not (folder / ".complete").exists():
         pom = nodes.HERE / "apache" / "artifact-pom.xml"
@@ -31,11 +31,24 @@ def java(artifact: str, version: str) -> list[str]:
             stdout=sys.stderr,
         )
         (folder / ".complete").touch()
-    return ["java", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{folder}/*"]
+    return sorted(folder.glob("*.jar"))
+
+
+def broker_jars(version: str) -> list[pathlib.Path]:
+    if not version.startswith("2.1."):
+        return jars("kafka_2.13", version)
+    # Its own ZooKeeper client cannot resolve addresses on Java 17.
+    zookeeper = [jar for jar in broker_jars("2.8.2") if jar.name.startswith("zookeeper")]
+    return [*zookeeper, *jars("kafka_2.12", version)]
+
+
+def java(classpath: list[pathlib.Path]) -> list[str]:
+    return ["java", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", ":".join(map(str, classpath))]
 
 
 def mirror_maker(file: pathlib.Path, *options: str) -> list[str]:
-    return [*java("connect-mirror", nodes.KAFKA), *options, "org.apache.kafka.connect.mirror.MirrorMaker", str(file)]
+    main = "org.apache.kafka.connect.mirror.MirrorMaker"
+    return [*java(jars("connect-mirror", nodes.KAFKA)), *options, main, str(file)]
 
 
 class ZooKeeperBroker(nodes.Node):
@@ -46,7 +59,7 @@ class ZooKeeperBroker(nodes.Node):
     def __init__(self, folder: pathlib.Path, version: str, settings: dict[str, str] | None = None) -> None:
         super().__init__(folder)
         self.java = [
-            *java("kafka_2.13", version),
+            *java(broker_jars(version)),
             *SMALL_JVM,
             "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaServer=info",
         ]
