@@ -154,7 +154,8 @@ impl ServerExchange {
         let nonce = parts.next().and_then(|part| part.strip_prefix("r=")).ok_or_else(invalid)?;
         let proof = BASE64.decode(proof).map_err(|_| invalid())?;
         BASE64.decode(binding).map_err(|_| invalid())?;
-        if nonce != self.nonce {
+        // librdkafka before 2.6.1 repeats its own nonce in front. The proof covers all of it.
+        if !nonce.strip_suffix(&self.nonce).is_some_and(|front| self.nonce.starts_with(front)) {
             return Err(SaslError::untold("Invalid client nonce in the final client message."));
         }
         let said = [self.said.as_bytes(), b",", without_proof.as_bytes()];
@@ -381,6 +382,25 @@ mod tests {
                     Err(error) => assert!(!is_right, "{error:?}"),
                 }
             }
+        }
+    }
+
+    #[test]
+    fn the_final_nonce_may_repeat_the_clients_part() {
+        let hash = ScramHash::Sha256;
+        let credential = hash.credential(&hash.salted("pass", b"salt", 4_096), b"salt", 4_096);
+        let users = Only("ann", credential);
+        let nonces = [("ccss", true), ("ccccss", true), ("xccss", false), ("cccc", false)];
+        for (nonce, is_accepted) in nonces {
+            let (_, first) = ClientExchange::begin(hash, "ann", false, "cc");
+            let (server, _) = ServerExchange::begin(hash, &first, "ss", &users).expect("an answer");
+            let without_proof = format!("c=biws,r={nonce}");
+            let key = hash.hmac(&hash.salted("pass", b"salt", 4_096), &[b"Client Key"]);
+            let said = [server.said.as_bytes(), b",", without_proof.as_bytes()];
+            let signature = hash.hmac(&server.credential.stored_key, &said);
+            let proof = BASE64.encode(xor(key.as_ref(), signature.as_ref()).expect("one length"));
+            let last = format!("{without_proof},p={proof}");
+            assert_eq!(server.finish(last.as_bytes()).is_ok(), is_accepted, "{nonce}");
         }
     }
 
