@@ -20,6 +20,9 @@ use crate::socket::Connection;
 
 /// A longer answer is none.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
+/// A body that nobody needs is read only this far and this long, to keep its connection.
+const DISCARD_BYTES_MAX: usize = 64 << 10;
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a server may take to accept a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// A connection fails when its peer has not acknowledged data or keepalive probes for this long.
@@ -309,9 +312,23 @@ impl Client {
         Ok(StreamedResponse { status, headers, host: self.host.clone(), open, body })
     }
 
+    /// Sends a request to a server that is not trusted, and returns only the status. A large or slow
+    /// body ends the connection.
+    ///
+    /// # Errors
+    /// As [`send`](Self::send).
+    pub async fn send_for_status(&mut self, outgoing: &ClientRequest) -> Result<u16, Unreachable> {
+        let StreamedResponse { status, mut open, body, .. } = self.send_streaming(outgoing).await?;
+        let discard = drive(&mut open.driver, read(hyper::Response::new(body), DISCARD_BYTES_MAX));
+        if let Ok(Ok(Some(_))) = tokio::time::timeout(DISCARD_TIMEOUT, discard).await {
+            self.open = Some(open);
+        }
+        Ok(status)
+    }
+
     async fn exchange(&mut self, outgoing: &ClientRequest) -> Result<ClientResponse, Unreachable> {
         let (mut open, response) = self.begin(outgoing).await?;
-        let reply = drive(&mut open.driver, read(response)).await;
+        let reply = drive(&mut open.driver, read(response, RESPONSE_BYTES_MAX)).await;
         self.open = Some(open);
         reply.map_err(|error| broken(&self.host, &error))?.ok_or_else(|| {
             let reason = format!("the response is larger than {RESPONSE_BYTES_MAX} bytes");
@@ -452,14 +469,17 @@ async fn drive<T>(
 }
 
 /// Reads an answer; `None` if it is too long.
-async fn read(response: hyper::Response<Incoming>) -> Result<Option<ClientResponse>, hyper::Error> {
+async fn read(
+    response: hyper::Response<Incoming>,
+    bytes_max: usize,
+) -> Result<Option<ClientResponse>, hyper::Error> {
     let (head, mut body) = response.into_parts();
     let mut bytes = BytesMut::new();
     while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
         if let Ok(data) = frame?.into_data() {
             bytes.extend_from_slice(&data);
         }
-        if bytes.len() > RESPONSE_BYTES_MAX {
+        if bytes.len() > bytes_max {
             return Ok(None);
         }
     }
