@@ -10,6 +10,7 @@ mod error;
 mod log_config;
 mod names;
 pub mod properties;
+mod push;
 mod server;
 mod setting;
 mod static_config;
@@ -31,6 +32,7 @@ pub use error::Error;
 pub use log_config::{
     CleanupPolicy, CompressionType, LogConfig, ThrottledReplicas, TimestampType, TopicDefaults,
 };
+pub use push::{PUSH_SECRET_PREFIX, PushUrl};
 pub use server::{
     ConnectionOverrides, DynamicSettings, FetchConfig, GroupCoordinatorConfig, ListenerLimits,
     Listeners, LogManagerConfig, MetadataLogConfig, MetricsConfig, MigrationPolicy, NetworkConfig,

@@ -12,6 +12,7 @@ mod log;
 mod metrics;
 mod network;
 mod products;
+mod push;
 mod quorum;
 mod quota;
 mod registry;
@@ -62,7 +63,10 @@ pub const BROKER_DYNAMIC_ONLY: &[Area] =
 pub const TOPIC: &[Area] = &[Area { title: "Topics", rows: topic::ROWS }];
 
 /// The settings of a group.
-pub const GROUP: &[Area] = &[Area { title: "Groups", rows: group_dynamic::ROWS }];
+pub const GROUP: &[Area] = &[
+    Area { title: "Groups", rows: group_dynamic::ROWS },
+    Area { title: "Push subscriptions", rows: push::ROWS },
+];
 
 /// The settings of a client metrics subscription.
 pub const CLIENT_METRICS: &[Area] =

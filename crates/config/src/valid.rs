@@ -2,6 +2,7 @@
 
 use crate::endpoint;
 use crate::error::Error;
+use crate::push;
 use crate::value::Value;
 
 /// The bounds of a setting (`ConfigDef.Validator`).
@@ -33,6 +34,12 @@ pub enum Valid {
     BootstrapServers,
     /// `*` or `{partition}:{broker}` items.
     ThrottledReplicas,
+    /// The URL of a push subscription, or nothing.
+    PushUrl,
+    /// URL prefixes, whose hosts may start with `*.`.
+    PushAllowedUrls,
+    /// Signing secrets, separated by spaces.
+    PushSecrets,
     /// `earliest`, `latest` or `by_duration:{ISO 8601 duration}`.
     OffsetReset,
 }
@@ -116,6 +123,9 @@ impl Valid {
                 endpoint::parse_bootstrap_servers(items_of(name, value)?).map(drop)
             }
             Valid::ThrottledReplicas => check_throttled_replicas(name, value),
+            Valid::PushUrl => push::check_url(name, value),
+            Valid::PushAllowedUrls => push::check_allowed(name, value),
+            Valid::PushSecrets => push::check_secrets(name, value),
             Valid::OffsetReset => check_offset_reset(name, value),
         }
     }
@@ -141,6 +151,9 @@ impl std::fmt::Display for Valid {
             Valid::ThrottledReplicas => {
                 f.write_str("[partitionId]:[brokerId],[partitionId]:[brokerId],...")
             }
+            Valid::PushUrl => f.write_str("http or https URL"),
+            Valid::PushAllowedUrls => f.write_str("http or https URLs"),
+            Valid::PushSecrets => f.write_str("whsec_..."),
             Valid::OffsetReset => f.write_str("[latest, earliest, by_duration:PnDTnHnMn.nS]"),
         }
     }

@@ -3,6 +3,7 @@
 //! Names are those that dashboards for Apache Kafka expect: of the JMX exporter with Strimzi's
 //! rules, and of kafka_exporter. Metrics that have no name there begin with `ottla_`.
 
+pub mod amqp;
 pub mod backup;
 pub mod cluster;
 pub mod connect;
@@ -13,6 +14,8 @@ pub mod mirror;
 pub mod network;
 pub mod partitions;
 pub mod process;
+pub mod push;
+pub mod queues;
 pub mod quorum;
 pub mod quotas;
 pub mod requests;
@@ -34,6 +37,9 @@ pub static AREAS: &[Area] = &[
     Area { title: "Topics", rows: topics::ROWS },
     Area { title: "Partitions", rows: partitions::ROWS },
     Area { title: "Groups and offsets", rows: groups::ROWS },
+    Area { title: "Queues", rows: queues::ROWS },
+    Area { title: "AMQP", rows: amqp::ROWS },
+    Area { title: "Push subscriptions", rows: push::ROWS },
     Area { title: "Requests", rows: requests::ROWS },
     Area { title: "Quotas", rows: quotas::ROWS },
     Area { title: "Connections and threads", rows: network::ROWS },

@@ -48,6 +48,15 @@ typed! {
 typed! {
     /// What a node serves besides Kafka's protocol.
     pub struct ProductsConfig from BROKER {
+        /// 0: no limit.
+        amqp_consumer_timeout_ms: i64 = "amqp.consumer.timeout.ms",
+        amqp_definitions_file: String = "amqp.definitions.file",
+        /// As `amqp://host:port`.
+        amqp_listeners: Vec<String> = "amqp.listeners",
+        amqp_max_connections: i32 = "amqp.max.connections",
+        amqp_message_max_bytes: i32 = "amqp.message.max.bytes",
+        amqp_temporary_max_bytes: i64 = "amqp.temporary.max.bytes",
+        amqp_virtual_hosts: Vec<String> = "amqp.virtual.hosts",
         /// `NONE`, `BASIC`, or empty.
         authentication_method: String = "authentication.method",
         backup_interval_ms: i64 = "backup.interval.ms",
@@ -68,6 +77,9 @@ typed! {
         console_sql_url: String = "console.sql.url",
         connect_listeners: Vec<String> = "connect.listeners",
         sql_listeners: Vec<String> = "ksql.listeners",
+        push_allowed_urls: Vec<String> = "push.allowed.urls",
+        push_max_subscriptions: i32 = "push.max.subscriptions",
+        push_truststore_location: String = "push.ssl.truststore.location",
         rest_listeners: Vec<String> = "rest.proxy.listeners",
         registry_listeners: Vec<String> = "schema.registry.listeners",
     }
@@ -337,6 +349,8 @@ typed! {
 typed! {
     /// Share groups and the share coordinator.
     pub struct ShareConfig from BROKER {
+        dead_letter_auto_create: bool = "errors.deadletterqueue.auto.create.topics.enable",
+        dead_letter_topic_prefix: String = "errors.deadletterqueue.topic.name.prefix",
         assignment_interval_ms: i32 = "group.share.assignment.interval.ms",
         delivery_count_limit: i32 = "group.share.delivery.count.limit",
         heartbeat_interval_ms: i32 = "group.share.heartbeat.interval.ms",

@@ -1,7 +1,7 @@
 //! Settings of one group, changed with `kafka-configs --entity-type groups`.
 
-use crate::setting::{Setting, boolean, int, same_as, string};
-use crate::valid::Valid;
+use crate::setting::{Setting, boolean, int, list, long, same_as, string};
+use crate::valid::{Items, Valid};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
@@ -20,6 +20,59 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .synonyms(&[same_as("group.consumer.session.timeout.ms")])
         .doc("Session timeout of the consumer group's members."),
+    boolean("errors.deadletterqueue.copy.record.enable", false)
+        .own()
+        .works()
+        .doc("Copy the key, value and headers of a record into its dead letter."),
+    string("errors.deadletterqueue.topic.name", "").own().works().doc(
+        "Dead letter topic of the share group, for records that are rejected, expire, or reach \
+         the delivery limit. It needs `errors.deadletterqueue.group.enable`. If empty, such \
+         records are dropped.",
+    ),
+    long("queue.backoff.max.ms", 600_000)
+        .at_least(0)
+        .own()
+        .works()
+        .doc("Upper limit of the back-off between two delivery attempts."),
+    long("queue.backoff.ms", 0)
+        .at_least(0)
+        .own()
+        .works()
+        .doc("Back-off after the first failed delivery attempt. It doubles with each attempt."),
+    long("queue.delay.ms", 0)
+        .at_least(0)
+        .own()
+        .works()
+        .doc("Time from a record's timestamp to its first delivery."),
+    int("queue.delivery.limit", -1).between(-1, 32_767).own().works().doc(
+        "Maximum number of delivery attempts per record; 0 for no limit, -1 for \
+         `share.delivery.count.limit`.",
+    ),
+    boolean("queue.headers.enable", false).own().works().doc(
+        "Honor the record headers `ottla.delay.ms`, `ottla.deliver.at`, `ottla.ttl.ms` and \
+         `ottla.expires.at`.",
+    ),
+    string("queue.order", "none").one_of(&["none", "key"]).own().works().doc(
+        "With `key`, a record is delivered only after all earlier records with its key in its \
+         partition are finished.",
+    ),
+    string("queue.priority", "none").one_of(&["none", "header", "partition"]).own().works().doc(
+        "Source of priorities: the record header `ottla.priority` (0 to 255), or the partition \
+         number. Higher numbers are delivered first.",
+    ),
+    list("queue.topics", "").items(Items::ANY).own().works().doc(
+        "Topics in which the share group has a position, and records expire, even without \
+         consumers.",
+    ),
+    boolean("queue.trim.enable", false).own().works().doc(
+        "Delete records from `queue.topics` once the share group has finished them. Other readers \
+         of these topics may miss records.",
+    ),
+    long("queue.ttl.ms", -1)
+        .at_least(-1)
+        .own()
+        .works()
+        .doc("Time from a record's timestamp to its expiry; -1 for never."),
     int("share.assignment.interval.ms", 1000)
         .at_least(0)
         .works()

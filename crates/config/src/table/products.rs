@@ -1,10 +1,40 @@
 //! What a node serves besides Kafka's protocol: its registry of schemas, and itself over HTTP.
 
-use crate::setting::{Setting, list, long, password, string};
-use crate::valid::Items;
+use crate::setting::{Setting, int, list, long, password, string};
+use crate::valid::{Items, Valid};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
+    long("amqp.consumer.timeout.ms", 1_800_000).at_least(0).own().works().doc(
+        "A channel that leaves a delivery unacknowledged for this long is closed. 0 disables the \
+         limit.",
+    ),
+    string("amqp.definitions.file", "").own().works().doc(
+        "A `definitions.json` exported from RabbitMQ. Its virtual hosts, policies, exchanges, \
+         queues and bindings are declared at every start.",
+    ),
+    list("amqp.listeners", "").items(Items::ANY).own().works().doc(
+        "Listeners of the AMQP 0-9-1 server for RabbitMQ's clients, as `amqp://host:port,...`. \
+         `amqps://` uses the certificate from `ssl.*`. If empty, the server is off.",
+    ),
+    int("amqp.max.connections", 10_000)
+        .at_least(1)
+        .own()
+        .works()
+        .doc("Maximum number of AMQP connections of a node."),
+    int("amqp.message.max.bytes", 16_777_216)
+        .between(1024, 67_108_864)
+        .own()
+        .works()
+        .doc("Maximum size of the body of an AMQP message."),
+    long("amqp.temporary.max.bytes", 268_435_456).at_least(0).own().works().doc(
+        "Memory for the messages in the exclusive queues of a node. Messages beyond it are refused.",
+    ),
+    list("amqp.virtual.hosts", "/")
+        .items(Items::ANY)
+        .own()
+        .works()
+        .doc("Virtual hosts that AMQP clients may open, beside those of imported definitions."),
     string("authentication.method", "").one_of(&["", "NONE", "BASIC"]).own().works().doc(
         "Authentication for this node's HTTP services. `BASIC`: the broker's users, whose ACLs \
          apply. `NONE`: every request runs as `User:ANONYMOUS`, or as the node's principal if all \
@@ -73,6 +103,20 @@ pub(super) const ROWS: &[Setting] = &[
         "Encrypts the credentials of mirror links; the same on all brokers. If it is not set, the \
          cluster generates one and stores it as a dynamic setting.",
     ),
+    list("push.allowed.urls", "").valid(Valid::PushAllowedUrls).cluster_wide().own().works().doc(
+        "URL prefixes to which push subscriptions may send records, such as \
+         `https://hooks.example.com/orders/` or `https://*.example.com`. If empty, there are none.",
+    ),
+    int("push.max.subscriptions", 100)
+        .at_least(0)
+        .cluster_wide()
+        .own()
+        .works()
+        .doc("Maximum number of push subscriptions that one broker runs."),
+    string("push.ssl.truststore.location", "")
+        .own()
+        .works()
+        .doc("PEM file with the certificate authorities of push targets. If empty, the system's."),
     list("rest.proxy.listeners", "http://localhost:8082")
         .items(Items::ANY)
         .own()

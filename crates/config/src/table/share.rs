@@ -1,10 +1,20 @@
 //! Share groups and their coordinator.
 
-use crate::setting::{Setting, int, list, short, string};
+use crate::setting::{Setting, boolean, int, list, short, string};
 use crate::valid::Items;
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
+    boolean("errors.deadletterqueue.auto.create.topics.enable", false)
+        .cluster_wide()
+        .own()
+        .works()
+        .doc("Create the dead letter topic of a share group if it does not exist."),
+    string("errors.deadletterqueue.topic.name.prefix", "dlq.")
+        .cluster_wide()
+        .own()
+        .works()
+        .doc("Required prefix of the names of dead letter topics. If empty, any name is allowed."),
     int("group.share.assignment.interval.ms", 1000)
         .at_least(0)
         .cluster_wide()

@@ -59,6 +59,10 @@ pub(super) const ROWS: &[Setting] = &[
         .synonyms(&[same_as("log.cleaner.delete.retention.ms")])
         .works()
         .doc("Retention of tombstones and transaction markers in a compacted topic."),
+    boolean("errors.deadletterqueue.group.enable", false)
+        .own()
+        .works()
+        .doc("Allow share groups to use this topic as their dead letter topic."),
     long("file.delete.delay.ms", 60_000)
         .at_least(0)
         .synonyms(&[same_as("log.segment.delete.delay.ms")])

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use config::table::{self, CLIENT_METRICS, GROUP};
 use config::{Setting, Value};
-use wire::Str;
+use wire::{Str, queue};
 
 use super::remote_storage;
 use crate::controller::error::{Error, Reason, Result};
@@ -41,7 +41,8 @@ pub(super) fn validate(
             if resource.name.is_empty() {
                 return Err(invalid_request("Default group resources are not allowed."));
             }
-            validate_group(settings, configs)
+            validate_group(settings, configs)?;
+            validate_queue(configs)
         }
         ResourceType::BrokerLogger => {
             let name = resource.resource_type.name();
@@ -184,6 +185,30 @@ fn validate_group(settings: &Settings, configs: &Configs) -> Result<()> {
         {
             return Err(invalid_config(format!("{session} must be greater than {heartbeat}")));
         }
+    }
+    Ok(())
+}
+
+/// Checks the topics that a queue names, and settings that contradict each other.
+fn validate_queue(configs: &Configs) -> Result<()> {
+    let text = |name: &str| configs.get(name).map_or("", |value| value.trim());
+    let topics = || text(queue::TOPICS).split(',').map(str::trim).filter(|name| !name.is_empty());
+    let target = Some(text(queue::DEAD_LETTER_TOPIC)).filter(|name| !name.is_empty());
+    let named = topics().map(|name| (queue::TOPICS, name));
+    for (setting, name) in named.chain(target.map(|name| (queue::DEAD_LETTER_TOPIC, name))) {
+        if name.starts_with("__") {
+            return Err(invalid_config(format!(
+                "{setting} must not name an internal topic: {name}"
+            )));
+        }
+        validate_topic_name(name).map_err(|error| invalid_config(format!("{setting}: {error}")))?;
+    }
+    if let Some(target) = target.filter(|target| topics().any(|name| name == *target)) {
+        let text = format!("The dead letter topic {target} must not be in {}", queue::TOPICS);
+        return Err(invalid_config(text));
+    }
+    if text(queue::TRIM).eq_ignore_ascii_case("true") && topics().next().is_none() {
+        return Err(invalid_config(format!("{} requires {}", queue::TRIM, queue::TOPICS)));
     }
     Ok(())
 }

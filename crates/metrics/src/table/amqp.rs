@@ -1,0 +1,24 @@
+//! The AMQP 0-9-1 server of a node.
+
+use crate::metric::metrics;
+
+metrics! {
+    /// Open AMQP connections.
+    CONNECTIONS: Gauge "ottla_amqp_connections" in "connections" [];
+    /// Open AMQP channels.
+    CHANNELS: Gauge "ottla_amqp_channels" in "channels" [];
+    /// AMQP consumers on this node.
+    CONSUMERS: Gauge "ottla_amqp_consumers" in "consumers" [];
+    /// Queues in the cluster by kind (`stored`, `temporary`).
+    QUEUES: Gauge "ottla_amqp_queues" in "queues" ["kind"];
+    /// Messages by event (`published`, `unroutable`, `refused`, `delivered`, `redelivered`,
+    /// `acknowledged`, `requeued`, `rejected`).
+    MESSAGES: Counter "ottla_amqp_messages_total" in "messages" ["event"];
+    /// Messages that this node routed to a dead-letter exchange, by reason (`rejected`, `expired`,
+    /// `maxlen`, `delivery_limit`).
+    DEAD_LETTERS: Counter "ottla_amqp_dead_letters_total" in "messages" ["reason"];
+    /// Size of the messages in this node's exclusive queues.
+    TEMPORARY_BYTES: Gauge "ottla_amqp_temporary_bytes" in "bytes" [];
+    /// Channels and connections that the server closed with an error, by AMQP reply code.
+    ERRORS: Counter "ottla_amqp_errors_total" in "errors" ["code"];
+}
