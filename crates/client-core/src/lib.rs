@@ -21,16 +21,17 @@ mod users;
 
 pub use admin::{
     AbortedProducer, AclRule, Admin, ConfigChange, ConfigEntry, ConfigResource, DelegationToken,
-    FeatureChange, GroupOffset, LogDirs, NewTopic, OffsetResult, Partitions, Principal, Quorum,
-    QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp, Reassignments, ResourcePattern, ScramChange,
-    ShareOffset, TOPIC_RESOURCE, TopicDescription, TransactionFilter,
+    FeatureChange, GroupOffset, LogDirs, NewTopic, OffsetResult, Partitions, Principal, QueueStats,
+    Quorum, QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp, Reassignments, ResourcePattern,
+    ScramChange, ShareOffset, TOPIC_RESOURCE, TopicDescription, TransactionFilter,
 };
 pub use cluster::{ClientConfig, Cluster};
 pub use connection::{Connection, Dialing};
 pub use consumer::{
     AcknowledgeType, Acknowledged, CommittedOffset, CommittedOffsets, ConsumedRecord, Consumer,
     ConsumerConfig, ConsumerProtocol, GroupMetadata, Isolation, OffsetReset, PartitionRecords,
-    Rebalance, ShareConsumer, TopicPartition, commit_offsets, committed_offsets,
+    Rebalance, ShareConsumer, ShareEvent, ShareHandle, ShareStream, TopicPartition, commit_offsets,
+    committed_offsets,
 };
 pub use error::{Error, check};
 pub use foreign::{Speaks, probe};
@@ -51,7 +52,7 @@ pub use streams_member::{
     StreamsMemberConfig, StreamsStatus, StreamsTasks, Subtopology, remove_streams_member,
 };
 pub use users::{LoginError, UserLogins, Users};
-pub use wire::{ErrorCode, Str};
+pub use wire::{ErrorCode, Str, queue};
 
 /// The future of a call to the cluster. An `async fn` is compiled again in every crate that awaits
 /// it, with all that it calls; a boxed future is compiled once, here. Nothing is boxed per record.

@@ -48,6 +48,8 @@ pub enum Purpose {
     TransactionPartitions,
     /// The state of share groups.
     ShareStates,
+    /// Dead letters of share groups, which wait for the replicas of their partitions.
+    DeadLetters,
     /// The end offsets of partitions.
     EndOffsets,
     /// Fetches of replicas, by the number of the fetcher.

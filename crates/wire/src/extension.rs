@@ -2,11 +2,13 @@
 //!
 //! An extension is a tagged field of a request that asks for nothing else: an import of Produce,
 //! and the others of AlterReplicaLogDirs. So no API key is advertised that Apache Kafka lacks, and
-//! a broker that does not know the tag does nothing and responds without it.
+//! a broker that does not know the tag does nothing and responds without it. The statistics of
+//! queues extend DescribeShareGroupOffsets in the same way.
 
 use crate::generated::extensions::{
     ExportCredentialsRequest, ExportCredentialsResponse, HoldRequest, HoldResponse, ImportRequest,
-    ImportResponse, ScramKeys, StageBranchRequest, StageBranchResponse,
+    ImportResponse, QueueProbe, QueueStats, QueueStatsRequest, ScramKeys, StageBranchRequest,
+    StageBranchResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 
@@ -69,6 +71,11 @@ requests! {
     10_101 ImportRequest -> ImportResponse;
     10_102 StageBranchRequest -> StageBranchResponse;
     10_103 ExportCredentialsRequest -> ExportCredentialsResponse;
+    10_110 QueueStatsRequest -> QueueStats;
+}
+
+impl Extension for QueueProbe {
+    const TAG: u32 = 10_111;
 }
 
 impl Extension for ScramKeys {

@@ -12,6 +12,7 @@ mod framing;
 #[allow(clippy::large_enum_variant, reason = "requests and responses are moved once")]
 mod generated;
 mod primitives;
+pub mod queue;
 mod record_frame;
 pub mod shape;
 

@@ -24,7 +24,7 @@ pub struct OffsetResult {
 
 impl Admin {
     /// Returns the leader of each partition, or the reason why it has none.
-    async fn leaders<T>(
+    pub(super) async fn leaders<T>(
         &self,
         partitions: Partitions<T>,
     ) -> Result<(BTreeMap<i32, Partitions<T>>, Partitions<Error>), Error> {

@@ -28,7 +28,9 @@ pub use commit::{commit_offsets, committed_offsets};
 pub use config::{ConsumerConfig, ConsumerProtocol, Isolation, OffsetReset};
 pub use offsets::{CommittedOffset, CommittedOffsets, GroupMetadata, TopicPartition};
 pub use record::{ConsumedRecord, PartitionRecords};
-pub use share::{AcknowledgeType, Acknowledged, ShareConsumer};
+pub use share::{
+    AcknowledgeType, Acknowledged, ShareConsumer, ShareEvent, ShareHandle, ShareStream,
+};
 
 use crate::CallFuture;
 use crate::cluster::Cluster;

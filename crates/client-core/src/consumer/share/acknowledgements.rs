@@ -16,6 +16,9 @@ pub enum AcknowledgeType {
     Release = 2,
     /// The record must not be delivered again.
     Reject = 3,
+    /// The record was not used, so the delivery does not count as an attempt. Only for a
+    /// [`ShareStream`](super::ShareStream), which releases the record if the group is not a queue.
+    PutBack = wire::queue::PUT_BACK as isize,
 }
 
 /// The acknowledgements of one partition, by offset.

@@ -11,8 +11,10 @@ use super::acknowledgements::{OfPartition, Waiting};
 use super::session::Session;
 use super::{AcknowledgeType, Acknowledged, ShareConsumer};
 use crate::connection::Connection;
+use crate::consumer::config::ConsumerConfig;
 use crate::consumer::fetched::Fetched;
 use crate::consumer::offsets::TopicPartition;
+use crate::consumer::record::ConsumedRecord;
 use crate::error::{Error, check};
 
 /// A request to a leader.
@@ -125,27 +127,8 @@ impl ShareConsumer {
             }
             Err(error) => return Err(error),
         }
-        let Some(first) = partition.acquired_records.first() else { return Ok(()) };
-        let Records::Bytes(bytes) = partition.records else { return Ok(()) };
-        let mut fetched = Fetched::new(bytes, first.first_offset, None);
-        let mut acquired = Acquired::new(partition.acquired_records);
-        let failed = loop {
-            match fetched.next((name, index), &self.config) {
-                Ok((Some(mut record), _)) => {
-                    if let Some(count) = acquired.reach(record.offset) {
-                        record.delivery_count = Some(count);
-                        self.ready.push_back(record);
-                    }
-                }
-                Ok((None, _)) => break None,
-                Err(error) => break Some(error),
-            }
-        };
-        // Another member may be able to read the other records.
-        let rest = if failed.is_some() { AcknowledgeType::Release } else { AcknowledgeType::Gap };
-        acquired.finish();
-        let missing = acquired.missing.into_iter().map(|offset| (offset, rest));
-        let missing: OfPartition = missing.collect();
+        let Delivered { records, missing, failed } = Delivered::read(name, partition, &self.config);
+        self.ready.extend(records);
         if !missing.is_empty() {
             self.waiting.entry((name.clone(), index)).or_default().extend(missing);
         }
@@ -190,7 +173,44 @@ impl ShareConsumer {
     }
 }
 
-fn is_of_session(error: &Error) -> bool {
+/// What a member has acquired in one partition.
+#[derive(Default)]
+pub(super) struct Delivered {
+    pub(super) records: Vec<ConsumedRecord>,
+    /// The acknowledgements for acquired offsets without a readable record.
+    pub(super) missing: OfPartition,
+    /// Why not all records could be read.
+    pub(super) failed: Option<Error>,
+}
+
+impl Delivered {
+    pub(super) fn read(name: &Str, partition: PartitionData, config: &ConsumerConfig) -> Self {
+        let Some(first) = partition.acquired_records.first() else { return Self::default() };
+        let Records::Bytes(bytes) = partition.records else { return Self::default() };
+        let mut fetched = Fetched::new(bytes, first.first_offset, None);
+        let mut acquired = Acquired::new(partition.acquired_records);
+        let mut records = Vec::new();
+        let failed = loop {
+            match fetched.next((name, partition.partition_index), config) {
+                Ok((Some(mut record), _)) => {
+                    if let Some(count) = acquired.reach(record.offset) {
+                        record.delivery_count = Some(count);
+                        records.push(record);
+                    }
+                }
+                Ok((None, _)) => break None,
+                Err(error) => break Some(error),
+            }
+        };
+        // Another member may be able to read the other records.
+        let rest = if failed.is_some() { AcknowledgeType::Release } else { AcknowledgeType::Gap };
+        acquired.finish();
+        let missing = acquired.missing.into_iter().map(|offset| (offset, rest)).collect();
+        Self { records, missing, failed }
+    }
+}
+
+pub(super) fn is_of_session(error: &Error) -> bool {
     matches!(
         error,
         Error::Refused {

@@ -5,6 +5,7 @@ mod acknowledgements;
 mod answer;
 mod member;
 mod session;
+mod stream;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -13,6 +14,7 @@ use tokio::sync::mpsc;
 use wire::{Str, Uuid};
 
 pub use acknowledgements::AcknowledgeType;
+pub use stream::{ShareEvent, ShareHandle, ShareStream};
 
 use super::Subscription;
 use super::config::ConsumerConfig;

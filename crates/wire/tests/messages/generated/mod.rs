@@ -6971,6 +6971,43 @@ impl Filled for extensions::scram_keys::ScramKeys {
     }
 }
 
+impl Filled for extensions::queue_stats_request::QueueStatsRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let unknown_tagged_fields = f.tags();
+        Self { unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::queue_stats::QueueStats {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let depth = f.i64("depth");
+        let acquired = f.i64("acquired");
+        let delayed = f.i64("delayed");
+        let dead_letters = f.i64("dead_letters");
+        let oldest_timestamp = f.i64("oldest_timestamp");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            start_offset,
+            end_offset,
+            depth,
+            acquired,
+            delayed,
+            dead_letters,
+            oldest_timestamp,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::queue_probe::QueueProbe {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let unknown_tagged_fields = f.tags();
+        Self { unknown_tagged_fields }
+    }
+}
+
 impl Filled for header::request_header::RequestHeader {
     fn fill(f: &mut Fill, v: i16) -> Self {
         let request_api_key = f.i16("request_api_key");
@@ -8991,6 +9028,9 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::export_credentials_request::ExportCredentialsRequest>(),
     Case::of::<extensions::export_credentials_response::ExportCredentialsResponse>(),
     Case::of::<extensions::scram_keys::ScramKeys>(),
+    Case::of::<extensions::queue_stats_request::QueueStatsRequest>(),
+    Case::of::<extensions::queue_stats::QueueStats>(),
+    Case::of::<extensions::queue_probe::QueueProbe>(),
     Case::of::<header::request_header::RequestHeader>(),
     Case::of::<header::response_header::ResponseHeader>(),
     Case::of::<principal::default_principal_data::DefaultPrincipalData>(),

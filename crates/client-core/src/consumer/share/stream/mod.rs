@@ -1,0 +1,172 @@
+//! A share consumer for servers, which hold many records and finish them in any order.
+//!
+//! A task owns the connections. It fetches as many records as the limit allows, sends
+//! acknowledgements while fetches wait, and renews the locks of the records that are held. It
+//! fetches all partitions, whatever the group assigns: a dead member then holds nothing up.
+
+mod link;
+mod responses;
+mod task;
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::{Notify, oneshot};
+use wire::{ErrorCode, Str};
+
+use super::AcknowledgeType;
+use crate::BoxFuture;
+use crate::cluster::Cluster;
+use crate::consumer::config::ConsumerConfig;
+use crate::consumer::offsets::TopicPartition;
+use crate::consumer::record::ConsumedRecord;
+use crate::error::Error;
+
+/// What [`ShareStream::next`] returns.
+#[derive(Debug)]
+pub enum ShareEvent {
+    /// Acquired records. They are held until they are acknowledged or lost.
+    Records(Vec<ConsumedRecord>),
+    /// The locks of held records are lost. The records will be delivered again, and must not be
+    /// acknowledged.
+    Lost { partition: TopicPartition, offsets: Vec<i64> },
+}
+
+/// A member of a share group that works in the background. Dropping it closes it.
+#[derive(Debug)]
+pub struct ShareStream(Arc<Mailbox>);
+
+/// Controls a [`ShareStream`] from any task.
+#[derive(Debug, Clone)]
+pub struct ShareHandle(Arc<Mailbox>);
+
+#[derive(Debug, Default)]
+struct Mailbox {
+    state: Mutex<Mail>,
+    to_task: Notify,
+    to_stream: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Mail {
+    limit: usize,
+    acknowledgements: Vec<(TopicPartition, i64, AcknowledgeType)>,
+    linger: Duration,
+    flushes: Vec<oneshot::Sender<()>>,
+    single_fetches: Vec<(usize, oneshot::Sender<Vec<ConsumedRecord>>)>,
+    is_closing: bool,
+    /// Bounded by the limit: their records count as held.
+    events: VecDeque<ShareEvent>,
+    /// How the task has ended.
+    end: Option<Result<(), Error>>,
+}
+
+impl Mailbox {
+    fn lock(&self) -> MutexGuard<'_, Mail> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn tell_task(&self, change: impl FnOnce(&mut Mail)) {
+        let mut mail = self.lock();
+        if mail.end.is_none() {
+            change(&mut mail);
+        }
+        drop(mail);
+        self.to_task.notify_one();
+    }
+
+    fn tell_stream(&self, change: impl FnOnce(&mut Mail)) {
+        change(&mut self.lock());
+        self.to_stream.notify_one();
+    }
+}
+
+impl ShareStream {
+    /// Joins the group `group.id` in the background. Nothing is fetched before
+    /// [`ShareHandle::set_limit`]. `max.poll.records` bounds one fetch.
+    ///
+    /// # Errors
+    /// There is no `group.id`.
+    pub fn open(cluster: &Cluster, config: ConsumerConfig, topics: &[Str]) -> Result<Self, Error> {
+        let mailbox = Arc::new(Mailbox::default());
+        let task = task::StreamTask::new(cluster, config, topics, Arc::clone(&mailbox))?;
+        drop(cluster.env().spawn("share stream", Box::pin(task.run())));
+        Ok(Self(mailbox))
+    }
+
+    pub fn handle(&self) -> ShareHandle {
+        ShareHandle(Arc::clone(&self.0))
+    }
+
+    /// Waits for the next event. The future can be dropped without losing one.
+    ///
+    /// # Errors
+    /// A permanent error has ended the stream, such as a missing permission.
+    pub async fn next(&mut self) -> Result<ShareEvent, Error> {
+        loop {
+            {
+                let mut mail = self.0.lock();
+                if let Some(end) = &mail.end {
+                    let closed = || Error::refused(ErrorCode::ShareSessionNotFound.code(), None);
+                    return Err(end.clone().err().unwrap_or_else(closed));
+                }
+                if let Some(event) = mail.events.pop_front() {
+                    return Ok(event);
+                }
+            }
+            self.0.to_stream.notified().await;
+        }
+    }
+
+    /// Sends the acknowledgements, releases all other records, and leaves the group.
+    pub fn close(self) -> BoxFuture<'static, ()> {
+        self.0.tell_task(|mail| mail.is_closing = true);
+        Box::pin(async move {
+            while self.0.lock().end.is_none() {
+                self.0.to_stream.notified().await;
+            }
+        })
+    }
+}
+
+impl Drop for ShareStream {
+    fn drop(&mut self) {
+        self.0.tell_task(|mail| mail.is_closing = true);
+    }
+}
+
+impl ShareHandle {
+    /// Sets the maximum number of held records. If fetches bring more, a queue gets the rest back.
+    /// With other groups it waits inside the stream, until there is room or the limit is 0.
+    pub fn set_limit(&self, limit: usize) {
+        self.0.tell_task(|mail| mail.limit = limit);
+    }
+
+    /// Lets accepted records wait for others, so that they share a request. The default is zero.
+    pub fn set_linger(&self, linger: Duration) {
+        self.0.tell_task(|mail| mail.linger = linger);
+    }
+
+    /// Acknowledges a held record; others are ignored. If the acknowledgement fails, the record is
+    /// delivered again.
+    pub fn acknowledge(&self, topic: &Str, partition: i32, offset: i64, kind: AcknowledgeType) {
+        let at = (topic.clone(), partition);
+        self.0.tell_task(|mail| mail.acknowledgements.push((at, offset, kind)));
+    }
+
+    /// Sends all acknowledgements. The future ends when they are answered, or have failed.
+    pub fn flush(&self) -> BoxFuture<'static, ()> {
+        let (done, wait) = oneshot::channel();
+        self.0.tell_task(|mail| mail.flushes.push(done));
+        Box::pin(async move { wait.await.unwrap_or_default() })
+    }
+
+    /// Fetches up to `count` records beyond the limit, without waiting for new ones. They count as
+    /// held. The result is also empty if the leaders cannot be reached for five seconds.
+    pub fn fetch_once(&self, count: usize) -> BoxFuture<'static, Vec<ConsumedRecord>> {
+        let (reply, records) = oneshot::channel();
+        self.0.tell_task(|mail| mail.single_fetches.push((count.max(1), reply)));
+        Box::pin(async move { records.await.unwrap_or_default() })
+    }
+}

@@ -1,0 +1,366 @@
+//! The task of a [`ShareStream`](super::ShareStream).
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use env::Instant;
+use tokio::sync::oneshot;
+use wire::{Str, Uuid};
+
+use super::super::AcknowledgeType;
+use super::super::member::Member;
+use super::super::session::{Partitions, SessionMember};
+use super::link::{Demand, Link, Reply, Sender};
+use super::{Mail, Mailbox, ShareEvent};
+use crate::CallFuture;
+use crate::cluster::Cluster;
+use crate::connection::{Connection, within};
+use crate::consumer::Subscription;
+use crate::consumer::config::ConsumerConfig;
+use crate::consumer::offsets::TopicPartition;
+use crate::consumer::record::ConsumedRecord;
+use crate::consumer::topics::Topics;
+use crate::error::{Error, check};
+
+/// This many acknowledgements of a partition do not linger.
+const LINGERING_MAX: usize = 500;
+/// How long a single fetch, and each step of closing, waits for brokers.
+const BROKER_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(super) struct StreamTask {
+    cluster: Cluster,
+    pub(super) config: ConsumerConfig,
+    pub(super) mailbox: Arc<Mailbox>,
+    subscription: Subscription,
+    topics: Topics,
+    pub(super) ids: BTreeMap<Str, Uuid>,
+    member: Member,
+    identity: SessionMember,
+    pub(super) links: BTreeMap<i32, Link>,
+    dialing: BTreeMap<i32, CallFuture<'static, Connection>>,
+    /// Leaders whose last connection has failed.
+    pub(super) failed: BTreeSet<i32>,
+    limit: usize,
+    /// The records that the caller has, with the leaders that they came from.
+    pub(super) held: BTreeMap<(TopicPartition, i64), i32>,
+    /// Acquired records above the limit, with their leaders.
+    pub(super) surplus: VecDeque<(i32, ConsumedRecord)>,
+    linger: Duration,
+    flushes: Vec<oneshot::Sender<()>>,
+    /// Calls of `fetch_once`, which are served one after the other.
+    pub(super) single_fetches: VecDeque<SingleFetch>,
+    /// While the stream closes: when it stops waiting for the running fetches.
+    closes_at: Option<Instant>,
+}
+
+pub(super) struct SingleFetch {
+    count: usize,
+    reply: oneshot::Sender<Vec<ConsumedRecord>>,
+    deadline: Instant,
+    /// Leaders that had no records.
+    pub(super) asked: BTreeSet<i32>,
+}
+
+enum Progress {
+    Dialed(i32, Result<Connection, Error>),
+    Replied(i32, Result<Reply, Error>),
+}
+
+impl StreamTask {
+    pub(super) fn new(
+        cluster: &Cluster,
+        config: ConsumerConfig,
+        topics: &[Str],
+        mailbox: Arc<Mailbox>,
+    ) -> Result<Self, Error> {
+        let group_id = config.group_id.clone().ok_or(Error::NoGroup)?;
+        let member = Member::join(cluster, &group_id, topics);
+        Ok(Self {
+            cluster: cluster.clone(),
+            config,
+            mailbox,
+            subscription: Subscription::Topics(topics.to_vec()),
+            topics: Topics::default(),
+            ids: BTreeMap::new(),
+            identity: SessionMember { group_id, member_id: member.id.clone() },
+            member,
+            links: BTreeMap::new(),
+            dialing: BTreeMap::new(),
+            failed: BTreeSet::new(),
+            limit: 0,
+            held: BTreeMap::new(),
+            surplus: VecDeque::new(),
+            linger: Duration::ZERO,
+            flushes: Vec::new(),
+            single_fetches: VecDeque::new(),
+            closes_at: None,
+        })
+    }
+
+    pub(super) async fn run(mut self) {
+        let end = self.serve().await;
+        let Self { cluster, config, mailbox, ids, member, identity, links, .. } = self;
+        let sender = Sender { member: &identity, config: &config, ids: &ids };
+        let close = async {
+            let mut closing = Vec::new();
+            for mut link in links.into_values().filter(Link::has_session) {
+                if link.close(&sender).await.is_ok() {
+                    closing.push(link);
+                }
+            }
+            for link in closing {
+                link.drain().await;
+            }
+        };
+        within(cluster.env(), BROKER_TIMEOUT, close).await;
+        // Otherwise the member's session expires.
+        within(cluster.env(), BROKER_TIMEOUT, member.leave()).await;
+        let mail = Mail { end: Some(end), ..Mail::default() };
+        mailbox.tell_stream(|all| *all = mail);
+    }
+
+    async fn serve(&mut self) -> Result<(), Error> {
+        loop {
+            if self.topics.due().is_none_or(|due| due <= self.now()) {
+                Box::pin(self.refresh()).await?;
+            }
+            let refused = self.member.share.borrow().refused.clone();
+            if let Some((code, message)) = refused {
+                check(code, message.as_deref())?;
+            }
+            self.read_mail();
+            let leaders = self.leaders();
+            self.finish_single_fetches(&leaders);
+            self.hand_over();
+            let is_idle = self.links.values().all(Link::is_idle);
+            if self.closes_at.is_some_and(|at| is_idle || at <= self.now()) {
+                return Ok(());
+            }
+            Box::pin(self.send(leaders)).await;
+            match self.wait().await {
+                Some(Progress::Dialed(leader, Ok(connection))) => {
+                    self.links.insert(leader, Link::new(connection)?);
+                }
+                Some(Progress::Replied(leader, Ok(reply))) => self.take_reply(leader, reply)?,
+                Some(
+                    Progress::Dialed(leader, Err(error)) | Progress::Replied(leader, Err(error)),
+                ) => {
+                    self.drop_link(leader, &error);
+                }
+                None => {}
+            }
+        }
+    }
+
+    pub(super) fn now(&self) -> Instant {
+        self.cluster.env().now()
+    }
+
+    async fn refresh(&mut self) -> Result<(), Error> {
+        self.topics.refresh(&self.cluster, &self.config, &self.subscription).await?;
+        for name in self.subscription.topics().unwrap_or_default() {
+            let Some(id) = self.topics.get(&name).map(|topic| topic.id) else { continue };
+            if self.ids.insert(name.clone(), id).is_some_and(|before| before != id) {
+                // Offsets of the deleted topic must not be acknowledged in the new one.
+                let leaders: Vec<i32> = self.links.keys().copied().collect();
+                leaders.into_iter().for_each(|leader| self.drop_link(leader, &"new topic ID"));
+            }
+        }
+        Ok(())
+    }
+
+    fn read_mail(&mut self) {
+        let (now, mailbox) = (self.now(), Arc::clone(&self.mailbox));
+        let mut mail = mailbox.lock();
+        let mut acknowledgements = std::mem::take(&mut mail.acknowledgements);
+        (self.limit, self.linger) = (mail.limit, mail.linger);
+        self.flushes.append(&mut mail.flushes);
+        self.single_fetches.extend(mail.single_fetches.drain(..).map(|(count, reply)| {
+            SingleFetch { count, reply, deadline: now + BROKER_TIMEOUT, asked: BTreeSet::new() }
+        }));
+        if mail.is_closing {
+            self.limit = 0;
+            self.single_fetches.clear();
+            self.closes_at.get_or_insert(now + BROKER_TIMEOUT);
+            for event in mail.events.drain(..) {
+                let ShareEvent::Records(unseen) = event else { continue };
+                let unseen = unseen.iter().map(key_of);
+                acknowledgements
+                    .extend(unseen.map(|(at, offset)| (at, offset, AcknowledgeType::PutBack)));
+            }
+        }
+        drop(mail);
+        for (at, offset, kind) in acknowledgements {
+            let key = (at, offset);
+            if let Some(leader) = self.held.remove(&key) {
+                self.acknowledge(leader, key, kind, now);
+            }
+        }
+    }
+
+    pub(super) fn acknowledge(
+        &mut self,
+        leader: i32,
+        (at, offset): (TopicPartition, i64),
+        mut kind: AcknowledgeType,
+        now: Instant,
+    ) {
+        let Some(link) = self.links.get_mut(&leader) else { return };
+        if let Some(locked) = link.locked.get_mut(&at) {
+            locked.remove(&offset);
+        }
+        if kind == AcknowledgeType::PutBack && !link.is_queue {
+            kind = AcknowledgeType::Release;
+        }
+        let waiting = link.waiting.entry(at).or_default();
+        waiting.insert(offset, kind);
+        let lingers = kind == AcknowledgeType::Accept && waiting.len() < LINGERING_MAX;
+        let due = if lingers { now + self.linger } else { now };
+        link.send_at = Some(link.send_at.map_or(due, |at| at.min(due)));
+    }
+
+    /// Takes up to `count` acquired records for the caller.
+    fn take(&mut self, count: usize) -> Vec<ConsumedRecord> {
+        let count = count.min(self.surplus.len());
+        let mut records = Vec::with_capacity(count);
+        for (leader, record) in self.surplus.drain(..count) {
+            self.held.insert(key_of(&record), leader);
+            records.push(record);
+        }
+        records
+    }
+
+    fn finish_single_fetches(&mut self, leaders: &BTreeMap<i32, Partitions>) {
+        let now = self.now();
+        while let Some(single) = self.single_fetches.pop_front() {
+            let has_asked_all = leaders.keys().all(|leader| single.asked.contains(leader));
+            let is_over = single.deadline <= now || (has_asked_all && !leaders.is_empty());
+            if self.surplus.is_empty() && !is_over {
+                self.single_fetches.push_front(single);
+                return;
+            }
+            let unused = single.reply.send(self.take(single.count)).err();
+            for key in unused.iter().flatten().map(key_of) {
+                if let Some(leader) = self.held.remove(&key) {
+                    self.acknowledge(leader, key, AcknowledgeType::PutBack, now);
+                }
+            }
+        }
+    }
+
+    /// Gives the caller as many acquired records as the limit allows.
+    fn hand_over(&mut self) {
+        let records = self.take(self.limit.saturating_sub(self.held.len()));
+        if !records.is_empty() {
+            self.mailbox.tell_stream(|mail| mail.events.push_back(ShareEvent::Records(records)));
+        }
+        // A release counts as a delivery attempt, so it is better to wait for room.
+        if self.limit == 0 || self.links.values().any(|link| link.is_queue) {
+            let now = self.now();
+            while let Some((leader, record)) = self.surplus.pop_front() {
+                self.acknowledge(leader, key_of(&record), AcknowledgeType::PutBack, now);
+            }
+        }
+    }
+
+    /// The partitions by leader.
+    fn leaders(&self) -> BTreeMap<i32, Partitions> {
+        let mut leaders: BTreeMap<i32, Partitions> = BTreeMap::new();
+        for topic in self.ids.keys().filter_map(|name| self.topics.get(name)) {
+            for (partition, (leader, _)) in topic.leaders.iter().filter(|(_, it)| it.0 >= 0) {
+                leaders.entry(*leader).or_default().insert((topic.id, *partition));
+            }
+        }
+        leaders
+    }
+
+    pub(super) fn refresh_soon(&mut self) {
+        self.topics.stale(self.now() + self.config.retry_backoff);
+    }
+
+    /// Sends the requests that are due.
+    async fn send(&mut self, leaders: BTreeMap<i32, Partitions>) {
+        let now = self.now();
+        let room = self.limit.saturating_sub(self.held.len() + self.surplus.len());
+        let count = room.div_ceil(leaders.len().max(1)).min(self.config.poll_records_max);
+        let single = self.single_fetches.front().and_then(|single| {
+            Some((*leaders.keys().find(|leader| !single.asked.contains(leader))?, single.count))
+        });
+        let flushes =
+            (!self.flushes.is_empty()).then(|| Arc::new(std::mem::take(&mut self.flushes)));
+        let sender = Sender { member: &self.identity, config: &self.config, ids: &self.ids };
+        let mut broken = Vec::new();
+        for (leader, link) in &mut self.links {
+            let single = single.filter(|(next, _)| next == leader).map(|(_, count)| count);
+            let demand = leaders.get(leader).map(|partitions| Demand {
+                partitions,
+                count: single.unwrap_or(count),
+                is_single: single.is_some(),
+            });
+            let sent = match flushes.is_some() && link.has_session() {
+                true => link.flush(&sender, flushes.clone()).await,
+                false => link.step(&sender, demand.filter(|it| it.count > 0), now).await,
+            };
+            if sent.is_err() || link.is_broken() {
+                broken.push(*leader);
+            }
+        }
+        broken.into_iter().for_each(|leader| self.drop_link(leader, &"the connection has ended"));
+        for leader in leaders.into_keys().filter(|leader| !self.links.contains_key(leader)) {
+            self.dialing.entry(leader).or_insert_with(|| {
+                let pause = self.failed.remove(&leader).then_some(self.config.retry_backoff);
+                let cluster = self.cluster.clone();
+                Box::pin(async move {
+                    if let Some(pause) = pause {
+                        cluster.env().sleep(pause).await;
+                    }
+                    cluster.dial_broker(leader).await
+                })
+            });
+        }
+    }
+
+    /// Waits for a connection, a response, the caller, the group, or a timer.
+    async fn wait(&mut self) -> Option<Progress> {
+        let now = self.now();
+        // A link that waits for a response is looked at again when it comes.
+        let free = self.links.values().filter(|link| !link.is_acknowledging());
+        let timers = free.flat_map(|link| [link.send_at, link.renew_at, link.paused_until]);
+        let single = self.single_fetches.front().map(|single| single.deadline);
+        let wake = timers
+            .chain([self.topics.due(), self.closes_at, single])
+            .flatten()
+            .min()
+            .unwrap_or(now);
+        let Self { links, dialing, member, mailbox, cluster, .. } = self;
+        let progress = poll_fn(|cx| {
+            for (leader, link) in &mut *links {
+                if let Poll::Ready(reply) = link.poll_reply(cx) {
+                    return Poll::Ready(Progress::Replied(*leader, reply));
+                }
+            }
+            let dialed =
+                dialing.iter_mut().find_map(|(leader, dial)| match dial.as_mut().poll(cx) {
+                    Poll::Ready(result) => Some((*leader, result)),
+                    Poll::Pending => None,
+                });
+            let Some((leader, result)) = dialed else { return Poll::Pending };
+            dialing.remove(&leader);
+            Poll::Ready(Progress::Dialed(leader, result))
+        });
+        tokio::select! {
+            biased;
+            progress = progress => Some(progress),
+            () = mailbox.to_task.notified() => None,
+            Ok(()) = member.share.changed() => None,
+            () = cluster.env().sleep_until(wake) => None,
+        }
+    }
+}
+
+pub(super) fn key_of(record: &ConsumedRecord) -> (TopicPartition, i64) {
+    ((record.topic.clone(), record.partition), record.offset)
+}
