@@ -62,6 +62,11 @@ impl Policy {
         self.path(topic).0.contains(&self.target.as_str())
     }
 
+    /// Whether a flow within one cluster would copy its own output.
+    pub(crate) fn is_own_output(&self, topic: &str) -> bool {
+        !self.is_renamed(topic) || self.path(topic).0.first() == Some(&self.source.as_str())
+    }
+
     pub(crate) fn is_heartbeats(&self, topic: &str) -> bool {
         self.path(topic).1 == HEARTBEATS
     }
@@ -69,6 +74,7 @@ impl Policy {
     pub(crate) fn is_internal(&self, topic: &str) -> bool {
         let dot = &self.internal_separator;
         topic.starts_with("__")
+            || topic.starts_with("_ottla")
             || topic.starts_with('.')
             || (topic.starts_with("mm2") && topic.ends_with(&format!("{dot}internal")))
             || topic.ends_with(&format!("{dot}checkpoints{dot}internal"))
@@ -103,6 +109,8 @@ mod tests {
         let topics = ["B.orders", "C.B.orders", "orders.B", "B", "B.", "BB.orders"];
         assert_eq!(topics.map(|it| policy.is_cycle(it)), [true, true, false, false, false, false]);
         assert!(policy.is_heartbeats("C.D.heartbeats") && !policy.is_heartbeats("my-heartbeats"));
+        assert!(policy.is_own_output("A.orders") && !policy.is_own_output("C.orders"));
+        assert!(policy.is_internal("_ottla_mirrors"));
     }
 
     #[test]

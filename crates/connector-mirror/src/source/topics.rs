@@ -113,6 +113,13 @@ impl Topics {
             if own.is_empty() || !self.is_replicated(&topic)? {
                 continue;
             }
+            // Equal topic IDs show that both aliases name one cluster.
+            let is_same_cluster =
+                id != Uuid::ZERO && existing.get(&topic).is_some_and(|it| it.0 == id);
+            if is_same_cluster && self.policy.is_own_output(&topic) {
+                tracing::warn!("topic {topic} is not replicated: the target is the same cluster");
+                continue;
+            }
             let remote = Str::from(self.policy.remote_name(&topic));
             let mut ready = existing.get(&remote).map_or(0, |(_, count)| *count);
             if ready < count {
@@ -177,7 +184,7 @@ impl Topics {
         for (topic, entries) in describe_configs(&self.source, topics).await? {
             let mut configs = Configs::new();
             for it in entries {
-                let is_fixed = it.read_only || it.is_sensitive;
+                let is_fixed = it.read_only || it.is_sensitive || it.name == *"mirror.link";
                 if is_fixed
                     || it.config_source == STATIC_BROKER_CONFIG
                     || self.excluded_configs.matches(&it.name)?
