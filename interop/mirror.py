@@ -253,6 +253,9 @@ def secure(world: World) -> None:
             f"SCRAM-SHA-512=[password={password}]",
         )
 
+    def allow(*rights: str) -> None:
+        ottla("kafka-acls", "--bootstrap-server", source.bootstrap, "--add", "--allow-principal", "User:link", *rights)
+
     def register(port: int, subject: str, kind: str) -> object:
         body = json.dumps({"schema": json.dumps(kind)}).encode()
         request = urllib.request.Request(
@@ -294,16 +297,14 @@ def secure(world: World) -> None:
     )
     HTTP.open(f"http://127.0.0.1:{registries[1]}/subjects", timeout=TIMEOUT_SECONDS)
     set_password("first-secret")
-    for rights in (
-        ["--topic", "*", "--operation", "Read", "--operation", "DescribeConfigs"],
-        ["--group", "*", "--operation", "Describe"],
-        ["--cluster", "--operation", "Describe", "--operation", "DescribeConfigs"],
-    ):
-        ottla("kafka-acls", "--bootstrap-server", source.bootstrap, "--add", "--allow-principal", "User:link", *rights)
+    allow("--topic", "*", "--operation", "Read", "--operation", "DescribeConfigs")
     create(source, "t", 1)
     fill(source, "t", range(10))
     on(mirror, "mirror", "create", "dr", "--from", f"127.0.0.1:{sasl}", "--from-config", login("link", "first-secret"))
     expect("read permissions are enough", lambda: numbers(mirror, "t"), list(range(10)))
+    expect("rights on topics are enough for a status", lambda: status(mirror)["phase"], "mirroring")
+    allow("--group", "*", "--operation", "Describe")
+    allow("--cluster", "--operation", "Describe", "--operation", "DescribeConfigs")
     expect("the user is listed", lambda: ["user link" in text for text in status(mirror)["not_copied"]], [True])
     assert "User:link" in ottla("kafka-acls", "--bootstrap-server", mirror.bootstrap, "--list")
     expect("the registry is read-only", lambda: register(registries[1], "c", "string"), 42205)

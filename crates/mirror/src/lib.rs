@@ -25,6 +25,7 @@ mod secrets;
 mod state;
 mod store;
 mod supervisor;
+mod unmirrored;
 mod verify;
 
 pub use error::Error;

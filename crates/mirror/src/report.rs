@@ -8,6 +8,8 @@ use crate::state::{LinkState, State, Status};
 
 /// A status that is older has no coordinator.
 const STALE_MS: i64 = 120_000;
+/// Records that were lost to the source's retention count as a problem this long, to raise an alert.
+const LOSS_ALERT_MS: i64 = 3_600_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -61,7 +63,7 @@ pub struct LinkReport {
     pub contact_ms: Option<i64>,
     /// Offsets that the source had then, and the mirror lacks.
     pub lag_records: i64,
-    /// The mirror has everything that is older. For a link that has ended, at its end.
+    /// Apart from first copies, the mirror has everything that is older. For a link that has ended, at its end.
     pub lag_ms: i64,
     pub topics: Vec<TopicReport>,
     /// The groups whose offsets are copied.
@@ -82,6 +84,10 @@ pub struct TopicReport {
     pub partitions: i32,
     pub lag_records: i64,
     pub lag_ms: i64,
+    /// The mirror has never caught up, so it may lack records that are older than its lag.
+    pub is_first_copy: bool,
+    /// The source has another topic of this name now.
+    pub is_recreated: bool,
     pub stopped_partitions: Vec<i32>,
     /// Where the source's records end in each partition, once the link has stopped.
     pub ends: Option<Vec<i64>>,
@@ -126,6 +132,11 @@ impl LinkReport {
                 problems.push(text.clone());
             }
         }
+        // While the link copies, a problem says why a topic has no mirror.
+        let unmirrored = status.unmirrored.iter().filter(|_| !is_copying);
+        not_copied.extend(unmirrored.map(|(name, records)| {
+            format!("the source's topic {name} has no mirror (records: {records})")
+        }));
         let mut topics = topics(state, &status, measured_ms);
         for (key, finding) in &state.findings {
             let Some((name, Ok(index))) = key.split_once('/').map(|(name, it)| (name, it.parse()))
@@ -140,7 +151,13 @@ impl LinkReport {
                         if is_copying { "; delete the mirror topic to copy it anew" } else { "" };
                     problems.push(format!("{name}-{index} has stopped: {}{advice}", finding.text));
                 }
-                (_, Some(_)) => not_copied.push(format!("{name}-{index}: {}", finding.text)),
+                (_, Some(_)) => {
+                    let text = format!("{name}-{index}: {}", finding.text);
+                    // Nothing can fix it, so it must not hold up a promotion.
+                    let is_new = now_ms - finding.time_ms < LOSS_ALERT_MS;
+                    problems.extend((is_new && phase == Phase::Mirroring).then(|| text.clone()));
+                    not_copied.push(text);
+                }
                 (_, None) => {}
             }
         }
@@ -153,7 +170,7 @@ impl LinkReport {
             phase,
             reported_ms: state.status.as_ref().map(|status| status.time_ms),
             contact_ms: status.contact_ms,
-            lag_records: status.lag_records,
+            lag_records: status.lag_records + status.unmirrored_records,
             lag_ms: topics.iter().map(|topic| topic.lag_ms).max().unwrap_or(0),
             topics,
             groups: status.groups,
@@ -166,14 +183,26 @@ impl LinkReport {
 }
 
 fn topics(state: &LinkState, status: &Status, measured_ms: i64) -> Vec<TopicReport> {
-    let report = |(name, topic): (&String, &crate::state::Topic)| TopicReport {
-        name: name.clone(),
-        partitions: topic.partitions,
-        lag_records: status.behind.get(name).map_or(0, |lag| lag.records),
-        lag_ms: (measured_ms - state.synced_ms(name)).max(0),
-        stopped_partitions: Vec::new(),
-        ends: topic.ends.clone(),
-        aborted_partitions: topic.aborted.clone(),
+    let report = |(name, topic): (&String, &crate::state::Topic)| {
+        let (synced_ms, recreated) = (state.synced_ms(name), status.unmirrored.get(name));
+        let lag_records = status.behind.get(name).map_or(0, |lag| lag.records);
+        let is_continued = state.link.as_ref().is_some_and(|it| it.continued.contains_key(name));
+        let is_first_copy =
+            status.behind.contains_key(name) && synced_ms <= topic.since_ms && !is_continued;
+        let behind_ms =
+            measured_ms - if is_first_copy { topic.added_ms.max(synced_ms) } else { synced_ms };
+        let is_promoted = state.switch.as_ref().is_some_and(|switch| switch.is_planned);
+        TopicReport {
+            name: name.clone(),
+            partitions: topic.partitions,
+            lag_records: recreated.copied().unwrap_or(lag_records),
+            lag_ms: if is_promoted { 0 } else { behind_ms.max(0) },
+            is_first_copy,
+            is_recreated: recreated.is_some(),
+            stopped_partitions: Vec::new(),
+            ends: topic.ends.clone(),
+            aborted_partitions: topic.aborted.clone(),
+        }
     };
     state.topics.iter().map(report).collect()
 }

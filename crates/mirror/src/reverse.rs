@@ -12,10 +12,10 @@ use crate::error::During as _;
 use crate::layout::{self, EARLIEST, LATEST, Layout};
 use crate::link::{Goal, Link, LinkOptions, Source};
 use crate::state::{Key, id_text};
-use crate::verify::Reader;
-use crate::{Error, Links, gate};
+use crate::verify::{Reader, have_same_tail};
+use crate::{Error, Links, gate, unmirrored};
 
-/// Offsets of the old source that the new one lacks.
+/// Offsets of the old source that the new one lacks, or has aborted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Surplus {
     pub topic: String,
@@ -61,7 +61,7 @@ impl Reversal {
                 return Err(Error::Rejected(text));
             }
             let layout = Layout::source(old, None, &link.cluster_id).await?;
-            let links = Links::open(old).await?;
+            let (new, links) = (&links.cluster, Links::open(old).await?);
             links.check_brokers().await?;
             if links.report(name).is_ok_and(|it| !it.phase.has_ended()) {
                 return Err(Error::Rejected(format!("the old source has a link {name} already")));
@@ -84,33 +84,50 @@ impl Reversal {
                     .any(|it| state.finding(topic, it).is_some_and(|it| it.is_stopped));
                 match &known.ends {
                     Some(ends) if id_text(found.id) == known.source_id && !has_stopped => {
-                        plan.add(topic, found.count(), ends).await?;
+                        // The old source may commit a transaction that was aborted here.
+                        let agreed = |(index, end): (i32, &i64)| match known.aborted.contains(&index) {
+                            true => known.stable.get(index as usize).copied().unwrap_or(0),
+                            false => *end,
+                        };
+                        let agreed: Vec<i64> = (0..).zip(ends).map(agreed).collect();
+                        plan.add(new, (topic, found.count()), &agreed).await?;
                     }
                     _ => plan.skipped.push(format!("topic {topic} differs between the clusters; delete it on the old source to have it copied")),
+                }
+            }
+            for (topic, _) in unmirrored::topics(&plan.options, &state.topics, &layout)? {
+                if !state.topics.contains_key(topic.as_str()) {
+                    plan.skipped.push(format!("topic {topic} of the old source was never mirrored; its records stay there, and producers can still write to it"));
                 }
             }
             Ok(plan)
         })
     }
 
-    async fn add(&mut self, topic: &str, count: i32, copied: &[i64]) -> Result<(), Error> {
-        let offsets = async |which| {
-            layout::offsets_of(&self.old.cluster, (Str::copy_from(topic), count), (which, false))
-                .await
+    async fn add(
+        &mut self,
+        new: &Cluster,
+        (topic, count): (&str, i32),
+        copied: &[i64],
+    ) -> Result<(), Error> {
+        let (old, name) = (&self.old.cluster, Str::copy_from(topic));
+        let offsets = |cluster, count, which| {
+            layout::offsets_of(cluster, (name.clone(), count), (which, false))
         };
-        let (starts, ends) = (offsets(EARLIEST).await?, offsets(LATEST).await?);
-        self.ends.insert(topic.to_owned(), ends.clone());
-        let ranges = starts.into_iter().zip(ends);
-        let surplus = (0..).zip(ranges).filter_map(|(partition, (start, end))| {
-            let copied = copied.get(partition as usize).copied().unwrap_or(0);
-            (end > copied).then(|| Surplus {
-                topic: topic.to_owned(),
-                partition,
-                start: start.max(copied),
-                end,
-            })
-        });
-        let surplus: Vec<_> = surplus.collect();
+        let (starts, ends) =
+            (offsets(old, count, EARLIEST).await?, offsets(old, count, LATEST).await?);
+        let new_starts = offsets(new, copied.len() as i32, EARLIEST).await?;
+        let mut surplus = Vec::new();
+        for (index, (&start, &end)) in starts.iter().zip(&ends).enumerate() {
+            let (partition, copied) = (index as i32, copied.get(index).copied().unwrap_or(0));
+            // The old source may have been restored from a backup, and written to since.
+            let common = (start.max(new_starts.get(index).copied().unwrap_or(0)), end.min(copied));
+            let agrees = have_same_tail([old, new], &(name.clone(), partition), common).await?;
+            let copied = if agrees { copied } else { 0 };
+            let (topic, start) = (topic.to_owned(), start.max(copied));
+            surplus.extend((end > copied).then_some(Surplus { topic, partition, start, end }));
+        }
+        self.ends.insert(topic.to_owned(), ends);
         match surplus.is_empty() {
             true => _ = self.continued.insert(topic.to_owned()),
             false => self.surplus.extend(surplus),

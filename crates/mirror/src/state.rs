@@ -24,10 +24,16 @@ pub(crate) struct Topic {
     pub(crate) tombstone_retention_ms: Option<i64>,
     /// Nothing that the source held at this time was missed.
     pub(crate) since_ms: i64,
+    /// When the link began to copy it.
+    #[serde(default)]
+    pub(crate) added_ms: i64,
     /// Where the source's records end in each partition, once the link has stopped.
     pub(crate) ends: Option<Vec<i64>>,
     /// The partitions that had open transactions then.
     pub(crate) aborted: Vec<i32>,
+    /// The last stable offsets then. Older versions did not store them.
+    #[serde(default)]
+    pub(crate) stable: Vec<i64>,
 }
 
 /// What a copier has found about a partition. It holds until the mirror topic is deleted.
@@ -36,6 +42,8 @@ pub(crate) struct Finding {
     pub(crate) local_id: String,
     pub(crate) text: String,
     pub(crate) is_stopped: bool,
+    #[serde(default)]
+    pub(crate) time_ms: i64,
 }
 
 /// Why a broker cannot copy at present.
@@ -64,6 +72,12 @@ pub(crate) struct Status {
     pub(crate) behind: BTreeMap<String, Lag>,
     /// [`Lag::synced_ms`] of all others.
     pub(crate) synced_ms: i64,
+    /// The largest of the source's topics without a mirror, and their numbers of records.
+    #[serde(default)]
+    pub(crate) unmirrored: BTreeMap<String, i64>,
+    /// The records of all such topics.
+    #[serde(default)]
+    pub(crate) unmirrored_records: i64,
     pub(crate) groups: usize,
     /// What an operator has to fix. A promotion waits for these.
     pub(crate) problems: Vec<String>,

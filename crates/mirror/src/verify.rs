@@ -13,11 +13,12 @@ use wire::Str;
 use crate::error::During as _;
 use crate::layout::{self, EARLIEST, LATEST, Layout};
 use crate::state::Topic;
-use crate::{Error, Links};
+use crate::{Error, Links, unmirrored};
 
 const POLL_TIMEOUT: Duration = Duration::from_millis(200);
 /// Without progress.
 const TIMEOUT: Duration = Duration::from_secs(60);
+const TAIL_OFFSETS: i64 = 100;
 
 /// Reads the records of a partition in a range of offsets.
 pub(crate) struct Reader {
@@ -81,6 +82,8 @@ pub enum Verdict {
     KeysDiffer(usize),
     /// The source has no such partition, or the topic was re-created.
     NoSource,
+    /// The link selects the source's topic but has no mirror of it, or the mirror was deleted.
+    NoMirror,
 }
 
 #[derive(Clone, Debug)]
@@ -90,6 +93,8 @@ pub struct Verified {
     /// The offsets that both clusters still have.
     pub range: (i64, i64),
     pub records: u64,
+    /// The committed offsets that the source has beyond the range.
+    pub uncopied: i64,
     pub verdict: Verdict,
 }
 
@@ -99,6 +104,8 @@ pub struct Verifier {
     source: Cluster,
     layout: Layout,
     topics: VecDeque<(String, Topic)>,
+    /// With their partition counts.
+    unmirrored: Vec<(Str, i32)>,
 }
 
 impl Verifier {
@@ -114,18 +121,28 @@ impl Verifier {
     ) -> BoxFuture<'a, Result<Self, Error>> {
         Box::pin(async move {
             let (_, link, mut state) = links.find(name)?;
-            if let Some(topic) = only.iter().find(|topic| !state.topics.contains_key(*topic)) {
+            let (local, source) = (links.cluster.clone(), source.clone());
+            let layout = Layout::source(&source, None, &link.cluster_id).await?;
+            let existing = Layout::local(&local, None).await?.topics;
+            state.topics.retain(|topic, _| existing.contains_key(topic.as_str()));
+            let mut unmirrored = unmirrored::topics(&link.options, &state.topics, &layout)?;
+            unmirrored.retain(|(topic, _)| !state.topics.contains_key(topic.as_str()));
+            let is_known = |topic: &String| {
+                state.topics.contains_key(topic) || unmirrored.iter().any(|it| *it.0 == **topic)
+            };
+            if let Some(topic) = only.iter().find(|topic| !is_known(topic)) {
                 return Err(Error::Rejected(format!("link {name} does not mirror topic {topic}")));
             }
-            state.topics.retain(|topic, _| only.is_empty() || only.contains(topic));
-            let layout = Layout::source(source, None, &link.cluster_id).await?;
-            let (local, source) = (links.cluster.clone(), source.clone());
-            Ok(Verifier { local, source, layout, topics: state.topics.into_iter().collect() })
+            let is_asked = |topic: &str| only.is_empty() || only.iter().any(|it| it == topic);
+            state.topics.retain(|topic, _| is_asked(topic));
+            unmirrored.retain(|(topic, _)| is_asked(topic));
+            let topics = state.topics.into_iter().collect();
+            Ok(Verifier { local, source, layout, topics, unmirrored })
         })
     }
 
     pub fn topics_left(&self) -> usize {
-        self.topics.len()
+        self.topics.len() + self.unmirrored.len()
     }
 
     /// Returns the partitions of the next topic; none after the last.
@@ -134,18 +151,21 @@ impl Verifier {
     /// A partition cannot be read.
     pub fn next_topic(&mut self) -> BoxFuture<'_, Result<Vec<Verified>, Error>> {
         Box::pin(async move {
-            let Some((name, topic)) = self.topics.pop_front() else { return Ok(Vec::new()) };
-            let verified = |partition, range, (records, verdict)| Verified {
+            let Some((name, topic)) = self.topics.pop_front() else {
+                return self.next_unmirrored().await;
+            };
+            let verified = |partition, range, uncopied, (records, verdict)| Verified {
                 topic: name.clone(),
                 partition,
                 range,
                 records,
+                uncopied,
                 verdict,
             };
             let found = self.layout.topics.get(name.as_str());
             if found.is_none_or(|it| crate::state::id_text(it.id) != topic.source_id) {
                 return Ok((0..topic.partitions)
-                    .map(|it| verified(it, (0, 0), (0, Verdict::NoSource)))
+                    .map(|it| verified(it, (0, 0), 0, (0, Verdict::NoSource)))
                     .collect());
             }
             let offsets = async |cluster, which| {
@@ -178,10 +198,25 @@ impl Verifier {
                 } else {
                     compare_records(read(local, end), read(source, end)).await?
                 };
-                results.push(verified(at.1, (start, end), result));
+                results.push(verified(at.1, (start, end), (source_end - end).max(0), result));
             }
             Ok(results)
         })
+    }
+
+    async fn next_unmirrored(&mut self) -> Result<Vec<Verified>, Error> {
+        let Some(topic) = self.unmirrored.pop() else { return Ok(Vec::new()) };
+        let offsets = |which| layout::offsets_of(&self.source, topic.clone(), which);
+        let (starts, ends) = (offsets((EARLIEST, false)).await?, offsets((LATEST, true)).await?);
+        let verified = |(partition, (start, end)): (i32, (i64, i64))| Verified {
+            topic: topic.0.to_string(),
+            partition,
+            range: (start, start),
+            records: 0,
+            uncopied: end - start,
+            verdict: Verdict::NoMirror,
+        };
+        Ok((0..).zip(starts.into_iter().zip(ends)).map(verified).collect())
     }
 }
 
@@ -194,6 +229,26 @@ fn hash(value: impl Hash) -> u64 {
 fn digest(record: &ConsumedRecord) -> u64 {
     let headers: Vec<_> = record.headers.iter().map(|it| (&it.key, &it.value)).collect();
     hash((record.offset, record.timestamp, &record.key, &record.value, headers))
+}
+
+/// Whether two logs agree in the last records before `end` that both still have.
+pub(crate) async fn have_same_tail(
+    clusters: [&Cluster; 2],
+    at: &TopicPartition,
+    (start, end): (i64, i64),
+) -> Result<bool, Error> {
+    let mut digests = HashMap::new();
+    for cluster in clusters {
+        let range = (start.max(end - TAIL_OFFSETS).min(end), end);
+        let mut reader = Reader::new(cluster, at, range, Isolation::ReadUncommitted);
+        while let Some(record) = reader.next().await? {
+            let digest = digest(&record);
+            if digests.insert(record.offset, digest).is_some_and(|other| other != digest) {
+                return Ok(false);
+            }
+        }
+    }
+    Ok(true)
 }
 
 async fn compare_records(mut ours: Reader, mut theirs: Reader) -> Result<(u64, Verdict), Error> {

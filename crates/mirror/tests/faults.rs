@@ -47,6 +47,29 @@ fn a_source_that_has_lost_records_stops_the_partition_until_the_mirror_is_delete
 }
 
 #[test]
+fn a_reversal_does_not_continue_a_topic_whose_old_source_was_restored() {
+    run(13, async |world| {
+        let (mut a, b, link) = linked(world, &[]).await;
+        a.hosts[0].kill();
+        copy(a.hosts[0].start().files(), "/data".as_ref(), "/copy".as_ref());
+        a.hosts[0].kill();
+        a.start(0);
+        a.wait_for_brokers().await;
+        a.write("t", &["c"]).await;
+        link.in_sync().await;
+        link.command(Command::Failover).await;
+        a.hosts[0].kill();
+        a.use_directory("/copy");
+        a.start(0);
+        a.wait_for_brokers().await;
+        a.write("t", &["x"]).await;
+        let plan = mirror::Reversal::plan(&link.links, LINK, &a.cluster).await.unwrap();
+        assert_eq!(Vec::from_iter(plan.surplus.iter().map(|it| (it.start, it.end))), [(0, 3)]);
+        assert_eq!(b.values("t").await, ["a", "b", "c"]);
+    });
+}
+
+#[test]
 fn appends_that_the_mirror_rejects_are_reported_and_sent_again() {
     run(7, async |world| {
         let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 3, &[]).await);
@@ -96,6 +119,10 @@ fn a_topic_that_is_created_again_or_another_cluster_is_not_followed() {
         a.create("t", 1, &[]).await;
         a.write("t", &["x", "y", "z"]).await;
         link.problem("re-created").await;
+        a.commit("g", "t", 1).await;
+        assert_eq!(link.until(|it| it.topics[0].is_recreated).await.lag_records, 3);
+        world.env.sleep(SECOND * 10).await;
+        assert_eq!(b.committed("g").await, None);
         a.hosts[0].kill();
         a.cluster_id = "other";
         a.use_directory("/other");
@@ -127,12 +154,11 @@ fn the_mirror_follows_the_log_start_and_reports_what_it_has_missed() {
         a.write("t", &["d", "e"]).await;
         delete(6).await;
         link.command(Command::Resume).await;
-        assert_eq!(
-            link.in_sync().await.not_copied,
-            ["t-0: the source deleted offsets 3 to 5 before they were copied"]
-        );
+        let loss = "t-0: the source deleted offsets 3 to 5 before they were copied";
+        link.problem(loss).await;
         a.write("t", &["f"]).await;
-        link.in_sync().await;
+        let report = link.command(Command::Promote).await;
+        assert_eq!((report.problems, report.not_copied), (vec![], vec![loss.to_owned()]));
         assert_eq!(
             b.read(("t", 0), Isolation::ReadCommitted).await,
             [(6, "f".to_owned(), Some("f".to_owned()))]
@@ -163,6 +189,29 @@ fn tombstones_that_expire_during_a_pause_stop_the_partition() {
         b.delete("t").await;
         link.in_sync().await;
         assert_eq!(link.verify(&a).await, [Verdict::Equal]);
+    });
+}
+
+#[test]
+fn a_topic_without_a_mirror_is_in_every_account_of_what_is_missing() {
+    run(9, async |world| {
+        let (a, b, link) = linked(world, &[]).await;
+        link.command(Command::Pause).await;
+        a.create("new", 1, &[]).await;
+        a.write("new", &["x", "y", "z"]).await;
+        a.write("t", &["c"]).await;
+        let note = ["the source's topic new has no mirror (records: 3)"];
+        assert_eq!(link.until(|it| it.lag_records == 4).await.not_copied, note);
+        a.hosts[0].kill();
+        let report = link.command(Command::Failover).await;
+        assert_eq!((report.lag_records, &report.not_copied[..]), (4, &note.map(String::from)[..]));
+        a.start(0);
+        a.wait_for_brokers().await;
+        assert_eq!(link.verify(&a).await, [Verdict::Equal, Verdict::NoMirror]);
+        let plan = mirror::Reversal::plan(&link.links, LINK, &a.cluster).await.unwrap();
+        assert!(plan.skipped[0].contains("topic new of the old source was never mirrored"));
+        b.delete("t").await;
+        assert_eq!(link.verify(&a).await, [Verdict::NoMirror, Verdict::NoMirror]);
     });
 }
 

@@ -235,6 +235,24 @@ impl Site {
         self.admin().alter_group_offsets(&Str::copy_from(group), &offsets).await.expect("a commit");
     }
 
+    /// Starts a member that commits nothing.
+    pub(crate) async fn join(&self, group: &str, topic: &str) -> env::Task<()> {
+        let config = ConsumerConfig {
+            group_id: Some(Str::copy_from(group)),
+            auto_commit_interval: None,
+            session_timeout: SECOND * 10,
+            ..ConsumerConfig::default()
+        };
+        let mut consumer = Consumer::new(&self.cluster.separate(), config);
+        consumer.subscribe(&[Str::copy_from(topic)]);
+        while consumer.assignment().is_empty() {
+            consumer.poll(SECOND).await.expect("a poll");
+        }
+        self.cluster
+            .env()
+            .spawn("member", async move { while consumer.poll(SECOND).await.is_ok() {} })
+    }
+
     pub(crate) async fn committed(&self, group: &str) -> Option<i64> {
         let offsets =
             self.admin().group_offsets(&Str::copy_from(group), None).await.expect("offsets");

@@ -84,7 +84,7 @@ fn a_failover_needs_no_source_and_the_way_back_saves_what_was_not_copied() {
     run(2, async |world| {
         let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
         let writer = a.producer(Some("writer"));
-        for topic in ["open", "torn"] {
+        for topic in ["open", "torn", "whole"] {
             a.create(topic, 1, &[]).await;
             a.write(topic, &["first"]).await;
         }
@@ -99,7 +99,7 @@ fn a_failover_needs_no_source_and_the_way_back_saves_what_was_not_copied() {
         let report = link.command(Command::Failover).await;
         assert!(report.phase == Phase::FailedOver && world.env.now() - began < SECOND * 2);
         assert_eq!(report.topics[0].aborted_partitions, [0]);
-        for topic in ["open", "torn"] {
+        for topic in ["open", "torn", "whole"] {
             b.write(topic, &["second"]).await;
         }
 
@@ -107,7 +107,7 @@ fn a_failover_needs_no_source_and_the_way_back_saves_what_was_not_copied() {
         let plan = Reversal::plan(&link.links, LINK, &a.cluster).await.unwrap();
         assert_eq!(
             (Vec::from_iter(&plan.continued), plan.surplus.len()),
-            (vec![&"open".to_owned()], 1)
+            (vec![&"whole".to_owned()], 2)
         );
         let mut saved = Vec::new();
         let mut save = |record: Option<&client::ConsumedRecord>| {
@@ -115,12 +115,12 @@ fn a_failover_needs_no_source_and_the_way_back_saves_what_was_not_copied() {
             Ok(())
         };
         plan.execute(&link.links, &b.source(), &mut save).await.unwrap();
-        assert_eq!(saved, ["lost"]);
+        assert_eq!(saved, ["never committed", "lost"]);
         let back = a.link().await;
         back.in_sync().await;
         assert_eq!(link.report().phase, Phase::Reversed);
         back.command(Command::Promote).await;
-        for topic in ["open", "torn"] {
+        for topic in ["open", "torn", "whole"] {
             a.write(topic, &["third"]).await;
             assert_eq!(a.values(topic).await, ["first", "second", "third"]);
         }
@@ -249,5 +249,69 @@ fn a_share_group_continues_at_the_sources_start_offset() {
             .await;
         }
         assert_eq!(link.command(Command::Promote).await.phase, Phase::Promoted);
+    });
+}
+
+#[test]
+fn a_reversal_saves_a_transaction_that_only_the_old_source_has_committed() {
+    run(10, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        a.create("t", 1, &[]).await;
+        a.write("t", &["a"]).await;
+        let writer = a.producer(Some("writer"));
+        writer.init_transactions().await.unwrap();
+        writer.begin_transaction().unwrap();
+        write(&writer, ("t", 0), "k", Some("open")).await.unwrap();
+        let link = b.mirror(&a).await;
+        link.in_sync().await;
+        link.command(Command::Failover).await;
+        writer.commit_transaction().await.unwrap();
+        until(&world.env, "the marker is written", async || a.offset(("t", 0), -1).await == 3)
+            .await;
+        let plan = Reversal::plan(&link.links, LINK, &a.cluster).await.unwrap();
+        let mut saved = Vec::new();
+        let mut save = |record: Option<&client::ConsumedRecord>| {
+            saved.extend(record.and_then(|it| it.value.clone()));
+            Ok(())
+        };
+        plan.execute(&link.links, &b.source(), &mut save).await.unwrap();
+        assert_eq!(saved, ["open"]);
+    });
+}
+
+#[test]
+fn a_first_copy_is_marked_until_it_has_caught_up() {
+    run(11, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        a.create("t", 1, &[]).await;
+        let value = "x".repeat(50_000);
+        a.write("t", &[value.as_str(); 8]).await;
+        let options = LinkOptions { throttle: Some(50_000), ..LinkOptions::default() };
+        Links::open(&b.cluster).await.unwrap().create(LINK, &a.source(), options).await.unwrap();
+        let link = b.link().await;
+        assert!(link.until(|it| it.lag_records > 0).await.topics[0].is_first_copy);
+        link.in_sync().await;
+        link.command(Command::Pause).await;
+        a.write("t", &["a"]).await;
+        assert!(!link.until(|it| it.lag_records > 0).await.topics[0].is_first_copy);
+    });
+}
+
+#[test]
+fn a_group_with_members_on_the_mirror_holds_up_a_promotion() {
+    run(12, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        a.create("t", 1, &[]).await;
+        a.write("t", &["a", "b"]).await;
+        let link = b.mirror(&a).await;
+        link.in_sync().await;
+        let standby = b.join("g", "t").await;
+        a.commit("g", "t", 2).await;
+        link.links.command(LINK, Command::Promote).await.unwrap();
+        link.until(|it| it.waiting_for.as_ref().is_some_and(|it| it.contains("members in this")))
+            .await;
+        standby.abort();
+        link.until(|it| it.phase == Phase::Promoted).await;
+        assert_eq!(b.committed("g").await, Some(2));
     });
 }

@@ -243,12 +243,13 @@ pub(super) async fn run(command: MirrorCommand, context: &mut Context<'_>) -> Re
             note(context, &format!("resumed mirror link {name}"))
         }
         MirrorCommand::Delete { name } => {
-            let is_paused = links.report(&name).map_err(failed)?.phase == Phase::Paused;
+            let report = links.report(&name).map_err(failed)?;
+            let keeps_topics = report.phase == Phase::Paused && !report.topics.is_empty();
             links.delete(&name).await.map_err(failed)?;
             let topics = "; its topics stay read-only, and a new link of this name continues them";
             note(
                 context,
-                &format!("deleted mirror link {name}{}", if is_paused { topics } else { "" }),
+                &format!("deleted mirror link {name}{}", if keeps_topics { topics } else { "" }),
             )
         }
         MirrorCommand::Verify { name, topics, from } => {

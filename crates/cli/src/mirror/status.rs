@@ -10,9 +10,17 @@ use crate::{Context, Format};
 
 /// Topics that are neither behind nor stopped are listed only up to this many.
 const TOPICS_MAX: usize = 30;
+/// Brokers repeat an unchanged report every ten seconds.
+const REPORT_AGE_MAX_MS: i64 = 15_000;
 
 pub(super) fn seconds(ms: i64) -> String {
     format!("{:.1} s", ms as f64 / 1_000.0)
+}
+
+/// Says that the lag has no meaning in seconds, if that is so.
+pub(super) fn unfinished(link: &LinkReport) -> Option<String> {
+    let count = link.topics.iter().filter(|topic| topic.is_first_copy).count() as u64;
+    (count > 0).then(|| format!("the first copy of {} is unfinished", counted(count, "topic")))
 }
 
 pub(super) fn list(context: &mut Context<'_>, links: &[LinkReport]) -> Result<(), Error> {
@@ -32,7 +40,9 @@ pub(super) fn list(context: &mut Context<'_>, links: &[LinkReport]) -> Result<()
             Cell::from(link.phase.name()),
             Cell::Number(link.topics.len() as i64),
             Cell::Number(link.lag_records),
-            Cell::Measure(seconds(link.lag_ms)),
+            Cell::Measure(
+                unfinished(link).map_or_else(|| seconds(link.lag_ms), |_| "first copy".to_owned()),
+            ),
             Cell::Number(link.problems.len() as i64)
                 .tinted((!link.problems.is_empty()).then_some(Tint::Bad)),
         ]
@@ -50,12 +60,16 @@ pub(super) fn show(context: &mut Context<'_>, link: &LinkReport) -> Result<(), E
         return say_json(context, &json!(link));
     }
     let now_ms = context.env.clock().wall_ms();
-    let contact = link.contact_ms.map_or_else(
-        || "has not answered yet".to_owned(),
-        |contact_ms| format!("last seen {} ago", seconds((now_ms - contact_ms).max(0))),
-    );
+    let contact = match link.contact_ms.map(|contact_ms| (now_ms - contact_ms).max(0)) {
+        None => "has not answered yet".to_owned(),
+        Some(age_ms) if link.contact_ms == link.reported_ms && age_ms < REPORT_AGE_MAX_MS => {
+            "reachable".to_owned()
+        }
+        Some(age_ms) => format!("last seen {} ago", seconds(age_ms)),
+    };
     let partitions: i64 = link.topics.iter().map(|topic| i64::from(topic.partitions)).sum();
     let lag = if link.phase.has_ended() { "missing" } else { "lag    " };
+    let age = unfinished(link).unwrap_or_else(|| seconds(link.lag_ms));
     let mut lines = vec![
         format!("link     {} ({})", link.name, link.phase.name()),
         format!("source   {} ({contact})", link.source),
@@ -65,7 +79,7 @@ pub(super) fn show(context: &mut Context<'_>, link: &LinkReport) -> Result<(), E
             counted(partitions, "partition"),
             counted(link.groups as u64, "group")
         ),
-        format!("{lag}  {}, {}", counted(link.lag_records, "record"), seconds(link.lag_ms)),
+        format!("{lag}  {}, {age}", counted(link.lag_records, "record")),
     ];
     lines.extend(link.options.throttle.map(|rate| format!("throttle {}/s", bytes(rate as i64))));
     lines.extend(link.waiting_for.as_ref().map(|what| format!("waiting  for {what}")));
@@ -91,6 +105,8 @@ fn topics(context: &mut Context<'_>, topics: &[TopicReport]) -> Result<(), Error
     let row = |topic: &TopicReport| {
         let (state, tint) = match (topic.stopped_partitions.len(), topic.lag_records, topic.lag_ms)
         {
+            _ if topic.is_recreated => ("re-created in the source".to_owned(), Tint::Bad),
+            (0, _, _) if topic.is_first_copy => ("first copy".to_owned(), Tint::Warning),
             (0, 0, 0) => ("in sync".to_owned(), Tint::Good),
             (0, _, _) => ("behind".to_owned(), Tint::Warning),
             (stopped, _, _) => (format!("{stopped} stopped"), Tint::Bad),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kafka_tools::error::Error;
 use mirror::{Command, LinkReport, Links, Phase};
 
-use super::status::{seconds, show};
+use super::status::{seconds, show, unfinished};
 use super::{POLL_INTERVAL, failed};
 use crate::backup::{DRY_RUN, note, warn};
 use crate::show::{Cell, counted, printable, table};
@@ -100,10 +100,11 @@ fn outcome(context: &mut Context<'_>, link: &LinkReport) -> Result<(), Error> {
         }
         table(context, &["topic", "partition", "copied up to", "open transactions"], rows)?;
         let (age, known) = (seconds(link.lag_ms), counted(link.lag_records, "record"));
-        warn(
-            context,
-            &format!("records of the last {age} may be missing; the last known lag was {known}"),
-        );
+        let missing = match unfinished(link) {
+            Some(why) => format!("{why}, so records of any age are missing"),
+            None => format!("records of the last {age} may be missing"),
+        };
+        warn(context, &format!("{missing}; the last known lag was {known}"));
         if link.lag_ms > 0 && link.topics.iter().any(|topic| !topic.aborted_partitions.is_empty()) {
             warn(
                 context,

@@ -33,6 +33,9 @@ pub(super) async fn run(
         }
         all.extend(verifier.next_topic().await.map_err(failed)?);
     }
+    if all.is_empty() {
+        return Err(Error::Refused(format!("link {name} selects no topic of the source")));
+    }
     let rows = all.iter().map(|it| {
         let (result, tint) = match it.verdict {
             Verdict::Equal => ("equal".to_owned(), Tint::Good),
@@ -40,17 +43,19 @@ pub(super) async fn run(
             Verdict::KeysDiffer(count) => {
                 (format!("differs in {}", counted(count as u64, "key")), Tint::Bad)
             }
-            Verdict::NoSource => ("not in the source".to_owned(), Tint::Bad),
+            Verdict::NoSource => ("deleted or re-created in the source".to_owned(), Tint::Bad),
+            Verdict::NoMirror => ("not mirrored".to_owned(), Tint::Bad),
         };
         let numbers =
             [it.partition.into(), it.range.0, it.range.1, it.records as i64].map(Cell::Number);
         [Cell::from(&*it.topic)]
             .into_iter()
             .chain(numbers)
-            .chain([Cell::Text(result).tinted(Some(tint))])
+            .chain([Cell::Text(result).tinted(Some(tint)), Cell::Number(it.uncopied)])
             .collect()
     });
-    table(context, &["topic", "partition", "from", "to", "records", "result"], rows.collect())?;
+    let header = ["topic", "partition", "from", "to", "records", "result", "not copied"];
+    table(context, &header, rows.collect())?;
     match all.iter().all(|it| it.verdict == Verdict::Equal) {
         true => Ok(()),
         false => Err(Error::Ended(1)),

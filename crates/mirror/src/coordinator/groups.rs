@@ -1,8 +1,8 @@
 //! Copies the committed offsets of groups, as far as the mirror has the records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Admin, Cluster, GroupOffset, Partitions};
+use client::{Admin, Cluster, GroupOffset, Partitions, TopicPartition};
 use futures_util::future::join_all;
 use wire::messages::list_groups_response::ListedGroup;
 use wire::{ErrorCode, Str};
@@ -63,7 +63,8 @@ impl Groups {
             for (listed, copied) in some.iter().zip(join_all(copies).await) {
                 let (known, id) = (known(listed), &listed.group_id);
                 let group = copied.unwrap_or_else(|error| {
-                    notes.problems.push(format!("cannot copy the offsets of group {id}: {error}"));
+                    let why = explain(&error);
+                    notes.problems.push(format!("cannot copy the offsets of group {id}: {why}"));
                     known.clone()
                 });
                 if group.source != known.source {
@@ -77,19 +78,44 @@ impl Groups {
     }
 }
 
-async fn read(admin: &Admin, group: &ListedGroup) -> Result<Offsets, client::Error> {
+fn explain(error: &client::Error) -> String {
+    match error {
+        client::Error::Refused {
+            code: ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup,
+            ..
+        } => "it has members in this cluster, and is behind the source's group; stop them, or \
+              exclude the group from the link"
+            .to_owned(),
+        client::Error::Refused { code: ErrorCode::GroupAuthorizationFailed, .. } => {
+            "the link's user needs Describe on the group".to_owned()
+        }
+        error => error.to_string(),
+    }
+}
+
+/// Also returns the partitions in which a share group has acknowledged every record: its stored start
+/// offset can be far behind that.
+async fn read(
+    admin: &Admin,
+    group: &ListedGroup,
+) -> Result<(Offsets, BTreeSet<TopicPartition>), client::Error> {
+    let mut drained = BTreeSet::new();
     let read = if group.protocol_type == *"share" {
         let starts = admin.share_group_offsets(&group.group_id).await;
-        let offset = |(key, start): (_, Option<client::ShareOffset>)| {
-            Some((key, GroupOffset::new(start?.start_offset)))
+        let offset = |(key, start): (TopicPartition, Option<client::ShareOffset>)| {
+            let start = start?;
+            drained.extend((start.lag == Some(0)).then(|| key.clone()));
+            Some((key, GroupOffset::new(start.start_offset)))
         };
         starts.map(|starts| starts.into_iter().filter_map(offset).collect())
     } else {
         admin.group_offsets(&group.group_id, None).await
     };
     match read {
-        Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => Ok(Offsets::new()),
-        read => read,
+        Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
+            Ok(Default::default())
+        }
+        read => Ok((read?, drained)),
     }
 }
 
@@ -100,38 +126,30 @@ async fn copy(
     known: Group,
     ends: &Ends,
 ) -> Result<Group, client::Error> {
-    let mut theirs = read(source, listed).await?;
+    let (mut theirs, drained) = read(source, listed).await?;
     theirs.retain(|(topic, _), _| ends.contains_key(topic));
     // Leader epochs are left out: those of the mirror are its own.
     let clip = |(key, it): (&(Str, i32), &GroupOffset)| {
         let end = *ends.get(&key.0)?.get(usize::try_from(key.1).ok()?)?;
+        // The mirror's end was read before the group's lag.
+        let offset = if drained.contains(key) { end } else { it.offset.min(end) };
         Some((
             key.clone(),
-            GroupOffset { metadata: it.metadata.clone(), ..GroupOffset::new(it.offset.min(end)) },
+            GroupOffset { metadata: it.metadata.clone(), ..GroupOffset::new(offset) },
         ))
     };
     let settled: Offsets = theirs.iter().filter_map(clip).collect();
     if settled != known.settled {
-        let (ours, mut due) = (read(local, listed).await?, settled.clone());
+        let (ours, mut due) = (read(local, listed).await?.0, settled.clone());
         due.retain(|key, wanted| {
             let was_reset = known.source.get(key).is_some_and(|it| it.offset > theirs[key].offset);
             was_reset || ours.get(key).is_none_or(|it| it.offset < wanted.offset)
         });
-        let committed = if due.is_empty() {
-            Ok(())
-        } else if listed.protocol_type == *"share" {
+        if !due.is_empty() && listed.protocol_type == *"share" {
             let starts = due.into_iter().map(|(key, it)| (key, it.offset)).collect();
-            local.alter_share_group_offsets(&listed.group_id, &starts).await
-        } else {
-            local.alter_group_offsets(&listed.group_id, &due).await
-        };
-        match committed {
-            // It has members here, and their offsets count.
-            Err(client::Error::Refused {
-                code: ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup,
-                ..
-            }) => {}
-            committed => committed?,
+            local.alter_share_group_offsets(&listed.group_id, &starts).await?;
+        } else if !due.is_empty() {
+            local.alter_group_offsets(&listed.group_id, &due).await?;
         }
     }
     let has_members = !matches!(listed.group_state.as_str(), "" | "Empty" | "Dead");

@@ -17,12 +17,12 @@ use wire::Str;
 use self::groups::Groups;
 use self::lag::Lags;
 pub(crate) use self::switch::frozen_ends;
-use crate::Error;
 use crate::layout::{self, LATEST, Layout};
 use crate::link::Goal;
 use crate::report::LinkReport;
 use crate::state::{Key, Lag, Status, id_text};
 use crate::supervisor::Context;
+use crate::{Error, unmirrored};
 
 /// Between two rounds; longer with many partitions, so that an idle link costs next to nothing.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -59,6 +59,7 @@ enum Step {
     Topics,
     Settings,
     Offsets,
+    Unmirrored,
     Schemas,
     Groups,
     Access,
@@ -181,14 +182,41 @@ impl Coordinator {
         }
         let sampled = self.sample(source, &remote).await;
         self.notes.insert(Step::Offsets, Notes::of(sampled));
+        let counted = self.count_unmirrored(source, &remote).await;
+        self.notes.insert(Step::Unmirrored, Notes::of(counted.map(|()| Notes::default())));
         if are_groups_due {
-            let copied = self.groups.copy(context, source, &self.local_ends).await;
+            let copied = self.groups.copy(context, source, &self.followed_ends()).await;
             self.notes.insert(Step::Groups, Notes::of(copied));
             (self.status.groups, self.status.active_groups) = self.groups.summary(TEXTS_MAX);
         }
         if let Some(group) = self.groups.moved.take() {
             self.changed = (context.now_ms(), format!("consumers of group {group}"));
         }
+        Ok(())
+    }
+
+    /// The mirror's ends of the topics in which an offset of the source means the same record.
+    fn followed_ends(&self) -> Ends {
+        let mut ends = self.local_ends.clone();
+        self.context.store.with(&self.context.name, |state| {
+            ends.retain(|name, ends| {
+                let is_stopped = |index| state.finding(name, index).is_some_and(|it| it.is_stopped);
+                self.source_ends.contains_key(name) && !(0..ends.len() as i32).any(is_stopped)
+            });
+        });
+        ends
+    }
+
+    async fn count_unmirrored(&mut self, source: &Cluster, remote: &Layout) -> Result<(), Error> {
+        let Context { store, name, link, host, .. } = &*self.context;
+        let mut topics =
+            store.with(name, |state| unmirrored::topics(&link.options, &state.topics, remote))?;
+        // These have a note of their own.
+        topics.retain(|(name, _)| !host.connect_topics.iter().any(|topic| **name == **topic));
+        let mut sizes = Vec::from_iter(unmirrored::sizes(source, &topics).await?);
+        sizes.sort_by_key(|(_, size)| std::cmp::Reverse(*size));
+        self.status.unmirrored_records = sizes.iter().map(|(_, size)| size).sum();
+        self.status.unmirrored = sizes.into_iter().take(TEXTS_MAX).collect();
         Ok(())
     }
 

@@ -78,8 +78,13 @@ async fn open(
             layout::offsets_of(local, (topic.clone(), ends.len() as i32), (LATEST, true)).await?;
         let aborted = (0..).zip(stable.iter().zip(&ends)).filter(|(_, (stable, end))| stable < end);
         let aborted = aborted.map(|(index, _)| index).collect();
-        let ended =
-            Topic { partitions: ends.len() as i32, ends: Some(ends), aborted, ..known.clone() };
+        let ended = Topic {
+            partitions: ends.len() as i32,
+            ends: Some(ends),
+            aborted,
+            stable,
+            ..known.clone()
+        };
         store.write(vec![Key::Topic(topic).put(name, &ended)]).await?;
     }
     import(local, topic, name, true).await?;

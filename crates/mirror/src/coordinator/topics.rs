@@ -13,9 +13,8 @@ use crate::gate::{self, GATE, Settings};
 use crate::layout::{self, LATEST, Layout, TopicLayout};
 use crate::state::{Key, Topic, id_text};
 use crate::supervisor::Context;
+use crate::unmirrored::is_internal;
 
-/// Prefixes of the topics with a cluster's own state.
-const INTERNAL: [&str; 3] = ["__", "_confluent", "_ottla"];
 const CONCURRENCY: usize = 32;
 
 fn known(context: &Context) -> BTreeMap<String, Topic> {
@@ -43,10 +42,7 @@ pub(super) async fn create(
                 ),
                 Err(error) => notes.problems.push(error.to_string()),
             }
-        } else if INTERNAL.iter().any(|prefix| name.starts_with(prefix))
-            || **name == *super::schemas::TOPIC
-            || !filter.accepts(name)?
-        {
+        } else if is_internal(name) || !filter.accepts(name)? {
             changes
                 .extend(known.get(name.as_str()).map(|_| Key::Topic(name).remove(&context.name)));
         } else if context.host.connect_topics.iter().any(|topic| **name == **topic) {
@@ -152,8 +148,10 @@ async fn add(
         partitions: theirs.count(),
         tombstone_retention_ms: settings.tombstone_retention_ms(),
         since_ms,
+        added_ms: context.now_ms(),
         ends: None,
         aborted: Vec::new(),
+        stable: Vec::new(),
     })
 }
 

@@ -329,7 +329,8 @@ impl Fetcher {
     async fn record(&self, slot: usize, text: String, is_stopped: bool) -> Result<(), Error> {
         let (context, at) = (&self.shared.context, &self.assigned[slot]);
         tracing::warn!("mirror link {}: {at}: {text}", context.name);
-        let finding = Finding { local_id: id_text(at.local_id), text, is_stopped };
+        let finding =
+            Finding { local_id: id_text(at.local_id), text, is_stopped, time_ms: context.now_ms() };
         let key = format!("{}/{}", at.topic, at.index);
         context.store.write(vec![Key::Finding(&key).put(&context.name, &finding)]).await
     }

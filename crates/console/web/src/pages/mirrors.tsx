@@ -8,6 +8,8 @@ interface MirrorTopic {
   partitions: number;
   lag_records: number;
   lag_ms: number;
+  is_first_copy: boolean;
+  is_recreated: boolean;
   stopped_partitions: number[];
 }
 
@@ -45,6 +47,8 @@ const PHASES: Record<Phase, string> = {
 
 function TopicState({ topic }: { topic: MirrorTopic }): JSX.Element {
   if (topic.stopped_partitions.length > 0) return <State tone="bad">{count(topic.stopped_partitions.length)} stopped</State>;
+  if (topic.is_recreated) return <State tone="bad">Re-created in the source</State>;
+  if (topic.is_first_copy) return <State tone="warn">First copy</State>;
   if (topic.lag_records > 0 || topic.lag_ms > 0) return <State tone="warn">{duration(topic.lag_ms)} behind</State>;
   return <State tone="good">In sync</State>;
 }
@@ -59,7 +63,7 @@ const COLUMNS: Column<MirrorTopic>[] = [
 function LinkSection({ link }: { link: Link }): JSX.Element {
   const hasEnded = ["promoted", "failed_over", "reversed"].includes(link.phase);
   return (
-    <>
+    <div class="stack">
       <h2>{link.name}</h2>
       {link.problems.map((text) => <Notice key={text} tone="bad">{text}</Notice>)}
       {link.waiting_for && <Notice tone="warn">The promotion is waiting for {link.waiting_for}.</Notice>}
@@ -67,14 +71,14 @@ function LinkSection({ link }: { link: Link }): JSX.Element {
         facts={[
           { name: "State", value: PHASES[link.phase], note: link.options.throttle ? `At most ${bytes(link.options.throttle)}/s` : undefined },
           { name: "Source", value: link.source },
-          { name: hasEnded ? "Missing records" : "Lag", value: count(link.lag_records), note: link.lag_ms > 0 ? duration(link.lag_ms) : undefined },
+          { name: hasEnded ? "Missing records" : "Lag", value: count(link.lag_records), note: link.topics.some((topic) => topic.is_first_copy) ? "First copy unfinished" : link.lag_ms > 0 ? duration(link.lag_ms) : undefined },
           { name: "Groups", value: count(link.groups) },
         ]}
       />
       <Table name={`Topics of ${link.name}`} columns={COLUMNS} rows={link.topics} id={({ name }) => name} sort="-lag" localSort empty="No topic of the source matches the link." />
       {link.not_copied.length > 0 && <Card title="Not copied"><ul>{link.not_copied.map((text) => <li key={text}>{text}</li>)}</ul></Card>}
       {link.phase !== "reversed" && <Card title={hasEnded ? "Plan the way back" : "Plan a promotion"}><Command text={`ottla mirror ${hasEnded ? "reverse" : "promote"} ${link.name}`} /></Card>}
-    </>
+    </div>
   );
 }
 

@@ -1,0 +1,55 @@
+//! The topics of a source that a link selects but has no mirror of: those that were created during a
+//! pause or after a failover, and those that it cannot copy. Every account of what is missing has them.
+
+use std::collections::BTreeMap;
+
+use client::Cluster;
+use wire::Str;
+
+use crate::Error;
+use crate::error::During as _;
+use crate::layout::{self, EARLIEST, LATEST, Layout};
+use crate::link::LinkOptions;
+use crate::state::{Topic, id_text};
+
+/// Prefixes of the topics with a cluster's own state.
+const INTERNAL: [&str; 3] = ["__", "_confluent", "_ottla"];
+pub(crate) const SCHEMAS_TOPIC: &str = "_schemas";
+
+/// Whether no link copies the topic as a mirror.
+pub(crate) fn is_internal(name: &str) -> bool {
+    name == SCHEMAS_TOPIC || INTERNAL.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// Returns them with their partition counts.
+pub(crate) fn topics(
+    options: &LinkOptions,
+    mirrors: &BTreeMap<String, Topic>,
+    source: &Layout,
+) -> Result<Vec<(Str, i32)>, Error> {
+    let (filter, mut found) = (options.topics.compile()?, Vec::new());
+    for (name, topic) in &source.topics {
+        let is_its =
+            |mirror: &Topic| mirror.source_id.is_empty() || mirror.source_id == id_text(topic.id);
+        let has_mirror = mirrors.get(name.as_str()).is_some_and(is_its);
+        if !has_mirror && !is_internal(name) && filter.accepts(name)? {
+            found.push((name.clone(), topic.count()));
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the number of offsets that each has.
+pub(crate) async fn sizes(
+    source: &Cluster,
+    topics: &[(Str, i32)],
+) -> Result<BTreeMap<String, i64>, Error> {
+    let mut sizes = BTreeMap::new();
+    for (which, sign) in [(EARLIEST, -1), (LATEST, 1)] {
+        for (name, offsets) in layout::offsets(source, topics, (which, false)).await? {
+            let offsets = offsets.during(format!("list the offsets of {name} in the source"))?;
+            *sizes.entry(name.to_string()).or_default() += sign * offsets.iter().sum::<i64>();
+        }
+    }
+    Ok(sizes)
+}
