@@ -11,6 +11,7 @@ from pathlib import Path
 
 import workload
 import yaml
+from applications import read, write
 from harness import CLUSTER, Bed, Failure, Namespace, Skipped, command, condition, expect, kafka, pool, until
 from kube_api import Object
 from scenario_chart import delete_crds
@@ -21,7 +22,6 @@ MAY_LACK = {
     "KafkaBridge": r"REST Proxy",
     "KafkaConnect": r"groupId",
     "KafkaConnector": r"use-connector-resources",
-    "KafkaMirrorMaker2": r"no class .*MirrorSourceConnector",
     "KafkaUser": r"authorization",
     "KafkaRebalance": r"[Bb]roker",
 }
@@ -67,11 +67,19 @@ def verdict(space: Namespace, example: Object) -> str | None:
     return f"lacks: {message}" if kind in MAY_LACK and re.search(MAY_LACK[kind], message) else None
 
 
+def client(space: Namespace, cluster: str) -> Object:
+    return {"bootstrap.servers": space.bootstrap(9092, cluster), "log_level": 0}
+
+
 def apply(space: Namespace, items: list[Object]) -> list[str]:
     """Applies an example, and returns what became of each resource."""
     for item in items:
         if item["kind"].startswith("Kafka") and space.bed.api.get("/apis/core.strimzi.io"):
             item["metadata"].setdefault("labels", {})["ottla.io/managed"] = "true"
+    # MirrorMaker looks for new topics only every ten minutes, so this one has to exist before it starts.
+    topic = f"topic-{time.monotonic_ns()}" if any(it["kind"] == "KafkaMirrorMaker2" for it in items) else None
+    if topic:
+        expect(write(client(space, "cluster-a"), topic, "mirrored") == "ok", "cannot write to the source")
     try:
         space.apply(*items)
     except Failure as error:
@@ -80,6 +88,8 @@ def apply(space: Namespace, items: list[Object]) -> list[str]:
     resources = [it for it in items if it["kind"].startswith("Kafka") and it["kind"] != "KafkaNodePool"]
     with contextlib.suppress(Failure):
         until("all have a verdict", lambda: all(verdict(space, it) for it in resources), 90)
+    if topic and all(verdict(space, it) for it in resources):
+        expect(read(client(space, "cluster-b"), f"cluster-a.{topic}", 1) == ["mirrored"], "the copy differs")
 
     def failure(example: Object) -> str:
         status = space.get(f"{example['kind'].lower()}s", example["metadata"]["name"]).get("status", {})
