@@ -1,6 +1,7 @@
 //! `ci [--quick | --full] [--only NAME,...] [--list]`: runs every check that a change must pass, the
-//! fastest first. `--quick` leaves out fuzzing and everything that needs other software; `--full`
-//! adds every interop suite that this host can run. `check` runs only the steps that compile nothing.
+//! fastest first. `--quick` leaves out everything that needs other software; `--full` adds fuzzing,
+//! long simulations and every interop suite that this host can run.
+//! `check` runs only the steps that compile nothing.
 //!
 //! The last line is `N passed, N failed`. It counts each test, and each other step.
 

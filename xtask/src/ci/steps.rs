@@ -101,12 +101,16 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Check, "reference-tables", "docs --check --no-build"),
     xtask(Tier::Quick, "licenses", "check-licenses"),
     xtask(Tier::Default, "scripts", "lint-scripts").needs(&[PYTHON, NODE]),
-    cargo(Tier::Quick, "clippy", "clippy --quiet --workspace --all-targets -- -D warnings"),
-    // The operator's binary is outside the default build.
+    // The feature adds the operator's binary, which is outside the default build.
+    cargo(
+        Tier::Quick,
+        "clippy",
+        "clippy --quiet --workspace --all-targets --features ottla-operator/kubernetes -- -D warnings",
+    ),
     cargo(
         Tier::Default,
-        "operator",
-        "clippy --quiet -p ottla-operator --features kubernetes --all-targets -- -D warnings",
+        "clippy-fuzz",
+        "clippy --quiet --manifest-path fuzz/Cargo.toml -- -D warnings",
     ),
     cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast"),
     // From here on, steps use the binary that the tests built.
@@ -120,7 +124,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Default, "clients", "interop --quick").needs(&[KAFKA, NODE, KCAT]),
     xtask(Tier::Default, "web", "web --check").needs(&[NODE]),
     xtask(Tier::Default, "console", "interop --console ottla").needs(&[PYTHON, NODE, Chromium]),
-    xtask(Tier::Default, "fuzz", "fuzz --quick --seconds 5 --seed 1"),
+    xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1"),
     xtask(Tier::Full, "sim", "sim"),
     xtask(Tier::Full, "sim-cluster", "sim --cluster"),
     xtask(Tier::Full, "sim-disks", "sim --disks"),
