@@ -50,7 +50,10 @@ fn without(range: AcquiredRange, first: i64, last: i64) -> impl Iterator<Item = 
 }
 
 /// The batches that are part of aborted transactions, by first and last offset.
-fn aborted_batches(fetched: &[FetchedBatch], aborted: &[AbortedTransaction]) -> Vec<(i64, i64)> {
+pub fn aborted_batches(
+    fetched: &[FetchedBatch],
+    aborted: &[AbortedTransaction],
+) -> Vec<(i64, i64)> {
     if aborted.is_empty() {
         return Vec::new();
     }

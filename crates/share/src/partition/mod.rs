@@ -23,7 +23,7 @@ mod start;
 mod window;
 mod write;
 
-pub use aborted::AbortedTransaction;
+pub use aborted::{AbortedTransaction, aborted_batches};
 pub use acknowledge::{AckError, Acknowledgement};
 pub use acquire::{Acquire, AcquireMode, Acquired, AcquiredRange, Fetched, FetchedBatch};
 pub use record::RecordState;
