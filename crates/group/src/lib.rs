@@ -63,8 +63,8 @@ pub use settings::{ConsumerSettings, Settings, ShareSettings};
 pub use shard::{GROUP_TOPIC, Shard};
 pub use share::request::{
     AlterStates, Altered, AlteredTopic, BeginStates, DeleteStates, DescribeShareGroups,
-    DescribedShareGroup, DescribedShareMember, EndStates, ListStates, NotDeleted, ShareBeat,
-    ShareHeartbeat, StatesBegun, StatesDeleted,
+    DescribedShareGroup, DescribedShareMember, EndStates, KeepStates, ListStates, NotDeleted,
+    ShareBeat, ShareHeartbeat, StatesBegun, StatesDeleted,
 };
 pub use share::{
     Current as ShareCurrent, Part as SharePart, States as ShareStates,

@@ -21,8 +21,8 @@ use crate::offsets::request::{
 use crate::settings::Settings;
 use crate::shard::Shard;
 use crate::share::request::{
-    AlterStates, Altered, DeleteStates, DescribeShareGroups, DescribedShareGroup, EndStates,
-    ListStates, ShareBeat, ShareHeartbeat, StatesBegun, StatesDeleted,
+    AlterStates, Altered, BeginStates, DeleteStates, DescribeShareGroups, DescribedShareGroup,
+    EndStates, KeepStates, ListStates, ShareBeat, ShareHeartbeat, StatesBegun, StatesDeleted,
 };
 use crate::streams::{
     DescribeStreamsGroups, DescribedStreamsGroup, StreamsBeat, StreamsHeartbeat, StreamsRefused,
@@ -52,6 +52,7 @@ coordinator::requests! {
     ShareHeartbeat(ShareHeartbeat) -> Result<ShareBeat, Error>;
     DescribeShareGroups(DescribeShareGroups) -> Vec<Result<DescribedShareGroup, Error>>;
     StatesBegun(StatesBegun) -> ();
+    KeepStates(KeepStates) -> Result<Option<BeginStates>, Error>;
     ListStates(ListStates) -> Result<Partitions, Error>;
     AlterStates(AlterStates) -> Altered;
     DeleteStates(DeleteStates) -> Result<EndStates, Error>;
@@ -113,6 +114,7 @@ impl Request {
             | Self::RegexesResolved(_)
             | Self::DescribeShareGroups(_)
             | Self::StatesBegun(_)
+            | Self::KeepStates(_)
             | Self::ListStates(_)
             | Self::StatesDeleted(_)
             | Self::Survey(_) => None,

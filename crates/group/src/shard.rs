@@ -188,6 +188,7 @@ impl coordinator::Shard for Shard {
             }
             Request::DescribeShareGroups(request) => serve::describe(state, &request, &mut ctx),
             Request::StatesBegun(request) => serve::states_begun(state, &request, &mut ctx),
+            Request::KeepStates(request) => serve::keep_states(state, &request, &mut ctx),
             Request::ListStates(request) => serve::list_states(state, &request, &mut ctx),
             Request::AlterStates(request) => serve::alter_states(state, &request, &mut ctx),
             Request::DeleteStates(request) => serve::delete_states(state, &request, &mut ctx),

@@ -34,6 +34,11 @@ impl ShareGroup {
         self.changed(states)
     }
 
+    /// Whether the states of a topic are being deleted.
+    pub(super) fn is_deleting(&self, topic: &Str) -> bool {
+        self.states.iter().any(|states| states.deleting.values().any(|name| name == topic))
+    }
+
     /// The partitions that have states.
     pub(crate) fn list_states(&self) -> Partitions {
         let states = self.states.iter().flat_map(|states| &states.initialized);

@@ -50,6 +50,19 @@ pub(super) fn assign(members: &[Spec<'_>], assignable: &Partitions) -> BTreeMap<
     shares.collect()
 }
 
+/// Gives each member all partitions of its topics.
+pub(super) fn assign_all(
+    members: &[Spec<'_>],
+    assignable: &Partitions,
+) -> BTreeMap<Str, Partitions> {
+    let target = |member: &Spec<'_>| {
+        let mut partitions = assignable.clone();
+        partitions.retain(|topic_id, _| member.topics.contains(topic_id));
+        (member.member_id.clone(), partitions)
+    };
+    members.iter().map(target).collect()
+}
+
 /// The partitions that a member can keep.
 fn kept(member: &Spec<'_>, assignable: &Partitions) -> Pool {
     let topics = member.target.into_iter().flatten();

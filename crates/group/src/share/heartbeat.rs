@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use wire::{Str, Uuid};
 
-use super::assign::{Spec, assign};
+use super::assign::{Spec, assign, assign_all};
 use super::member::{Current, Subscription};
 use super::part::Part;
 use super::request::{BeginStates, JOINING, ShareBeat, ShareHeartbeat};
@@ -53,6 +53,7 @@ impl ShareGroup {
         }
         let up_to_date = self.target_epoch.epoch >= self.epoch.epoch;
         bump |= up_to_date && self.has_unassigned_states();
+        bump |= up_to_date && self.lacks_priorities(member_id, &subscription, &**ctx.cluster);
         let topics = self.topics_with(member_id, Some(&subscription));
         let mut epoch = self.epoch.epoch;
         if bump || self.is_check_due() {
@@ -128,6 +129,29 @@ impl ShareGroup {
         })
     }
 
+    /// Whether each partition is a priority level, so that every member needs all of them.
+    fn has_partition_priority(&self, cluster: &dyn Cluster) -> bool {
+        let priority = cluster.group_setting(&self.id, wire::queue::PRIORITY);
+        priority.is_some_and(|priority| priority.trim() == "partition")
+    }
+
+    /// Whether a member's target is from before the group got `queue.priority=partition`.
+    fn lacks_priorities(
+        &self,
+        member_id: &Str,
+        subscription: &Subscription,
+        cluster: &dyn Cluster,
+    ) -> bool {
+        let mut states = self.states.iter().flat_map(|states| &states.initialized);
+        self.has_partition_priority(cluster)
+            && states.any(|(topic_id, tracked)| {
+                let has = self.targets.get(member_id).and_then(|target| target.get(topic_id));
+                subscription.topics.contains(&tracked.name)
+                    && cluster.topic(&tracked.name).is_some_and(|topic| topic.id == *topic_id)
+                    && has != Some(&tracked.partitions)
+            })
+    }
+
     /// The member's target. It is a new one if the group has changed and the last assignment is old
     /// enough.
     fn target(
@@ -186,12 +210,13 @@ impl ShareGroup {
         let assignable = states
             .map(|(topic_id, tracked)| (*topic_id, tracked.partitions.clone()))
             .collect::<Partitions>();
-        let targets = assign(&specs, &assignable).into_iter();
+        let assignor = if self.has_partition_priority(cluster) { assign_all } else { assign };
+        let targets = assignor(&specs, &assignable).into_iter();
         targets.map(|(member_id, target)| (member_id.detach(), Arc::new(target))).collect()
     }
 
     /// Partitions without a state, and those whose initialization takes too long.
-    fn states_to_begin(
+    pub(super) fn states_to_begin(
         &self,
         topics: &BTreeSet<Str>,
         state_epoch: i32,

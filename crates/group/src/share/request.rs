@@ -91,6 +91,13 @@ pub struct ListStates {
     pub group_id: Str,
 }
 
+/// A queue needs states for its `queue.topics`, with or without members.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KeepStates {
+    pub group_id: Str,
+    pub topics: Vec<Str>,
+}
+
 /// AlterShareGroupOffsets, for an empty group (kafka-semantics 169).
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlterStates {

@@ -6,8 +6,8 @@ use wire::{Str, Uuid};
 
 use super::part::Part;
 use super::request::{
-    AlterStates, Altered, DeleteStates, DescribeShareGroups, EndStates, ListStates, ShareBeat,
-    ShareHeartbeat, StatesBegun, StatesDeleted,
+    AlterStates, Altered, BeginStates, DeleteStates, DescribeShareGroups, EndStates, KeepStates,
+    ListStates, ShareBeat, ShareHeartbeat, StatesBegun, StatesDeleted,
 };
 use super::state::{ShareGroup, record};
 use crate::consumer::TopicHashes;
@@ -141,6 +141,35 @@ pub(crate) fn states_begun(state: &State, request: &StatesBegun, ctx: &mut Conte
         ctx.out.records.extend(parts.into_iter().map(|part| group.record(part)));
     }
     ctx.out.answer_committed(Response::StatesBegun(()));
+}
+
+/// Begins the missing states, and creates the group if it does not exist.
+pub(crate) fn keep_states(state: &State, request: &KeepStates, ctx: &mut Context<'_>) {
+    let kept = kept(state, request, ctx);
+    ctx.out.answer_committed(Response::KeepStates(kept));
+}
+
+fn kept(
+    state: &State,
+    request: &KeepStates,
+    ctx: &mut Context<'_>,
+) -> Result<Option<BeginStates>, Error> {
+    let new;
+    let (group, mut parts) = match existing(state, &request.group_id) {
+        Ok(group) => (group, Vec::new()),
+        Err(Error::GroupIdNotFound(_)) => {
+            new = ShareGroup::new(request.group_id.detach());
+            (&new, vec![Part::Epoch(Some(Epoch::default()))])
+        }
+        Err(error) => return Err(error),
+    };
+    let topics = request.topics.iter().filter(|name| !group.is_deleting(name)).cloned().collect();
+    let state_epoch = group.epoch.epoch.max(Epoch::FIRST.epoch);
+    let begins = group.states_to_begin(&topics, state_epoch, ctx, &mut parts);
+    if begins.is_some() {
+        ctx.out.records.extend(parts.into_iter().map(|part| group.record(part)));
+    }
+    Ok(begins)
 }
 
 pub(crate) fn list_states(state: &State, request: &ListStates, ctx: &mut Context<'_>) {

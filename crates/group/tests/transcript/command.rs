@@ -6,9 +6,9 @@ use group::{
     AlterStates, Client, CommitOffsets, CommitPartition, CommitTopic, ConsumerHeartbeat,
     DeleteGroups, DeleteOffsets, DeleteStates, DescribeConsumerGroups, DescribeGroups,
     DescribeShareGroups, DescribeStreamsGroups, FetchOffsets, FetchTopic, Heartbeat, JoinAbilities,
-    JoinGroup, LeaveGroup, Leaving, ListGroups, ListStates, Partitions, Protocol, Request,
-    ShareHeartbeat, StatesBegun, StatesDeleted, StreamsHeartbeat, Survey, SyncGroup, TopicsDeleted,
-    TxnCommitOffsets,
+    JoinGroup, KeepStates, LeaveGroup, Leaving, ListGroups, ListStates, Partitions, Protocol,
+    Request, ShareHeartbeat, StatesBegun, StatesDeleted, StreamsHeartbeat, Survey, SyncGroup,
+    TopicsDeleted, TxnCommitOffsets,
 };
 use wire::{Bytes, Str, Uuid};
 
@@ -400,6 +400,7 @@ impl Words {
                 }
                 StatesBegun { group_id, begun, failed, lost }.into()
             }
+            "keep-states" => KeepStates { group_id, topics: self.rest() }.into(),
             "list-states" => ListStates { group_id }.into(),
             "alter-states" => {
                 let mut topics: Vec<(Str, Vec<(i32, i64)>)> = Vec::new();

@@ -23,7 +23,7 @@ pub(crate) fn beat(beat: &ShareBeat) -> String {
     line
 }
 
-fn begin(begin: &BeginStates) -> String {
+pub(crate) fn begin(begin: &BeginStates) -> String {
     let partitions = begin.partitions.iter().map(|(id, index, offset)| {
         let name = topic_name(*id);
         if *offset < 0 { format!("{name}-{index}") } else { format!("{name}-{index}={offset}") }

@@ -103,9 +103,12 @@ pub(crate) fn response(response: &Response) -> String {
             Err(error) => format!("{}: {error}", name(error)),
         })),
         Response::ListStates(Ok(states)) => consumer::assignment(states),
+        Response::KeepStates(Ok(None)) => "ok".to_owned(),
+        Response::KeepStates(Ok(Some(begins))) => format!("begins {}", share::begin(begins)),
         Response::AlterStates(Ok((topics, begin))) => share::altered(topics, begin),
         Response::DeleteStates(Ok(end)) => share::ended(end),
         Response::ShareHeartbeat(Err(error))
+        | Response::KeepStates(Err(error))
         | Response::ListStates(Err(error))
         | Response::AlterStates(Err(error))
         | Response::DeleteStates(Err(error)) => format!("{}: {error}", name(error)),
