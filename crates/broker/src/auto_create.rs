@@ -23,6 +23,9 @@ use crate::state::Broker;
 /// The version of CreateTopics that this broker sends.
 pub(crate) const CREATE_TOPICS_VERSION: i16 = 7;
 
+/// Names and values of topic settings.
+type Settings = &'static [(&'static str, &'static str)];
+
 /// The topics that are being created: the controller is asked once, however many clients need a
 /// topic.
 #[derive(Debug, Default)]
@@ -34,6 +37,15 @@ impl AutoCreation {
     /// Has the controller create topics, in the background, except those that it creates already.
     /// The task ends once this broker shows the new topics.
     pub(crate) fn start(broker: &Arc<Broker>, names: &[Str]) -> Option<Task<()>> {
+        Self::start_with(broker, names, &[])
+    }
+
+    /// The same, with more settings for the topics.
+    pub(crate) fn start_with(
+        broker: &Arc<Broker>,
+        names: &[Str],
+        settings: Settings,
+    ) -> Option<Task<()>> {
         let new: Vec<Str> = {
             let mut under_way = lock(&broker.auto_creation);
             names.iter().map(Str::detach).filter(|name| under_way.insert(name.clone())).collect()
@@ -43,7 +55,7 @@ impl AutoCreation {
         }
         let creator = Arc::clone(broker);
         let work = async move {
-            create(&creator, &new).await;
+            create(&creator, &new, settings).await;
             let mut under_way = lock(&creator.auto_creation);
             new.iter().for_each(|name| {
                 under_way.remove(name);
@@ -64,12 +76,12 @@ fn lock(creation: &AutoCreation) -> std::sync::MutexGuard<'_, BTreeSet<Str>> {
     creation.under_way.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-async fn create(broker: &Broker, names: &[Str]) {
+async fn create(broker: &Broker, names: &[Str], settings: Settings) {
     let config = broker.config();
     let is_automatic = config.node.auto_replication_factor_enable;
     let automatic = is_automatic.then(|| broker.image().cluster.automatic_replicas());
     let request = CreateTopicsRequest {
-        topics: names.iter().map(|name| creatable(&config, name, automatic)).collect(),
+        topics: names.iter().map(|name| creatable(&config, name, automatic, settings)).collect(),
         timeout_ms: config.node.request_timeout_ms,
         ..CreateTopicsRequest::default()
     };
@@ -104,7 +116,12 @@ fn chosen_here(config: &ServerConfig) -> (i32, i16) {
 
 /// Describes a topic to create; `automatic` is the number of replicas with
 /// `auto.replication.factor.enable`.
-fn creatable(config: &ServerConfig, name: &Str, automatic: Option<i16>) -> CreatableTopic {
+fn creatable(
+    config: &ServerConfig,
+    name: &Str,
+    automatic: Option<i16>,
+    more: Settings,
+) -> CreatableTopic {
     // Of three replicas two must have a record before it counts.
     let min_isr = |configured: i32| match automatic {
         Some(replicas) if replicas > 1 => configured.max(2).to_string(),
@@ -156,7 +173,8 @@ fn creatable(config: &ServerConfig, name: &Str, automatic: Option<i16>) -> Creat
         }
     };
     let replicas = if replicas == -1 { -1 } else { automatic.unwrap_or(replicas) };
-    let settings = settings.into_iter().map(|(name, value)| CreatableTopicConfig {
+    let more = more.iter().map(|(name, value)| (*name, (*value).to_owned()));
+    let settings = settings.into_iter().chain(more).map(|(name, value)| CreatableTopicConfig {
         name: Str::from(name),
         value: Some(Str::from(value)),
         ..CreatableTopicConfig::default()

@@ -2,9 +2,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use config::{Change, RequestError, check_changes};
+use config::{Change, Operation, RequestError, ServerConfig, check_changes};
 use metadata::ResourceType;
-use wire::{ErrorCode, Str};
+use wire::{ErrorCode, Str, queue};
+
+use crate::share::check_dead_letter_topic;
 
 /// The error code and text for a change that is refused.
 pub(crate) type Refused = (ErrorCode, String);
@@ -14,6 +16,15 @@ pub(crate) fn refused(error: RequestError) -> Refused {
         RequestError::InvalidRequest(text) => (ErrorCode::InvalidRequest, text),
         RequestError::InvalidConfig(text) => (ErrorCode::InvalidConfig, text),
     }
+}
+
+/// Checks the settings of a group that depend on those of the broker.
+pub(crate) fn check_group(config: &ServerConfig, changes: &[Change<'_>]) -> Result<(), Refused> {
+    let sets = changes.iter().filter(|change| change.operation == Operation::Set);
+    let mut targets =
+        sets.filter(|set| set.name == queue::DEAD_LETTER_TOPIC).filter_map(|set| set.value);
+    let checked = targets.try_for_each(|name| check_dead_letter_topic(config, name));
+    checked.map_err(|text| (ErrorCode::InvalidConfig, text))
 }
 
 /// The answer to a type of resource that has no settings, or none that the request can change.

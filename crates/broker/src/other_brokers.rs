@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use wire::{ErrorCode, Request, Response};
 
 use crate::end_offset::RemoteEndOffset;
-use crate::share::StateRequests;
+use crate::share::{RemoteDeadLetters, StateRequests};
 use crate::state::Broker;
 use crate::transactions::marker_request::RemoteMarkers;
 use crate::transactions::membership_request::RemoteMembership;
@@ -53,6 +53,7 @@ pub(crate) struct RemoteRequests {
     pub(crate) markers: Waiting<RemoteMarkers>,
     pub(crate) memberships: Waiting<RemoteMembership>,
     pub(crate) share_states: StateRequests,
+    pub(crate) dead_letters: Waiting<RemoteDeadLetters>,
     pub(crate) end_offsets: Waiting<RemoteEndOffset>,
 }
 

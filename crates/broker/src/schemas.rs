@@ -50,7 +50,7 @@ const KEY: [&str; 2] = ["confluent.key.schema.validation", "confluent.key.subjec
 
 impl SchemaRules {
     /// The rules of a topic, if it has any.
-    fn of(image: &Image, topic: &Str) -> Option<Self> {
+    pub(crate) fn of(image: &Image, topic: &Str) -> Option<Self> {
         let configs = image.configs.of(ResourceType::Topic, topic)?;
         let is_on =
             |name: &str| configs.get(name).is_some_and(|it| it.eq_ignore_ascii_case("true"));

@@ -256,7 +256,8 @@ impl Broker {
     /// Starts the coordinators. The image has to show that the controller knows of this start: in
     /// earlier ones the broker may still lead partitions whose last records it has lost, and what a
     /// coordinator writes there would take their place.
-    pub fn start_coordinators(&self) {
+    pub fn start_coordinators(self: &Arc<Self>) {
+        self.start_queues();
         self.may_coordinate.store(true, Ordering::Release);
         loop {
             let image = self.image();

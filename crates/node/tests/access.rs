@@ -187,6 +187,7 @@ fn every_api_asks_for_its_rights_and_for_no_others() {
         groups(&mut world).await;
         transactions(&mut world).await;
         share_groups(&mut world, topic_id).await;
+        queues(&mut world).await;
         administration(&mut world).await;
         let served = world.guest.api_versions().api_keys.iter().map(|api| api.api_key);
         let untested = served.filter_map(ApiKey::from_code);
@@ -454,6 +455,42 @@ async fn share_groups(world: &mut World, id: Uuid) {
         ReadShareGroupStateSummaryRequest,
         DeleteShareGroupStateRequest,
     }
+}
+
+async fn queues(world: &mut World) {
+    const QUEUE: [(&str, &str); 3] = [
+        ("errors.deadletterqueue.topic.name", "dlq.q"),
+        ("queue.topics", "x"),
+        ("queue.trim.enable", "true"),
+    ];
+    let t = Topic("x");
+    // Brokers copy and delete the records of a queue with their own rights.
+    let rights = [(AlterConfigs, Group("q")), (Write, Topic("dlq.q")), (Read, t), (Delete, t)];
+    world
+        .needs(&rights, |r: &mut IncrementalAlterConfigsRequest| {
+            add(&mut r.resources, |group| {
+                (group.resource_type, group.resource_name) = (32, Str::from_static("q"));
+                for (name, value) in QUEUE {
+                    add(&mut group.configs, |it| {
+                        (it.name, it.value) = (name.into(), Some(value.into()))
+                    });
+                }
+            });
+        })
+        .await;
+    // Another setting needs the same rights, because it decides what is copied.
+    world
+        .needs(&rights, |r: &mut AlterConfigsRequest| {
+            add(&mut r.resources, |group| {
+                (group.resource_type, group.resource_name) = (32, Str::from_static("q"));
+                for (name, value) in QUEUE.into_iter().chain([("queue.delay.ms", "1")]) {
+                    add(&mut group.configs, |it| {
+                        (it.name, it.value) = (name.into(), Some(value.into()))
+                    });
+                }
+            });
+        })
+        .await;
 }
 
 async fn administration(world: &mut World) {

@@ -17,6 +17,7 @@ mod lost_disks;
 mod metrics;
 mod power_loss;
 mod producer_expiry;
+mod queues;
 mod quorum;
 mod quotas;
 mod replication;

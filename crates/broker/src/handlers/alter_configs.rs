@@ -85,7 +85,8 @@ fn check_resource(
                 .collect();
             config.check_broker_replacement(name, settings)
         }
-        ResourceType::Topic | ResourceType::Group => Ok(()),
+        ResourceType::Group => return broker_settings::check_group(config, sets),
+        ResourceType::Topic => Ok(()),
     };
     checked.map_err(broker_settings::refused)
 }

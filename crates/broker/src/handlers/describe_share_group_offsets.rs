@@ -6,6 +6,8 @@ use ::share::ShareKey;
 use ::share::coordinator::{ReadSummary, Summary};
 use group::ListStates;
 use requests::{Operation, Resource};
+use wire::extension::Extension;
+use wire::extensions::QueueStatsRequest;
 use wire::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
     describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup,
@@ -28,8 +30,9 @@ pub(crate) async fn handle(
     message: DescribeShareGroupOffsetsRequest,
 ) -> DescribeShareGroupOffsetsResponse {
     let mut groups = Vec::with_capacity(message.groups.len());
+    let with_stats = QueueStatsRequest::from_tags(&message.unknown_tagged_fields).is_some();
     for group in message.groups {
-        groups.push(describe(&request, group).await);
+        groups.push(describe(&request, group, with_stats).await);
     }
     DescribeShareGroupOffsetsResponse { groups, ..DescribeShareGroupOffsetsResponse::default() }
 }
@@ -37,6 +40,7 @@ pub(crate) async fn handle(
 async fn describe(
     request: &Request,
     asked: DescribeShareGroupOffsetsRequestGroup,
+    with_stats: bool,
 ) -> DescribeShareGroupOffsetsResponseGroup {
     let group_id = asked.group_id;
     if !share::is_enabled(&request.image) {
@@ -78,7 +82,7 @@ async fn describe(
     };
     let mut described = Vec::with_capacity(topics.len());
     for (name, partitions) in topics {
-        described.push(describe_topic(request, &group_id, name, partitions).await);
+        described.push(describe_topic(request, &group_id, name, partitions, with_stats).await);
     }
     described.extend(hidden.into_iter().map(|(name, partitions)| denied(name, partitions)));
     DescribeShareGroupOffsetsResponseGroup {
@@ -112,6 +116,7 @@ async fn describe_topic(
     group_id: &Str,
     name: Str,
     partitions: Vec<i32>,
+    with_stats: bool,
 ) -> DescribeShareGroupOffsetsResponseTopic {
     let (broker, topic_id) = (&request.broker, request.image.topics.id(&name));
     let key = |topic_id| {
@@ -139,7 +144,13 @@ async fn describe_topic(
             Some(end) => Some(end.await),
             None => None,
         };
-        partitions.push(describe_partition(index, summary, end));
+        let mut partition = describe_partition(index, summary, end);
+        if let Some((topic_id, summary)) = topic_id.zip(summary).filter(|_| with_stats) {
+            let key = ShareKey { group_id: group_id.clone(), topic_id, partition: index };
+            let tags = broker.queue_stats(&key, &summary).and_then(|stats| stats.to_tags().ok());
+            partition.unknown_tagged_fields = tags.unwrap_or_default();
+        }
+        partitions.push(partition);
     }
     DescribeShareGroupOffsetsResponseTopic {
         topic_name: name,

@@ -32,6 +32,7 @@ pub(crate) async fn handle(
     if let Err(error) = request.broker.shares.sessions().acknowledge(&key, epoch) {
         return failed(session_error(error));
     }
+    request.broker.shares.interrupt(&key);
     let renews = message.is_renew_ack;
     let mut acknowledged = Vec::new();
     for topic in message.topics {

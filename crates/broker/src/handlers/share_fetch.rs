@@ -9,6 +9,8 @@ use share::partition::Acknowledgement;
 use share::session::{
     Answer, FINAL_EPOCH, INITIAL_EPOCH, SessionError, SessionKey, TopicIdPartition,
 };
+use wire::extension::Extension;
+use wire::extensions::QueueProbe;
 use wire::messages::{
     ShareFetchRequest, ShareFetchResponse,
     share_fetch_response::{
@@ -68,6 +70,8 @@ async fn answer(request: Request, message: ShareFetchRequest) -> ShareFetchRespo
             return failed(error);
         }
     };
+    request.broker.shares.interrupt(&key);
+    let is_probed = QueueProbe::from_tags(&message.unknown_tagged_fields).is_some();
     let mut ask = ask(&request, &key, &message, wait);
     ask.partitions = if renews { Vec::new() } else { rotated(partitions, epoch) };
     let acknowledged = acknowledged(message);
@@ -78,7 +82,10 @@ async fn answer(request: Request, message: ShareFetchRequest) -> ShareFetchRespo
     };
     let found = if ask.partitions.is_empty() { Vec::new() } else { ask.fetch(&request).await };
     let results = acks.finish().await;
-    let response = respond(&request, &key, epoch, found, results);
+    let mut response = respond(&request, &key, epoch, found, results);
+    if is_probed && request.broker.share_settings(&key.group_id).is_queue {
+        response.unknown_tagged_fields = QueueProbe::default().to_tags().unwrap_or_default();
+    }
     if epoch == FINAL_EPOCH {
         request.broker.close_share_session(&key);
     }
@@ -283,8 +290,8 @@ impl Builder<'_> {
     fn fill(&mut self, of: TopicIdPartition, found: Found, data: &mut PartitionData) {
         match found {
             Found::Nothing => {}
-            Found::Records(range, ranges) => {
-                data.records = Records::from(range);
+            Found::Records(records, ranges) => {
+                data.records = records;
                 let ranges = ranges.into_iter().map(|range| AcquiredRecords {
                     first_offset: range.first_offset,
                     last_offset: range.last_offset,

@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
-use metadata::Image;
 use share::ShareKey;
 use share::partition::Acknowledgement;
 use share::session::TopicIdPartition;
 use tokio::sync::oneshot;
+use wire::queue::PUT_BACK;
 use wire::{ErrorCode, Str};
 
 use super::partition::Result;
@@ -74,15 +74,15 @@ impl PendingAcks {
             if last.get(&partition) != Some(&place) {
                 continue;
             }
-            let pending = match check(&request.image, partition, &acknowledgements, request, renews)
-            {
-                Err(error) => PendingAck::Done(Err((error, Str::from(error.text())))),
-                Ok(()) if acknowledgements.is_empty() => PendingAck::Done(Ok(())),
-                Ok(()) => {
-                    let by = Member { request, group_id, member, settings: &settings };
-                    by.acknowledge(partition, &acknowledgements)
-                }
-            };
+            let pending =
+                match check(request, partition, &acknowledgements, renews, settings.is_queue) {
+                    Err(error) => PendingAck::Done(Err((error, Str::from(error.text())))),
+                    Ok(()) if acknowledgements.is_empty() => PendingAck::Done(Ok(())),
+                    Ok(()) => {
+                        let by = Member { request, group_id, member, settings: &settings };
+                        by.acknowledge(partition, &acknowledgements)
+                    }
+                };
             acks.push((partition, pending));
         }
         Self(acks)
@@ -129,9 +129,8 @@ impl Member<'_> {
             let error = ErrorCode::UnknownTopicOrPartition;
             return PendingAck::Done(Err((error, Str::from(error.text()))));
         };
-        let now_ms = broker.shares.now_ms(&broker.env);
         let settings = &self.settings.partition;
-        match shared.acknowledge(&self.member.detach(), acknowledgements, settings, now_ms) {
+        match shared.acknowledge(broker, &self.member.detach(), acknowledgements, settings) {
             Ok(Some(result)) => PendingAck::Waits(result),
             Ok(None) => PendingAck::Done(Ok(())),
             Err(refusal) => PendingAck::Done(Err(refusal)),
@@ -142,13 +141,13 @@ impl Member<'_> {
 /// kafka-semantics 163: ranges ascend and do not overlap, with one type for all or one for each
 /// offset.
 fn check(
-    image: &Image,
+    request: &Request,
     of: TopicIdPartition,
     acknowledgements: &[Acknowledgement],
-    request: &Request,
     renews: bool,
+    is_queue: bool,
 ) -> std::result::Result<(), ErrorCode> {
-    let topic = image.topics.by_id(of.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+    let topic = request.image.topics.by_id(of.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
     let type_max = if request.version >= 2 { RENEW } else { RENEW - 1 };
     let mut previous = -1;
     for ack in acknowledgements {
@@ -160,7 +159,8 @@ fn check(
             1 => true,
             count => i64::try_from(count - 1) == Ok(span),
         };
-        let are_known = types.iter().all(|id| (0..=type_max).contains(id));
+        let are_known =
+            types.iter().all(|id| (0..=type_max).contains(id) || (is_queue && *id == PUT_BACK));
         let may_renew = renews || !types.contains(&RENEW);
         if !(is_ordered && has_types && are_known && may_renew) {
             return Err(ErrorCode::InvalidRequest);

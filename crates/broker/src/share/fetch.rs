@@ -1,19 +1,26 @@
 //! Fetching for a share group: waits until there are records to acquire (kafka-semantics 166).
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use replication::{Parked, ReadAsk, ReadError, ReadOutcome, Visibility};
+use replication::{Parked, Partition, ReadAsk, ReadError, ReadOutcome, Visibility};
 use share::partition::{AbortedTransaction, Acquire, AcquireMode, AcquiredRange, Fetched};
-use share::session::TopicIdPartition;
-use wire::{ErrorCode, FileRange, Str};
+use share::session::{SessionKey, TopicIdPartition};
+use tokio::sync::Notify;
+use wire::{ErrorCode, FileRange, Records, Str};
 
-use super::partition::{Access, SharedPartition};
+use super::partition::{Access, Kind, SharedPartition};
+use super::queue::{Delivery, Wanted};
 use super::settings::GroupSettings;
 use super::walk::{Walked, walk};
 use crate::error_map;
 use crate::request::Request;
 use crate::rights::may_read;
+
+/// How long a fetch without a wait still waits for a queue that is loaded or scanned. Its empty
+/// response then means that there is no record.
+const PENDING_WAIT: Duration = Duration::from_secs(3);
 
 /// The request of a member.
 pub(crate) struct FetchAsk {
@@ -37,7 +44,7 @@ pub(crate) struct FetchAsk {
 /// The result for a partition.
 pub(crate) enum Found {
     /// Records, and the offsets that the member has acquired.
-    Records(FileRange, Vec<AcquiredRange>),
+    Records(Records, Vec<AcquiredRange>),
     /// There is nothing to acquire.
     Nothing,
     /// The partition cannot be read.
@@ -59,6 +66,7 @@ pub(super) struct Fetch<'a> {
 }
 
 struct Target {
+    partition: TopicIdPartition,
     shared: Result<Arc<SharedPartition>, ErrorCode>,
 }
 
@@ -67,7 +75,7 @@ impl FetchAsk {
     pub(crate) async fn fetch(&self, request: &Request) -> Vec<(TopicIdPartition, Found)> {
         let fetch = Fetch::new(request, self);
         let found = fetch.run().await;
-        self.partitions.iter().copied().zip(found).collect()
+        fetch.targets.iter().map(|target| target.partition).zip(found).collect()
     }
 }
 
@@ -75,37 +83,87 @@ impl<'a> Fetch<'a> {
     fn new(request: &'a Request, ask: &'a FetchAsk) -> Self {
         let broker = &request.broker;
         let settings = broker.share_settings(&ask.group_id);
+        let kind = if settings.is_queue { Kind::Queue } else { Kind::Plain };
         let target = |partition: &TopicIdPartition| Target {
+            partition: *partition,
             shared: match may_read(request, partition.topic_id) {
-                true => broker.share_partition(&request.image, &ask.group_id, *partition),
+                true => broker.share_partition(&request.image, &ask.group_id, *partition, kind),
                 false => Err(ErrorCode::TopicAuthorizationFailed),
             },
         };
-        let targets = ask.partitions.iter().map(target).collect();
-        Self { request, ask, settings, targets }
+        let mut targets: Vec<Target> = ask.partitions.iter().map(target).collect();
+        if settings.has_partition_priority {
+            targets.sort_by_key(|target| Reverse(target.partition.partition));
+        }
+        let fetch = Self { request, ask, settings, targets };
+        fetch.shared().filter(|shared| shared.is_queue).for_each(|shared| shared.attend());
+        fetch
     }
 
     async fn run(&self) -> Vec<Found> {
-        let found = self.acquire(true);
+        let (found, is_pending) = self.attempt(true);
         let is_nothing_wanted = self.ask.max_records <= 0 || self.ask.max_bytes == 0;
-        if is_nothing_wanted || is_enough(&found) || self.ask.max_wait.is_zero() {
+        let is_immediate = self.ask.max_wait.is_zero();
+        if is_nothing_wanted || is_enough(&found) || (is_immediate && !is_pending) {
             return found;
         }
         let env = &self.request.broker.env;
-        let deadline = env.now() + self.ask.max_wait;
+        let deadline = env.now() + if is_immediate { PENDING_WAIT } else { self.ask.max_wait };
+        let interruption = Interruption::new(self);
         loop {
             let parked = Registered::new(self);
             // Tries again, because records may have arrived before the registration.
-            let found = self.acquire(true);
-            if is_enough(&found) {
+            let (found, is_pending) = self.attempt(true);
+            if is_enough(&found) || (is_immediate && !is_pending) {
                 return found;
+            }
+            if is_pending {
+                // A long scan goes on at once, and must leave time for other connections.
+                tokio::task::yield_now().await;
             }
             tokio::select! {
                 biased;
+                () = interruption.notify.notified() => return found,
+                () = env.sleep_until(deadline) => return self.attempt(false).0,
                 () = parked.parked.woken() => {}
-                () = env.sleep_until(deadline) => return self.acquire(false),
             }
         }
+    }
+
+    /// Also returns whether a partition of a queue may have records that it could not give yet.
+    fn attempt(&self, waits: bool) -> (Vec<Found>, bool) {
+        if self.settings.is_queue { self.deliver() } else { (self.acquire(waits), false) }
+    }
+
+    /// Acquires records of a queue, which does not wait for `min_bytes`.
+    fn deliver(&self) -> (Vec<Found>, bool) {
+        let mut wanted = Wanted {
+            member: &self.ask.member,
+            records: usize::try_from(self.ask.max_records).unwrap_or(0),
+            bytes: self.ask.max_bytes,
+            takes_whole_batches: !self.ask.has_record_limit,
+            at_least_one_batch: true,
+        };
+        let mut is_pending = false;
+        let deliver = |target: &Target| {
+            let Delivery { found, has_more } = match &target.shared {
+                Ok(shared) => shared.deliver(&self.request.broker, wanted),
+                Err(error) => return Found::Failed(*error),
+            };
+            if let Found::Records(records, ranges) = &found {
+                let count: i64 = ranges.iter().map(AcquiredRange::len).sum();
+                wanted.records = wanted.records.saturating_sub(count as usize);
+                wanted.bytes = wanted.bytes.saturating_sub(records.len());
+                wanted.at_least_one_batch = false;
+            }
+            is_pending |= has_more;
+            if has_more && self.settings.has_partition_priority {
+                wanted.records = 0;
+            }
+            found
+        };
+        let found = self.targets.iter().map(deliver).collect();
+        (found, is_pending)
     }
 
     /// Acquires records if there are enough, or if `waits` is not set.
@@ -155,7 +213,7 @@ impl<'a> Fetch<'a> {
             let settings = &self.settings.partition;
             let read = shared.with(|machine| {
                 let offset = machine.can_acquire(settings).then(|| machine.next_fetch_offset())?;
-                Some(self.read(shared, offset, bytes, false))
+                Some(read(&shared.replica, self.settings.visibility, offset, bytes, false))
             });
             match read {
                 Access::Done(Some(Ok(outcome))) => sum += outcome.bytes() as i64,
@@ -164,39 +222,6 @@ impl<'a> Fetch<'a> {
             }
         }
         sum >= self.ask.min_bytes
-    }
-
-    /// Reads from an offset on. Skips a corrupt batch, as if compaction had removed it. With Apache
-    /// Kafka, the consumer rejects its records.
-    fn read(
-        &self,
-        shared: &SharedPartition,
-        mut offset: i64,
-        max_bytes: u32,
-        at_least_one_batch: bool,
-    ) -> Result<ReadOutcome, ReadError> {
-        loop {
-            let outcome =
-                shared.replica.read(&self.read_ask(offset, max_bytes, at_least_one_batch));
-            let is_corrupt = outcome.as_ref().is_err_and(is_corrupt);
-            match is_corrupt.then(|| shared.replica.offset_after_rot(offset)).flatten() {
-                Some(next) => offset = next,
-                None => return outcome,
-            }
-        }
-    }
-
-    fn read_ask(&self, offset: i64, max_bytes: u32, at_least_one_batch: bool) -> ReadAsk {
-        ReadAsk {
-            offset,
-            max_bytes,
-            at_least_one_batch,
-            visibility: self.settings.visibility,
-            current_leader_epoch: None,
-            last_fetched_epoch: None,
-            follower: None,
-            from_any_replica: false,
-        }
     }
 
     fn acquire_from(&self, target: &Target, left: i64, bytes: u32, one_batch: bool) -> Found {
@@ -231,17 +256,18 @@ impl<'a> Fetch<'a> {
                 return Attempt::Found(Found::Nothing);
             }
             let offset = machine.next_fetch_offset();
-            let outcome = match self.read(shared, offset, bytes, one_batch) {
-                Ok(outcome) => outcome,
-                Err(error) => {
-                    let start = shared.replica.log_start_offset();
-                    if is_out_of_range(&error) && start > machine.start_offset() {
-                        machine.log_start_moved(start);
-                        return Attempt::Again;
+            let outcome =
+                match read(&shared.replica, self.settings.visibility, offset, bytes, one_batch) {
+                    Ok(outcome) => outcome,
+                    Err(error) => {
+                        let start = shared.replica.log_start_offset();
+                        if is_out_of_range(&error) && start > machine.start_offset() {
+                            machine.log_start_moved(start);
+                            return Attempt::Again;
+                        }
+                        return Attempt::Found(failed(&error));
                     }
-                    return Attempt::Found(failed(&error));
-                }
-            };
+                };
             let Some(range) = &outcome.range else { return Attempt::Found(Found::Nothing) };
             let until = machine.end_offset().max(offset).saturating_add(left);
             let reads_markers = self.settings.visibility == Visibility::LastStable;
@@ -294,10 +320,38 @@ fn records(walked: &Walked, range: &FileRange, ranges: Vec<AcquiredRange>) -> Fo
         (Some(first), Some(last)) => (first.first_offset, last.last_offset),
         _ => return Found::Nothing,
     };
-    Found::Records(walked.slice(range, first, last), ranges)
+    Found::Records(walked.slice(range, first, last).into(), ranges)
 }
 
-fn aborted(outcome: &ReadOutcome) -> Vec<AbortedTransaction> {
+/// Reads from an offset on. Skips a corrupt batch, as if compaction had removed it. With Apache
+/// Kafka, the consumer rejects its records.
+pub(super) fn read(
+    replica: &Partition,
+    visibility: Visibility,
+    mut offset: i64,
+    max_bytes: u32,
+    at_least_one_batch: bool,
+) -> Result<ReadOutcome, ReadError> {
+    loop {
+        let outcome = replica.read(&ReadAsk {
+            offset,
+            max_bytes,
+            at_least_one_batch,
+            visibility,
+            current_leader_epoch: None,
+            last_fetched_epoch: None,
+            follower: None,
+            from_any_replica: false,
+        });
+        let is_corrupt = outcome.as_ref().is_err_and(is_corrupt);
+        match is_corrupt.then(|| replica.offset_after_rot(offset)).flatten() {
+            Some(next) => offset = next,
+            None => return outcome,
+        }
+    }
+}
+
+pub(super) fn aborted(outcome: &ReadOutcome) -> Vec<AbortedTransaction> {
     let aborted = outcome.aborted_transactions.iter().flatten();
     aborted
         .map(|transaction| AbortedTransaction {
@@ -311,7 +365,7 @@ fn is_corrupt(error: &ReadError) -> bool {
     error_map::read(error) == ErrorCode::CorruptMessage
 }
 
-fn is_out_of_range(error: &ReadError) -> bool {
+pub(super) fn is_out_of_range(error: &ReadError) -> bool {
     error_map::read(error) == ErrorCode::OffsetOutOfRange
 }
 
@@ -324,6 +378,34 @@ fn failed(error: &ReadError) -> Found {
 fn is_enough(found: &[Found]) -> bool {
     let is_failed = |found: &Found| matches!(found, Found::Failed(_));
     found.iter().any(Found::has_records) || found.iter().all(is_failed)
+}
+
+/// Lets the next request of the session end a wait, until it is dropped.
+struct Interruption<'a> {
+    fetch: &'a Fetch<'a>,
+    key: SessionKey,
+    notify: Arc<Notify>,
+}
+
+impl<'a> Interruption<'a> {
+    fn new(fetch: &'a Fetch<'a>) -> Self {
+        let key = SessionKey {
+            group_id: fetch.ask.group_id.clone(),
+            member_id: fetch.ask.member.clone(),
+        };
+        let notify = Arc::new(Notify::new());
+        fetch.request.broker.shares.waiting().insert(key.clone(), Arc::clone(&notify));
+        Self { fetch, key, notify }
+    }
+}
+
+impl Drop for Interruption<'_> {
+    fn drop(&mut self) {
+        let mut waiting = self.fetch.request.broker.shares.waiting();
+        if waiting.get(&self.key).is_some_and(|notify| Arc::ptr_eq(notify, &self.notify)) {
+            waiting.remove(&self.key);
+        }
+    }
 }
 
 /// A wait that is registered with every partition until it is dropped.

@@ -3,6 +3,7 @@
 //!
 //! One task belongs to it. It reads the state, then writes what changes, one write after the other:
 //! changes that come meanwhile share the next. So the coordinator hears of them in their order.
+//! A queue has another machine and another loop (`queue`), behind the same lock.
 //!
 //! **Invariant:** nothing under its lock awaits.
 
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 use ::coordinator::Call;
 use env::Env;
-use group::{Partitions, StatesBegun};
+use group::{ListStates, Partitions, StatesBegun};
 use replication::{ListAsk, OffsetSpec, Parked, Partition, Visibility};
 use share::coordinator::{self, Read, ReadState, Write};
 use share::partition::{AckError, Acknowledgement, Settings, SharePartition, StateWrite, WriteId};
@@ -20,6 +21,7 @@ use tokio::sync::{Notify, oneshot};
 use wire::{ErrorCode, Str};
 
 use super::persister::{Attempts, ask_coordinators};
+use super::queue::Served;
 use super::settings::OffsetReset;
 use super::state::StateRefusal;
 use crate::error_map;
@@ -32,34 +34,60 @@ const LOOKS_FOR_LATEST: Visibility = Visibility::HighWatermark;
 /// A result, or an error code with its message.
 pub(super) type Result<T> = std::result::Result<T, StateRefusal>;
 
+/// What a share partition is loaded for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// A member of a group that behaves as Kafka's.
+    Plain,
+    /// A member of a queue.
+    Queue,
+    /// `queue.topics`.
+    UnattendedQueue,
+}
+
 /// A share partition.
 pub(super) struct SharedPartition {
     pub(super) key: ShareKey,
     pub(super) replica: Arc<Partition>,
     pub(super) leader_epoch: i32,
+    pub(super) is_queue: bool,
     inner: Mutex<Inner>,
     /// Fetches that wait for a change of this share partition.
     waiting: Mutex<Vec<Arc<Parked>>>,
     /// Wakes the task.
-    work: Notify,
+    pub(super) work: Notify,
 }
 
-enum Phase {
+pub(super) enum Phase {
     /// The task reads the state.
     Loading,
     Active(Box<SharePartition>),
+    Queue(Box<Served>),
     /// The state cannot be read.
     Failed(ErrorCode),
     /// Another broker leads the partition, or no member fetches it.
     Fenced,
 }
 
-struct Inner {
-    phase: Phase,
+impl Phase {
+    /// The result of an access that does not find its machine.
+    pub(super) fn refusal<T>(&self) -> Access<T> {
+        match self {
+            Self::Loading => Access::Loading,
+            Self::Failed(error) => Access::Refused(*error),
+            Self::Active(_) | Self::Queue(_) | Self::Fenced => {
+                Access::Refused(ErrorCode::NotLeaderOrFollower)
+            }
+        }
+    }
+}
+
+pub(super) struct Inner {
+    pub(super) phase: Phase,
     /// Changes that are not written yet.
     writes: Vec<Change>,
     /// No member fetches any more. The share partition ends when everything is written.
-    retires: bool,
+    pub(super) retires: bool,
 }
 
 /// A change that is not written yet, and the sender for its result.
@@ -81,12 +109,19 @@ pub(super) enum Access<T> {
 }
 
 impl SharedPartition {
-    pub(super) fn new(key: ShareKey, replica: Arc<Partition>, leader_epoch: i32) -> Arc<Self> {
+    pub(super) fn new(
+        key: ShareKey,
+        replica: Arc<Partition>,
+        leader_epoch: i32,
+        kind: Kind,
+    ) -> Arc<Self> {
+        let retires = kind == Kind::UnattendedQueue;
         Arc::new(Self {
             key,
             replica,
             leader_epoch,
-            inner: Mutex::new(Inner { phase: Phase::Loading, writes: Vec::new(), retires: false }),
+            is_queue: kind != Kind::Plain,
+            inner: Mutex::new(Inner { phase: Phase::Loading, writes: Vec::new(), retires }),
             waiting: Mutex::default(),
             work: Notify::new(),
         })
@@ -108,26 +143,42 @@ impl SharedPartition {
                 }
                 Access::Done(done)
             }
-            Phase::Loading => Access::Loading,
-            Phase::Failed(error) => Access::Refused(*error),
-            Phase::Fenced => Access::Refused(ErrorCode::NotLeaderOrFollower),
+            other => other.refusal(),
+        }
+    }
+
+    /// A member of a queue fetches.
+    pub(super) fn attend(&self) {
+        let mut inner = self.lock();
+        if std::mem::take(&mut inner.retires)
+            && let Phase::Queue(served) = &mut inner.phase
+        {
+            served.check_epoch();
+            self.work.notify_one();
         }
     }
 
     /// Applies acknowledgements. They count when the receiver gets a result.
     pub(super) fn acknowledge(
         &self,
+        broker: &Broker,
         member: &Str,
         acknowledgements: &[Acknowledgement],
         settings: &Settings,
-        now_ms: i64,
     ) -> Result<Option<oneshot::Receiver<Result<()>>>> {
+        if self.is_queue
+            && let Access::Done(result) =
+                self.with_queue(broker, |served| served.acknowledge(member, acknowledgements))
+        {
+            return result;
+        }
+        let now_ms = broker.shares.now_ms(&broker.env);
         let mut inner = self.lock();
         let Inner { phase, writes, .. } = &mut *inner;
         let machine = match phase {
             Phase::Active(machine) => machine,
             // No member has acquired a record yet.
-            Phase::Loading => return Err(refused(AckError::NotInFlight)),
+            Phase::Loading | Phase::Queue(_) => return Err(refused(AckError::NotInFlight)),
             Phase::Failed(error) => return Err((*error, Str::from(error.text()))),
             Phase::Fenced => return Err(not_leader()),
         };
@@ -140,7 +191,11 @@ impl SharedPartition {
     }
 
     /// Releases the records of a member.
-    pub(super) fn release(&self, member: &Str, settings: &Settings) {
+    pub(super) fn release(&self, broker: &Broker, member: &Str, settings: &Settings) {
+        if self.is_queue {
+            self.with_queue(broker, |served| served.release(member));
+            return;
+        }
         let mut inner = self.lock();
         let Inner { phase, writes, .. } = &mut *inner;
         if let Phase::Active(machine) = phase
@@ -160,6 +215,11 @@ impl SharedPartition {
     pub(super) fn retire(&self) -> bool {
         let mut inner = self.lock();
         inner.retires = true;
+        if self.is_queue {
+            // Its task knows what is left to do.
+            self.work.notify_one();
+            return false;
+        }
         let Phase::Active(machine) = &inner.phase else { return true };
         inner.writes.is_empty() && !machine.has_writes()
     }
@@ -199,7 +259,7 @@ impl SharedPartition {
         waiting.iter().for_each(|parked| parked.wake());
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -208,20 +268,26 @@ impl SharedPartition {
     pub(super) async fn run(self: Arc<Self>, broker: Weak<Broker>, env: Env) {
         let Some(loading) = broker.upgrade() else { return };
         let loaded = self.load(&loading).await;
-        if let Err(error) = &loaded {
-            loading.shares.remove(&self, *error);
-        }
         {
             let mut inner = self.lock();
             if matches!(inner.phase, Phase::Loading) {
-                inner.phase = match loaded {
-                    Ok(machine) => Phase::Active(Box::new(machine)),
-                    Err(error) => Phase::Failed(error),
-                };
+                // Under the lock, so that no change of settings is missed.
+                let phase = loaded.and_then(|(state, offset)| self.start(&loading, &state, offset));
+                inner.phase = phase.unwrap_or_else(Phase::Failed);
             }
+        }
+        let is_failed = matches!(self.lock().phase, Phase::Failed(_));
+        if is_failed {
+            loading.shares.forget(&self);
         }
         drop(loading);
         self.wake();
+        if self.is_queue && !is_failed {
+            self.run_queue(&broker, &env).await;
+            // It may be needed again, in another leader epoch or with another state.
+            broker.upgrade().inspect(|broker| broker.shares.unattended.wake());
+            return;
+        }
         loop {
             let next = match broker.upgrade() {
                 Some(broker) => self.work(&broker).await,
@@ -307,27 +373,53 @@ impl SharedPartition {
         }
     }
 
-    async fn load(&self, broker: &Arc<Broker>) -> std::result::Result<SharePartition, ErrorCode> {
+    /// Reads the state, and chooses the start offset if it has none.
+    async fn load(&self, broker: &Arc<Broker>) -> std::result::Result<(ReadState, i64), ErrorCode> {
         let exists = broker.exists(&self.key);
         let (key, leader_epoch) = (&self.key, self.leader_epoch);
         let read = || Read { key: key.clone(), leader_epoch, exists };
-        let state: ReadState = match self.ask(broker, read).await {
-            Ok(state) => state,
-            Err((error, _)) => {
-                if error == ErrorCode::InvalidRequest {
-                    self.tell_of_lost_state(broker).await;
-                }
-                return Err(as_leader(error));
+        let is_missing =
+            |read: &Result<ReadState>| matches!(read, Err((ErrorCode::InvalidRequest, _)));
+        let mut state = self.ask(broker, read).await;
+        // The state may have been initialized since: not every fetch waits for an assignment.
+        if is_missing(&state) && self.should_have_state(broker).await {
+            state = self.ask(broker, read).await;
+            if is_missing(&state) {
+                self.tell_of_lost_state(broker).await;
             }
-        };
+        }
+        let state = state.map_err(|(error, _)| as_leader(error))?;
         let start_offset = match state.start_offset {
             NO_OFFSET => self.begin(broker, state.state_epoch).await?,
             offset => offset,
         };
-        SharePartition::new(leader_epoch, &state, start_offset).map_err(|error| {
+        Ok((state, start_offset))
+    }
+
+    fn start(
+        &self,
+        broker: &Broker,
+        state: &ReadState,
+        start_offset: i64,
+    ) -> std::result::Result<Phase, ErrorCode> {
+        let phase = match self.is_queue {
+            true => Served::new(broker, &self.key.group_id, state, start_offset)
+                .map(|served| Phase::Queue(Box::new(served))),
+            false => SharePartition::new(self.leader_epoch, state, start_offset)
+                .map(|machine| Phase::Active(Box::new(machine))),
+        };
+        phase.map_err(|error| {
             tracing::error!(key = ?self.key, "invalid share partition state: {error}");
             ErrorCode::UnknownServerError
         })
+    }
+
+    /// Whether the group, if this broker coordinates it, counts the state as initialized.
+    async fn should_have_state(&self, broker: &Broker) -> bool {
+        let ShareKey { group_id, topic_id, partition } = &self.key;
+        let listed = broker.groups.call(group_id, ListStates { group_id: group_id.clone() }).await;
+        let Ok(Ok(listed)) = listed else { return false };
+        listed.get(topic_id).is_some_and(|partitions| partitions.contains(partition))
     }
 
     /// The share coordinator has no state, perhaps after a power failure. Asks the group to
@@ -412,7 +504,7 @@ impl SharedPartition {
     }
 
     /// Asks the share coordinator, and tries again while it is not ready.
-    async fn ask<C, A>(&self, broker: &Arc<Broker>, call: impl Fn() -> C) -> Result<A>
+    pub(super) async fn ask<C, A>(&self, broker: &Arc<Broker>, call: impl Fn() -> C) -> Result<A>
     where
         C: Call<Shard = coordinator::Shard, Answer = std::result::Result<A, coordinator::Error>>
             + RemoteRequest<Answer = Result<A>>,
@@ -426,7 +518,7 @@ impl SharedPartition {
 }
 
 /// The error code that consumers get for an error of the coordinator.
-fn as_leader(error: ErrorCode) -> ErrorCode {
+pub(super) fn as_leader(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::NotCoordinator
         | ErrorCode::CoordinatorNotAvailable
@@ -440,7 +532,7 @@ fn as_leader(error: ErrorCode) -> ErrorCode {
     }
 }
 
-fn refused(error: AckError) -> StateRefusal {
+pub(super) fn refused(error: AckError) -> StateRefusal {
     let code = if error.is_invalid_request() {
         ErrorCode::InvalidRequest
     } else {

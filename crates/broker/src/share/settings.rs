@@ -5,6 +5,7 @@ use group::Bounded;
 use metadata::{Image, ResourceType, features};
 use replication::Visibility;
 use share::partition::Settings;
+use wire::queue;
 
 /// The current settings of a share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +16,10 @@ pub(crate) struct GroupSettings {
     pub(crate) visibility: Visibility,
     /// `share.auto.offset.reset`.
     pub(crate) reset: OffsetReset,
+    /// The group has a dead letter topic or a `queue.*` setting.
+    pub(crate) is_queue: bool,
+    /// `queue.priority=partition`.
+    pub(crate) has_partition_priority: bool,
 }
 
 /// Where a group starts in a partition (kafka-semantics 159).
@@ -38,7 +43,8 @@ impl GroupSettings {
     /// value that cannot be read counts as not set.
     pub(crate) fn of(image: &Image, config: &ServerConfig, group_id: &str) -> Self {
         let share = &config.share;
-        let value = |name| image.configs.value(ResourceType::Group, group_id, name);
+        let own = image.configs.of(ResourceType::Group, group_id);
+        let value = |name: &str| own.and_then(|own| own.get(name));
         let bounded = |name, value_of_all, min, max| {
             let own = value(name).and_then(|own| own.trim().parse().ok());
             Bounded { value: value_of_all, min, max }.with(own)
@@ -78,6 +84,8 @@ impl GroupSettings {
             reset: value("share.auto.offset.reset")
                 .and_then(|value| OffsetReset::read(value.trim()))
                 .unwrap_or(OffsetReset::Latest),
+            is_queue: own.is_some_and(|own| own.keys().any(|name| queue::is_setting(name))),
+            has_partition_priority: is(queue::PRIORITY, "partition"),
         }
     }
 

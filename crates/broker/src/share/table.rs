@@ -1,17 +1,19 @@
 //! The share partitions and share sessions of a broker.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use config::ServerConfig;
 use env::{Env, Instant};
-use metadata::{Image, Update};
+use metadata::{Image, ResourceType, Update};
 use share::ShareKey;
 use share::session::{SessionKey, Sessions, TopicIdPartition};
+use tokio::sync::Notify;
 use wire::{ErrorCode, Str, Uuid};
 
-use super::partition::SharedPartition;
+use super::partition::{Kind, SharedPartition};
+use super::queue::{Counters, QueueSettings, Unattended};
 use super::settings::{GroupSettings, is_enabled};
 use crate::error_map;
 use crate::state::Broker;
@@ -20,6 +22,10 @@ use crate::state::Broker;
 pub(crate) struct Shares {
     pub(super) sessions: Mutex<Sessions>,
     partitions: Mutex<BTreeMap<ShareKey, Arc<SharedPartition>>>,
+    /// The fetches that wait for records. The next request of a session ends the wait.
+    waiting: Mutex<HashMap<SessionKey, Arc<Notify>>>,
+    pub(super) unattended: Unattended,
+    pub(super) counters: Counters,
     began: Instant,
 }
 
@@ -29,6 +35,9 @@ impl Shares {
         Self {
             sessions: Mutex::new(Sessions::new(sessions_max)),
             partitions: Mutex::default(),
+            waiting: Mutex::default(),
+            unattended: Unattended::default(),
+            counters: Counters::default(),
             began: env.now(),
         }
     }
@@ -51,6 +60,36 @@ impl Shares {
         self.lock().get(key).cloned()
     }
 
+    /// The share partitions of queues, of all groups or of one.
+    pub(super) fn queues(&self, group_id: Option<&Str>) -> Vec<Arc<SharedPartition>> {
+        let first = group_id.cloned().unwrap_or_default();
+        let first = ShareKey { group_id: first, topic_id: Uuid::ZERO, partition: i32::MIN };
+        let partitions = self.lock();
+        let all = partitions.range(first..).map(|(_, shared)| shared);
+        let all = all.take_while(|shared| group_id.is_none_or(|id| shared.key.group_id == *id));
+        all.filter(|shared| shared.is_queue).cloned().collect()
+    }
+
+    pub(super) fn waiting(&self) -> MutexGuard<'_, HashMap<SessionKey, Arc<Notify>>> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Ends the wait of a session's fetch, because the member has sent another request. Otherwise
+    /// its response would wait too. Kafka's clients have one request in flight.
+    pub(crate) fn interrupt(&self, key: &SessionKey) {
+        let waiting = self.waiting().remove(key);
+        waiting.inspect(|fetch| fetch.notify_one());
+    }
+
+    /// Takes a share partition out of the table, so that the next fetch loads it again.
+    pub(super) fn forget(&self, partition: &SharedPartition) {
+        let mut partitions = self.lock();
+        let here = partitions.get(&partition.key);
+        if here.is_some_and(|here| std::ptr::eq(&**here, partition)) {
+            partitions.remove(&partition.key);
+        }
+    }
+
     /// Removes a share partition after an error that shows that it is not led here, or has no
     /// state.
     pub(super) fn remove(&self, partition: &SharedPartition, error: ErrorCode) {
@@ -61,19 +100,8 @@ impl Shares {
                 | ErrorCode::GroupIdNotFound
                 | ErrorCode::UnknownTopicOrPartition
         );
-        // A share partition that was never loaded is removed after any error.
-        let is_loading = partition.is_loading();
-        if !is_gone && !is_loading {
-            return;
-        }
-        {
-            let mut partitions = self.lock();
-            let here = partitions.get(&partition.key);
-            if here.is_some_and(|here| std::ptr::eq(&**here, partition)) {
-                partitions.remove(&partition.key);
-            }
-        }
-        if is_gone && !is_loading {
+        if is_gone {
+            self.forget(partition);
             partition.fence();
         }
     }
@@ -104,11 +132,16 @@ impl Broker {
         image: &Image,
         group_id: &Str,
         wanted: TopicIdPartition,
+        kind: Kind,
     ) -> Result<Arc<SharedPartition>, ErrorCode> {
         let TopicIdPartition { topic_id, partition } = wanted;
         let key = ShareKey { group_id: group_id.clone(), topic_id, partition };
         if let Some(here) = self.shares.get(&key) {
-            return Ok(here);
+            if here.is_queue == (kind != Kind::Plain) {
+                return Ok(here);
+            }
+            // The settings have changed while it was created.
+            self.shares.remove(&here, ErrorCode::NotLeaderOrFollower);
         }
         let topic = image.topics.by_id(topic_id).ok_or(ErrorCode::UnknownTopicId)?;
         let registered = topic.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
@@ -123,7 +156,7 @@ impl Broker {
         let mut is_new = false;
         let shared = entry.or_insert_with(|| {
             is_new = true;
-            SharedPartition::new(key, replica, registered.leader_epoch)
+            SharedPartition::new(key, replica, registered.leader_epoch, kind)
         });
         let shared = Arc::clone(shared);
         drop(partitions);
@@ -148,7 +181,7 @@ impl Broker {
         for TopicIdPartition { topic_id, partition } in partitions {
             let share = ShareKey { group_id: key.group_id.clone(), topic_id, partition };
             if let Some(shared) = self.shares.get(&share) {
-                shared.release(&key.member_id, &settings);
+                shared.release(self, &key.member_id, &settings);
             }
         }
     }
@@ -173,10 +206,14 @@ impl Broker {
 
     /// Follows a change of the cluster, after the replicas have. Fences share partitions whose
     /// partition has another leader or leader epoch.
-    pub fn follow_shares(&self, update: &Update) {
+    pub fn follow_shares(self: &Arc<Self>, update: &Update) {
         if update.changes.features && !is_enabled(&update.after) {
             self.shares.sessions().clear();
             self.shares.fence(None, |_| true);
+        }
+        let configs = update.changes.configs.iter();
+        for group in configs.filter(|resource| resource.resource_type == ResourceType::Group) {
+            self.follow_group_settings(&update.after, &group.name);
         }
         let deleted = &update.changes.deleted_topics;
         if deleted.is_empty() && update.changes.topics.is_empty() {
@@ -188,6 +225,31 @@ impl Broker {
         self.shares.fence(None, |shared| {
             is_changed(shared.key.topic_id) && !self.still_leads(&update.after, shared)
         });
+        self.shares.unattended.wake();
+    }
+
+    /// Starts to serve the `queue.topics` of all groups.
+    pub(crate) fn start_queues(self: &Arc<Self>) {
+        let image = self.image();
+        for (group_id, _) in image.configs.of_type(ResourceType::Group) {
+            self.shares.unattended.start_for(self, &image, group_id);
+        }
+    }
+
+    /// A group that becomes a queue, or stops being one, is loaded again from its stored state.
+    fn follow_group_settings(self: &Arc<Self>, image: &Image, group_id: &Str) {
+        let is_queue = GroupSettings::of(image, &self.config(), group_id).is_queue;
+        self.shares.fence(Some(group_id), |shared| shared.is_queue != is_queue);
+        for shared in self.shares.queues(Some(group_id)) {
+            let settings = QueueSettings::of(image, &self.config(), group_id);
+            shared.with_queue(self, |served| served.configure(settings));
+            shared.work.notify_one();
+        }
+        if !is_queue {
+            self.shares.counters.forget(group_id);
+        }
+        self.shares.unattended.start_for(self, image, group_id);
+        self.shares.unattended.wake();
     }
 
     fn still_leads(&self, image: &Image, shared: &SharedPartition) -> bool {
@@ -203,6 +265,7 @@ impl Drop for Shares {
     /// Ends the tasks of the share partitions.
     fn drop(&mut self) {
         self.fence(None, |_| true);
+        self.unattended.wake();
     }
 }
 

@@ -62,6 +62,15 @@ pub(super) fn walk(range: &FileRange, until: i64, reads_markers: bool) -> io::Re
 }
 
 impl Walked {
+    /// The last offset of each batch, and its part of the range.
+    pub(super) fn ranges(&self, range: &FileRange) -> impl Iterator<Item = (i64, FileRange)> {
+        let begins = std::iter::once(0).chain(self.ends.iter().copied());
+        self.batches.iter().zip(begins.zip(&self.ends)).map(|(batch, (begin, end))| {
+            let (source, offset) = (range.source.clone(), range.offset + begin);
+            (batch.last_offset, FileRange { source, offset, len: end - begin })
+        })
+    }
+
     /// The part of the range with these offsets.
     pub(super) fn slice(&self, range: &FileRange, first: i64, last: i64) -> FileRange {
         let from = self.batches.partition_point(|batch| batch.last_offset < first);

@@ -11,6 +11,7 @@ use wire::messages::{AlterConfigsRequest, AlterConfigsResponse};
 use wire::{ErrorCode, Str};
 
 use super::incremental_alter_configs::{Refused, Resources};
+use super::queue_rights::take_denied;
 use crate::handle::Handle;
 
 impl Handle {
@@ -31,7 +32,17 @@ impl Handle {
         };
         let altered = match wanted.resources.is_empty() {
             true => Ok(Vec::new()),
-            false => self.ask(None, move |ctx| ctx.machine.legacy_alter_configs(&wanted)).await,
+            false => {
+                let context = context.clone();
+                self.ask(None, move |ctx| {
+                    let mut wanted = wanted;
+                    let denied = take_denied(&context, ctx.machine.image(), &mut wanted.resources);
+                    let mut decision = ctx.machine.legacy_alter_configs(&wanted)?;
+                    decision.response.extend(denied);
+                    Ok(decision)
+                })
+                .await
+            }
         };
         let responses = match altered {
             Ok(altered) => {

@@ -10,6 +10,7 @@ use wire::messages::incremental_alter_configs_response::AlterConfigsResourceResp
 use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 use wire::{ErrorCode, Str};
 
+use super::queue_rights::take_denied;
 use crate::handle::Handle;
 
 impl Handle {
@@ -37,7 +38,15 @@ impl Handle {
         let altered = match wanted.resources.is_empty() {
             true => Ok(Vec::new()),
             false => {
-                self.ask(None, move |ctx| ctx.machine.incremental_alter_configs(&wanted)).await
+                let context = context.clone();
+                self.ask(None, move |ctx| {
+                    let mut wanted = wanted;
+                    let denied = take_denied(&context, ctx.machine.image(), &mut wanted.resources);
+                    let mut decision = ctx.machine.incremental_alter_configs(&wanted)?;
+                    decision.response.extend(denied);
+                    Ok(decision)
+                })
+                .await
             }
         };
         let responses = match altered {

@@ -23,5 +23,6 @@ mod endpoints;
 mod envelope;
 mod incremental_alter_configs;
 mod list_partition_reassignments;
+mod queue_rights;
 mod unregister_broker;
 mod update_features;

@@ -58,6 +58,7 @@ fn in_topic<'a>(group: &'a str, topic: &'a str, lags: &[PartitionLag]) -> InTopi
 pub(crate) async fn write(sources: &Sources, page: &mut Page, left_out: &mut LeftOut) {
     let broker = &sources.parts.broker;
     write_shards(&broker.groups().shards(), &mut page.text);
+    broker.write_queue_metrics(&mut page.text, sources.selection.entities_max);
     let groups = broker.group_lags().await;
     let topics = || groups.iter().flat_map(|group| group.topics.iter().map(move |t| (group, t)));
     let offsets: usize = topics().map(|(_, (_, lags))| lags.len()).sum();

@@ -1,0 +1,24 @@
+//! Queues: share groups with a dead letter topic or a `queue.*` setting. `share::queue` decides.
+//!
+//! `served` is a queue's share partition on its leader, and `task` stores its state. `scan` reads
+//! keys and times from the log, `deliver` finds the batches of the records that a member acquires.
+//! `dead_letters` forwards records that were given up: `letter` builds them, `target` writes them.
+//! `unattended` serves `queue.topics` without consumers. `stats` answers tools and metrics.
+
+mod dead_letters;
+mod deliver;
+mod letter;
+mod scan;
+mod served;
+mod settings;
+mod stats;
+mod target;
+mod task;
+mod unattended;
+
+pub(super) use deliver::{Delivery, Wanted};
+pub(super) use served::Served;
+pub(super) use settings::QueueSettings;
+pub(super) use stats::Counters;
+pub(crate) use target::{RemoteDeadLetters, check_dead_letter_topic};
+pub(super) use unattended::Unattended;

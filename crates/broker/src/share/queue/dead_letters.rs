@@ -1,0 +1,187 @@
+//! Forwards the records that a queue has given up to its dead letter topic.
+//!
+//! A record is finished only when that topic has it. Failures are repeated without a limit, and a
+//! record that cannot be written does not hold up the others.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use env::{Backoff, Instant};
+use records::{BatchBuilder, Compression, Record};
+use share::queue::DeadLetter;
+use wire::{Bytes, Str};
+
+use super::letter::Route;
+use super::scan::bytes_of;
+use super::settings::QueueSettings;
+use super::target::{Error, Target, takes_dead_letters};
+use crate::share::partition::{Access, SharedPartition};
+use crate::state::Broker;
+
+/// The most records, and about the most bytes, that are read for one round.
+const ROUND_RECORDS: usize = 500;
+const ROUND_BYTES: usize = 1 << 20;
+/// More than the encoding adds to a record in a batch, and to a header.
+const OVERHEAD_BYTES: usize = 32;
+/// The first and the longest pause after a failure.
+const RETRY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
+/// Failures are logged once they last for the first time, and then at intervals of the second.
+const WARNINGS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+
+/// Dead letters that are written together.
+struct Round {
+    /// Their offsets in the source, including those that would continue a cycle.
+    offsets: Vec<i64>,
+    batch: BatchBuilder,
+}
+
+impl SharedPartition {
+    /// Runs until no dead letter is left.
+    pub(super) async fn forward_dead_letters(self: Arc<Self>, weak: Weak<Broker>) {
+        let mut retry = Backoff::new(RETRY.0, RETRY.1);
+        let (mut from, mut warn_at) = (0, None::<Instant>);
+        while let Some(broker) = weak.upgrade() {
+            let next = self.with_queue(&broker, |served| {
+                let next = |from| served.machine.dead_letters(from).take(ROUND_RECORDS).collect();
+                let dead: Vec<DeadLetter> = next(from);
+                let dead = if dead.is_empty() { next(0) } else { dead };
+                served.is_forwarding = !dead.is_empty();
+                (dead, Arc::clone(&served.settings))
+            });
+            let Access::Done((dead, settings)) = next else { return };
+            let (Some(first), Some(topic)) = (dead.first(), &settings.dead_letter_topic) else {
+                return;
+            };
+            let Err(error) = self.forward(&broker, topic, &settings, &dead).await else {
+                retry.reset();
+                continue;
+            };
+            if matches!(error, Error::TooLarge(_) | Error::Unreadable(_)) {
+                from = first.offset + 1;
+            }
+            let (env, group) = (broker.env.clone(), &self.key.group_id);
+            broker.shares.counters.update(group, |counts| counts.failures += 1);
+            drop(broker);
+            if *warn_at.get_or_insert_with(|| env.now() + WARNINGS.0) <= env.now() {
+                warn_at = Some(env.now() + WARNINGS.1);
+                tracing::warn!("share group {group} cannot write dead letters to {topic}: {error}");
+            }
+            env.sleep(retry.next(env.random())).await;
+        }
+    }
+
+    /// Writes some of `dead`, at least the first.
+    async fn forward(
+        &self,
+        broker: &Arc<Broker>,
+        topic: &Str,
+        settings: &QueueSettings,
+        dead: &[DeadLetter],
+    ) -> Result<(), Error> {
+        let target = Target::find(broker, topic, self.key.partition)?;
+        let route = Route {
+            group: &self.key.group_id,
+            topic: self.replica.topic(),
+            partition: self.key.partition,
+            is_chained: takes_dead_letters(&broker.image(), self.replica.topic()),
+            target: topic,
+            copies_records: settings.copies_records,
+            now_ms: broker.env.clock().wall_ms(),
+        };
+        let (count, sources) = match route.copies_records || route.is_chained {
+            true => self.read_sources(settings, dead)?,
+            false => (dead.len(), BTreeMap::new()),
+        };
+        let Round { offsets, batch } =
+            round(&route, &dead[..count], sources, target.batch_bytes_max);
+        let written = u64::from(batch.record_count().unsigned_abs());
+        if written > 0 {
+            let batch =
+                fitted(batch, target.batch_bytes_max).ok_or(Error::TooLarge(dead[0].offset))?;
+            target.write(broker, batch).await?;
+        }
+        self.with_queue(broker, |served| {
+            offsets.iter().for_each(|offset| served.machine.dead_letter_written(*offset));
+        });
+        let cycles = offsets.len() as u64 - written;
+        broker.shares.counters.update(&self.key.group_id, |counts| {
+            if counts.cycles == 0 && cycles > 0 {
+                tracing::warn!(
+                    "share group {} drops dead letters that cycle through {topic}",
+                    route.group
+                );
+            }
+            counts.dead_letters += written;
+            counts.cycles += cycles;
+        });
+        Ok(())
+    }
+
+    /// Reads the records of the first dead letters, and says how many these are. A record that is
+    /// corrupt, or that compaction has removed, is missing.
+    fn read_sources(
+        &self,
+        settings: &QueueSettings,
+        dead: &[DeadLetter],
+    ) -> Result<(usize, BTreeMap<i64, Record>), Error> {
+        let offsets: Vec<i64> = dead.iter().map(|dead| dead.offset).collect();
+        let picked = self.pick(&offsets, settings.visibility, ROUND_BYTES as u64, true);
+        let picked = picked.map_err(|error| Error::Unreadable(error.to_string()))?;
+        if picked.count == 0 {
+            return Err(Error::Unreadable(format!("offset {} is not available", dead[0].offset)));
+        }
+        let bytes_max = self.replica.produce_rules().max_decompressed_bytes;
+        let (mut sources, mut size) = (BTreeMap::new(), 0);
+        for range in &picked.ranges {
+            let bytes = bytes_of(range).map_err(|error| Error::Unreadable(error.to_string()))?;
+            for batch in records::batches(&bytes).map_while(Result::ok) {
+                let records = batch.verify_crc().and_then(|()| batch.records(bytes_max));
+                for record in records.iter().flatten().map_while(Result::ok) {
+                    let Ok(place) = offsets.binary_search(&record.offset) else { continue };
+                    if size > ROUND_BYTES {
+                        return Ok((place, sources));
+                    }
+                    size += record.size;
+                    sources.insert(record.offset, record.to_record());
+                }
+            }
+        }
+        Ok((picked.count, sources))
+    }
+}
+
+/// Takes as many dead letters as fit into one batch, at least one.
+fn round(
+    route: &Route<'_>,
+    dead: &[DeadLetter],
+    mut sources: BTreeMap<i64, Record>,
+    bytes_max: usize,
+) -> Round {
+    let mut round = Round { offsets: Vec::new(), batch: BatchBuilder::new(0) };
+    for dead in dead {
+        if let Some(letter) = route.letter(*dead, sources.remove(&dead.offset)) {
+            if !round.offsets.is_empty() && round.batch.size() + size_of_letter(&letter) > bytes_max
+            {
+                break;
+            }
+            round.batch.push(&letter);
+        }
+        round.offsets.push(dead.offset);
+    }
+    round
+}
+
+fn size_of_letter(letter: &Record) -> usize {
+    let size = |key: usize, value: &Option<Bytes>| {
+        OVERHEAD_BYTES + key + value.as_ref().map_or(0, Bytes::len)
+    };
+    let headers = letter.headers.iter().map(|header| size(header.key.len(), &header.value));
+    size(letter.key.as_ref().map_or(0, Bytes::len), &letter.value) + headers.sum::<usize>()
+}
+
+/// A record may have fitted into its own topic only because it was compressed.
+fn fitted(batch: BatchBuilder, bytes_max: usize) -> Option<Bytes> {
+    let batch = if batch.size() > bytes_max { batch.codec(Compression::Zstd) } else { batch };
+    Some(batch.build()).filter(|batch| batch.len() <= bytes_max)
+}

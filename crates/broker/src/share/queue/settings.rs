@@ -1,0 +1,79 @@
+//! The settings of a queue.
+
+use config::table::{self, GROUP};
+use config::{ServerConfig, Value};
+use metadata::{ConfigMap, Image, ResourceType};
+use replication::Visibility;
+use share::queue::Settings;
+use wire::{Str, queue};
+
+use crate::share::settings::GroupSettings;
+
+/// The current settings of a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::share) struct QueueSettings {
+    pub(super) machine: Settings,
+    pub(super) visibility: Visibility,
+    /// `errors.deadletterqueue.topic.name`.
+    pub(super) dead_letter_topic: Option<Str>,
+    /// `errors.deadletterqueue.copy.record.enable`.
+    pub(super) copies_records: bool,
+    /// `queue.topics`.
+    pub(super) topics: Vec<Str>,
+}
+
+impl QueueSettings {
+    pub(in crate::share) fn of(image: &Image, config: &ServerConfig, group_id: &str) -> Self {
+        let group = GroupSettings::of(image, config, group_id);
+        let none = ConfigMap::new();
+        let own = image.configs.of(ResourceType::Group, group_id).map_or(&none, |own| &**own);
+        let text = |name: &str| own.get(name).map_or("", |text| text.trim());
+        let mut share = group.partition;
+        if let Ok(limit @ 0..) = i16::try_from(number(own, "queue.delivery.limit")) {
+            share.delivery_count_limit = limit;
+        }
+        let dead_letter_topic = Some(text(queue::DEAD_LETTER_TOPIC)).filter(|it| !it.is_empty());
+        Self {
+            machine: Settings {
+                share,
+                has_dead_letters: dead_letter_topic.is_some(),
+                backoff_ms: number(own, "queue.backoff.ms"),
+                backoff_max_ms: number(own, "queue.backoff.max.ms"),
+                delay_ms: number(own, "queue.delay.ms"),
+                ttl_ms: Some(number(own, "queue.ttl.ms")).filter(|ms| *ms >= 0),
+                has_header_times: is_on(own, "queue.headers.enable"),
+                has_key_order: text("queue.order") == "key",
+                has_header_priority: text(queue::PRIORITY) == "header",
+            },
+            visibility: group.visibility,
+            dead_letter_topic: dead_letter_topic.map(Str::copy_from),
+            copies_records: is_on(own, queue::DEAD_LETTER_COPY),
+            topics: topics(own),
+        }
+    }
+}
+
+/// `queue.topics`, each once.
+pub(super) fn topics(own: &ConfigMap) -> Vec<Str> {
+    let names = own.get(queue::TOPICS).into_iter().flat_map(|list| list.split(','));
+    let mut names: Vec<&str> = names.map(str::trim).filter(|name| !name.is_empty()).collect();
+    names.sort_unstable();
+    names.dedup();
+    names.into_iter().map(Str::copy_from).collect()
+}
+
+pub(super) fn is_on(own: &ConfigMap, name: &str) -> bool {
+    own.get(name).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
+/// The value of a group setting, or its default.
+fn number(own: &ConfigMap, name: &str) -> i64 {
+    let value = table::find(GROUP, name).and_then(|row| {
+        own.get(name).and_then(|text| row.parse(text).ok()).or_else(|| Value::default_of(row))
+    });
+    match value {
+        Some(Value::Long(number)) => number,
+        Some(Value::Int(number)) => number.into(),
+        _ => -1,
+    }
+}

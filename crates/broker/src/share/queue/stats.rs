@@ -1,0 +1,178 @@
+//! The depth and the counters of queues, for tools and for metrics.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use metrics::Text;
+use metrics::table::queues as table;
+use replication::Partition;
+use share::ShareKey;
+use share::coordinator::Summary;
+use share::partition::RecordState;
+use share::queue::{Cause, Stats};
+use wire::extensions::QueueStats;
+use wire::{ErrorCode, Str};
+
+use crate::share::partition::{Access, Phase, SharedPartition};
+use crate::state::Broker;
+
+/// The labels of [`Cause::ALL`].
+const CAUSES: [&str; Cause::ALL.len()] =
+    ["rejected", "delivery_limit", "expired", "invalid_header"];
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Counts {
+    discarded: [u64; CAUSES.len()],
+    pub(super) dead_letters: u64,
+    pub(super) failures: u64,
+    pub(super) cycles: u64,
+}
+
+/// The counters by group.
+#[derive(Debug, Default)]
+pub(in crate::share) struct Counters(Mutex<BTreeMap<Str, Counts>>);
+
+impl Counters {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Str, Counts>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn update(&self, group_id: &Str, change: impl FnOnce(&mut Counts)) {
+        change(self.lock().entry(group_id.clone()).or_default());
+    }
+
+    pub(super) fn count_discarded(&self, group_id: &Str, more: [u64; CAUSES.len()]) {
+        if more.iter().any(|count| *count > 0) {
+            self.update(group_id, |counts| {
+                counts.discarded.iter_mut().zip(more).for_each(|(count, more)| *count += more);
+            });
+        }
+    }
+
+    /// The group is not a queue any more.
+    pub(in crate::share) fn forget(&self, group_id: &Str) {
+        self.lock().remove(group_id);
+    }
+}
+
+/// The statistics of a share partition of which only the start and the number of finished offsets
+/// above it are known. After records were deleted, the depth is an upper bound.
+fn summarized(replica: &Partition, start_offset: i64, finished: i64) -> (i64, Stats) {
+    let first = start_offset.max(replica.log_start_offset());
+    let finished = (finished - (first - start_offset)).max(0);
+    (
+        first,
+        Stats { depth: (replica.high_watermark() - first - finished).max(0), ..Stats::default() },
+    )
+}
+
+fn complete(replica: &Partition, (start_offset, stats): (i64, Stats)) -> QueueStats {
+    let oldest = || stats.oldest_timestamp.or_else(|| replica.time_at(start_offset));
+    QueueStats {
+        start_offset,
+        end_offset: replica.high_watermark(),
+        depth: stats.depth,
+        acquired: stats.acquired as i64,
+        delayed: stats.delayed as i64,
+        dead_letters: stats.dead_letters as i64,
+        oldest_timestamp: (stats.depth > 0).then(oldest).flatten().unwrap_or(-1),
+        ..QueueStats::default()
+    }
+}
+
+impl SharedPartition {
+    /// The start offset and the statistics, and the state epoch of a queue. `None` unless loaded.
+    fn stats(&self, broker: &Broker) -> Option<((i64, Stats), Option<i32>)> {
+        if let Phase::Active(machine) = &self.lock().phase {
+            let (start_offset, stats) = summarized(
+                &self.replica,
+                machine.start_offset(),
+                machine.delivery_complete_count(),
+            );
+            let acquired = machine.runs().filter(|run| run.2 == RecordState::Acquired);
+            let acquired = acquired.map(|(first, last, ..)| (last - first + 1) as usize).sum();
+            return Some(((start_offset, Stats { acquired, ..stats }), None));
+        }
+        let stats = self.with_queue(broker, |served| {
+            let stats = served.machine.stats(self.replica.high_watermark());
+            ((served.machine.start_offset(), stats), Some(served.state_epoch))
+        });
+        match stats {
+            Access::Done(stats) => Some(stats),
+            Access::Loading | Access::Refused(_) => None,
+        }
+    }
+}
+
+impl Broker {
+    /// The statistics of a share partition that this broker leads. `stored` is its stored state.
+    pub(crate) fn queue_stats(&self, key: &ShareKey, stored: &Summary) -> Option<QueueStats> {
+        let image = self.image();
+        let replica = self.replicas.get(&image.topics.by_id(key.topic_id)?.name, key.partition);
+        let replica = replica.ok().filter(|replica| replica.is_leader())?;
+        if let Some(shared) = self.shares.get(key)
+            && let Some((stats, state_epoch)) = shared.stats(self)
+        {
+            if state_epoch.is_none_or(|epoch| epoch >= stored.state_epoch) {
+                return Some(complete(&replica, stats));
+            }
+            // The state was reset through another broker.
+            self.shares.remove(&shared, ErrorCode::FencedStateEpoch);
+        }
+        let finished = stored.delivery_complete_count.max(0).into();
+        let stats = || complete(&replica, summarized(&replica, stored.start_offset, finished));
+        (stored.start_offset >= 0).then(stats)
+    }
+
+    /// Writes the metrics of queues, at most `max` samples of each.
+    pub fn write_queue_metrics(&self, text: &mut Text, max: usize) {
+        let now_ms = self.env.clock().wall_ms();
+        let mut sums: BTreeMap<(Str, Str), [i64; 5]> = BTreeMap::new();
+        for shared in self.shares.queues(None) {
+            let Some((stats, _)) = shared.stats(self) else { continue };
+            let stats = complete(&shared.replica, stats);
+            let name = (shared.key.group_id.clone(), shared.replica.topic().clone());
+            let [depth, acquired, delayed, dead, age_ms] = sums.entry(name).or_default();
+            *depth += stats.depth;
+            *acquired += stats.acquired;
+            *delayed += stats.delayed;
+            *dead += stats.dead_letters;
+            if stats.oldest_timestamp >= 0 {
+                *age_ms = (*age_ms).max(now_ms - stats.oldest_timestamp);
+            }
+        }
+        let counters = self.shares.counters.lock().clone();
+        if sums.is_empty() && counters.is_empty() {
+            return;
+        }
+        let gauges =
+            [&table::DEPTH, &table::IN_FLIGHT, &table::DELAYED, &table::DEAD_LETTERS_PENDING];
+        for (place, gauge) in gauges.into_iter().enumerate() {
+            let mut family = text.family(gauge);
+            for ((group, topic), sums) in sums.iter().take(max) {
+                family.sample([group, topic], sums[place]);
+            }
+        }
+        let mut family = text.family(&table::OLDEST_AGE);
+        for ((group, topic), [.., age_ms]) in sums.iter().take(max) {
+            family.sample([group, topic], *age_ms as f64 / 1000.0);
+        }
+        write_counters(text, counters.iter().take(max).collect());
+    }
+}
+
+fn write_counters(text: &mut Text, groups: Vec<(&Str, &Counts)>) {
+    let mut family = text.family(&table::DISCARDED);
+    for (group, counts) in &groups {
+        for (cause, count) in CAUSES.into_iter().zip(counts.discarded) {
+            family.sample([group, cause], count);
+        }
+    }
+    let counters = [&table::DEAD_LETTERS, &table::DEAD_LETTER_FAILURES, &table::DEAD_LETTER_CYCLES];
+    for (place, counter) in counters.into_iter().enumerate() {
+        let mut family = text.family(counter);
+        for (group, counts) in &groups {
+            family.sample([group], [counts.dead_letters, counts.failures, counts.cycles][place]);
+        }
+    }
+}
