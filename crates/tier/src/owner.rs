@@ -7,7 +7,8 @@
 //!
 //! Owners renew the claim after they have changed the store. A broker that starts may be a copy that
 //! has the latest claim. It therefore writes a random *challenge* and waits: a running owner answers
-//! with a new claim, which only its own cluster has.
+//! with a new claim, which only its own cluster has. If nobody answers, the broker takes over,
+//! unless its directories are known to be copies: their original may only be stopped.
 
 use std::time::Duration;
 
@@ -94,6 +95,11 @@ pub enum Refusal {
          directories, or has lost records of __remote_log_metadata"
     )]
     Outdated,
+    #[error(
+        "this broker's log directories were copied or moved, and their original may still need the \
+         objects"
+    )]
+    Copied,
     #[error("its marker cannot be used: {0}")]
     Invalid(Error),
 }
@@ -134,6 +140,8 @@ pub enum Standing {
     Starting,
     /// Its challenge has been in the store since this time.
     Challenging(Uuid, Duration),
+    /// Nobody has answered its challenge in time, and it runs on a copy.
+    Unanswered(Uuid),
     Owner,
     /// The last verdict was a refusal.
     Refused,
@@ -144,33 +152,51 @@ pub enum Standing {
 pub enum Step {
     Challenge,
     Wait,
+    /// Is [refused](Refusal::Copied) until this challenge is answered.
+    Yield(Uuid),
     /// Writes a new claim, and is then an owner.
     Claim,
     /// Is an owner.
     Own,
 }
 
+/// What a broker knows about itself.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Candidate {
+    /// It has used the store since its last claim.
+    pub has_changed: bool,
+    /// Its log directories are copies.
+    pub is_copy: bool,
+}
+
 impl Standing {
-    /// `challenge` is the one in the store, and `now` is on a monotonic clock. `has_changed` tells
-    /// whether this broker has used the store since its last claim.
+    /// `challenge` is the one in the store, read after the marker. `now` is on a monotonic clock.
     pub fn next(
         self,
         marker: &Marker,
         challenge: Option<Uuid>,
-        has_changed: bool,
+        broker: Candidate,
         now: Duration,
     ) -> Step {
+        // A challenge that has replaced its own is later, so an answer to it proves as much.
+        let is_answered = |own| marker.answers.is_some_and(|it| it == own || Some(it) == challenge);
         match self {
             Self::Starting | Self::Refused => Step::Challenge,
-            Self::Challenging(own, _) if marker.answers == Some(own) => Step::Own,
+            Self::Challenging(own, _) | Self::Unanswered(own) if is_answered(own) => Step::Own,
             Self::Challenging(_, since)
                 if now < since + marker.check_interval * CHECKS_TO_ANSWER =>
             {
                 Step::Wait
             }
-            Self::Owner if marker.answers == challenge && !has_changed => Step::Own,
+            Self::Challenging(own, _) if broker.is_copy => Step::Yield(own),
+            Self::Unanswered(own) => Step::Yield(own),
+            Self::Owner if marker.answers == challenge && !broker.has_changed => Step::Own,
             Self::Challenging(..) | Self::Owner => Step::Claim,
         }
+    }
+
+    pub fn is_refused(self) -> bool {
+        matches!(self, Self::Refused | Self::Unanswered(_))
     }
 }
 

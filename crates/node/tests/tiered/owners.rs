@@ -191,6 +191,55 @@ fn a_copy_of_a_running_cluster_cannot_touch_its_objects() {
     }
 }
 
+/// The copy has all claims, and nobody answers its challenge.
+#[test]
+fn a_copy_of_a_stopped_cluster_cannot_touch_its_objects() {
+    for count in [1, 2] {
+        on_cluster(count, SWEEPING, async |world| {
+            world.with_history(&[1]).await;
+            world.env.sleep(A_WHILE).await;
+            world.hosts.iter().for_each(SimNode::kill);
+            let (mut copy, objects) = (world.copy(), world.objects());
+            copy.start_all().await;
+            copy.admin.delete_topics(&[TOPIC]).await.unwrap();
+            copy.refuses(count, "were copied or moved").await;
+            copy.hosts.iter().for_each(SimNode::kill);
+            copy.start_all().await;
+            copy.refuses(1, "were copied or moved").await;
+            assert_eq!(world.objects(), objects);
+            world.start_all().await;
+            world.until(async || world.offset(EARLIEST).await == 0).await;
+            world.produce(12..22).await;
+            world.until_offset(EARLIEST_LOCAL, 20).await;
+            assert_eq!(world.read().await, numbers(0..22));
+            copy.refuses(1, "runs on a copy").await;
+        });
+    }
+}
+
+#[test]
+fn a_cluster_that_moved_to_other_disks_adopts_its_store_once() {
+    on_cluster(2, &[], async |world| {
+        world.with_history(&[1]).await;
+        world.env.sleep(A_WHILE).await;
+        world.hosts.iter().for_each(SimNode::kill);
+        let mut moved = world.copy();
+        moved.start_all().await;
+        let code = moved.refuses(2, "were copied or moved").await;
+        moved.restart_on(2, "", Some(code)).await;
+        // The leader needs no code: the new owner answers its challenge.
+        moved.produce(12..22).await;
+        moved.until_offset(EARLIEST_LOCAL, 20).await;
+        moved.hosts.iter().for_each(SimNode::kill);
+        moved.start.adoption_code = None;
+        moved.start_all().await;
+        moved.until(async || moved.offset(EARLIEST).await == 0).await;
+        moved.produce(22..27).await;
+        moved.until_offset(EARLIEST_LOCAL, 25).await;
+        assert_eq!((moved.read().await, moved.refusal(1).await), (numbers(0..27), None));
+    });
+}
+
 #[test]
 fn an_older_copy_is_refused_while_the_original_is_stopped_until_it_adopts_the_store() {
     on_cluster(1, SWEEPING, async |world| {

@@ -35,7 +35,7 @@ pub(super) enum Failure {
     #[error(
         "tiered storage in {location} is read-only, and local segments are kept, because {refusal}. \
          Correct the store's URL. If this store has all objects and no other cluster needs them, \
-         restart one broker with {setting} (see \"Move the store\" in the tiered storage guide)"
+         restart one broker with {setting} (see \"Store ownership\" in the tiered storage guide)"
     )]
     Refused { location: String, refusal: tier::owner::Refusal, setting: String },
     #[error("the leader did not tell {0}")]

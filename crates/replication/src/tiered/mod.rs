@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `metadata` | follows and writes `__remote_log_metadata` |
 //! | `bucket` | reads and writes the objects of a segment |
-//! | `owner` | makes sure that the store is this cluster's |
+//! | `owner`, `copied_dirs` | make sure that the store is this cluster's |
 //! | `maintain` | one task per partition: retention, then `delete`, `copy` and `clean` on the leader |
 //! | `read`, `cache`, `aborted`, `read_failures` | serve fetches from chunks on the local disk |
 //! | `sweep` | deletes objects that were written after their segment was deleted |
@@ -21,6 +21,7 @@ mod aborted;
 mod bucket;
 mod cache;
 mod clean;
+mod copied_dirs;
 mod copy;
 mod delete;
 mod error;

@@ -7,7 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::Instant;
 use object_storage::ErrorKind;
-use tier::owner::{self, CHECK_INTERVAL_MAX, Claim, Marker, Refusal, Standing, Step, Verdict};
+use tier::owner::{
+    self, CHECK_INTERVAL_MAX, Candidate, Claim, Marker, Refusal, Standing, Step, Verdict,
+};
 use tier::{Event, ObjectKind, PartitionId};
 use wire::Uuid;
 
@@ -25,10 +27,12 @@ const REMINDER: Duration = Duration::from_secs(600);
 #[derive(Default)]
 pub(super) struct Ownership {
     standing: Mutex<Standing>,
-    /// The message for operators while the standing is `Refused`.
+    /// The message for operators while the broker is refused.
     refusal: Mutex<Option<String>>,
     /// Whether the store was used since this broker's last claim.
     has_changed: AtomicBool,
+    /// Whether the log directories are copies that have not owned the store yet, once that is known.
+    is_copy: Mutex<Option<bool>>,
     /// The last claim that was found in the metadata: the topic's ID, the offset and the token.
     known: Mutex<Option<(Uuid, i64, Uuid)>>,
     /// When the last confirmation began, and its result. Locked during a confirmation.
@@ -108,7 +112,7 @@ impl Tiering {
                 }
                 logged = Some((text.clone(), now));
             }
-            if *locked(&self.ownership.standing) != Standing::Refused {
+            if !locked(&self.ownership.standing).is_refused() {
                 *locked(&self.ownership.refusal) = None;
             }
             logged = logged.filter(|_| text.is_some());
@@ -132,25 +136,31 @@ impl Tiering {
 
     /// `origin` is where the clock of [`Standing`] begins.
     async fn check_ownership(&self, origin: Instant) -> Result<(), Failure> {
+        let is_copy = self.is_copy().await?;
         let Observed { verdict, is_bound, adoption_code, keys } = self.observe().await?;
         let [marker_key, challenge_key] = &keys;
         let challenge = self.read_small(challenge_key, true).await?;
         let challenge = challenge.and_then(|bytes| str::from_utf8(&bytes).ok()?.parse().ok());
         let (standing, now) = (*locked(&self.ownership.standing), self.env.now() - origin);
         let has_changed = self.ownership.has_changed.load(Ordering::Relaxed);
+        let broker = Candidate { has_changed, is_copy };
         let step = match verdict {
-            Verdict::Claimed(marker) => Ok(standing.next(&marker, challenge, has_changed, now)),
+            Verdict::Claimed(marker) => Ok(standing.next(&marker, challenge, broker, now)),
             Verdict::Unclaimed => self.probe().await?.map(|()| Step::Claim),
             Verdict::Refused(refusal) => Err(refusal),
         };
-        let is_adoption = step.is_err();
+        let is_adoption = matches!(step, Err(_) | Ok(Step::Yield(_)));
+        let may_adopt = self.bucket.adoption_code.as_ref() == Some(&adoption_code);
         match step {
-            Err(refusal) if self.bucket.adoption_code.as_ref() != Some(&adoption_code) => {
-                *locked(&self.ownership.standing) = Standing::Refused;
-                let location = self.bucket.location();
-                let prefix = self.config.load().remote_log.storage_manager_impl_prefix.clone();
-                let setting = format!("{prefix}adopt={adoption_code}");
-                return Err(Failure::Refused { location, refusal, setting });
+            Err(refusal) if !may_adopt => {
+                return Err(self.refuse(Standing::Refused, refusal, &adoption_code));
+            }
+            Ok(Step::Yield(own)) if !may_adopt => {
+                return Err(self.refuse(
+                    Standing::Unanswered(own),
+                    Refusal::Copied,
+                    &adoption_code,
+                ));
             }
             Ok(Step::Challenge) => {
                 let own = Uuid(self.env.random().uuid());
@@ -160,15 +170,39 @@ impl Tiering {
                 return Ok(());
             }
             Ok(Step::Wait) => return Ok(()),
-            Ok(Step::Claim) | Err(_) => self.claim(marker_key, challenge).await?,
+            Ok(Step::Claim | Step::Yield(_)) | Err(_) => self.claim(marker_key, challenge).await?,
             Ok(Step::Own) => {}
         }
         // After the marker, so that a store that cannot be written never becomes the cluster's.
         if is_adoption || !is_bound {
             self.append_claim(Some(self.bucket.location()), is_adoption).await?;
         }
+        if is_copy {
+            self.record_dirs().await;
+            *locked(&self.ownership.is_copy) = Some(false);
+        }
         *locked(&self.ownership.standing) = Standing::Owner;
         Ok(())
+    }
+
+    fn refuse(&self, standing: Standing, refusal: Refusal, adoption_code: &str) -> Failure {
+        *locked(&self.ownership.standing) = standing;
+        let prefix = &self.config.load().remote_log.storage_manager_impl_prefix;
+        let setting = format!("{prefix}adopt={adoption_code}");
+        Failure::Refused { location: self.bucket.location(), refusal, setting }
+    }
+
+    /// The first call records directories that are not copies, so that their copies will be known.
+    async fn is_copy(&self) -> Result<bool, Failure> {
+        if let Some(is_copy) = *locked(&self.ownership.is_copy) {
+            return Ok(is_copy);
+        }
+        let is_copy = self.runs_on_copy().await?;
+        if !is_copy {
+            self.record_dirs().await;
+        }
+        *locked(&self.ownership.is_copy) = Some(is_copy);
+        Ok(is_copy)
     }
 
     async fn observe(&self) -> Result<Observed, Failure> {

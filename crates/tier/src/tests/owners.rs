@@ -5,7 +5,7 @@ use std::time::Duration;
 use wire::{Uuid, Writer};
 
 use super::{PARTITION, segment};
-use crate::owner::{Claim, Marker, Refusal, Standing, Step, Verdict};
+use crate::owner::{Candidate, Claim, Marker, Refusal, Standing, Step, Verdict};
 use crate::{Catalog, Event, Position};
 
 /// What version 1 wrote. It must stay readable.
@@ -54,7 +54,26 @@ fn a_broker_owns_a_store_once_its_challenge_is_answered_or_has_timed_out() {
         (Standing::Owner, answered, true, 99, Step::Claim),
         (Standing::Owner, open, false, 99, Step::Claim),
     ] {
-        assert_eq!(standing.next(&marker(), Some(challenge), has_changed, at(now)), expected);
+        let broker = Candidate { has_changed, is_copy: false };
+        assert_eq!(standing.next(&marker(), Some(challenge), broker, at(now)), expected);
+    }
+}
+
+#[test]
+fn a_copy_owns_a_store_only_after_an_answer_to_its_challenge_or_a_later_one() {
+    let (answered, open, at) = (Uuid([2; 16]), Uuid([3; 16]), Duration::from_secs);
+    let copy = Candidate { has_changed: false, is_copy: true };
+    for (standing, challenge, now, expected) in [
+        (Standing::Starting, Some(answered), 99, Step::Challenge),
+        (Standing::Challenging(open, at(5)), Some(open), 7, Step::Wait),
+        (Standing::Challenging(open, at(5)), Some(open), 8, Step::Yield(open)),
+        (Standing::Challenging(open, at(5)), Some(answered), 5, Step::Own),
+        (Standing::Unanswered(open), Some(open), 99, Step::Yield(open)),
+        (Standing::Unanswered(open), None, 99, Step::Yield(open)),
+        (Standing::Unanswered(open), Some(answered), 99, Step::Own),
+        (Standing::Unanswered(answered), Some(open), 99, Step::Own),
+    ] {
+        assert_eq!(standing.next(&marker(), challenge, copy, at(now)), expected);
     }
 }
 
