@@ -78,6 +78,8 @@ pub enum ClientPlan {
     },
     /// Sends several batches at once, with sequence numbers like an idempotent producer.
     Pipeliner { topic: usize },
+    /// Repeats one acknowledged batch for the whole run, as if its response were always lost.
+    Retrier { topic: usize },
     /// Writes to all topics in transactions.
     Transactor {
         /// True for the protocol of KIP-890, in which the server adds partitions and raises epochs.
@@ -142,6 +144,7 @@ impl ClientPlan {
         match self {
             Self::Producer { topic, .. }
             | Self::Pipeliner { topic }
+            | Self::Retrier { topic }
             | Self::Mover { topic }
             | Self::Reader { topic, .. }
             | Self::Group { topic, .. }

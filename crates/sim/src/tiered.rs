@@ -72,7 +72,21 @@ fn with_store(mut plan: Plan) -> Plan {
         plan.clients.push(ClientPlan::Reader { topic: nth, committed: topic.transactions });
     }
     plan.store = Some(StorePlan { store: SimStore::new(), faults: draw(&random, plan.faults_for) });
+    if is_cluster {
+        let_rebuilt_followers_lead(&mut plan, &random);
+    }
     plan
+}
+
+/// One node is away until its next records are only in the store, and then gets its leaderships
+/// back, while producers repeat batches from before.
+fn let_rebuilt_followers_lead(plan: &mut Plan, random: &Random) {
+    let away = NodeFault::Stop(8_000 + random.below(6_000));
+    let faults = &mut plan.node_faults[random.below(cluster::NODES as u64) as usize];
+    faults.push((Duration::from_millis(random.below(4_000)), away));
+    faults.sort_by_key(|(at, _)| *at);
+    plan.server.push(("leader.imbalance.check.interval.seconds", "1".to_owned()));
+    plan.clients.extend((0..plan.topics.len()).map(|topic| ClientPlan::Retrier { topic }));
 }
 
 fn compact(topic: &mut TopicPlan, random: &Random) {

@@ -133,6 +133,7 @@ impl Client {
                 producer::run(self, *topic, how).await;
             }
             ClientPlan::Pipeliner { topic } => pipeliner::run(self, *topic).await,
+            ClientPlan::Retrier { topic } => pipeliner::retry(self, *topic).await,
             ClientPlan::Transactor { second_version } => {
                 transactor::run(self, *second_version).await;
             }

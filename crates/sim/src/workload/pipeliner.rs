@@ -21,6 +21,7 @@ use crate::value;
 const IN_FLIGHT: u64 = 5;
 /// The number of a client's keys in a compacted topic.
 const KEYS: u64 = 8;
+const REMEMBERS: &str = "every leader knows the last batch of a producer";
 
 struct Batch {
     ids: Vec<u64>,
@@ -39,6 +40,40 @@ pub(super) async fn run(client: Client, topic: usize) {
         }
         session += 1;
         client.pause(1_000).await;
+    }
+}
+
+/// Sends one batch again and again until the run stops. Each leader must answer with the same
+/// offset, even if it has the batch only in remote storage.
+pub(super) async fn retry(client: Client, topic: usize) {
+    let id = loop {
+        match identity(&client).await {
+            Ok(id) => break id,
+            Err(_) if client.stopped() => return,
+            Err(_) => client.pause(1_000).await,
+        }
+    };
+    let plan = client.topic(topic);
+    let partition = (plan.name.clone(), client.random.below(plan.partitions as u64) as i32);
+    let key = (plan.cleanup == Cleanup::Compact).then(|| client.nth.to_string());
+    let stamp = Producer { id, epoch: 0, base_sequence: 0 };
+    let batches = [batch(&client, 0, &partition, key.as_deref(), stamp)];
+    let mut first = None;
+    while !client.stopped() {
+        if let Ok(connection) = super::leader(&client.cluster, &partition).await
+            && let [Answer::Written(offset)] =
+                send_all(&client, &connection, &partition, &batches).await[..]
+        {
+            match first.replace(offset) {
+                None => acknowledge(&client, &batches[0], offset),
+                Some(before) if before == offset => client.add(Event::Progress("repeated")),
+                Some(before) => {
+                    let what = format!("{partition:?}: a batch at {before} is now at {offset}");
+                    return client.wrong(REMEMBERS, what);
+                }
+            }
+        }
+        client.pause(1_500).await;
     }
 }
 
@@ -140,13 +175,7 @@ async fn deliver(
         let (mut left, mut is_forgotten) = (Vec::new(), false);
         for (mut batch, answer) in batches.into_iter().zip(answers) {
             match answer {
-                Answer::Written(offset) => {
-                    for (at, id) in (0..).zip(&batch.ids) {
-                        let offset = (offset >= 0).then_some(offset + at);
-                        client.history.settle(*id, Status::Done, offset);
-                    }
-                    client.add(Event::Progress("delivered"));
-                }
+                Answer::Written(offset) => acknowledge(client, &batch, offset),
                 Answer::Refused(code) => {
                     // All batches before this one are stored, so a power loss has removed the
                     // producer's state from the log.
@@ -170,6 +199,13 @@ async fn deliver(
         }
     }
     batches
+}
+
+fn acknowledge(client: &Client, batch: &Batch, offset: i64) {
+    for (at, id) in (0..).zip(&batch.ids) {
+        client.history.settle(*id, Status::Done, (offset >= 0).then_some(offset + at));
+    }
+    client.add(Event::Progress("delivered"));
 }
 
 fn is_surely_not_written(code: ErrorCode) -> bool {
