@@ -23,6 +23,8 @@ use super::{Failure, Tiering, locked};
 const TEMPORARY_FILE: &str = "remote-log-cache.tmp";
 /// Each chunk takes a file descriptor.
 const CHUNKS_MAX: usize = 1_024;
+/// Writing a whole chunk at once would keep a data thread off its core for milliseconds.
+const WRITE_BYTES: usize = 512 << 10;
 const INDEX_BYTES_MAX: usize = 64 << 20;
 /// A chunk that nobody has read yet is not evicted for this long. Otherwise more readers than the
 /// cache has room for would only evict each other's downloads.
@@ -321,10 +323,13 @@ impl Tiering {
         let fill = async || {
             let _permit = self.loads.downloads.acquire().await;
             let (bytes, batches) = self.download(segment, &index, number).await?;
-            let create = self.temporary_file(bytes.len())?;
+            let (create, env) = (self.temporary_file(bytes.len())?, self.env.clone());
             let store = move || -> Result<File, Failure> {
                 let file = create()?;
-                file.write_all_at(&bytes, 0)?;
+                for (nth, piece) in bytes.chunks(WRITE_BYTES).enumerate() {
+                    env.give_way();
+                    file.write_all_at(piece, (nth * WRITE_BYTES) as u64)?;
+                }
                 Ok(file)
             };
             let file = self.env.blocking(store).await?;
