@@ -1,5 +1,6 @@
 //! Writes the initial corpus of every fuzz target: valid inputs, from which the fuzzer starts.
 
+mod amqp;
 mod config;
 mod connectors;
 mod group;
@@ -20,6 +21,7 @@ mod wire;
 use std::path::Path;
 
 fn main() -> std::io::Result<()> {
+    self::amqp::write_corpus()?;
     self::config::write_corpus()?;
     self::connectors::write_corpus()?;
     self::group::write_corpus()?;

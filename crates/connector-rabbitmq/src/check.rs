@@ -50,9 +50,9 @@ pub(crate) async fn connect(
 /// The arguments that ask for a queue or an exchange without declaring one.
 pub(crate) fn passive(name: &str, kind: Option<&str>) -> Vec<u8> {
     let mut arguments = vec![0, 0];
-    crate::values::put_short(&mut arguments, name);
+    amqp_codec::put_short(&mut arguments, name);
     if let Some(kind) = kind {
-        crate::values::put_short(&mut arguments, kind);
+        amqp_codec::put_short(&mut arguments, kind);
     }
     arguments.put_u8(1);
     arguments.put_u32(0);

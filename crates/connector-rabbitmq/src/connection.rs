@@ -2,18 +2,23 @@
 
 use std::time::Duration;
 
+use amqp_codec::{
+    Frame, Method, MethodId, Payload, Reader, Table, Value, id, put_content, put_heartbeat,
+    put_long, put_raw_method, put_short,
+};
 use bytes::{BufMut, Bytes, BytesMut};
 use connector::Refused;
 use connector_io::{Error as RemoteError, Stream, Trust};
 use env::{Env, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 
-use crate::error::{closed, protocol_error};
-use crate::frame::{self, Frame, Name, name, put_heartbeat, put_method};
+use crate::error::{closed, malformed, protocol_error};
 use crate::properties::Properties;
 use crate::settings::Address;
-use crate::values::{Input, put_long, put_short, put_table};
+use crate::values::read_text;
 
+/// Everything but the methods of the connection itself uses this channel.
+pub(crate) const CHANNEL: u16 = 1;
 /// The number of bytes to read at a time.
 const READ: usize = 64 << 10;
 /// The largest frame that is offered; it is what RabbitMQ offers, too.
@@ -47,13 +52,13 @@ pub(crate) enum Event {
         is_taken: bool,
     },
     /// Anything else, which answers a request.
-    Response(Name, Bytes),
+    Response(MethodId, Bytes),
 }
 
 /// A message whose frames are still coming.
 #[derive(Debug)]
 struct Partial {
-    name: Name,
+    name: MethodId,
     arguments: Bytes,
     properties: Option<Properties>,
     missing: u64,
@@ -126,32 +131,36 @@ impl Connection {
     }
 
     async fn authenticate(&mut self, address: &Address) -> Result<(), RemoteError> {
-        let start = self.response(name::START).await.map_err(|error| match error {
+        let start = self.response(id::CONNECTION_START).await.map_err(|error| match error {
             RemoteError::Retriable(text) => RemoteError::Retriable(format!(
                 "{text}; check that {} is the AMQP port",
                 address.port
             )),
             other => other,
         })?;
-        let mut start = Input(&start);
-        start.u16()?;
-        start.table()?;
-        let mechanisms = String::from_utf8_lossy(start.long()?).into_owned();
+        let mut start = Reader(&start);
+        start.u16().map_err(malformed)?;
+        start.long().map_err(malformed)?;
+        let mechanisms = String::from_utf8_lossy(start.long().map_err(malformed)?).into_owned();
         if !mechanisms.split(' ').any(|known| known == "PLAIN") {
             let text = format!(
                 "RabbitMQ offers only the authentication mechanisms {mechanisms}; enable PLAIN"
             );
             return Err(RemoteError::Auth(text));
         }
-        self.send(name::START_OK, &credentials(address));
-        let tune = self.response(name::TUNE).await.map_err(|error| match error {
+        self.send(id::CONNECTION_START_OK, &credentials(address));
+        let tune = self.response(id::CONNECTION_TUNE).await.map_err(|error| match error {
             RemoteError::Rejected(_) | RemoteError::Fatal(_) => {
                 authentication_failed(address, &self.close_reason)
             }
             other => other,
         })?;
-        let mut tune = Input(&tune);
-        let (_, frame_max, heartbeat) = (tune.u16()?, tune.u32()?, tune.u16()?);
+        let mut tune = Reader(&tune);
+        let (_, frame_max, heartbeat) = (
+            tune.u16().map_err(malformed)?,
+            tune.u32().map_err(malformed)?,
+            tune.u16().map_err(malformed)?,
+        );
         // Either side may ask for less; zero is no limit, and no heartbeats.
         let least = |a: u32, b: u32| if a == 0 || b == 0 { a.max(b) } else { a.min(b) };
         let frame_max = least(frame_max, FRAME_MAX);
@@ -160,7 +169,7 @@ impl Connection {
         arguments.put_u16(1);
         arguments.put_u32(frame_max);
         arguments.put_u16(u16::try_from(heartbeat).unwrap_or(u16::MAX));
-        self.send(name::TUNE_OK, &arguments);
+        self.send(id::CONNECTION_TUNE_OK, &arguments);
         // The standard has no smaller frames.
         self.frame_max = usize::try_from(frame_max).unwrap_or_default().max(4_096);
         if heartbeat > 0 {
@@ -169,28 +178,28 @@ impl Connection {
         let mut arguments = Vec::new();
         put_short(&mut arguments, &address.virtual_host);
         arguments.put_slice(&[0, 0]);
-        self.call(name::OPEN, &arguments, name::OPEN_OK).await?;
-        self.call(name::CHANNEL_OPEN, &[0], name::CHANNEL_OPEN_OK).await?;
+        self.call(id::CONNECTION_OPEN, &arguments, id::CONNECTION_OPEN_OK).await?;
+        self.call(id::CHANNEL_OPEN, &[0], id::CHANNEL_OPEN_OK).await?;
         Ok(())
     }
 
     /// Leaves a method to be sent while the next event is awaited.
-    pub(crate) fn send(&mut self, name: Name, arguments: &[u8]) {
+    pub(crate) fn send(&mut self, name: MethodId, arguments: &[u8]) {
         put_method(&mut self.output, name, arguments);
     }
 
     /// Sends a request and waits for its answer.
     pub(crate) async fn call(
         &mut self,
-        name: Name,
+        name: MethodId,
         arguments: &[u8],
-        response: Name,
+        response: MethodId,
     ) -> Result<Bytes, RemoteError> {
         self.send(name, arguments);
         self.response(response).await
     }
 
-    async fn response(&mut self, wanted: Name) -> Result<Bytes, RemoteError> {
+    async fn response(&mut self, wanted: MethodId) -> Result<Bytes, RemoteError> {
         match self.event().await? {
             Event::Response(name, arguments) if name == wanted => Ok(arguments),
             _ => Err(protocol_error()),
@@ -209,25 +218,16 @@ impl Connection {
         properties: &Properties,
         body: &[u8],
     ) -> Result<u64, Refused> {
-        let at = self.output.len();
-        let mut arguments = vec![0, 0];
-        put_short(&mut arguments, exchange);
-        put_short(&mut arguments, routing_key);
-        // Mandatory, and not immediate.
-        arguments.put_u8(1);
-        self.send(name::PUBLISH, &arguments);
-        let frame_max = self.frame_max;
-        let put = frame::put_content(&mut self.output, body, frame_max, |out| {
-            let begins = out.len();
-            properties.write(out)?;
-            if out.len() - begins > frame_max - 64 {
-                let text =
-                    format!("the message headers exceed RabbitMQ's frame_max of {frame_max} bytes");
-                return Err(Refused(text));
-            }
-            Ok(())
-        });
-        put.inspect_err(|_| self.output.truncate(at))?;
+        let (properties, frame_max) = (properties.to_bytes()?, self.frame_max);
+        if properties.len() > frame_max - 64 {
+            let text =
+                format!("the message headers exceed RabbitMQ's frame_max of {frame_max} bytes");
+            return Err(Refused(text));
+        }
+        let method =
+            Method::BasicPublish { exchange, routing_key, mandatory: true, immediate: false };
+        amqp_codec::put_method(&mut self.output, CHANNEL, &method);
+        put_content(&mut self.output, CHANNEL, &properties, body, frame_max);
         self.published += 1;
         Ok(self.published)
     }
@@ -240,7 +240,9 @@ impl Connection {
     /// Sends what waits and returns what the server says next. Dropping the future loses nothing.
     pub(crate) async fn event(&mut self) -> Result<Event, RemoteError> {
         loop {
-            while let Some(frame) = Frame::take(&mut self.input, self.frame_max)? {
+            while let Some(frame) =
+                Frame::take(&mut self.input, self.frame_max).map_err(malformed)?
+            {
                 if let Some(event) = self.accept(frame)? {
                     return Ok(event);
                 }
@@ -301,17 +303,17 @@ impl Connection {
     }
 
     fn accept(&mut self, frame: Frame) -> Result<Option<Event>, RemoteError> {
-        match (frame, &mut self.partial) {
-            (Frame::Heartbeat, _) => return Ok(None),
-            (Frame::Method(name, arguments), None) => return self.method(name, arguments),
-            (Frame::Header(size, properties), Some(partial)) if partial.properties.is_none() => {
+        match (frame.payload, &mut self.partial) {
+            (Payload::Heartbeat, _) => return Ok(None),
+            (Payload::Method(name, arguments), None) => return self.method(name, arguments),
+            (Payload::Header(size, properties), Some(partial)) if partial.properties.is_none() => {
                 if size > MESSAGE_BYTES_MAX {
                     return Err(protocol_error());
                 }
-                partial.properties = Some(Properties::read(&mut Input(&properties))?);
+                partial.properties = Some(Properties::read(&properties).map_err(malformed)?);
                 partial.missing = size;
             }
-            (Frame::Body(piece), Some(partial)) if partial.properties.is_some() => {
+            (Payload::Body(piece), Some(partial)) if partial.properties.is_some() => {
                 let rest = partial.missing.checked_sub(piece.len() as u64);
                 partial.missing = rest.ok_or_else(protocol_error)?;
                 partial.body.extend_from_slice(&piece);
@@ -324,35 +326,39 @@ impl Connection {
         let properties = properties.unwrap_or_default();
         let message = Message { arguments, properties, body: body.freeze() };
         Ok(Some(match name {
-            name::RETURN => Event::Returned(message),
+            id::BASIC_RETURN => Event::Returned(message),
             _ => Event::Delivered(message),
         }))
     }
 
-    fn method(&mut self, name: Name, arguments: Bytes) -> Result<Option<Event>, RemoteError> {
-        let mut input = Input(&arguments);
+    fn method(&mut self, name: MethodId, arguments: Bytes) -> Result<Option<Event>, RemoteError> {
+        let mut input = Reader(&arguments);
         match name {
-            name::CLOSE | name::CHANNEL_CLOSE => {
-                let (code, text) = (input.u16()?, input.short()?);
+            id::CONNECTION_CLOSE | id::CHANNEL_CLOSE => {
+                let (code, text) =
+                    (input.u16().map_err(malformed)?, read_text(&mut input).map_err(malformed)?);
                 self.close_reason = text.to_string();
                 return Err(closed(code, &text));
             }
-            name::CANCEL => {
-                let queue = input.short()?;
+            id::BASIC_CANCEL => {
+                let queue = read_text(&mut input).map_err(malformed)?;
                 let text = format!(
                     "RabbitMQ canceled the consumer of queue {queue}, which was deleted or moved"
                 );
                 return Err(RemoteError::Retriable(text));
             }
-            name::BLOCKED => self.blocked = Some(input.short()?.to_string()),
-            name::UNBLOCKED => self.blocked = None,
-            name::DELIVER | name::RETURN => {
+            id::CONNECTION_BLOCKED => {
+                self.blocked = Some(read_text(&mut input).map_err(malformed)?.to_string())
+            }
+            id::CONNECTION_UNBLOCKED => self.blocked = None,
+            id::BASIC_DELIVER | id::BASIC_RETURN => {
                 let (properties, missing, body) = (None, 0, BytesMut::new());
                 self.partial = Some(Partial { name, arguments, properties, missing, body });
             }
-            name::ACK | name::NACK => {
-                let (tag, flags) = (input.u64()?, input.u8()?);
-                let is_taken = name == name::ACK;
+            id::BASIC_ACK | id::BASIC_NACK => {
+                let (tag, flags) =
+                    (input.u64().map_err(malformed)?, input.u8().map_err(malformed)?);
+                let is_taken = name == id::BASIC_ACK;
                 return Ok(Some(Event::Confirmed { tag, with_earlier: flags & 1 != 0, is_taken }));
             }
             _ => return Ok(Some(Event::Response(name, arguments))),
@@ -366,13 +372,22 @@ impl Connection {
         arguments.put_u16(200);
         put_short(&mut arguments, "done");
         arguments.put_u32(0);
-        self.send(name::CLOSE, &arguments);
+        self.send(id::CONNECTION_CLOSE, &arguments);
         let ended = async {
-            while !matches!(self.event().await, Err(_) | Ok(Event::Response(name::CLOSE_OK, _))) {}
+            while !matches!(
+                self.event().await,
+                Err(_) | Ok(Event::Response(id::CONNECTION_CLOSE_OK, _))
+            ) {}
         };
         // Whoever does not answer is left.
         _ = tokio::time::timeout(CLOSE_MAX, ended).await;
     }
+}
+
+/// Adds a method with its encoded arguments.
+pub(crate) fn put_method(out: &mut Vec<u8>, name: MethodId, arguments: &[u8]) {
+    let channel = if name.0 == id::CONNECTION_OPEN.0 { 0 } else { CHANNEL };
+    put_raw_method(out, channel, name, arguments);
 }
 
 /// Writes some of the bytes, or flushes if there are none.
@@ -388,7 +403,6 @@ async fn write(writer: &mut WriteHalf<Stream>, bytes: &[u8]) -> std::io::Result<
 
 /// The arguments of the login: who asks, what it understands, and the password.
 fn credentials(address: &Address) -> Vec<u8> {
-    use connector::Value;
     let able = [
         "authentication_failure_close",
         "basic.nack",
@@ -396,22 +410,19 @@ fn credentials(address: &Address) -> Vec<u8> {
         "consumer_cancel_notify",
         "publisher_confirms",
     ];
-    let able = able.map(|name| (Value::text(name), Value::Boolean(true)));
-    let about = [
+    let about = Table::from([
         ("product", Value::text("Ottla")),
         ("version", Value::text(env!("CARGO_PKG_VERSION"))),
-        ("capabilities", Value::Map(able.into())),
-    ];
+        ("capabilities", Value::Table(able.map(|name| (name, Value::Bool(true))).into())),
+    ]);
     let mut out = Vec::new();
-    // Texts and flags all have a form.
-    _ = put_table(&mut out, about.iter().map(|(name, value)| (*name, value, None)));
+    about.write(&mut out);
     put_short(&mut out, "PLAIN");
-    let Ok(()) = put_long::<std::convert::Infallible>(&mut out, |out| {
+    put_long(&mut out, |out| {
         for text in [&address.username, &address.password] {
             out.put_u8(0);
             out.put_slice(text.as_bytes());
         }
-        Ok(())
     });
     put_short(&mut out, "en_US");
     out

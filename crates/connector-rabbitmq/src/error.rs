@@ -42,10 +42,8 @@ pub(crate) fn protocol_error() -> RemoteError {
     RemoteError::Retriable(text.to_owned())
 }
 
-impl From<crate::values::Malformed> for RemoteError {
-    fn from(_: crate::values::Malformed) -> Self {
-        protocol_error()
-    }
+pub(crate) fn malformed(_: amqp_codec::Malformed) -> RemoteError {
+    protocol_error()
 }
 
 #[cfg(test)]

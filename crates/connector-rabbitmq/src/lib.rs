@@ -7,7 +7,6 @@
 mod check;
 mod connection;
 mod error;
-mod frame;
 mod properties;
 mod settings;
 mod sink;
@@ -34,15 +33,10 @@ pub fn plugins(env: &Env) -> Vec<Plugin> {
 pub fn read_stream(bytes: &[u8]) -> usize {
     let mut input = bytes::BytesMut::from(bytes);
     let mut count = 0;
-    while let Ok(Some(frame)) = frame::Frame::take(&mut input, 128 << 10) {
+    while let Ok(Some(frame)) = amqp_codec::Frame::take(&mut input, 128 << 10) {
         count += 1;
-        match frame {
-            frame::Frame::Header(_, rest) => {
-                let properties = properties::Properties::read(&mut values::Input(&rest));
-                _ = properties.map(|read| read.write(&mut Vec::new()));
-            }
-            frame::Frame::Method(_, arguments) => _ = values::Input(&arguments).table(),
-            _ => {}
+        if let amqp_codec::Payload::Header(_, bytes) = frame.payload {
+            _ = properties::Properties::read(&bytes).map(|read| read.to_bytes());
         }
     }
     count

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use bytes::BufMut;
+use amqp_codec::Malformed;
 use connector::Refused;
 
-use crate::values::{Input, Malformed, Table, put_short, put_table};
+use crate::values::{Headers, from_table, text, to_table};
 
 /// What a message says about itself. All of it may be missing.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Properties {
     pub(crate) content_type: Option<Arc<str>>,
     pub(crate) content_encoding: Option<Arc<str>>,
-    pub(crate) headers: Table,
+    pub(crate) headers: Headers,
     pub(crate) delivery_mode: Option<u8>,
     pub(crate) priority: Option<u8>,
     pub(crate) correlation_id: Option<Arc<str>>,
@@ -27,60 +27,42 @@ pub(crate) struct Properties {
 }
 
 impl Properties {
-    /// Reads flags, the first property in the highest bit, and what they announce.
-    pub(crate) fn read(input: &mut Input<'_>) -> Result<Self, Malformed> {
-        let flags = input.u16()?;
-        let has = |place: u16| flags & (1 << (15 - place)) != 0;
-        let mut text = |place| if has(place) { input.short().map(Some) } else { Ok(None) };
-        let (content_type, content_encoding) = (text(0)?, text(1)?);
-        let headers = if has(2) { input.table()? } else { Vec::new() };
-        let delivery_mode = if has(3) { Some(input.u8()?) } else { None };
-        let priority = if has(4) { Some(input.u8()?) } else { None };
-        let mut text = |place| if has(place) { input.short().map(Some) } else { Ok(None) };
-        let (correlation_id, reply_to) = (text(5)?, text(6)?);
-        let (expiration, message_id) = (text(7)?, text(8)?);
-        let timestamp = if has(9) { Some(input.u64()?) } else { None };
-        let mut text = |place| if has(place) { input.short().map(Some) } else { Ok(None) };
-        let (message_type, user_id, app_id) = (text(10)?, text(11)?, text(12)?);
+    pub(crate) fn read(bytes: &[u8]) -> Result<Self, Malformed> {
+        let read = amqp_codec::Properties::read(bytes)?;
         Ok(Properties {
-            content_type,
-            content_encoding,
-            headers,
-            delivery_mode,
-            priority,
-            correlation_id,
-            reply_to,
-            expiration,
-            message_id,
-            timestamp,
-            message_type,
-            user_id,
-            app_id,
+            content_type: read.content_type.map(text),
+            content_encoding: read.content_encoding.map(text),
+            headers: from_table(read.header_table()?),
+            delivery_mode: read.delivery_mode,
+            priority: read.priority,
+            correlation_id: read.correlation_id.map(text),
+            reply_to: read.reply_to.map(text),
+            expiration: read.expiration.map(text),
+            message_id: read.message_id.map(text),
+            timestamp: read.timestamp,
+            message_type: read.message_type.map(text),
+            user_id: read.user_id.map(text),
+            app_id: read.app_id.map(text),
         })
     }
 
-    /// Writes the properties that a publisher here can set.
+    /// Encodes the properties that a publisher here can set.
     ///
     /// # Errors
     /// A header has no form in AMQP.
-    pub(crate) fn write(&self, out: &mut Vec<u8>) -> Result<(), Refused> {
-        let texts = [(5, &self.correlation_id), (7, &self.expiration), (8, &self.message_id)];
-        let bit = |place: u16, is_there: bool| u16::from(is_there) << (15 - place);
-        let of_texts = texts.iter().map(|(place, text)| bit(*place, text.is_some()));
-        let flags = bit(2, !self.headers.is_empty()) | bit(3, self.delivery_mode.is_some());
-        out.put_u16(of_texts.fold(flags, |all, one| all | one));
-        if !self.headers.is_empty() {
-            let headers = self.headers.iter();
-            put_table(
-                out,
-                headers.map(|(name, data)| (&**name, &data.value, data.schema.as_deref())),
-            )?;
-        }
-        out.extend(self.delivery_mode);
-        for text in texts.iter().filter_map(|(_, text)| text.as_deref()) {
-            put_short(out, text);
-        }
-        Ok(())
+    pub(crate) fn to_bytes(&self) -> Result<Vec<u8>, Refused> {
+        let headers = self.headers.iter();
+        let headers = headers.map(|(name, data)| (&**name, &data.value, data.schema.as_deref()));
+        let fields = to_table(headers)?.to_fields();
+        let properties = amqp_codec::Properties {
+            headers: Some(&*fields).filter(|fields| !fields.is_empty()),
+            delivery_mode: self.delivery_mode,
+            correlation_id: self.correlation_id.as_deref().map(str::as_bytes),
+            expiration: self.expiration.as_deref().map(str::as_bytes),
+            message_id: self.message_id.as_deref().map(str::as_bytes),
+            ..Default::default()
+        };
+        Ok(properties.to_bytes())
     }
 }
 
@@ -100,9 +82,8 @@ mod tests {
             message_id: Some("orders-0-7".into()),
             ..Properties::default()
         };
-        let mut out = Vec::new();
-        properties.write(&mut out).expect("they have a form");
-        assert_eq!(Properties::read(&mut Input(&out)), Ok(properties));
+        let out = properties.to_bytes().expect("they have a form");
+        assert_eq!(Properties::read(&out), Ok(properties));
     }
 
     #[test]
@@ -112,8 +93,7 @@ mod tests {
         let headers = headers.map(|(name, value)| (name.into(), typed(value))).into();
         let (delivery_mode, message_id) = (Some(2), Some("orders-0-7".into()));
         let properties = Properties { headers, delivery_mode, message_id, ..Properties::default() };
-        let mut bytes = Vec::new();
-        properties.write(&mut bytes).expect("they have a form");
+        let bytes = properties.to_bytes().expect("they have a form");
         let random = env::Random::seeded(1);
         for _ in 0..20_000 {
             let mut changed = bytes.clone();
@@ -123,7 +103,7 @@ mod tests {
             }
             changed.truncate(random.below(2 * bytes.len() as u64) as usize);
             // Whatever is read has a form again, or is refused.
-            _ = Properties::read(&mut Input(&changed)).map(|read| read.write(&mut Vec::new()));
+            _ = Properties::read(&changed).map(|read| read.to_bytes());
         }
     }
 }

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use amqp_codec::SHORT_BYTES_MAX;
 use connector::{Compat, Importance, Setting, SettingError, Settings};
-
-use crate::values::SHORT_BYTES_MAX;
 
 const GROUP: &str = "Connection";
 

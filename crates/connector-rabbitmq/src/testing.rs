@@ -1,16 +1,15 @@
 //! A simulated server with one queue, which does as much of the protocol as connectors need.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use amqp_codec::{Frame, MethodId, Payload, Reader, id, put_content, put_short};
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
 use connector::{Error, Errors, Refused, Settings, SinkRecord};
 use env::{Env, ListenOptions, Sim};
 
-use crate::frame::{Frame, Name, name, put_content, put_method};
-use crate::values::{Input, put_short};
+use crate::connection::{CHANNEL, put_method};
 
 const FRAME_MAX: usize = 128 << 10;
 
@@ -89,7 +88,7 @@ async fn serve(socket: env::Socket, server: Server) {
     }
     _ = input.split_to(8);
     let mut out = Vec::new();
-    put_method(&mut out, name::START, b"\0\x09\0\0\0\0\0\0\0\x05PLAIN\0\0\0\x05en_US");
+    put_method(&mut out, id::CONNECTION_START, b"\0\x09\0\0\0\0\0\0\0\x05PLAIN\0\0\0\x05en_US");
     let (mut partial, mut published) = (None::<Partial>, 0);
     loop {
         if writer.write_all(&out).await.is_err() {
@@ -101,17 +100,17 @@ async fn serve(socket: env::Socket, server: Server) {
             break;
         }
         while let Some(frame) = Frame::take(&mut input, FRAME_MAX).expect("honest frames") {
-            match frame {
-                Frame::Method(name::PUBLISH, arguments) => {
+            match frame.payload {
+                Payload::Method(id::BASIC_PUBLISH, arguments) => {
                     partial = Some((arguments.slice(2..), Bytes::new(), 0, Vec::new()));
                 }
-                Frame::Method(name, arguments) => response(&server, name, &arguments, &mut out),
-                Frame::Header(size, properties) => {
+                Payload::Method(name, arguments) => response(&server, name, &arguments, &mut out),
+                Payload::Header(size, properties) => {
                     let partial = partial.as_mut().expect("a method came before");
                     (partial.1, partial.2) = (properties, size as usize);
                 }
-                Frame::Body(piece) => partial.as_mut().expect("as before").3.extend(&piece),
-                Frame::Heartbeat => {}
+                Payload::Body(piece) => partial.as_mut().expect("as before").3.extend(&piece),
+                Payload::Heartbeat => {}
             }
             if let Some(whole) =
                 partial.take_if(|partial| partial.3.len() == partial.2 && !partial.1.is_empty())
@@ -133,16 +132,16 @@ async fn serve(socket: env::Socket, server: Server) {
     }
 }
 
-fn response(server: &Server, name: Name, arguments: &[u8], out: &mut Vec<u8>) {
+fn response(server: &Server, name: MethodId, arguments: &[u8], out: &mut Vec<u8>) {
     match name {
-        name::START_OK => put_method(out, name::TUNE, b"\0\0\0\x02\0\0\0\x3c"),
-        name::OPEN => put_method(out, name::OPEN_OK, b"\0"),
-        name::CHANNEL_OPEN => put_method(out, name::CHANNEL_OPEN_OK, b"\0\0\0\0"),
-        name::QOS => put_method(out, name::QOS_OK, b""),
-        name::CONFIRM_SELECT => put_method(out, name::CONFIRM_SELECT_OK, b""),
-        name::CLOSE => put_method(out, name::CLOSE_OK, b""),
-        name::CONSUME => {
-            put_method(out, name::CONSUME_OK, b"\x06orders");
+        id::CONNECTION_START_OK => put_method(out, id::CONNECTION_TUNE, b"\0\0\0\x02\0\0\0\x3c"),
+        id::CONNECTION_OPEN => put_method(out, id::CONNECTION_OPEN_OK, b"\0"),
+        id::CHANNEL_OPEN => put_method(out, id::CHANNEL_OPEN_OK, b"\0\0\0\0"),
+        id::BASIC_QOS => put_method(out, id::BASIC_QOS_OK, b""),
+        id::CONFIRM_SELECT => put_method(out, id::CONFIRM_SELECT_OK, b""),
+        id::CONNECTION_CLOSE => put_method(out, id::CONNECTION_CLOSE_OK, b""),
+        id::BASIC_CONSUME => {
+            put_method(out, id::BASIC_CONSUME_OK, b"\x06orders");
             let mut queue = server.queue();
             let mut tag = 0;
             while let Some(message) = queue.messages.pop_front() {
@@ -153,18 +152,15 @@ fn response(server: &Server, name: Name, arguments: &[u8], out: &mut Vec<u8>) {
                 arguments.put_u8((queue.redelivered >= tag as usize).into());
                 put_short(&mut arguments, "shop");
                 put_short(&mut arguments, "new");
-                put_method(out, name::DELIVER, &arguments);
+                put_method(out, id::BASIC_DELIVER, &arguments);
                 // The priority is 5.
-                let Ok(()) = put_content::<Infallible>(out, &message, FRAME_MAX, |out| {
-                    out.put_slice(b"\x08\0\x05");
-                    Ok(())
-                });
+                put_content(out, CHANNEL, b"\x08\0\x05", &message, FRAME_MAX);
                 queue.unacknowledged.push_back((tag, message));
             }
             queue.redelivered = 0;
         }
-        name::ACK => {
-            let tag = Input(arguments).u64().expect("a tag");
+        id::BASIC_ACK => {
+            let tag = Reader(arguments).u64().expect("a tag");
             server.queue().unacknowledged.retain(|(known, _)| *known > tag);
         }
         _ => {}
@@ -178,15 +174,12 @@ fn take(server: &Server, (route, properties, _, body): Partial, tag: u64, out: &
         let mut arguments = 312_u16.to_be_bytes().to_vec();
         put_short(&mut arguments, "NO_ROUTE");
         arguments.put_slice(&route[..route.len() - 1]);
-        put_method(out, name::RETURN, &arguments);
-        let Ok(()) = put_content::<Infallible>(out, &body, FRAME_MAX, |out| {
-            out.put_slice(&properties);
-            Ok(())
-        });
+        put_method(out, id::BASIC_RETURN, &arguments);
+        put_content(out, CHANNEL, &properties, &body, FRAME_MAX);
     } else {
         queue.messages.push_back(body.into());
     }
     let mut arguments = tag.to_be_bytes().to_vec();
     arguments.put_u8(0);
-    put_method(out, name::ACK, &arguments);
+    put_method(out, id::BASIC_ACK, &arguments);
 }

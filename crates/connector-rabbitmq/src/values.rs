@@ -1,21 +1,12 @@
-//! Numbers, texts and tables as AMQP 0-9-1 writes them.
+//! Converts between the values of AMQP tables and Connect's.
 
 use std::sync::{Arc, LazyLock};
 
-use bytes::{BufMut, Bytes};
+use amqp_codec::{Malformed, Reader, SHORT_BYTES_MAX, Table, Value as Field};
 use connector::{Data, Kind, Refused, Schema, Value, logical};
 
-/// A table in a table counts as one level. Deeper ones are no honest headers.
-const DEPTH_MAX: usize = 32;
-/// The longest short text.
-pub(crate) const SHORT_BYTES_MAX: usize = 255;
-
-/// Names with their values, such as the headers of a message.
-pub(crate) type Table = Vec<(Arc<str>, Data)>;
-
-/// What came is not AMQP 0-9-1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Malformed;
+/// The headers of a message.
+pub(crate) type Headers = Vec<(Arc<str>, Data)>;
 
 /// Schemas of single values, which all records share.
 struct Schemas {
@@ -72,222 +63,105 @@ pub(crate) fn time(seconds: u64) -> Data {
     Data::new(Arc::clone(&SCHEMAS.timestamp), Value::Int64(ms))
 }
 
-/// What is left of the bytes of a method or a table.
-pub(crate) struct Input<'a>(pub(crate) &'a [u8]);
+/// Reads a short string, whose bytes need not be UTF-8.
+pub(crate) fn read_text(reader: &mut Reader<'_>) -> Result<Arc<str>, Malformed> {
+    reader.short().map(text)
+}
 
-impl<'a> Input<'a> {
-    pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8], Malformed> {
-        let (taken, rest) = self.0.split_at_checked(count).ok_or(Malformed)?;
-        self.0 = rest;
-        Ok(taken)
-    }
+pub(crate) fn text(bytes: &[u8]) -> Arc<str> {
+    String::from_utf8_lossy(bytes).into()
+}
 
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
-        let (taken, rest) = self.0.split_first_chunk().ok_or(Malformed)?;
-        self.0 = rest;
-        Ok(*taken)
-    }
+/// Converts the headers of a message.
+pub(crate) fn from_table(table: Table) -> Headers {
+    table.0.into_iter().map(|(name, value)| (name.into(), from_field(value))).collect()
+}
 
-    pub(crate) fn u8(&mut self) -> Result<u8, Malformed> {
-        self.array().map(u8::from_be_bytes)
-    }
-
-    pub(crate) fn u16(&mut self) -> Result<u16, Malformed> {
-        self.array().map(u16::from_be_bytes)
-    }
-
-    pub(crate) fn u32(&mut self) -> Result<u32, Malformed> {
-        self.array().map(u32::from_be_bytes)
-    }
-
-    pub(crate) fn u64(&mut self) -> Result<u64, Malformed> {
-        self.array().map(u64::from_be_bytes)
-    }
-
-    /// A text of at most 255 bytes.
-    pub(crate) fn short(&mut self) -> Result<Arc<str>, Malformed> {
-        let length = self.u8()?;
-        Ok(String::from_utf8_lossy(self.take(length.into())?).into())
-    }
-
-    /// Bytes after their length.
-    pub(crate) fn long(&mut self) -> Result<&'a [u8], Malformed> {
-        let length = self.u32()?;
-        self.take(usize::try_from(length).map_err(|_| Malformed)?)
-    }
-
-    pub(crate) fn table(&mut self) -> Result<Table, Malformed> {
-        self.table_within(DEPTH_MAX)
-    }
-
-    fn table_within(&mut self, depth: usize) -> Result<Table, Malformed> {
-        let mut inner = Input(self.long()?);
-        let mut table = Vec::new();
-        while !inner.0.is_empty() {
-            table.push((inner.short()?, inner.value(depth)?));
+fn from_field(field: Field) -> Data {
+    typed(match field {
+        Field::Void => Value::Null,
+        Field::Bool(value) => Value::Boolean(value),
+        Field::I8(number) => Value::Int8(number),
+        Field::U8(number) => Value::Int16(number.into()),
+        Field::I16(number) => Value::Int16(number),
+        Field::U16(number) => Value::Int32(number.into()),
+        Field::I32(number) => Value::Int32(number),
+        Field::U32(number) => Value::Int64(number.into()),
+        Field::I64(number) => Value::Int64(number),
+        Field::F32(number) => Value::Float32(number),
+        Field::F64(number) => Value::Float64(number),
+        Field::Decimal(places, digits) => {
+            Value::Float64(f64::from(digits) / 10_f64.powi(places.into()))
         }
-        Ok(table)
-    }
-
-    /// Reads a value after the letter of its type, as RabbitMQ knows them.
-    fn value(&mut self, depth: usize) -> Result<Data, Malformed> {
-        let depth = depth.checked_sub(1).ok_or(Malformed)?;
-        Ok(typed(match self.u8()? {
-            b't' => Value::Boolean(self.u8()? != 0),
-            b'b' => Value::Int8(i8::from_be_bytes(self.array()?)),
-            b'B' => Value::Int16(self.u8()?.into()),
-            b's' => Value::Int16(i16::from_be_bytes(self.array()?)),
-            b'u' => Value::Int32(self.u16()?.into()),
-            b'I' => Value::Int32(i32::from_be_bytes(self.array()?)),
-            b'i' => Value::Int64(self.u32()?.into()),
-            b'l' | b'L' => Value::Int64(i64::from_be_bytes(self.array()?)),
-            b'f' => Value::Float32(f32::from_be_bytes(self.array()?)),
-            b'd' => Value::Float64(f64::from_be_bytes(self.array()?)),
-            b'D' => {
-                let (scale, digits) = (self.u8()?, i32::from_be_bytes(self.array()?));
-                Value::Float64(f64::from(digits) / 10_f64.powi(scale.into()))
-            }
-            b'S' => {
-                let bytes = self.long()?;
-                match std::str::from_utf8(bytes) {
-                    Ok(text) => Value::text(text),
-                    Err(_) => Value::Bytes(Bytes::copy_from_slice(bytes)),
-                }
-            }
-            b'x' => Value::Bytes(Bytes::copy_from_slice(self.long()?)),
-            b'T' => return Ok(time(self.u64()?)),
-            b'V' => Value::Null,
-            b'A' => {
-                let mut inner = Input(self.long()?);
-                let mut values = Vec::new();
-                while !inner.0.is_empty() {
-                    values.push(inner.value(depth)?.value);
-                }
-                Value::Array(values)
-            }
-            b'F' => {
-                let table = self.table_within(depth)?;
-                let pairs = table.into_iter().map(|(name, data)| (Value::String(name), data.value));
-                Value::Map(pairs.collect())
-            }
-            _ => return Err(Malformed),
-        }))
-    }
-}
-
-/// Writes a text of at most 255 bytes; settings and records are checked before.
-pub(crate) fn put_short(out: &mut Vec<u8>, text: &str) {
-    let length = text.len().min(SHORT_BYTES_MAX);
-    out.put_u8(length as u8);
-    out.put_slice(&text.as_bytes()[..length]);
-}
-
-/// Writes what `fill` adds after its length.
-pub(crate) fn put_long<E>(
-    out: &mut Vec<u8>,
-    fill: impl FnOnce(&mut Vec<u8>) -> Result<(), E>,
-) -> Result<(), E> {
-    let at = out.len();
-    out.put_u32(0);
-    fill(out)?;
-    // Records and settings are far below 4 GiB.
-    let length = u32::try_from(out.len() - at - 4).unwrap_or(u32::MAX);
-    out[at..at + 4].copy_from_slice(&length.to_be_bytes());
-    Ok(())
-}
-
-/// Writes headers.
-///
-/// # Errors
-/// A name is too long, or a value has no form in AMQP.
-pub(crate) fn put_table<'a>(
-    out: &mut Vec<u8>,
-    pairs: impl IntoIterator<Item = (&'a str, &'a Value, Option<&'a Schema>)>,
-) -> Result<(), Refused> {
-    put_long(out, |out| {
-        for (name, value, schema) in pairs {
-            if name.len() > SHORT_BYTES_MAX {
-                let text = "a header name exceeds the AMQP limit of 255 bytes";
-                return Err(Refused(text.to_owned()));
-            }
-            put_short(out, name);
-            put_value(out, value, schema)?;
+        Field::Text(bytes) => match std::str::from_utf8(&bytes) {
+            Ok(text) => Value::text(text),
+            Err(_) => Value::Bytes(bytes.into()),
+        },
+        Field::Bytes(bytes) => Value::Bytes(bytes.into()),
+        Field::Timestamp(seconds) => return time(seconds),
+        Field::Array(fields) => {
+            Value::Array(fields.into_iter().map(|field| from_field(field).value).collect())
         }
-        Ok(())
+        Field::Table(table) => {
+            let pairs = from_table(table).into_iter();
+            Value::Map(pairs.map(|(name, data)| (Value::String(name), data.value)).collect())
+        }
     })
 }
 
-fn put_value(out: &mut Vec<u8>, value: &Value, schema: Option<&Schema>) -> Result<(), Refused> {
-    match value {
-        Value::Null => out.put_u8(b'V'),
-        Value::Boolean(value) => out.put_slice(&[b't', u8::from(*value)]),
-        Value::Int8(number) => out.put_slice(&[b'b', number.to_be_bytes()[0]]),
-        Value::Int16(number) => {
-            out.put_u8(b's');
-            out.put_i16(*number);
+/// Converts the headers of a record.
+///
+/// # Errors
+/// A name is too long, or a value has no form in AMQP.
+pub(crate) fn to_table<'a>(
+    pairs: impl IntoIterator<Item = (&'a str, &'a Value, Option<&'a Schema>)>,
+) -> Result<Table, Refused> {
+    let field = |(name, value, schema): (&str, _, _)| {
+        if name.len() > SHORT_BYTES_MAX {
+            return Err(Refused("a header name exceeds the AMQP limit of 255 bytes".to_owned()));
         }
-        Value::Int32(number) => {
-            out.put_u8(b'I');
-            out.put_i32(*number);
-        }
+        Ok((name.to_owned(), to_field(value, schema)?))
+    };
+    pairs.into_iter().map(field).collect::<Result<_, _>>().map(Table)
+}
+
+fn to_field(value: &Value, schema: Option<&Schema>) -> Result<Field, Refused> {
+    let inner = match schema.map(|schema| &schema.kind) {
+        Some(Kind::Array(inner) | Kind::Map(_, inner)) => Some(&**inner),
+        _ => None,
+    };
+    Ok(match value {
+        Value::Null => Field::Void,
+        Value::Boolean(value) => Field::Bool(*value),
+        Value::Int8(number) => Field::I8(*number),
+        Value::Int16(number) => Field::I16(*number),
+        Value::Int32(number) => Field::I32(*number),
         Value::Int64(ms) if schema.is_some_and(|schema| schema.is(logical::TIMESTAMP)) => {
-            out.put_u8(b'T');
-            out.put_i64(ms.div_euclid(1_000));
+            Field::Timestamp(ms.div_euclid(1_000).cast_unsigned())
         }
-        Value::Int64(number) => {
-            out.put_u8(b'l');
-            out.put_i64(*number);
-        }
-        Value::Float32(number) => {
-            out.put_u8(b'f');
-            out.put_f32(*number);
-        }
-        Value::Float64(number) => {
-            out.put_u8(b'd');
-            out.put_f64(*number);
-        }
-        Value::String(text) => put_bytes(out, b'S', text.as_bytes())?,
-        Value::Bytes(bytes) => put_bytes(out, b'x', bytes)?,
+        Value::Int64(number) => Field::I64(*number),
+        Value::Float32(number) => Field::F32(*number),
+        Value::Float64(number) => Field::F64(*number),
+        Value::String(text) => Field::text(text),
+        Value::Bytes(bytes) => Field::Bytes(bytes.to_vec()),
         Value::Array(values) => {
-            out.put_u8(b'A');
-            let inner = match schema.map(|schema| &schema.kind) {
-                Some(Kind::Array(inner)) => Some(&**inner),
-                _ => None,
-            };
-            put_long(out, |out| values.iter().try_for_each(|value| put_value(out, value, inner)))?;
+            let fields = values.iter().map(|value| to_field(value, inner));
+            Field::Array(fields.collect::<Result<_, _>>()?)
         }
         Value::Map(pairs) => {
-            out.put_u8(b'F');
-            let inner = match schema.map(|schema| &schema.kind) {
-                Some(Kind::Map(_, inner)) => Some(&**inner),
-                _ => None,
-            };
             let named = pairs.iter().map(|(key, value)| {
                 let text =
                     "a header contains a map with non-string keys, which AMQP does not support";
                 let name = key.as_text().ok_or_else(|| Refused(text.to_owned()))?;
                 Ok((name, value, inner))
             });
-            put_table(out, named.collect::<Result<Vec<_>, Refused>>()?)?;
+            Field::Table(to_table(named.collect::<Result<Vec<_>, Refused>>()?)?)
         }
         Value::Struct(values) => {
-            out.put_u8(b'F');
-            let fields = schema.map_or(&[][..], Schema::fields);
-            let named = fields.iter().zip(values);
-            put_table(
-                out,
-                named.map(|(field, value)| (&*field.name, value, Some(&*field.schema))),
-            )?;
+            let named = schema.map_or(&[][..], Schema::fields).iter().zip(values);
+            let named = named.map(|(field, value)| (&*field.name, value, Some(&*field.schema)));
+            Field::Table(to_table(named)?)
         }
-    }
-    Ok(())
-}
-
-fn put_bytes(out: &mut Vec<u8>, letter: u8, bytes: &[u8]) -> Result<(), Refused> {
-    out.put_u8(letter);
-    put_long(out, |out| {
-        out.put_slice(bytes);
-        Ok(())
     })
 }
 
@@ -295,10 +169,9 @@ fn put_bytes(out: &mut Vec<u8>, letter: u8, bytes: &[u8]) -> Result<(), Refused>
 mod tests {
     use super::*;
 
-    fn written(value: &Value, schema: Option<&Schema>) -> Vec<u8> {
-        let mut out = Vec::new();
-        put_table(&mut out, [("name", value, schema)]).expect("it has a form");
-        out
+    fn round_trip(value: &Value, schema: Option<&Schema>) -> Headers {
+        let fields = to_table([("name", value, schema)]).expect("it has a form").to_fields();
+        from_table(Table::from_fields(&fields).expect("a table"))
     }
 
     #[test]
@@ -307,22 +180,9 @@ mod tests {
         let simple = [Value::Null, Value::Boolean(true), Value::Int8(-1), Value::Int16(-300)];
         let more = [Value::Int32(-70_000), Value::Float64(0.5), Value::text("ä"), nested];
         for value in simple.into_iter().chain(more) {
-            let bytes = written(&value, None);
-            let table = Input(&bytes).table().expect("a table");
-            assert_eq!(table, [("name".into(), typed(value))]);
+            assert_eq!(round_trip(&value, None), [("name".into(), typed(value))]);
         }
         let at = time(1_700_000_000);
-        let bytes = written(&at.value, at.schema.as_deref());
-        assert_eq!(Input(&bytes).table(), Ok(vec![("name".into(), at)]));
-    }
-
-    #[test]
-    fn what_is_cut_off_or_nested_without_end_is_refused() {
-        let whole = written(&Value::Array(vec![Value::text("a"), Value::Int32(1)]), None);
-        for end in 0..whole.len() {
-            assert_eq!(Input(&whole[..end]).table(), Err(Malformed), "{end} bytes");
-        }
-        let deep = (0..1_000).fold(Value::Null, |inner, _| Value::Array(vec![inner]));
-        assert_eq!(Input(&written(&deep, None)).table(), Err(Malformed));
+        assert_eq!(round_trip(&at.value, at.schema.as_deref()), [("name".into(), at)]);
     }
 }

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use amqp_codec::SHORT_BYTES_MAX;
 use connector::{Data, Refused, SinkRecord, Value};
 
 use super::settings::Config;
 use crate::properties::Properties;
-use crate::values::{SHORT_BYTES_MAX, typed};
+use crate::values::typed;
 
 /// The id of a record's message, by which a consumer knows one that comes twice.
 pub(super) fn id(record: &SinkRecord) -> Arc<str> {

@@ -6,6 +6,7 @@ mod task;
 
 use std::sync::Arc;
 
+use amqp_codec::id;
 use async_trait::async_trait;
 use connector::{
     Compat, Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink,
@@ -18,7 +19,6 @@ use task::Task;
 
 use crate::check::{connect, passive};
 use crate::connection::Connection;
-use crate::frame::name;
 use crate::properties::Properties;
 use crate::settings::Address;
 
@@ -85,12 +85,12 @@ impl Connector for RabbitSink {
             let found = match *exchange {
                 "" => {
                     let arguments = passive(routing_key, None);
-                    connection.call(name::QUEUE_DECLARE, &arguments, name::QUEUE_DECLARE_OK).await
+                    connection.call(id::QUEUE_DECLARE, &arguments, id::QUEUE_DECLARE_OK).await
                 }
                 exchange => {
                     let arguments = passive(exchange, Some(""));
-                    let response = name::EXCHANGE_DECLARE_OK;
-                    connection.call(name::EXCHANGE_DECLARE, &arguments, response).await
+                    let response = id::EXCHANGE_DECLARE_OK;
+                    connection.call(id::EXCHANGE_DECLARE, &arguments, response).await
                 }
             };
             if let Err(error) = found {
@@ -124,7 +124,7 @@ async fn may_write(
     let properties = Properties { expiration: Some("never".into()), ..Properties::default() };
     // Without headers every message has a form.
     _ = connection.publish(exchange, routing_key, &properties, &[]);
-    match connection.call(name::CONFIRM_SELECT, &[0], name::CONFIRM_SELECT_OK).await {
+    match connection.call(id::CONFIRM_SELECT, &[0], id::CONFIRM_SELECT_OK).await {
         Err(RemoteError::Rejected(_)) | Ok(_) => Ok(()),
         Err(error) => Err(error),
     }

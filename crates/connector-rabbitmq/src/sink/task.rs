@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use amqp_codec::{Reader, id};
 use async_trait::async_trait;
 use connector::{Error, Errors, Progress, Refused, SinkRecord, SinkTask, TopicPartition};
 use connector_io::Error as RemoteError;
@@ -11,9 +12,9 @@ use env::Env;
 use super::message::{body, id, properties};
 use super::settings::Config;
 use crate::connection::{Connection, Event, Message};
+use crate::error::malformed;
 use crate::error::protocol_error;
-use crate::frame::name;
-use crate::values::Input;
+use crate::values::read_text;
 
 /// No more messages are added while so many bytes wait to be sent.
 const WAITING_BYTES_MAX: usize = 1 << 20;
@@ -47,7 +48,7 @@ impl Task {
             return Ok(connection);
         }
         let mut connection = Connection::open(&self.env, &self.config.address).await?;
-        connection.call(name::CONFIRM_SELECT, &[0], name::CONFIRM_SELECT_OK).await?;
+        connection.call(id::CONFIRM_SELECT, &[0], id::CONFIRM_SELECT_OK).await?;
         Ok(connection)
     }
 
@@ -152,9 +153,10 @@ impl Task {
 
 /// Why a message came back.
 fn returned(message: &Message) -> Result<Refused, RemoteError> {
-    let mut input = Input(&message.arguments);
-    let (code, text) = (input.u16()?, input.short()?);
-    let (exchange, routing_key) = (input.short()?, input.short()?);
+    let mut input = Reader(&message.arguments);
+    let (code, text) = (input.u16().map_err(malformed)?, read_text(&mut input).map_err(malformed)?);
+    let (exchange, routing_key) =
+        (read_text(&mut input).map_err(malformed)?, read_text(&mut input).map_err(malformed)?);
     Ok(Refused(match &*exchange {
         "" => format!(
             "RabbitMQ returned the message: {code} {text}, queue {routing_key} does not exist"

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use amqp_codec::{id, put_short};
 use bytes::BufMut;
 use connector::Value;
 use connector_io::Error as RemoteError;
@@ -12,8 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use super::settings::Config;
 use crate::connection::{Connection, Event, Message};
 use crate::error::protocol_error;
-use crate::frame::name;
-use crate::values::{put_short, put_table};
+use crate::values::to_table;
 
 /// How many bytes of messages may wait to be taken, and one message more.
 const BYTES_MAX: u32 = 16 << 20;
@@ -89,9 +89,9 @@ async fn consume(env: &Env, config: &Config) -> Result<Connection, RemoteError> 
     let mut arguments = vec![0; 4];
     arguments.put_u16(config.prefetch);
     arguments.put_u8(config.is_prefetch_global.into());
-    connection.call(name::QOS, &arguments, name::QOS_OK).await?;
+    connection.call(id::BASIC_QOS, &arguments, id::BASIC_QOS_OK).await?;
     for queue in &config.queues {
-        connection.send(name::CONSUME, &consumer(queue, None));
+        connection.send(id::BASIC_CONSUME, &consumer(queue, None));
     }
     Ok(connection)
 }
@@ -103,7 +103,8 @@ pub(super) fn consumer(queue: &str, priority: Option<&Value>) -> Vec<u8> {
     put_short(&mut arguments, queue);
     arguments.put_u8(0);
     // Any single value has a form.
-    _ = put_table(&mut arguments, priority.map(|value| ("x-priority", value, None)));
+    let table = to_table(priority.map(|value| ("x-priority", value, None)));
+    table.unwrap_or_default().write(&mut arguments);
     arguments
 }
 
@@ -131,7 +132,7 @@ async fn forward(
                     let mut arguments = tag.to_be_bytes().to_vec();
                     // All earlier ones, too.
                     arguments.put_u8(1);
-                    connection.send(name::ACK, &arguments);
+                    connection.send(id::BASIC_ACK, &arguments);
                 }
                 None => {
                     connection.close().await;
@@ -145,7 +146,7 @@ async fn forward(
             }
             event = event => match event? {
                 Event::Delivered(message) => held = Some(message),
-                Event::Response(name::CONSUME_OK, _) => {}
+                Event::Response(id::BASIC_CONSUME_OK, _) => {}
                 _ => return Err(protocol_error()),
             },
         }

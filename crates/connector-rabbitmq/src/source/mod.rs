@@ -6,6 +6,7 @@ mod record;
 mod settings;
 mod task;
 
+use amqp_codec::{Malformed, Reader, id};
 use async_trait::async_trait;
 use connector::{
     Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
@@ -19,9 +20,7 @@ use task::Task;
 
 use crate::check::{connect, passive};
 use crate::connection::Connection;
-use crate::frame::name;
 use crate::settings::Address;
-use crate::values::{Input, Malformed};
 
 const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.rabbitmq.RabbitMQSourceConnector",
@@ -110,13 +109,13 @@ impl Connector for RabbitSource {
 /// Returns how many messages wait in a queue.
 async fn count(connection: &mut Connection, queue: &str) -> Result<u32, RemoteError> {
     let arguments = passive(queue, None);
-    let found = connection.call(name::QUEUE_DECLARE, &arguments, name::QUEUE_DECLARE_OK).await?;
+    let found = connection.call(id::QUEUE_DECLARE, &arguments, id::QUEUE_DECLARE_OK).await?;
     let read = || -> Result<u32, Malformed> {
-        let mut found = Input(&found);
+        let mut found = Reader(&found);
         found.short()?;
         found.u32()
     };
-    Ok(read()?)
+    read().map_err(crate::error::malformed)
 }
 
 /// Asks for the messages of a queue with a priority that is no number: RabbitMQ looks at the rights
@@ -124,7 +123,7 @@ async fn count(connection: &mut Connection, queue: &str) -> Result<u32, RemoteEr
 async fn may_read(env: &Env, address: &Address, queue: &str) -> Result<(), RemoteError> {
     let mut connection = Connection::open(env, &address.with_short_timeouts()).await?;
     let arguments = consumer(queue, Some(&Value::text("none")));
-    match connection.call(name::CONSUME, &arguments, name::CONSUME_OK).await {
+    match connection.call(id::BASIC_CONSUME, &arguments, id::BASIC_CONSUME_OK).await {
         Err(RemoteError::Rejected(_)) | Ok(_) => Ok(()),
         Err(error) => Err(error),
     }

@@ -3,12 +3,13 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
+use amqp_codec::{Malformed, Reader};
 use connector::{Data, Header, Record, Value};
 
 use super::settings::Config;
 use crate::connection::Message;
 use crate::properties::Properties;
-use crate::values::{Input, Malformed, time, typed};
+use crate::values::{read_text, time, typed};
 
 /// How a message came.
 pub(super) struct Envelope {
@@ -22,13 +23,13 @@ pub(super) struct Envelope {
 
 impl Envelope {
     pub(super) fn read(arguments: &[u8]) -> Result<Self, Malformed> {
-        let mut input = Input(arguments);
+        let mut input = Reader(arguments);
         Ok(Envelope {
-            queue: input.short()?,
+            queue: read_text(&mut input)?,
             tag: input.u64()?,
             is_redelivered: input.u8()? != 0,
-            exchange: input.short()?,
-            routing_key: input.short()?,
+            exchange: read_text(&mut input)?,
+            routing_key: read_text(&mut input)?,
         })
     }
 

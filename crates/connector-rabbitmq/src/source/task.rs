@@ -51,7 +51,7 @@ impl Task {
     /// Makes a record, unless the message has one.
     fn take(&mut self, delivery: Delivery) -> Result<Option<SourceRecord>, RemoteError> {
         let message = delivery.message;
-        let envelope = Envelope::read(&message.arguments)?;
+        let envelope = Envelope::read(&message.arguments).map_err(crate::error::malformed)?;
         let mark = envelope.mark(&message);
         let sent_at = message.properties.timestamp.and_then(|seconds| i64::try_from(seconds).ok());
         let Some(number) = self.open.add(envelope.tag, mark, envelope.is_redelivered) else {

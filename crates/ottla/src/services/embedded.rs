@@ -7,21 +7,22 @@ use broker::Loggers;
 use client::BoxFuture;
 use config::ServerConfig;
 use env::Env;
-use node::StartError;
+use node::{BrokerView, StartError};
 
 use crate::services::products::{Running, log_start_failure};
-use crate::services::{connect_beside, console, rest_proxy, schema_registry, sql};
+use crate::services::{amqp, connect_beside, console, rest_proxy, schema_registry, sql};
 
 /// Schema Registry is first, because the others are given its address.
-const SERVICES: [Service; 5] = [
+const SERVICES: [Service; 6] = [
     schema_registry::SERVICE,
     rest_proxy::SERVICE,
     console::SERVICE,
     connect_beside::SERVICE,
     sql::SERVICE,
+    amqp::SERVICE,
 ];
 
-/// An HTTP service that a broker can host.
+/// A service that a broker can host.
 #[derive(Clone, Copy)]
 pub(crate) struct Service {
     /// Its name in the start line, which programs parse.
@@ -46,6 +47,7 @@ pub(crate) struct Host<'a> {
     /// The node's Kafka listeners, by name.
     pub(crate) addresses: &'a [(String, SocketAddr)],
     pub(crate) loggers: &'a Arc<Loggers>,
+    pub(crate) view: Option<&'a BrokerView>,
     /// The node's Schema Registry. It has no addresses if it does not run.
     pub(crate) schemas: &'a Running,
     /// The same for the node's Kafka Connect.
@@ -64,6 +66,7 @@ impl Services {
         config: &ServerConfig,
         addresses: &[(String, SocketAddr)],
         loggers: &Arc<Loggers>,
+        view: Option<&BrokerView>,
     ) -> Self {
         let mut started: Vec<(Service, Running)> = Vec::new();
         let none = Running::default();
@@ -80,7 +83,7 @@ impl Services {
                 let (schemas, connect) =
                     (find(schema_registry::SERVICE), find(connect_beside::SERVICE));
                 let sql = find(sql::SERVICE);
-                let host = Host { env, config, addresses, loggers, schemas, connect, sql };
+                let host = Host { env, config, addresses, loggers, view, schemas, connect, sql };
                 if let Err(error) = (service.start)(host, &mut running).await {
                     log_start_failure(config, &service, &error);
                 }

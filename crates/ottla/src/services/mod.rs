@@ -1,5 +1,6 @@
 //! The products that run beside a node or alone: Schema Registry, REST Proxy, console, Connect, SQL.
 
+pub(crate) mod amqp;
 pub(crate) mod backups;
 pub(crate) mod connect_beside;
 pub(crate) mod connect_loggers;

@@ -192,7 +192,12 @@ impl Running {
         }
     }
 
-    fn acceptor(&mut self, env: &Env, setting: &str) -> Result<Arc<tls::Acceptor>, StartError> {
+    /// Returns the TLS for a listener of `setting`.
+    pub(crate) fn acceptor(
+        &mut self,
+        env: &Env,
+        setting: &str,
+    ) -> Result<Arc<tls::Acceptor>, StartError> {
         if let Some(acceptor) = &self.acceptor {
             return Ok(Arc::clone(acceptor));
         }

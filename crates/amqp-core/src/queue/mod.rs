@@ -1,0 +1,57 @@
+//! What one node holds of a queue.
+//!
+//! A [`MemoryQueue`] holds all messages of an exclusive queue. A [`Window`] holds the messages that
+//! the node has acquired from a queue's share group. Both hand them to [`Consumers`].
+
+mod budget;
+mod consumers;
+mod memory;
+mod tail;
+#[cfg(test)]
+mod tests;
+mod window;
+
+pub use budget::{Budget, Charge};
+pub use consumers::{Consumer, ConsumerId, Consumers, Sink};
+pub use memory::{MemoryQueue, Refusal};
+pub use tail::Tail;
+pub use window::{Acknowledgement, Window};
+
+use std::cmp::Reverse;
+
+use crate::Message;
+
+/// The place of a message in its queue. Lower ones are delivered first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Position {
+    /// The priority; in a topic, the partition.
+    pub level: Reverse<u8>,
+    pub offset: i64,
+}
+
+/// A message in a queue, or on its way to a consumer.
+#[derive(Debug)]
+pub struct Item {
+    pub position: Position,
+    pub message: Message,
+    /// The number of earlier deliveries.
+    pub deliveries: u32,
+    /// When it expires in a [`MemoryQueue`].
+    expires_ms: i64,
+    _charge: Option<Charge>,
+}
+
+impl Item {
+    /// A message that was acquired from a share group.
+    pub fn acquired(position: Position, message: Message, deliveries: u32) -> Self {
+        Self { position, message, deliveries, expires_ms: i64::MAX, _charge: None }
+    }
+}
+
+/// What a consumer says about a delivery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Accept,
+    Requeue,
+    Reject,
+}

@@ -1,0 +1,254 @@
+//! The records of the topology topic. Key and value are the fields of an AMQP table.
+//!
+//! The topic is compacted, so each record must mean the same whichever others are left.
+
+use amqp_codec::{Table, Value};
+use bytes::Bytes;
+use wire::{Str, Uuid};
+
+use super::entities::{
+    Binding, Declaration, Destination, Exchange, Home, Incarnation, Presence, Queue,
+};
+use crate::policy::Policy;
+
+/// A record. Without a value it removes what its key names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Change {
+    pub key: Bytes,
+    pub value: Option<Bytes>,
+}
+
+/// A record that this version cannot read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Unreadable(String);
+
+/// A decoded record.
+pub(super) enum Entry {
+    VirtualHost(Str, bool),
+    Policy(Str, Str, Option<Policy>),
+    Exchange(Str, Str, Option<Exchange>),
+    Queue(Uuid, Option<Queue>),
+    Binding(Binding, bool),
+    Presence(Uuid, Incarnation, Option<Presence>),
+}
+
+fn id(id: Uuid) -> Value {
+    Value::Bytes(id.0.to_vec())
+}
+
+fn named(kind: &str, vhost: &str, name: &str) -> Table {
+    [("type", kind), ("vhost", vhost), ("name", name)].map(|(k, v)| (k, Value::text(v))).into()
+}
+
+fn declared(declaration: &Declaration, policy: &Table) -> Table {
+    Table::from([
+        ("durable", Value::Bool(declaration.durable)),
+        ("auto_delete", Value::Bool(declaration.auto_delete)),
+        ("arguments", opaque(&declaration.arguments)),
+        ("policy", opaque(policy)),
+    ])
+}
+
+/// A client's table as bytes, since it may already be nested as deeply as a table can be.
+fn opaque(table: &Table) -> Value {
+    Value::Bytes(table.to_fields())
+}
+
+fn set_incarnation(table: &mut Table, Incarnation { node, run }: Incarnation) {
+    table.set("node", Value::I32(node));
+    table.set("run", Value::I64(run));
+}
+
+impl Change {
+    fn new(key: &Table, value: &Table) -> Self {
+        Self { key: key.to_fields().into(), value: Some(value.to_fields().into()) }
+    }
+
+    /// Returns the record that removes what this one puts.
+    #[must_use]
+    pub fn removal(self) -> Self {
+        Self { value: None, ..self }
+    }
+
+    pub fn virtual_host(name: &str) -> Self {
+        Self::new(&named("vhost", name, ""), &[("imported", Value::Bool(true))].into())
+    }
+
+    pub fn policy(policy: &Policy) -> Self {
+        let value = [
+            ("pattern", Value::text(&policy.pattern)),
+            ("apply_to", Value::text(&policy.apply_to)),
+            ("priority", Value::I64(policy.priority)),
+            ("arguments", opaque(&policy.arguments)),
+        ];
+        Self::new(&named("policy", &policy.vhost, &policy.name), &value.into())
+    }
+
+    pub fn exchange(exchange: &Exchange) -> Self {
+        let mut value = declared(exchange, &exchange.policy);
+        value.set("kind", Value::text(&exchange.kind));
+        value.set("internal", Value::Bool(exchange.internal));
+        Self::new(&named("exchange", &exchange.vhost, &exchange.name), &value)
+    }
+
+    pub fn queue(queue: &Queue) -> Self {
+        let mut value = declared(queue, &queue.policy);
+        value.set("vhost", Value::text(&queue.vhost));
+        value.set("name", Value::text(&queue.name));
+        match &queue.home {
+            Home::Topic(topic) => value.set("topic", Value::text(topic)),
+            Home::Memory { owner, connection } => {
+                set_incarnation(&mut value, *owner);
+                value.set("connection", Value::I64(*connection));
+            }
+        }
+        Self::new(&[("type", Value::text("queue")), ("id", id(queue.id))].into(), &value)
+    }
+
+    pub fn binding(binding: &Binding) -> Self {
+        let mut key = named("binding", &binding.vhost, &binding.source);
+        match &binding.destination {
+            Destination::Exchange(name) => key.set("exchange", Value::text(name)),
+            Destination::Queue(queue) => key.set("id", id(*queue)),
+        }
+        key.set("key", Value::text(&binding.key));
+        key.set("arguments", opaque(&binding.arguments));
+        Self::new(&key, &[("bound", Value::Bool(true))].into())
+    }
+
+    /// Without consumers this is a removal, which still counts as a use of the queue.
+    pub fn presence(queue: Uuid, owner: Incarnation, presence: Presence) -> Self {
+        let mut key = Table::from([("type", Value::text("consumers")), ("id", id(queue))]);
+        set_incarnation(&mut key, owner);
+        let value = [
+            ("count", Value::U32(presence.consumers)),
+            ("exclusive", Value::Bool(presence.exclusive)),
+            ("rank", Value::I64(presence.rank)),
+        ];
+        let change = Self::new(&key, &value.into());
+        if presence.consumers == 0 { change.removal() } else { change }
+    }
+
+    pub(super) fn decode(&self) -> Result<Entry, Unreadable> {
+        let key = Fields::new(&self.key)?;
+        let value = self.value.as_deref().map(Fields::new).transpose()?;
+        Ok(match &*key.text("type")? {
+            "vhost" => Entry::VirtualHost(key.text("vhost")?, value.is_some()),
+            "policy" => {
+                let policy = value.map(|value| policy(&key, &value)).transpose()?;
+                Entry::Policy(key.text("vhost")?, key.text("name")?, policy)
+            }
+            "exchange" => {
+                let exchange = value.map(|value| exchange(&key, &value)).transpose()?;
+                Entry::Exchange(key.text("vhost")?, key.text("name")?, exchange)
+            }
+            "queue" => Entry::Queue(key.id()?, value.map(|it| queue(&key, &it)).transpose()?),
+            "binding" => Entry::Binding(binding(&key)?, value.is_some()),
+            "consumers" => {
+                let presence = value.as_ref().map(presence).transpose()?;
+                Entry::Presence(key.id()?, key.incarnation()?, presence)
+            }
+            other => return Err(Unreadable(format!("unknown record type {other}"))),
+        })
+    }
+}
+
+fn unreadable(error: impl ToString) -> Unreadable {
+    Unreadable(error.to_string())
+}
+
+fn policy(key: &Fields, value: &Fields) -> Result<Policy, Unreadable> {
+    Ok(Policy {
+        vhost: key.text("vhost")?,
+        name: key.text("name")?,
+        pattern: value.text("pattern")?.to_string(),
+        apply_to: value.text("apply_to")?.to_string(),
+        priority: value.integer("priority")?,
+        arguments: value.table("arguments")?,
+    })
+}
+
+fn declaration(names: &Fields, value: &Fields) -> Result<Declaration, Unreadable> {
+    Ok(Declaration {
+        vhost: names.text("vhost")?,
+        name: names.text("name")?,
+        durable: value.flag("durable")?,
+        auto_delete: value.flag("auto_delete")?,
+        arguments: value.table("arguments")?,
+    })
+}
+
+fn exchange(key: &Fields, value: &Fields) -> Result<Exchange, Unreadable> {
+    let (kind, internal) = (value.text("kind")?, value.flag("internal")?);
+    Exchange::new(declaration(key, value)?, &kind, internal, value.table("policy")?)
+        .map_err(unreadable)
+}
+
+fn queue(key: &Fields, value: &Fields) -> Result<Queue, Unreadable> {
+    let home = match value.text("topic") {
+        Ok(topic) => Home::Topic(topic),
+        Err(_) => {
+            Home::Memory { owner: value.incarnation()?, connection: value.integer("connection")? }
+        }
+    };
+    Queue::new(declaration(value, value)?, key.id()?, home, value.table("policy")?)
+        .map_err(unreadable)
+}
+
+fn binding(key: &Fields) -> Result<Binding, Unreadable> {
+    Ok(Binding {
+        vhost: key.text("vhost")?,
+        source: key.text("name")?,
+        destination: (key.id().map(Destination::Queue))
+            .or_else(|_| key.text("exchange").map(Destination::Exchange))?,
+        key: key.text("key")?,
+        arguments: key.table("arguments")?,
+    })
+}
+
+fn presence(value: &Fields) -> Result<Presence, Unreadable> {
+    let (consumers, rank) = (value.integer("count")?, value.integer("rank")?);
+    Ok(Presence { consumers, exclusive: value.flag("exclusive")?, rank })
+}
+
+struct Fields(Table);
+
+impl Fields {
+    fn new(bytes: &[u8]) -> Result<Self, Unreadable> {
+        Table::from_fields(bytes).map(Self).map_err(unreadable)
+    }
+
+    fn get<T>(&self, name: &str, read: impl FnOnce(&Value) -> Option<T>) -> Result<T, Unreadable> {
+        let value = self.0.get(name).and_then(read);
+        value.ok_or_else(|| Unreadable(format!("the field {name} is missing or invalid")))
+    }
+
+    fn text(&self, name: &str) -> Result<Str, Unreadable> {
+        self.get(name, |value| value.as_text().map(Str::copy_from))
+    }
+
+    fn integer<T: TryFrom<i64>>(&self, name: &str) -> Result<T, Unreadable> {
+        self.get(name, |value| value.as_integer()?.try_into().ok())
+    }
+
+    fn flag(&self, name: &str) -> Result<bool, Unreadable> {
+        self.get(name, |value| if let Value::Bool(flag) = value { Some(*flag) } else { None })
+    }
+
+    fn bytes<T>(&self, name: &str, read: fn(&[u8]) -> Option<T>) -> Result<T, Unreadable> {
+        self.get(name, |value| if let Value::Bytes(bytes) = value { read(bytes) } else { None })
+    }
+
+    fn table(&self, name: &str) -> Result<Table, Unreadable> {
+        self.bytes(name, |bytes| Table::from_fields(bytes).ok())
+    }
+
+    fn id(&self) -> Result<Uuid, Unreadable> {
+        self.bytes("id", |bytes| bytes.try_into().ok().map(Uuid))
+    }
+
+    fn incarnation(&self) -> Result<Incarnation, Unreadable> {
+        Ok(Incarnation { node: self.integer("node")?, run: self.integer("run")? })
+    }
+}

@@ -1,0 +1,123 @@
+//! Finds the queues for a message.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use amqp_codec::{Properties, Table, Value};
+use wire::Uuid;
+
+use super::entities::{Binding, Destination, Exchange, Queue, Routing};
+use super::{Topology, VirtualHost};
+use crate::arguments::same_value;
+use crate::{Code, Exception, names};
+
+/// Where a message goes.
+#[derive(Debug, Default)]
+pub struct Route {
+    /// Each queue once.
+    pub queues: Vec<Arc<Queue>>,
+    /// The node and the ID of direct reply-to consumers.
+    pub replies: Vec<(i32, Uuid)>,
+    /// The message passed a delayed exchange.
+    pub is_delayed: bool,
+}
+
+impl Route {
+    pub fn is_empty(&self) -> bool {
+        self.queues.is_empty() && self.replies.is_empty()
+    }
+}
+
+/// The routing keys that the headers `CC` and `BCC` add.
+fn further_keys(properties: &Properties<'_>) -> Result<Vec<Value>, Exception> {
+    let mut keys = Vec::new();
+    for name in ["CC", "BCC"] {
+        match properties.header(name) {
+            None => {}
+            Some(Value::Array(values)) => keys.extend(values),
+            Some(_) => {
+                let reason = format!("invalid message: the header {name} must be an array");
+                return Err(Code::PreconditionFailed.because(reason));
+            }
+        }
+    }
+    Ok(keys)
+}
+
+fn headers_match(binding: &Binding, headers: &Table) -> bool {
+    let Some((needs_all, with_x)) = binding.match_mode() else { return false };
+    let takes_part = |name: &str| name != "x-match" && (with_x || !name.starts_with("x-"));
+    let conditions = binding.arguments.0.iter().filter(|(name, _)| takes_part(name));
+    let mut results = conditions.map(|(name, wanted)| {
+        headers.get(name).is_some_and(|value| *wanted == Value::Void || same_value(wanted, value))
+    });
+    if needs_all { results.all(|is_met| is_met) } else { results.any(|is_met| is_met) }
+}
+
+impl Topology {
+    /// Routes a message through `exchange`, the exchanges bound to it and their alternates. Each
+    /// exchange is passed once, so cycles end.
+    ///
+    /// # Errors
+    /// A header `CC` or `BCC` is not an array.
+    pub fn route(
+        &self,
+        vhost: &str,
+        exchange: &Exchange,
+        routing_key: &str,
+        properties: &Properties<'_>,
+    ) -> Result<Route, Exception> {
+        let further = further_keys(properties)?;
+        let keys = || [routing_key].into_iter().chain(further.iter().filter_map(Value::as_text));
+        let (mut route, mut pending, mut passed) = (Route::default(), Vec::new(), BTreeSet::new());
+        let host = self.host(vhost);
+        let mut next = Some(exchange);
+        while let Some(current) = next {
+            route.is_delayed |= current.is_delayed;
+            let mut is_matched = false;
+            if current.name.is_empty() {
+                route.queues.extend(keys().filter_map(|key| self.queue(vhost, key)).cloned());
+                route.replies.extend(keys().filter_map(names::parse_reply_address));
+            }
+            host.matching(current, keys(), properties, &mut |binding| {
+                is_matched = true;
+                match &binding.destination {
+                    Destination::Queue(id) => route.queues.extend(self.queue_by_id(*id).cloned()),
+                    Destination::Exchange(name) => pending.push(name),
+                }
+            });
+            pending.extend(current.alternate.as_ref().filter(|_| !is_matched));
+            next = std::iter::from_fn(|| pending.pop())
+                .filter(|name| **name != exchange.name && passed.insert(*name))
+                .find_map(|name| self.exchange(vhost, name));
+        }
+        route.queues.sort_unstable_by_key(|queue| queue.id);
+        route.queues.dedup_by_key(|queue| queue.id);
+        Ok(route)
+    }
+}
+
+impl VirtualHost {
+    fn matching<'a, 'k>(
+        &'a self,
+        exchange: &Exchange,
+        keys: impl Iterator<Item = &'k str>,
+        properties: &Properties<'_>,
+        visit: &mut dyn FnMut(&'a Binding),
+    ) {
+        let Some(bindings) = self.by_source.get(&exchange.name) else { return };
+        match exchange.routing {
+            Routing::Direct => keys.for_each(|key| bindings.equal(key, visit)),
+            Routing::Topic => keys.for_each(|key| bindings.matching(key, visit)),
+            Routing::Fanout => bindings.all(visit),
+            Routing::Headers => {
+                let headers = properties.header_table().unwrap_or_default();
+                bindings.all(&mut |binding| {
+                    if headers_match(binding, &headers) {
+                        visit(binding);
+                    }
+                });
+            }
+        }
+    }
+}

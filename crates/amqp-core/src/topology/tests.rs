@@ -1,0 +1,179 @@
+//! Routing, removal and replay.
+
+use amqp_codec::{Properties, Value};
+
+use super::*;
+
+pub(crate) fn queue(name: &'static str, arguments: Table) -> Queue {
+    let mut id = [0; 16];
+    id[..name.len()].copy_from_slice(name.as_bytes());
+    let declaration =
+        Declaration { vhost: "/".into(), name: name.into(), arguments, ..Default::default() };
+    Queue::new(declaration, Uuid(id), Home::Topic(name.into()), Table::default()).unwrap()
+}
+
+fn exchange(name: &'static str, kind: &str, auto_delete: bool, arguments: Table) -> Change {
+    let (vhost, name) = ("/".into(), name.into());
+    let declaration = Declaration { vhost, name, durable: true, auto_delete, arguments };
+    Change::exchange(&Exchange::new(declaration, kind, false, Table::default()).unwrap())
+}
+
+fn link(source: &str, destination: &'static str) -> Change {
+    let destination = Destination::Exchange(destination.into());
+    Change::binding(&Binding::new("/".into(), source, destination, "", Table::default()))
+}
+
+fn apply(topology: &mut Topology, changes: impl IntoIterator<Item = Change>) {
+    changes.into_iter().for_each(|change| _ = topology.apply(&change).unwrap());
+}
+
+fn bind(
+    topology: &mut Topology,
+    source: &str,
+    name: &'static str,
+    key: &str,
+    with: Table,
+) -> Binding {
+    let queue = queue(name, Table::default());
+    let binding = Binding::new("/".into(), source, Destination::Queue(queue.id), key, with);
+    apply(topology, [Change::queue(&queue), Change::binding(&binding)]);
+    binding
+}
+
+fn routed(topology: &Topology, exchange: &str, key: &str, headers: Table) -> Vec<String> {
+    let fields = headers.to_fields();
+    let properties = Properties { headers: Some(&fields), ..Properties::default() };
+    let route = topology.route("/", topology.exchange("/", exchange).unwrap(), key, &properties);
+    route.unwrap().queues.iter().map(|queue| queue.name.to_string()).collect()
+}
+
+/// The definition of a topic pattern, by backtracking.
+fn is_match(pattern: &[&str], key: &[&str]) -> bool {
+    match (pattern, key) {
+        ([], _) => key.is_empty(),
+        (["#", rest @ ..], _) => (0..=key.len()).any(|skipped| is_match(rest, &key[skipped..])),
+        ([word, rest @ ..], [first, more @ ..]) => {
+            (*word == "*" || word == first) && is_match(rest, more)
+        }
+        (_, []) => false,
+    }
+}
+
+#[test]
+fn topic_patterns_match_as_defined() {
+    let random = env::Random::seeded(1);
+    let words = || -> Vec<&str> {
+        let word = |_| ["a", "b", "*", "#", "#", "a*", ""][random.below(7) as usize];
+        Some((0..random.below(5)).map(word).collect()).filter(|it| *it != [""]).unwrap_or_default()
+    };
+    for _ in 0..300 {
+        let mut topology = Topology::default();
+        let patterns = ["p", "q", "r", "s"].map(|name| (name, words()));
+        for (name, pattern) in &patterns {
+            bind(&mut topology, "amq.topic", name, &pattern.join("."), Table::default());
+        }
+        for _ in 0..20 {
+            let key = words();
+            let expected = patterns.iter().filter(|(_, pattern)| is_match(pattern, &key));
+            let expected: Vec<&str> = expected.map(|(name, _)| *name).collect();
+            let found = routed(&topology, "amq.topic", &key.join("."), Table::default());
+            assert_eq!(found, expected, "{patterns:?} {key:?}");
+        }
+    }
+}
+
+#[test]
+fn a_pattern_of_hashes_takes_no_exponential_time() {
+    let mut topology = Topology::default();
+    bind(&mut topology, "amq.topic", "q", &("#.a.".repeat(60) + "b"), Table::default());
+    assert!(routed(&topology, "amq.topic", &("a.".repeat(120) + "c"), Table::default()).is_empty());
+}
+
+#[test]
+fn headers_match_all_or_any() {
+    let mut topology = Topology::default();
+    for mode in ["all", "any"] {
+        let conditions = [("x-match", Value::text(mode)), ("a", Value::I8(1)), ("b", Value::Void)];
+        bind(&mut topology, "amq.match", mode, "", conditions.into());
+    }
+    let found = |headers: Table| routed(&topology, "amq.match", "", headers);
+    assert_eq!(found([("a", Value::I64(1)), ("b", Value::text("x"))].into()), ["all", "any"]);
+    assert_eq!(found([("a", Value::I8(2)), ("b", Value::Void)].into()), ["any"]);
+    assert!(found([("a", Value::text("1"))].into()).is_empty());
+}
+
+#[test]
+fn cycles_alternates_and_copies_give_each_queue_one_message() {
+    let mut topology = Topology::default();
+    let alternate = Table::from([("alternate-exchange", Value::text("a"))]);
+    let fanout = |name| exchange(name, "fanout", false, Table::default());
+    apply(&mut topology, [exchange("in", "direct", false, alternate), fanout("a"), fanout("b")]);
+    apply(&mut topology, [link("a", "b"), link("b", "a"), link("b", "in")]);
+    for (source, queue, key) in [("in", "p", "k"), ("in", "q", "l"), ("a", "r", ""), ("b", "r", "")]
+    {
+        bind(&mut topology, source, queue, key, Table::default());
+    }
+    assert_eq!(routed(&topology, "in", "k", Table::default()), ["p"]);
+    assert_eq!(routed(&topology, "in", "other", Table::default()), ["r"]);
+    let copy = Table::from([("BCC", Value::Array(vec![Value::text("l"), Value::text("k")]))]);
+    assert_eq!(routed(&topology, "in", "k", copy), ["p", "q"]);
+    assert_eq!(routed(&topology, "", "q", Table::default()), ["q"]);
+}
+
+#[test]
+fn auto_delete_exchanges_go_with_their_last_binding() {
+    let mut topology = Topology::default();
+    let temporary = |name| exchange(name, "fanout", true, Table::default());
+    apply(&mut topology, [temporary("a"), temporary("b"), link("a", "b")]);
+    let first = bind(&mut topology, "b", "p", "", Table::default());
+    bind(&mut topology, "b", "q", "x.y", Table::default());
+    let changes = topology.unbinding(&first);
+    apply(&mut topology, changes);
+    assert!(topology.exchange("/", "b").is_some());
+    for name in ["p", "q"] {
+        let changes = topology.queue_removal(&queue(name, Table::default()));
+        apply(&mut topology, changes);
+    }
+    assert!(topology.exchange("/", "a").is_none() && !topology.is_source("/", "b"));
+    assert_eq!(topology.bytes(), 0);
+}
+
+#[test]
+fn a_late_removal_spares_a_newer_queue_of_the_same_name() {
+    let mut topology = Topology::default();
+    let old = queue("q", Table::default());
+    let new = Queue { id: Uuid([9; 16]), ..old.clone() };
+    let stale = bind(&mut topology, "amq.fanout", "q", "", Table::default());
+    let removal = Change::queue(&old).removal();
+    apply(&mut topology, [removal.clone(), Change::queue(&new), removal]);
+    assert_eq!(topology.queue("/", "q").map(|queue| &**queue), Some(&new));
+    assert_eq!(topology.queue_by_topic(&"q".into()).map(|queue| queue.id), Some(new.id));
+    assert!(routed(&topology, "amq.fanout", "", Table::default()).is_empty());
+    assert_eq!(topology.orphans(), [Change::binding(&stale).removal()]);
+}
+
+#[test]
+fn damaged_records_are_rejected_or_applied() {
+    let random = env::Random::seeded(2);
+    let queue = queue("q", [("x-expires", Value::I32(5))].into());
+    let presence = Presence { consumers: 1, ..Presence::default() };
+    let records = [
+        Change::queue(&queue),
+        exchange("a", "topic", true, Table::default()),
+        link("a", "b"),
+        Change::presence(queue.id, Incarnation::default(), presence),
+    ];
+    let damaged = |bytes: &Bytes| {
+        let mut bytes = bytes.to_vec();
+        let at = random.below(2 * bytes.len() as u64) as usize;
+        bytes.get_mut(at).into_iter().for_each(|byte| *byte = random.u64() as u8);
+        Bytes::from(bytes)
+    };
+    let mut topology = Topology::default();
+    for record in records.iter().cycle().take(8_000) {
+        let value = record.value.as_ref().filter(|_| random.chance(3, 4)).map(damaged);
+        _ = topology.apply(&Change { key: damaged(&record.key), value });
+    }
+    let orphans = topology.orphans();
+    orphans.iter().for_each(|change| _ = topology.apply(change).unwrap());
+}

@@ -1,0 +1,94 @@
+//! A user's client of the brokers, and what their ACLs allow.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use amqp_core::{Code, names};
+use client::{Admin, Cluster, Str};
+use env::Instant;
+use wire::messages::MetadataRequest;
+use wire::messages::metadata_request::MetadataRequestTopic;
+
+use crate::error::{OrException, Result};
+use crate::lock;
+
+/// How long a granted permission is trusted.
+pub(crate) const PERMISSION_AGE_MAX: Duration = Duration::from_secs(5);
+const PERMISSIONS_MAX: usize = 10_000;
+
+/// An operation on a topic, with its bit in Kafka's authorized operations.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Operation {
+    Read = 3,
+    Write = 4,
+    Create = 5,
+    Delete = 6,
+    Describe = 8,
+}
+
+/// All connections of a user share one account.
+#[derive(Debug)]
+pub(crate) struct Account {
+    pub(crate) id: u64,
+    pub(crate) cluster: Cluster,
+    /// For requests that must not wait behind produce requests.
+    pub(crate) admin: Admin,
+    permissions: Mutex<BTreeMap<Str, (i32, Instant)>>,
+}
+
+impl Account {
+    pub(crate) fn new(cluster: &Cluster) -> Arc<Self> {
+        Arc::new(Self {
+            id: cluster.env().random().u64(),
+            cluster: cluster.clone(),
+            admin: Admin::new(&cluster.separate()),
+            permissions: Mutex::default(),
+        })
+    }
+
+    /// Checks the ACLs of the topic name that stands for a queue or an exchange. The topic need not
+    /// exist. `what` is `queue` or `exchange`.
+    pub(crate) async fn check(
+        &self,
+        operation: Operation,
+        what: &str,
+        vhost: &str,
+        name: &str,
+    ) -> Result<()> {
+        let (resource, now) = (names::resource(vhost, name), self.cluster.env().now());
+        let allows = |operations: i32| operations & (1 << operation as u8) != 0;
+        let known = lock(&self.permissions).get(&resource).copied();
+        if known.is_some_and(|(operations, until)| allows(operations) && now < until) {
+            return Ok(());
+        }
+        let operations = Box::pin(self.operations(&resource)).await?;
+        if !allows(operations) {
+            return Err(Code::AccessRefused.because(format!(
+                "access to {what} '{name}' in vhost '{vhost}' refused: it needs the ACLs Describe \
+                 and {operation:?} on topic {resource}"
+            )));
+        }
+        let mut permissions = lock(&self.permissions);
+        if permissions.len() >= PERMISSIONS_MAX {
+            permissions.clear();
+        }
+        permissions.insert(resource, (operations, now + PERMISSION_AGE_MAX));
+        Ok(())
+    }
+
+    async fn operations(&self, topic: &Str) -> Result<i32> {
+        let request = MetadataRequest {
+            topics: Some(vec![MetadataRequestTopic {
+                name: Some(topic.clone()),
+                ..MetadataRequestTopic::default()
+            }]),
+            allow_auto_topic_creation: false,
+            include_topic_authorized_operations: true,
+            ..MetadataRequest::default()
+        };
+        let cluster = self.admin.cluster();
+        let response = cluster.retrying(|| cluster.call(&request)).await.or_exception()?;
+        Ok(response.topics.first().map_or(0, |topic| topic.topic_authorized_operations.max(0)))
+    }
+}

@@ -1,0 +1,123 @@
+//! This node's copy of the topology, and the topic that it is replayed from.
+
+use std::sync::{OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::time::Duration;
+
+use amqp_core::Code;
+use amqp_core::topology::{Change, Topology};
+use client::{
+    Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
+    ProducerRecord, StateTopic, Str,
+};
+use wire::Uuid;
+
+use crate::error::{OrException, Result, from_kafka};
+
+pub(crate) const TOPIC: Str = Str::from_static("_ottla_amqp");
+/// The time limit of a write, and of catching up. It covers a failover.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// The size of all records in force, beyond which nothing more is declared or bound.
+const BYTES_MAX: usize = 64 << 20;
+
+pub(crate) struct Catalog {
+    topology: RwLock<Topology>,
+    topic: StateTopic,
+    producer: Producer,
+    follower: OnceLock<Follower>,
+}
+
+impl Catalog {
+    pub(crate) fn new(cluster: &Cluster) -> Self {
+        let config = ProducerConfig {
+            linger: Duration::ZERO,
+            block_max: TIMEOUT,
+            delivery_timeout: TIMEOUT,
+            may_create_topics: false,
+            ..ProducerConfig::default()
+        };
+        let cluster = cluster.separate();
+        Self {
+            topology: RwLock::default(),
+            producer: Producer::new(&cluster, config),
+            topic: StateTopic::new(&cluster, TOPIC),
+            follower: OnceLock::new(),
+        }
+    }
+
+    /// Starts to replay the topic, unless it has started. `apply` must call [`apply`](Self::apply).
+    pub(crate) fn follow(&self, mut apply: impl FnMut(Vec<ConsumedRecord>) + Send + 'static) {
+        let follow = Follow {
+            task: "amqp topology",
+            partitions: vec![0],
+            consumer: ConsumerConfig {
+                fetch_wait_max: Duration::from_secs(5),
+                ..Default::default()
+            },
+            poll_timeout: Duration::from_secs(5),
+            retry_delay: Duration::from_millis(200),
+        };
+        let polled = Box::new(move |polled| match polled {
+            Ok(records) => apply(records),
+            Err(error) => tracing::warn!("cannot read {TOPIC}: {error}"),
+        });
+        self.follower.get_or_init(|| Follower::start(&self.topic, follow, polled));
+    }
+
+    /// Replays records, and returns the queues that they are about.
+    pub(crate) fn apply(&self, records: Vec<ConsumedRecord>) -> Vec<Uuid> {
+        let mut topology = self.topology.write().unwrap_or_else(PoisonError::into_inner);
+        let apply = |ConsumedRecord { key, value, offset, .. }| {
+            let applied = topology.apply(&Change { key: key.unwrap_or_default(), value });
+            let log = |error: &_| tracing::error!("skipping offset {offset} of {TOPIC}: {error}");
+            applied.inspect_err(log).ok()?
+        };
+        records.into_iter().filter_map(apply).collect()
+    }
+
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, Topology> {
+        self.topology.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until this node knows every change that any node has completed.
+    pub(crate) async fn sync(&self) -> Result<()> {
+        let ends = self.topic.cluster().retrying(|| self.topic.end_offsets(vec![0], false));
+        self.reach(&Box::pin(ends).await.or_exception()?).await
+    }
+
+    async fn reach(&self, ends: &Offsets) -> Result<()> {
+        match self.follower.get() {
+            Some(follower) if follower.reach(ends, TIMEOUT).await => Ok(()),
+            _ => Err(Code::InternalError.because(format!("timed out reading topic {TOPIC}"))),
+        }
+    }
+
+    /// # Errors
+    /// The topology has reached its limit.
+    pub(crate) fn check_room(&self) -> Result<()> {
+        if self.read().bytes() >= BYTES_MAX {
+            let reason = "the definitions of exchanges, queues and bindings have reached 64 MiB";
+            return Err(Code::PreconditionFailed.because(reason));
+        }
+        Ok(())
+    }
+
+    /// Appends changes, and waits until this node has replayed them.
+    pub(crate) async fn write(&self, changes: Vec<Change>) -> Result<()> {
+        let mut deliveries = Vec::with_capacity(changes.len());
+        for Change { key, value } in changes {
+            let (partition, key) = (Some(0), Some(key));
+            let record =
+                ProducerRecord { topic: TOPIC, partition, key, value, ..Default::default() };
+            deliveries.push(Box::pin(self.producer.send(record)).await.or_exception()?);
+        }
+        let mut end = Some(0);
+        for delivery in deliveries {
+            let delivered = delivery.settled().await.map_err(|error| from_kafka(&error))?;
+            end = delivered.offset.map(|offset| offset + 1);
+        }
+        match end {
+            Some(end) => self.reach(&Offsets::from([(0, end)])).await,
+            None => self.sync().await,
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The methods of the classes `exchange` and `queue`.
+
+use amqp_codec::{Method, Table};
+use amqp_core::names;
+use amqp_core::topology::Declaration;
+use client::Str;
+use wire::Uuid;
+
+use super::Connection;
+use super::channel::unexpected;
+use crate::account::Operation;
+use crate::error::{Result, not_found};
+use crate::exchanges::{Link, Target, reserved};
+use crate::local::Local;
+
+fn count(number: u64) -> u32 {
+    u32::try_from(number).unwrap_or(u32::MAX)
+}
+
+impl Connection {
+    fn declaration(
+        &self,
+        name: &str,
+        durable: bool,
+        auto_delete: bool,
+        arguments: Table,
+    ) -> Declaration {
+        let (vhost, name) = (self.client.vhost.clone(), Str::copy_from(name));
+        Declaration { vhost, name, durable, auto_delete, arguments }
+    }
+
+    pub(super) async fn exchange_method(&mut self, number: u16, method: Method<'_>) -> Result<()> {
+        let client = &self.client;
+        let (reply, no_wait) = match method {
+            Method::ExchangeDeclare { exchange, passive: true, no_wait, .. } => {
+                client.find_exchange(exchange).await?;
+                (Method::ExchangeDeclareOk, no_wait)
+            }
+            Method::ExchangeDeclare {
+                exchange,
+                kind,
+                durable,
+                auto_delete,
+                internal,
+                no_wait,
+                arguments,
+                ..
+            } => {
+                let declaration = self.declaration(exchange, durable, auto_delete, arguments);
+                client.declare_exchange(declaration, kind, internal).await?;
+                (Method::ExchangeDeclareOk, no_wait)
+            }
+            Method::ExchangeDelete { exchange, if_unused, no_wait } => {
+                client.delete_exchange(exchange, if_unused).await?;
+                (Method::ExchangeDeleteOk, no_wait)
+            }
+            Method::ExchangeBind { destination, source, routing_key: key, no_wait, arguments } => {
+                client
+                    .bind(Link { source, target: Target::Exchange(destination), key, arguments })
+                    .await?;
+                (Method::ExchangeBindOk, no_wait)
+            }
+            Method::ExchangeUnbind {
+                destination,
+                source,
+                routing_key: key,
+                no_wait,
+                arguments,
+            } => {
+                client
+                    .unbind(Link { source, target: Target::Exchange(destination), key, arguments })
+                    .await?;
+                (Method::ExchangeUnbindOk, no_wait)
+            }
+            method => return Err(unexpected(&method)),
+        };
+        self.reply(number, &reply, no_wait);
+        Ok(())
+    }
+
+    pub(super) async fn queue_method(&mut self, number: u16, method: Method<'_>) -> Result<()> {
+        let (reply, no_wait) = match method {
+            Method::QueueDeclare { queue, no_wait, .. } if queue.starts_with(names::REPLY_TO) => {
+                self.find_reply_consumer(queue)?;
+                (Method::QueueDeclareOk { queue, messages: 0, consumers: 1 }, no_wait)
+            }
+            Method::QueueDeclare { queue, passive: true, no_wait, .. } => {
+                let name = self.channel(number)?.queue_name(queue)?;
+                let local = self.client.find_queue(Operation::Describe, &name).await?;
+                return self.declared(number, (local, false), no_wait).await;
+            }
+            Method::QueueDeclare { queue, .. } if names::is_reserved(queue) => {
+                return Err(reserved("queue", queue));
+            }
+            Method::QueueDeclare {
+                queue,
+                durable,
+                exclusive,
+                auto_delete,
+                no_wait,
+                arguments,
+                ..
+            } => {
+                let generated = format!("amq.gen-{}", Uuid(self.client.node.env.random().uuid()));
+                let name = if queue.is_empty() { &generated } else { queue };
+                let declaration = self.declaration(name, durable, auto_delete, arguments);
+                let declared = self.client.declare_queue(declaration, exclusive).await?;
+                return self.declared(number, declared, no_wait).await;
+            }
+            Method::QueueBind { queue, exchange: source, routing_key, no_wait, arguments } => {
+                let name = self.channel(number)?.queue_name(queue)?;
+                let key =
+                    if queue.is_empty() && routing_key.is_empty() { &name } else { routing_key };
+                self.client
+                    .bind(Link { source, target: Target::Queue(&name), key, arguments })
+                    .await?;
+                (Method::QueueBindOk, no_wait)
+            }
+            Method::QueueUnbind { queue, exchange: source, routing_key, arguments } => {
+                let name = self.channel(number)?.queue_name(queue)?;
+                let key =
+                    if queue.is_empty() && routing_key.is_empty() { &name } else { routing_key };
+                self.client
+                    .unbind(Link { source, target: Target::Queue(&name), key, arguments })
+                    .await?;
+                (Method::QueueUnbindOk, false)
+            }
+            Method::QueuePurge { queue, no_wait } => {
+                let name = self.channel(number)?.queue_name(queue)?;
+                let local = self.client.find_queue(Operation::Read, &name).await?;
+                let messages = count(local.purge(&self.client.account).await?);
+                (Method::QueuePurgeOk { messages }, no_wait)
+            }
+            Method::QueueDelete { queue, if_unused, if_empty, no_wait } => {
+                let name = self.channel(number)?.queue_name(queue)?;
+                let messages = count(self.client.delete_queue(&name, if_unused, if_empty).await?);
+                (Method::QueueDeleteOk { messages }, no_wait)
+            }
+            method => return Err(unexpected(&method)),
+        };
+        self.reply(number, &reply, no_wait);
+        Ok(())
+    }
+
+    /// Declaring a reply address tells whether its consumer is still there. One on another node is
+    /// assumed to be.
+    fn find_reply_consumer(&self, name: &str) -> Result<()> {
+        let node = &self.client.node;
+        let is_there = |(at, id)| at != node.incarnation.node || node.existing_local(id).is_some();
+        match name == names::REPLY_TO || names::parse_reply_address(name).is_some_and(is_there) {
+            true => Ok(()),
+            false => Err(not_found("queue", &self.client.vhost, name)),
+        }
+    }
+
+    async fn declared(
+        &mut self,
+        number: u16,
+        (local, is_new): (Local, bool),
+        no_wait: bool,
+    ) -> Result<()> {
+        let (node, queue) = (std::sync::Arc::clone(&self.client.node), local.queue());
+        self.channel(number)?.last_queue = Some(queue.name.clone());
+        if queue.topic().is_none()
+            && self.exclusive_queues.insert(queue.id)
+            && self.exclusive_queues.len().is_power_of_two()
+        {
+            self.exclusive_queues.retain(|id| node.existing_local(*id).is_some());
+        }
+        if !is_new {
+            node.touch(&local).await?;
+        }
+        if !no_wait {
+            let messages = if is_new { 0 } else { count(local.ready().await?) };
+            let consumers = local.consumer_count(&node);
+            self.output.method(
+                number,
+                &Method::QueueDeclareOk { queue: &queue.name, messages, consumers },
+            );
+        }
+        Ok(())
+    }
+}

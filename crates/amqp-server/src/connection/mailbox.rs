@@ -1,0 +1,123 @@
+//! How queues, writers and the server reach a connection's task.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+
+use amqp_core::Exception;
+use amqp_core::queue::{ConsumerId, Item, Sink};
+use tokio::sync::Notify;
+
+use crate::lock;
+use crate::ticket::Outcome;
+
+/// Queues stop delivering to a connection that has this much to send.
+const DELIVERIES_MAX: usize = 2_048;
+const DELIVERY_BYTES_MAX: usize = 2 << 20;
+
+pub(super) enum Event {
+    Delivery(Item),
+    /// The queue is gone, or cannot be read for this reason.
+    Cancelled(Option<Exception>),
+}
+
+/// Identifies a published message.
+#[derive(Clone, Copy)]
+pub(super) struct Token {
+    pub(super) channel: u16,
+    /// Tells the channel from earlier ones with its number.
+    pub(super) channel_id: u64,
+    /// 0 without confirms.
+    pub(super) sequence: u64,
+    pub(super) bytes: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Mailbox {
+    events: Mutex<Vec<(u16, ConsumerId, Event)>>,
+    /// The deliveries among the events, and their size.
+    deliveries: AtomicUsize,
+    delivery_bytes: AtomicUsize,
+    outcomes: Mutex<Vec<(Token, Outcome)>>,
+    pub(super) wake: Notify,
+}
+
+impl Mailbox {
+    fn post(&self, channel: u16, consumer: ConsumerId, event: Event) {
+        let mut events = lock(&self.events);
+        events.push((channel, consumer, event));
+        if events.len() == 1 {
+            self.wake.notify_one();
+        }
+    }
+
+    fn room(&self) -> usize {
+        match self.delivery_bytes.load(Relaxed) {
+            ..DELIVERY_BYTES_MAX => DELIVERIES_MAX.saturating_sub(self.deliveries.load(Relaxed)),
+            _ => 0,
+        }
+    }
+
+    /// Also returns whether the events may have held queues back.
+    pub(super) fn take_events(&self) -> (Vec<(u16, ConsumerId, Event)>, bool) {
+        let mut events = lock(&self.events);
+        let was_filling = self.room() < DELIVERIES_MAX / 2;
+        self.deliveries.store(0, Relaxed);
+        self.delivery_bytes.store(0, Relaxed);
+        (std::mem::take(&mut events), was_filling)
+    }
+
+    pub(super) fn report(&self, token: Token, outcome: Outcome) {
+        let mut outcomes = lock(&self.outcomes);
+        outcomes.push((token, outcome));
+        if outcomes.len() == 1 {
+            self.wake.notify_one();
+        }
+    }
+
+    pub(super) fn take_outcomes(&self) -> Vec<(Token, Outcome)> {
+        std::mem::take(&mut lock(&self.outcomes))
+    }
+}
+
+/// The prefetch limit that all consumers of a channel share (`basic.qos` with `global`).
+#[derive(Default)]
+pub(super) struct SharedPrefetch {
+    /// 0 is no limit.
+    pub(super) limit: AtomicUsize,
+    pub(super) unacked: AtomicUsize,
+}
+
+/// A consumer's end of its connection's mailbox.
+pub(crate) struct Outlet {
+    pub(super) mailbox: Arc<Mailbox>,
+    pub(super) channel: u16,
+    pub(super) consumer: ConsumerId,
+    /// `None` for a consumer that does not acknowledge.
+    pub(super) prefetch: Option<Arc<SharedPrefetch>>,
+}
+
+impl Outlet {
+    pub(crate) fn cancel(&self, error: Option<Exception>) {
+        self.mailbox.post(self.channel, self.consumer, Event::Cancelled(error));
+    }
+}
+
+impl Sink for Outlet {
+    fn room(&self) -> usize {
+        let shared =
+            self.prefetch.as_ref().map(|it| (it.limit.load(Relaxed), it.unacked.load(Relaxed)));
+        match shared {
+            Some((limit @ 1.., unacked)) => self.mailbox.room().min(limit.saturating_sub(unacked)),
+            _ => self.mailbox.room(),
+        }
+    }
+
+    fn deliver(&self, item: Item) {
+        if let Some(prefetch) = &self.prefetch {
+            prefetch.unacked.fetch_add(1, Relaxed);
+        }
+        self.mailbox.deliveries.fetch_add(1, Relaxed);
+        self.mailbox.delivery_bytes.fetch_add(item.message.size(), Relaxed);
+        self.mailbox.post(self.channel, self.consumer, Event::Delivery(item));
+    }
+}

@@ -1,0 +1,254 @@
+//! Routes published messages, and confirms them when all their copies are stored.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use amqp_codec::{Method, Properties, id};
+use amqp_core::channel::{Assembler, Publish};
+use amqp_core::topology::Route;
+use amqp_core::{Code, Message, Schedule, names};
+use client::Str;
+use env::Instant;
+
+use super::Connection;
+use super::channel::{Mode, find};
+use super::mailbox::Token;
+use crate::account::{Operation, PERMISSION_AGE_MAX};
+use crate::error::{Result, not_found};
+use crate::ticket::{Outcome, Ticket};
+
+/// A connection is not read while this much of what it has published is not stored yet.
+const IN_FLIGHT_BYTES_MAX: usize = 8 << 20;
+/// What a message costs beside its parts, and each further copy of it.
+const MESSAGE_OVERHEAD: usize = 256;
+/// The memory for a connection's incomplete messages and open transactions, beside one message.
+const BUFFERED_BYTES_MAX: usize = 64 << 20;
+const WRITABLE_MAX: usize = 1_000;
+const NO_ROUTE: u16 = 312;
+
+#[derive(Default)]
+pub(super) struct Publisher {
+    in_flight_bytes: usize,
+    pub(super) buffered: usize,
+    /// The exchanges that the user may publish to, and until when that is trusted.
+    writable: BTreeMap<Str, Instant>,
+    /// When the frames that are being handled were read.
+    read_at: Option<Instant>,
+    /// The topology has caught up since then.
+    is_synced: bool,
+}
+
+impl Publisher {
+    pub(super) fn is_saturated(&self) -> bool {
+        self.in_flight_bytes >= IN_FLIGHT_BYTES_MAX
+    }
+
+    pub(super) fn begin_batch(&mut self, now: Instant) {
+        (self.read_at, self.is_synced) = (Some(now), false);
+    }
+
+    fn may_write(&self, exchange: &str) -> bool {
+        self.writable.get(exchange).zip(self.read_at).is_some_and(|(until, now)| now < *until)
+    }
+}
+
+/// A message that has passed the checks, with its queues.
+struct Routed {
+    message: Message,
+    schedule: Schedule,
+    route: Route,
+}
+
+impl Connection {
+    /// Gives a content frame to a channel's assembler, within the connection's memory.
+    pub(super) fn assemble(
+        &mut self,
+        number: u16,
+        add: impl FnOnce(&mut Assembler) -> Result<Option<Publish>>,
+    ) -> Result<Option<Publish>> {
+        let assembler = &mut find(&mut self.channels, number)?.assembler;
+        self.publisher.buffered -= assembler.buffered();
+        let complete = add(assembler);
+        self.publisher.buffered += assembler.buffered();
+        if self.publisher.buffered > BUFFERED_BYTES_MAX + self.client.node.config.message_bytes_max
+        {
+            let reason = "incomplete messages and open transactions exceed the limit of 64 MiB";
+            return Err(Code::ResourceError.because(reason));
+        }
+        complete
+    }
+
+    pub(super) async fn publish(&mut self, number: u16, mut publish: Publish) -> Result<()> {
+        let routed = self.route(number, publish.message.clone()).await?;
+        let channel = find(&mut self.channels, number)?;
+        let sequence = match &mut channel.mode {
+            Mode::Plain => 0,
+            Mode::Confirm(confirms) => confirms.begin(),
+            // It is routed again when the transaction is committed.
+            Mode::Transaction(transaction) => {
+                publish.message = publish.message.detach();
+                let bytes = publish.message.size() + MESSAGE_OVERHEAD;
+                transaction.publishes.push(publish);
+                transaction.bytes += bytes;
+                self.publisher.buffered += bytes;
+                return Ok(());
+            }
+        };
+        let bytes = routed.message.size() + MESSAGE_OVERHEAD * routed.route.queues.len().max(1);
+        let token = Token { channel: number, channel_id: channel.id, sequence, bytes };
+        channel.in_flight += 1;
+        self.publisher.in_flight_bytes += bytes;
+        let mailbox = Arc::clone(&self.mailbox);
+        let ticket = Ticket::new(move |outcome| mailbox.report(token, outcome));
+        self.send(number, &routed, publish.mandatory, ticket);
+        Ok(())
+    }
+
+    fn send(&mut self, number: u16, routed: &Routed, mandatory: bool, ticket: Ticket) {
+        let (Routed { message, schedule, route }, node) = (routed, &self.client.node);
+        node.statistics.published.add(1);
+        if route.is_empty() {
+            node.statistics.unroutable.add(1);
+            if mandatory {
+                let (exchange, routing_key) = (&*message.exchange, &*message.routing_key);
+                let method =
+                    Method::BasicReturn { code: NO_ROUTE, text: "NO_ROUTE", exchange, routing_key };
+                self.output.content(number, &method, message);
+            }
+        }
+        node.send(&self.client.account, route, (message, *schedule), ticket);
+    }
+
+    async fn route(&mut self, number: u16, mut message: Message) -> Result<Routed> {
+        if !self.publisher.may_write(&message.exchange) {
+            Box::pin(self.authorize(&message.exchange)).await?;
+        }
+        let bytes = message.properties.clone();
+        let properties = Properties::read(&bytes)?;
+        self.check_user_id(&properties)?;
+        let mut route = self.find_route(&message, &properties);
+        if !self.publisher.is_synced && route.as_ref().map_or(true, Route::is_empty) {
+            Box::pin(self.catch_up()).await?;
+            route = self.find_route(&message, &properties);
+        }
+        let (route, schedule) = (route?, Schedule::of(&properties)?);
+        let schedule = if route.is_delayed { schedule.delayed(&properties) } else { schedule };
+        if properties.reply_to == Some(names::REPLY_TO.as_bytes()) {
+            let address = self.reply_address(number)?;
+            let reply_to = Some(address.as_bytes());
+            message.properties = Properties { reply_to, ..properties }.to_bytes().into();
+        }
+        if properties.header("BCC").is_some() {
+            message.change_headers(|headers| headers.remove("BCC"));
+        }
+        Ok(Routed { message, schedule, route })
+    }
+
+    async fn authorize(&mut self, exchange: &Str) -> Result<()> {
+        self.client.check_exchange(Operation::Write, exchange).await?;
+        if self.publisher.writable.len() >= WRITABLE_MAX {
+            self.publisher.writable.clear();
+        }
+        let until = self.client.node.env.now() + PERMISSION_AGE_MAX;
+        self.publisher.writable.insert(exchange.detach(), until);
+        Ok(())
+    }
+
+    /// Without this, a confirmed message could be dropped for want of a binding that exists.
+    async fn catch_up(&mut self) -> Result<()> {
+        self.publisher.is_synced = true;
+        self.client.node.catalog.sync().await
+    }
+
+    fn check_user_id(&self, properties: &Properties<'_>) -> Result<()> {
+        match properties.user_id.filter(|claimed| *claimed != self.terms.user.as_bytes()) {
+            None => Ok(()),
+            Some(claimed) => Err(Code::PreconditionFailed.because(format!(
+                "user_id property set to '{}' but authenticated user was '{}'",
+                String::from_utf8_lossy(claimed),
+                self.terms.user
+            ))),
+        }
+    }
+
+    fn find_route(&self, message: &Message, properties: &Properties<'_>) -> Result<Route> {
+        let (topology, vhost, name) =
+            (self.client.node.catalog.read(), &self.client.vhost, &message.exchange);
+        let exchange =
+            topology.exchange(vhost, name).ok_or_else(|| not_found("exchange", vhost, name))?;
+        if exchange.internal {
+            let label = exchange.label("exchange");
+            return Err(Code::AccessRefused.because(format!("cannot publish to internal {label}")));
+        }
+        topology.route(vhost, exchange, &message.routing_key, properties)
+    }
+
+    /// Sends the confirms that are due. A failure that no confirm can report closes the channel.
+    pub(super) fn take_outcomes(&mut self) {
+        let mut outcomes = self.mailbox.take_outcomes().into_iter().peekable();
+        while let Some((token, outcome)) = outcomes.next() {
+            self.publisher.in_flight_bytes -= token.bytes;
+            if outcome != Outcome::Stored {
+                self.client.node.statistics.refused.add(1);
+            }
+            let channel =
+                self.channels.get_mut(&token.channel).filter(|it| it.id == token.channel_id);
+            let Some(channel) = channel else { continue };
+            channel.in_flight -= 1;
+            if let Outcome::Failed(error) = &outcome
+                && (token.sequence == 0 || !error.code.closes_connection())
+            {
+                self.failures.push((token.channel, error.clone(), id::BASIC_PUBLISH));
+            }
+            let Mode::Confirm(confirms) = &mut channel.mode else { continue };
+            confirms.finish(token.sequence, outcome == Outcome::Stored);
+            if outcomes.peek().is_none_or(|(next, _)| next.channel_id != token.channel_id) {
+                while let Some(confirm) = confirms.take() {
+                    self.output.method(token.channel, &confirm);
+                }
+            }
+        }
+    }
+
+    /// Waits for the outcomes of all that a channel has published. Writers time out, so this ends.
+    pub(super) async fn await_publishes(&mut self, number: u16) {
+        self.take_outcomes();
+        while self.channels.get(&number).is_some_and(|channel| channel.in_flight > 0) {
+            self.mailbox.wake.notified().await;
+            self.take_outcomes();
+        }
+        // A wake-up may have been meant for deliveries.
+        self.mailbox.wake.notify_one();
+    }
+
+    /// Publishes first and settles afterwards, so a failure in between repeats work but loses none.
+    pub(super) async fn commit(&mut self, number: u16) -> Result<()> {
+        let Mode::Transaction(transaction) = &mut self.channel(number)?.mode else { return Ok(()) };
+        let (publishes, bytes) =
+            (std::mem::take(&mut transaction.publishes), std::mem::take(&mut transaction.bytes));
+        self.publisher.buffered -= bytes;
+        let mut all = Vec::with_capacity(publishes.len());
+        for Publish { message, mandatory } in publishes {
+            all.push((self.route(number, message).await?, mandatory));
+        }
+        let (ticket, outcome) = Ticket::awaited();
+        all.iter()
+            .for_each(|(routed, mandatory)| self.send(number, routed, *mandatory, ticket.clone()));
+        ticket.finish(Outcome::Stored);
+        match outcome.await {
+            Outcome::Stored => {}
+            Outcome::Refused => {
+                return Err(Code::PreconditionFailed.because("partial tx completion"));
+            }
+            Outcome::Failed(error) => return Err(error),
+        }
+        let channel = self.channel(number)?;
+        let prefetch = Arc::clone(&channel.shared_prefetch);
+        let Mode::Transaction(transaction) = &mut channel.mode else { return Ok(()) };
+        for (_, held, verdict) in std::mem::take(&mut transaction.settlements) {
+            self.settle(&prefetch, held, verdict);
+        }
+        self.offer_shared_room(number);
+        Ok(())
+    }
+}

@@ -1,0 +1,134 @@
+//! Routes messages to their queue's dead-letter exchange.
+//!
+//! A node routes what it rejects or drops itself. What the brokers expire, or give up after too many
+//! deliveries, they write to one transit topic, which all nodes read as a share group. Either way a
+//! message is accepted only after its dead letter is stored.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use amqp_core::arguments::Settings;
+use amqp_core::dead_letter::{Reason, dead_letter, is_cycle};
+use amqp_core::topology::{Queue, Route};
+use amqp_core::{Message, Schedule};
+use client::{AcknowledgeType, ConsumedRecord, ShareEvent, ShareHandle, ShareStream, Str};
+use tokio::sync::mpsc;
+use wire::queue::{self, header};
+
+use crate::error::{OrException, Result};
+use crate::local::stream_config;
+use crate::node::Node;
+use crate::ticket::{Outcome, Ticket};
+use crate::topics;
+
+/// The transit topic, and its share group.
+pub(crate) const TOPIC: Str = Str::from_static("dlq.amqp");
+const IN_FLIGHT_MAX: usize = 500;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+pub(crate) struct DeadLetter {
+    pub(crate) queue: Arc<Queue>,
+    pub(crate) message: Message,
+    pub(crate) reason: Reason,
+    pub(crate) ticket: Ticket,
+}
+
+/// Creates the transit topic and its group.
+pub(crate) async fn open(node: &Node) -> Result<()> {
+    let (admin, mut topic) = (&node.system.admin, node.config.queue_topic(&TOPIC));
+    topic.configs.push((queue::DEAD_LETTER_ENABLE.into(), "true".into()));
+    let settings = Settings { retry_delay_ms: Some((1_000, 30_000)), ..Settings::default() };
+    topics::configure_group(admin, &node.config, &TOPIC, Some(&settings)).await.or_exception()?;
+    topics::ensure(admin, topic, 1).await.map(drop).or_exception()
+}
+
+pub(crate) async fn route_all(node: Arc<Node>, mut letters: mpsc::UnboundedReceiver<DeadLetter>) {
+    let mut batch = Vec::new();
+    while letters.recv_many(&mut batch, IN_FLIGHT_MAX).await > 0 {
+        // A stale topology would drop a dead letter whose target was just declared elsewhere.
+        let mut synced = None;
+        for DeadLetter { queue, message, reason, ticket } in batch.drain(..) {
+            let Some(message) = dead_letter(&message, &queue, reason, node.env.clock().wall_ms())
+            else {
+                ticket.finish(Outcome::Stored);
+                continue;
+            };
+            let mut found = route(&node, &queue, &message);
+            if found.is_empty() {
+                if synced.is_none() {
+                    synced = Some(node.catalog.sync().await);
+                }
+                if let Some(Err(error)) = &synced {
+                    ticket.finish(Outcome::Failed(error.clone()));
+                    continue;
+                }
+                found = route(&node, &queue, &message);
+            }
+            found.queues.retain(|target| !is_cycle(&message, &target.name));
+            let properties = message.properties();
+            let schedule = Schedule::of(&properties).unwrap_or_default();
+            let schedule = if found.is_delayed { schedule.delayed(&properties) } else { schedule };
+            node.statistics.dead_letter(reason);
+            node.send(&node.system, &found, (&message, schedule), ticket);
+        }
+    }
+}
+
+fn route(node: &Node, from: &Queue, message: &Message) -> Route {
+    let topology = node.catalog.read();
+    let exchange = topology.exchange(&from.vhost, &message.exchange);
+    let route = exchange
+        .map(|it| topology.route(&from.vhost, it, &message.routing_key, &message.properties()));
+    route.and_then(Result::ok).unwrap_or_default()
+}
+
+/// Reads the transit topic.
+pub(crate) async fn read_transit(node: Arc<Node>) {
+    loop {
+        let Err(error) = read_stream(&node).await;
+        tracing::warn!("cannot read {TOPIC}: {error}");
+        node.env.sleep(RETRY_DELAY).await;
+    }
+}
+
+async fn read_stream(node: &Node) -> Result<std::convert::Infallible> {
+    let stream = ShareStream::open(&node.system.cluster, stream_config(&TOPIC), &[TOPIC]);
+    let mut stream = stream.or_exception()?;
+    let handle = stream.handle();
+    handle.set_limit(IN_FLIGHT_MAX);
+    loop {
+        let ShareEvent::Records(records) = stream.next().await.or_exception()? else { continue };
+        if records.iter().any(|record| source(node, record).is_none()) {
+            node.catalog.sync().await?;
+        }
+        records.into_iter().for_each(|record| forward(node, &handle, record));
+    }
+}
+
+fn text<'a>(record: &'a ConsumedRecord, name: &str) -> Option<&'a str> {
+    let header = record.headers.iter().rev().find(|header| header.key == name)?;
+    str::from_utf8(header.value.as_deref()?).ok()
+}
+
+fn source(node: &Node, record: &ConsumedRecord) -> Option<Arc<Queue>> {
+    node.catalog.read().queue_by_topic(&Str::copy_from(text(record, header::TOPIC)?)).cloned()
+}
+
+fn forward(node: &Node, handle: &ShareHandle, mut record: ConsumedRecord) {
+    let (handle, partition, offset) = (handle.clone(), record.partition, record.offset);
+    let ticket = Ticket::new(move |outcome| {
+        let has_failed = matches!(outcome, Outcome::Failed(_));
+        let kind = if has_failed { AcknowledgeType::Release } else { AcknowledgeType::Accept };
+        handle.acknowledge(&TOPIC, partition, offset, kind);
+    });
+    // The messages of a deleted queue are gone with it.
+    let Some(queue) = source(node, &record) else { return ticket.finish(Outcome::Stored) };
+    let reason = match text(&record, header::MESSAGE) {
+        Some(queue::EXPIRED) => Reason::Expired,
+        Some(queue::DELIVERY_LIMIT) => Reason::DeliveryLimit,
+        _ => Reason::Rejected,
+    };
+    record.headers.retain(|it| !it.key.starts_with(header::DEAD_LETTER_PREFIX.as_bytes()));
+    let message = Message::from_record(&queue.name, record.key, record.value, &record.headers);
+    _ = node.dead_letters.send(DeadLetter { queue, message, reason, ticket });
+}

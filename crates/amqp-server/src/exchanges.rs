@@ -1,0 +1,156 @@
+//! Declares, binds and deletes exchanges.
+
+use amqp_codec::Table;
+use amqp_core::policy::Subject;
+use amqp_core::topology::{Binding, Change, Declaration, Destination, Exchange};
+use amqp_core::{Code, Exception, names};
+use client::Str;
+
+use crate::account::Operation;
+use crate::error::{Result, not_found};
+use crate::queues::Client;
+
+/// What a binding leads to, by name.
+#[derive(Clone, Copy)]
+pub(crate) enum Target<'a> {
+    Exchange(&'a str),
+    Queue(&'a str),
+}
+
+/// A binding as a client names it.
+pub(crate) struct Link<'a> {
+    pub(crate) source: &'a str,
+    pub(crate) target: Target<'a>,
+    pub(crate) key: &'a str,
+    pub(crate) arguments: Table,
+}
+
+fn check_not_default(name: &str) -> Result<()> {
+    if name.is_empty() {
+        return Err(Code::AccessRefused.because("operation not permitted on the default exchange"));
+    }
+    Ok(())
+}
+
+pub(crate) fn reserved(what: &str, name: &str) -> Exception {
+    Code::AccessRefused.because(format!("{what} name '{name}' contains reserved prefix 'amq.*'"))
+}
+
+impl Client {
+    pub(crate) async fn check_exchange(&self, operation: Operation, name: &str) -> Result<()> {
+        self.account.check(operation, "exchange", &self.vhost, name).await
+    }
+
+    /// A passive declaration.
+    pub(crate) async fn find_exchange(&self, name: &str) -> Result<()> {
+        check_not_default(name)?;
+        self.check_exchange(Operation::Describe, name).await?;
+        self.node.catalog.sync().await?;
+        let exists = self.node.catalog.read().exchange(&self.vhost, name).is_some();
+        if exists { Ok(()) } else { Err(not_found("exchange", &self.vhost, name)) }
+    }
+
+    pub(crate) async fn declare_exchange(
+        &self,
+        declaration: Declaration,
+        kind: &str,
+        internal: bool,
+    ) -> Result<()> {
+        let (catalog, name) = (&self.node.catalog, declaration.name.clone());
+        let declared = Exchange::new(declaration, kind, internal, Table::default())?;
+        check_not_default(&name)?;
+        self.check_exchange(Operation::Create, &name).await?;
+        let _lock = self.node.lock_name(&name).await;
+        catalog.sync().await?;
+        let existing =
+            catalog.read().exchange(&self.vhost, &name).map(|it| declared.check_same(it));
+        if let Some(result) = existing {
+            return result;
+        }
+        if names::is_reserved(&name) {
+            return Err(reserved("exchange", &name));
+        }
+        if let Some(alternate) = &declared.alternate {
+            self.check_exchange(Operation::Read, &name).await?;
+            self.check_exchange(Operation::Write, alternate).await?;
+        }
+        catalog.check_room()?;
+        let policy = catalog.read().policy(&declared, Subject::Exchange);
+        let exchange = Exchange::new(declared.declaration, kind, internal, policy)?;
+        catalog.write(vec![Change::exchange(&exchange)]).await
+    }
+
+    pub(crate) async fn delete_exchange(&self, name: &str, if_unused: bool) -> Result<()> {
+        let (catalog, vhost) = (&self.node.catalog, &self.vhost);
+        check_not_default(name)?;
+        let label = format!("exchange '{name}' in vhost '{vhost}'");
+        if names::is_reserved(name) {
+            return Err(
+                Code::AccessRefused.because(format!("deletion of system {label} not allowed"))
+            );
+        }
+        self.check_exchange(Operation::Delete, name).await?;
+        let _lock = self.node.lock_name(name).await;
+        catalog.sync().await?;
+        if if_unused && catalog.read().is_source(vhost, name) {
+            return Err(Code::PreconditionFailed.because(format!("{label} in use")));
+        }
+        let changes = catalog.read().exchange_removal(vhost, &Str::copy_from(name));
+        catalog.write(changes).await
+    }
+
+    pub(crate) async fn bind(&self, link: Link<'_>) -> Result<()> {
+        self.check_link(&link).await?;
+        let (catalog, _lock) = (&self.node.catalog, self.node.lock_name(link.source).await);
+        catalog.sync().await?;
+        let change = Change::binding(&self.resolve(link)?);
+        if catalog.read().has_key(&change) {
+            return Ok(());
+        }
+        catalog.check_room()?;
+        catalog.write(vec![change]).await
+    }
+
+    /// As in RabbitMQ, it is no error if the binding or one of its ends does not exist.
+    pub(crate) async fn unbind(&self, link: Link<'_>) -> Result<()> {
+        self.check_link(&link).await?;
+        let (catalog, _lock) = (&self.node.catalog, self.node.lock_name(link.source).await);
+        catalog.sync().await?;
+        let changes = match self.resolve(link) {
+            Ok(binding) => catalog.read().unbinding(&binding),
+            Err(error) if error.code == Code::ResourceLocked => return Err(error),
+            Err(_) => Vec::new(),
+        };
+        catalog.write(changes).await
+    }
+
+    async fn check_link(&self, link: &Link<'_>) -> Result<()> {
+        check_not_default(link.source)?;
+        match link.target {
+            Target::Exchange(name) => {
+                check_not_default(name)?;
+                self.check_exchange(Operation::Write, name).await?;
+            }
+            Target::Queue(name) => self.check_queue(Operation::Write, name).await?,
+        }
+        self.check_exchange(Operation::Read, link.source).await
+    }
+
+    fn resolve(&self, Link { source, target, key, arguments }: Link<'_>) -> Result<Binding> {
+        let (topology, vhost) = (self.node.catalog.read(), &self.vhost);
+        let exchange =
+            |name| topology.exchange(vhost, name).ok_or_else(|| not_found("exchange", vhost, name));
+        let from = exchange(source)?;
+        let destination = match target {
+            Target::Exchange(name) => Destination::Exchange(exchange(name)?.name.clone()),
+            Target::Queue(name) => {
+                let queue =
+                    topology.queue(vhost, name).ok_or_else(|| not_found("queue", vhost, name))?;
+                self.check_owner(queue)?;
+                Destination::Queue(queue.id)
+            }
+        };
+        let binding = Binding::new(vhost.clone(), source, destination, key, arguments);
+        binding.check(from).map(|()| binding)
+    }
+}

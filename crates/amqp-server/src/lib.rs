@@ -1,0 +1,32 @@
+//! An AMQP 0-9-1 server for RabbitMQ's clients. It reaches the brokers only over the Kafka protocol.
+//!
+//! A queue is a topic with a share group, except an exclusive queue, which lives in the memory of
+//! its connection's node. Exchanges, queues and bindings are records of a compacted topic that every
+//! node replays. `amqp_core` makes the decisions, and this crate does the I/O.
+
+mod account;
+mod catalog;
+mod connection;
+mod dead_letters;
+mod error;
+mod exchanges;
+mod import;
+mod inbox;
+mod janitor;
+mod local;
+mod node;
+mod queues;
+mod server;
+mod statistics;
+mod subscriptions;
+mod ticket;
+mod topics;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+pub use amqp_core::definitions::Definitions;
+pub use server::{Access, Config, Server};
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,257 @@
+//! A user's member of a queue's share group, which serves all their consumers on this node.
+
+use std::cmp::Reverse;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use amqp_core::dead_letter::Reason;
+use amqp_core::queue::{
+    Acknowledgement, Consumer, ConsumerId, Consumers, Item, Position, Verdict, Window,
+};
+use amqp_core::topology::Queue;
+use amqp_core::{Exception, Message};
+use client::{
+    AcknowledgeType, BoxFuture, ConsumedRecord, ConsumerConfig, ShareEvent, ShareHandle,
+    ShareStream, Str,
+};
+use tokio::sync::{Notify, watch};
+
+use super::Stored;
+use super::writer::is_set;
+use crate::account::Account;
+use crate::connection::Outlet;
+use crate::dead_letters::DeadLetter;
+use crate::error::{OrException, Result, from_kafka};
+use crate::lock;
+use crate::node::Node;
+use crate::ticket::{Outcome, Ticket};
+
+/// Acknowledgements wait this long for others, since each request costs a replicated write.
+const LINGER: Duration = Duration::from_millis(20);
+/// A reader that nobody uses leaves the group after at most this time.
+const IDLE: Duration = Duration::from_secs(10);
+const FETCH_RECORDS_MAX: usize = 2_048;
+const FETCH_BYTES_MAX: i32 = 1 << 20;
+
+pub(crate) struct Reader {
+    pub(super) id: u64,
+    node: Arc<Node>,
+    pub(super) queue: Arc<Queue>,
+    topic: Str,
+    handle: ShareHandle,
+    state: Mutex<State>,
+    /// Tells the task that a requeue has to be waited for.
+    wake: Arc<Notify>,
+}
+
+struct State {
+    window: Window<Outlet>,
+    limit: usize,
+    /// Set when the stream has ended: by an error, or because the queue was deleted.
+    end: Option<Option<Exception>>,
+}
+
+/// The settings of the server's share streams.
+pub(crate) fn stream_config(group: &Str) -> ConsumerConfig {
+    ConsumerConfig {
+        group_id: Some(group.clone()),
+        poll_records_max: FETCH_RECORDS_MAX,
+        fetch_bytes_max: FETCH_BYTES_MAX,
+        fetch_wait_max: Duration::from_secs(5),
+        retry_backoff: Duration::from_millis(25),
+        may_create_topics: false,
+        ..ConsumerConfig::default()
+    }
+}
+
+fn position(partition: i32, offset: i64) -> Position {
+    Position { level: Reverse(u8::try_from(partition).unwrap_or(u8::MAX)), offset }
+}
+
+impl Reader {
+    pub(super) fn open(stored: &Stored, account: &Account) -> Result<Arc<Self>> {
+        let topics = std::slice::from_ref(&stored.topic);
+        let stream = ShareStream::open(&account.cluster, stream_config(&stored.topic), topics);
+        let stream = stream.or_exception()?;
+        let state = State { window: Window::new(&stored.queue.settings), limit: 0, end: None };
+        let reader = Arc::new(Self {
+            id: stored.node.next_id(),
+            node: Arc::clone(&stored.node),
+            queue: Arc::clone(&stored.queue),
+            topic: stored.topic.clone(),
+            handle: stream.handle(),
+            state: Mutex::new(state),
+            wake: Arc::default(),
+        });
+        reader.handle.set_linger(LINGER);
+        let task = Arc::clone(&reader).run(stream, stored.deleted.subscribe());
+        drop(stored.node.env.spawn("amqp reader", Box::pin(task)));
+        Ok(reader)
+    }
+
+    async fn run(mut self: Arc<Self>, mut stream: ShareStream, deleted: watch::Receiver<bool>) {
+        let (env, wake) = (self.node.env.clone(), Arc::clone(&self.wake));
+        let (mut deleted, mut idle) = (Box::pin(is_set(Some(deleted))), Box::pin(env.sleep(IDLE)));
+        let mut storing: Option<(u64, BoxFuture<'static, ()>)> = None;
+        loop {
+            let (requeues, deadline_ms) = {
+                let window = &lock(&self.state).window;
+                (window.pending_requeues(), window.deadline_ms())
+            };
+            if storing.is_none() {
+                storing = requeues.map(|token| (token, self.handle.flush()));
+            }
+            let deadline = deadline_ms.map(|ms| self.node.instant(ms));
+            let stored = async {
+                let (token, flushed) = storing.as_mut()?;
+                flushed.await;
+                Some(*token)
+            };
+            let stale = async {
+                env.sleep_until(deadline?).await;
+                Some(())
+            };
+            tokio::select! {
+                biased;
+                () = &mut deleted => return self.end(None),
+                event = stream.next() => match event {
+                    Ok(event) => self.take_event(event),
+                    Err(error) => return self.end(Some(from_kafka(&error))),
+                },
+                Some(token) = stored => {
+                    lock(&self.state).window.requeues_stored(token);
+                    storing = None;
+                }
+                () = wake.notified() => {}
+                Some(()) = stale => {}
+                () = &mut idle => {
+                    // Consumers and unacknowledged deliveries each hold a reference.
+                    let Err(used) = Arc::try_unwrap(self) else { return };
+                    self = used;
+                    idle.set(env.sleep(IDLE));
+                }
+            }
+            self.advance();
+        }
+    }
+
+    fn item(&self, record: ConsumedRecord) -> Item {
+        let ConsumedRecord { partition, offset, delivery_count, key, value, headers, .. } = record;
+        let message = Message::from_record(&self.queue.name, key, value, &headers);
+        let earlier = u32::try_from(delivery_count.unwrap_or(1) - 1).unwrap_or(0);
+        Item::acquired(position(partition, offset), message, earlier)
+    }
+
+    fn take_event(&self, event: ShareEvent) {
+        let (window, now_ms) = (&mut lock(&self.state).window, self.node.now_ms());
+        match event {
+            ShareEvent::Records(records) => {
+                records.into_iter().for_each(|record| window.arrived(self.item(record), now_ms));
+            }
+            ShareEvent::Lost { partition: (_, index), offsets } => {
+                offsets.into_iter().for_each(|offset| window.lost(position(index, offset)));
+            }
+        }
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        lock(&self.state).end.is_none()
+    }
+
+    /// Cancels the consumers. With an error, their channels are closed.
+    pub(super) fn end(&self, error: Option<Exception>) {
+        let mut state = lock(&self.state);
+        state.window.lost_all();
+        state.window.consumers.take_all().iter().for_each(|outlet| outlet.cancel(error.clone()));
+        state.end.get_or_insert(error);
+    }
+
+    pub(super) fn with_consumers(&self, change: impl FnOnce(&mut Consumers<Outlet>)) {
+        change(&mut lock(&self.state).window.consumers);
+    }
+
+    pub(super) fn add(&self, consumer: Consumer<Outlet>) {
+        let state = &mut *lock(&self.state);
+        match &state.end {
+            None => state.window.consumers.add(consumer),
+            Some(error) => consumer.sink.cancel(error.clone()),
+        }
+    }
+
+    /// Acquires up to `count` messages that the caller must settle, without waiting for new ones.
+    pub(super) async fn take(&self, count: usize) -> Result<Vec<Item>> {
+        loop {
+            let records = self.handle.fetch_once(count.min(FETCH_RECORDS_MAX)).await;
+            if records.is_empty() {
+                // If the stream has failed, this lets the task see why.
+                tokio::task::yield_now().await;
+                return lock(&self.state).end.clone().flatten().map_or(Ok(Vec::new()), Err);
+            }
+            let mut items: Vec<Item> = records.into_iter().map(|it| self.item(it)).collect();
+            items.retain(|item| lock(&self.state).window.hold(item.position));
+            self.advance();
+            if !items.is_empty() {
+                return Ok(items);
+            }
+        }
+    }
+
+    pub(super) fn settle(
+        self: &Arc<Self>,
+        consumer: Option<ConsumerId>,
+        item: Item,
+        verdict: Verdict,
+    ) {
+        let mut state = lock(&self.state);
+        state.window.credit(consumer);
+        if verdict == Verdict::Reject && self.queue.settings.dead_letter_exchange.is_some() {
+            drop(state);
+            return self.dead_letter(item, Reason::Rejected);
+        }
+        state.window.settle(item.position, verdict);
+    }
+
+    /// The record is accepted once its dead letter is stored, and otherwise delivered again.
+    pub(super) fn dead_letter(self: &Arc<Self>, item: Item, reason: Reason) {
+        let (reader, Item { position, message, .. }) = (Arc::clone(self), item);
+        let ticket = Ticket::new(move |outcome| {
+            let has_failed = matches!(outcome, Outcome::Failed(_));
+            let verdict = if has_failed { Verdict::Requeue } else { Verdict::Accept };
+            lock(&reader.state).window.settle(position, verdict);
+            reader.advance();
+        });
+        let queue = Arc::clone(&self.queue);
+        _ = self.node.dead_letters.send(DeadLetter { queue, message, reason, ticket });
+    }
+
+    pub(super) fn put_back(&self) {
+        lock(&self.state).window.put_back();
+        self.advance();
+    }
+
+    pub(super) fn advance(&self) {
+        let state = &mut *lock(&self.state);
+        for (Position { level: Reverse(level), offset }, kind) in
+            state.window.advance(self.node.now_ms())
+        {
+            let kind = match kind {
+                Acknowledgement::Accept => AcknowledgeType::Accept,
+                Acknowledgement::Release => {
+                    self.wake.notify_one();
+                    AcknowledgeType::Release
+                }
+                Acknowledgement::Reject => AcknowledgeType::Reject,
+                Acknowledgement::PutBack => AcknowledgeType::PutBack,
+            };
+            self.handle.acknowledge(&self.topic, level.into(), offset, kind);
+        }
+        let limit = state.window.limit();
+        if std::mem::replace(&mut state.limit, limit) != limit {
+            self.handle.set_limit(limit);
+        }
+    }
+
+    pub(super) fn flush(&self) -> BoxFuture<'static, ()> {
+        self.handle.flush()
+    }
+}

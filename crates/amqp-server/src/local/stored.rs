@@ -1,0 +1,201 @@
+//! This node's writers and readers of a queue in a topic: one of each for every user.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use amqp_core::dead_letter::Reason;
+use amqp_core::queue::Verdict;
+use amqp_core::topology::Queue;
+use amqp_core::{Code, Message, Schedule};
+use client::Str;
+use tokio::sync::watch;
+use wire::queue::header;
+
+use super::Roster;
+use super::limits::Limits;
+use super::reader::Reader;
+use super::writer::{Entry, Writer};
+use crate::account::Account;
+use crate::error::{OrException, Result, not_found};
+use crate::lock;
+use crate::node::Node;
+use crate::ticket::{Outcome, Ticket};
+use crate::topics::TTL_MS_MIN;
+
+/// Up to this many messages are purged one by one, which spares the unacknowledged ones.
+const PURGE_EXACT_MAX: u64 = 20_000;
+/// How the state of a new queue's share group is waited for.
+const STATE_POLL: Duration = Duration::from_millis(5);
+const STATE_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(crate) struct Stored {
+    pub(super) node: Arc<Node>,
+    pub(super) queue: Arc<Queue>,
+    pub(super) topic: Str,
+    pub(super) roster: Mutex<Roster>,
+    pub(super) deleted: watch::Sender<bool>,
+    /// By account.
+    writers: Mutex<BTreeMap<u64, Writer>>,
+    readers: Mutex<BTreeMap<u64, Weak<Reader>>>,
+}
+
+/// What the queue's leader reports.
+pub(super) struct Depth {
+    /// The messages that wait for a consumer.
+    pub(super) ready: u64,
+    /// For each partition, from the first unfinished record to the end.
+    pub(super) offsets: Vec<Range<i64>>,
+}
+
+impl Stored {
+    pub(crate) fn new(node: &Arc<Node>, queue: &Arc<Queue>, topic: &Str) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            queue: Arc::clone(queue),
+            topic: topic.clone(),
+            roster: Mutex::default(),
+            deleted: watch::Sender::new(false),
+            writers: Mutex::default(),
+            readers: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn publish(
+        self: &Arc<Self>,
+        account: &Arc<Account>,
+        message: Message,
+        Schedule { priority, ttl_ms, delay_ms }: Schedule,
+        ticket: Ticket,
+    ) {
+        let delay = (delay_ms > 0).then(|| Entry::header(header::DELAY_MS, delay_ms));
+        let ttl = ttl_ms.map(|ms| Entry::header(header::TTL_MS, ms.max(TTL_MS_MIN) + delay_ms));
+        let (partition, headers) =
+            (self.queue.settings.level(priority).into(), delay.into_iter().chain(ttl).collect());
+        let mut writers = lock(&self.writers);
+        if writers.get(&account.id).is_none_or(Writer::has_ended) {
+            let (topic, deleted) = (self.topic.clone(), Some(self.deleted.subscribe()));
+            let writer =
+                Writer::start(&self.node, &account.cluster, topic, Limits::of(self), deleted);
+            writers.retain(|_, writer| !writer.has_ended());
+            writers.insert(account.id, writer);
+        }
+        if let Some(writer) = writers.get(&account.id) {
+            writer.send(Entry { message: Some(message), partition, headers, ticket });
+        }
+    }
+
+    pub(super) fn reader(&self, account: &Arc<Account>) -> Result<Arc<Reader>> {
+        let mut readers = lock(&self.readers);
+        let known = readers.get(&account.id).and_then(Weak::upgrade);
+        if let Some(reader) = known.filter(|reader| reader.is_open()) {
+            return Ok(reader);
+        }
+        let reader = Reader::open(self, account)?;
+        readers.retain(|_, reader| reader.strong_count() > 0);
+        readers.insert(account.id, Arc::downgrade(&reader));
+        Ok(reader)
+    }
+
+    /// Waits until the brokers have all messages and acknowledgements that this node has been given.
+    pub(crate) async fn flush(&self) {
+        let (ticket, written) = Ticket::awaited();
+        for writer in lock(&self.writers).values() {
+            let ticket = ticket.clone();
+            writer.send(Entry { message: None, partition: 0, headers: Vec::new(), ticket });
+        }
+        ticket.finish(Outcome::Stored);
+        written.await;
+        self.flush_readers().await;
+    }
+
+    pub(super) async fn flush_readers(&self) {
+        let readers: Vec<_> = lock(&self.readers).values().filter_map(Weak::upgrade).collect();
+        for reader in readers {
+            reader.put_back();
+            reader.flush().await;
+        }
+    }
+
+    pub(super) async fn depth(&self) -> Result<Depth> {
+        let (env, admin) = (&self.node.env, &self.node.system.admin);
+        let (deadline, topics) = (env.now() + STATE_TIMEOUT, std::slice::from_ref(&self.topic));
+        loop {
+            if *self.deleted.borrow() {
+                return Err(not_found("queue", &self.queue.vhost, &self.queue.name));
+            }
+            match admin.queue_stats(&self.topic, topics).await {
+                Ok(stats) if stats.len() >= self.queue.settings.levels().into() => {
+                    let ready = stats.values().map(|it| {
+                        let held = [it.in_flight, it.delayed, it.dead_letters_pending];
+                        (it.depth - held.into_iter().flatten().sum::<i64>()).max(0) as u64
+                    });
+                    let offsets =
+                        stats.values().map(|it| it.start_offset..it.end_offset.unwrap_or(0));
+                    return Ok(Depth { ready: ready.sum(), offsets: offsets.collect() });
+                }
+                Err(error) if !error.may_pass() || env.now() >= deadline => {
+                    return Err(error).or_exception();
+                }
+                _ if env.now() >= deadline => {
+                    let reason = format!("share group {} has no state for its topic", self.topic);
+                    return Err(Code::InternalError.because(reason));
+                }
+                Ok(_) => env.sleep(STATE_POLL).await,
+                Err(_) => env.sleep(10 * STATE_POLL).await,
+            }
+        }
+    }
+
+    pub(super) async fn ready(&self) -> Result<u64> {
+        Ok(Box::pin(self.depth()).await?.ready)
+    }
+
+    pub(super) async fn purge(&self, account: &Arc<Account>) -> Result<u64> {
+        self.flush().await;
+        let Depth { ready, offsets } = Box::pin(self.depth()).await?;
+        if ready <= PURGE_EXACT_MAX {
+            return self.remove(account, ready, None).await;
+        }
+        let ends = (0..).zip(offsets).map(|(index, it)| ((self.topic.clone(), index), it.end));
+        let deleted = self.node.system.admin.delete_records(ends.collect()).await.or_exception()?;
+        deleted.into_values().try_for_each(|result| result.map(drop)).or_exception()?;
+        Ok(ready)
+    }
+
+    /// Removes up to `count` messages from the head, with a `reason` as dead letters. Returns their
+    /// number.
+    pub(super) async fn remove(
+        &self,
+        account: &Arc<Account>,
+        count: u64,
+        reason: Option<Reason>,
+    ) -> Result<u64> {
+        let mut removed = 0;
+        while removed < count {
+            let reader = self.reader(account)?;
+            let items = reader.take(usize::try_from(count - removed).unwrap_or(usize::MAX)).await?;
+            if items.is_empty() {
+                break;
+            }
+            removed += items.len() as u64;
+            for item in items {
+                match reason.filter(|_| self.queue.settings.dead_letter_exchange.is_some()) {
+                    Some(reason) => reader.dead_letter(item, reason),
+                    None => reader.settle(None, item, Verdict::Accept),
+                }
+            }
+            reader.advance();
+            reader.flush().await;
+        }
+        Ok(removed)
+    }
+
+    pub(super) fn close(&self) {
+        self.deleted.send_replace(true);
+        // Consumers learn of it before the client that deleted the queue does.
+        let readers = std::mem::take(&mut *lock(&self.readers));
+        readers.values().filter_map(Weak::upgrade).for_each(|reader| reader.end(None));
+    }
+}

@@ -1,0 +1,271 @@
+//! Appends messages to one topic in order, and finishes their tickets when they are replicated.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use amqp_core::{Exception, Message};
+use client::{
+    BoxFuture, Cluster, Delivered, Delivery, Error, Header, Producer, ProducerConfig,
+    ProducerRecord, Str,
+};
+use tokio::sync::{mpsc, watch};
+
+use super::limits::Limits;
+use crate::error::from_kafka;
+use crate::node::Node;
+use crate::ticket::{Outcome, Ticket};
+
+/// A consumer that acquires one record reads its whole batch, so batches stay small.
+const BATCH_BYTES: usize = 64 << 10;
+/// The most entries that are taken from the channel at a time.
+const ENTRIES_MAX: usize = 1_024;
+/// A message that is not replicated within this time fails.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
+/// An unused writer ends after one to two times this.
+const IDLE: Duration = Duration::from_secs(60);
+
+pub(crate) struct Entry {
+    /// `None` for an entry whose ticket only tells that the earlier ones are finished.
+    pub(crate) message: Option<Message>,
+    pub(crate) partition: i32,
+    /// Beside the message's own.
+    pub(crate) headers: Vec<Header>,
+    pub(crate) ticket: Ticket,
+}
+
+impl Entry {
+    pub(crate) fn header(name: &'static str, value: impl ToString) -> Header {
+        Header { key: name.into(), value: Some(value.to_string().into()) }
+    }
+}
+
+/// The channel is bounded by its senders, which limit the tickets that they have outstanding.
+pub(crate) struct Writer(mpsc::UnboundedSender<Entry>);
+
+impl Writer {
+    /// When `deleted` turns true, the remaining messages count as stored and deleted.
+    pub(super) fn start(
+        node: &Node,
+        cluster: &Cluster,
+        topic: Str,
+        limits: Option<Limits>,
+        deleted: Option<watch::Receiver<bool>>,
+    ) -> Self {
+        let bytes_max = node.config.record_bytes_max();
+        let config = ProducerConfig {
+            batch_size: BATCH_BYTES,
+            linger: Duration::ZERO,
+            buffer_memory: 2 * bytes_max.max(16 << 20),
+            request_size_max: bytes_max,
+            delivery_timeout: DELIVERY_TIMEOUT,
+            retry_backoff: Duration::from_millis(25),
+            may_create_topics: false,
+            ..ProducerConfig::default()
+        };
+        let (sender, entries) = mpsc::unbounded_channel();
+        let mut task = WriterTask {
+            producer: Producer::new(cluster, config),
+            env: node.env.clone(),
+            topic,
+            limits,
+            entries,
+            taken: VecDeque::new(),
+            sending: None,
+            oldest: None,
+            sent: VecDeque::new(),
+            last_failure: None,
+        };
+        drop(node.env.spawn(
+            "amqp writer",
+            Box::pin(async move {
+                tokio::select! {
+                    biased;
+                    () = is_set(deleted) => task.discard(),
+                    () = task.run() => {}
+                }
+            }),
+        ));
+        Self(sender)
+    }
+
+    /// Starts a writer for a topic that is not a queue's.
+    pub(crate) fn plain(node: &Node, topic: Str) -> Self {
+        Self::start(node, &node.system.cluster, topic, None, None)
+    }
+
+    /// Whether it has ended for lack of use, so that another must be started.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.0.is_closed()
+    }
+
+    pub(crate) fn send(&self, entry: Entry) {
+        // If it has ended, the dropped ticket reports the failure.
+        _ = self.0.send(entry);
+    }
+}
+
+pub(super) async fn is_set(flag: Option<watch::Receiver<bool>>) {
+    match flag {
+        Some(mut flag) => _ = flag.wait_for(|is_set| *is_set).await,
+        None => std::future::pending().await,
+    }
+}
+
+type Settled = Result<Delivered, Arc<Error>>;
+
+/// Every ticket is in one of its fields at each `await`, so that `discard` finds them all.
+struct WriterTask {
+    env: env::Env,
+    producer: Producer,
+    topic: Str,
+    limits: Option<Limits>,
+    entries: mpsc::UnboundedReceiver<Entry>,
+    taken: VecDeque<Entry>,
+    sending: Option<Ticket>,
+    oldest: Option<(BoxFuture<'static, Settled>, Ticket)>,
+    sent: VecDeque<(Option<Delivery>, Ticket)>,
+    /// It is logged once, however many messages it fails.
+    last_failure: Option<Exception>,
+}
+
+impl WriterTask {
+    async fn run(&mut self) {
+        let (mut received, mut is_used) = (Vec::new(), false);
+        let mut idle = Box::pin(self.env.sleep(IDLE));
+        loop {
+            let oldest = async {
+                match &mut self.oldest {
+                    Some((settled, _)) => settled.await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                result = oldest => self.finish_oldest(result),
+                count = self.entries.recv_many(&mut received, ENTRIES_MAX) => {
+                    if count == 0 {
+                        return self.finish_all().await;
+                    }
+                    is_used = true;
+                    self.taken.extend(received.drain(..));
+                    match self.limits.is_some() {
+                        true => Box::pin(self.send_limited()).await,
+                        false => self.send(self.taken.len()).await,
+                    }
+                }
+                () = &mut idle => {
+                    if !std::mem::take(&mut is_used) && self.oldest.is_none() {
+                        self.entries.close();
+                    }
+                    idle.set(self.env.sleep(IDLE));
+                }
+            }
+        }
+    }
+
+    /// Gives the producer the first `count` entries.
+    async fn send(&mut self, count: usize) {
+        for _ in 0..count {
+            let Some(Entry { message, partition, headers: own, ticket }) = self.taken.pop_front()
+            else {
+                break;
+            };
+            let Some(message) = message else {
+                self.sent.push_back((None, ticket));
+                continue;
+            };
+            let (key, value, mut headers) = message.into_record();
+            headers.extend(own);
+            let (topic, partition, key, value) =
+                (self.topic.clone(), Some(partition), Some(key), Some(value));
+            let record = ProducerRecord { topic, partition, timestamp: None, key, value, headers };
+            self.sending = Some(ticket);
+            let result = self.producer.send(record).await;
+            let Some(ticket) = self.sending.take() else { continue };
+            match result {
+                Ok(delivery) => self.sent.push_back((Some(delivery), ticket)),
+                Err(error) => {
+                    // Each of the others would wait just as long for the same error.
+                    let failed = self.failure(&error);
+                    let is_general = !matches!(error, Error::RecordTooLarge { .. });
+                    let others = self.taken.drain(..if is_general { self.taken.len() } else { 0 });
+
+                    others
+                        .map(|it| it.ticket)
+                        .chain([ticket])
+                        .for_each(|it| it.finish(failed.clone()));
+                }
+            }
+        }
+        self.finish_known();
+    }
+
+    /// Sends all entries within the queue's length limits, which needs the earlier ones stored.
+    async fn send_limited(&mut self) {
+        while !self.taken.is_empty() {
+            // An entry without a message must also wait for the trimming after the earlier ones.
+            let messages = self.taken.iter().take_while(|it| it.message.is_some()).count();
+            let Some(limits) = self.limits.as_mut().filter(|_| messages > 0) else {
+                self.send(1).await;
+                continue;
+            };
+            let admitted = limits.admit(&mut self.taken, messages).await;
+            self.send(admitted).await;
+            self.finish_all().await;
+            if let Some(limits) = &mut self.limits {
+                limits.trim().await;
+            }
+        }
+    }
+
+    fn outcome(&mut self, result: Settled) -> Outcome {
+        result.map_or_else(|error| self.failure(&error), |_| Outcome::Stored)
+    }
+
+    fn failure(&mut self, error: &Error) -> Outcome {
+        let failure = from_kafka(error);
+        if self.last_failure.replace(failure.clone()).as_ref() != Some(&failure) {
+            tracing::warn!("cannot store AMQP messages in topic {}: {error}", self.topic);
+        }
+        Outcome::Failed(failure)
+    }
+
+    fn finish_oldest(&mut self, result: Settled) {
+        if let Some((_, ticket)) = self.oldest.take() {
+            ticket.finish(self.outcome(result));
+        }
+        self.finish_known();
+    }
+
+    /// Finishes the tickets whose result is known, up to the first that has to be waited for.
+    fn finish_known(&mut self) {
+        while self.oldest.is_none()
+            && let Some((delivery, ticket)) = self.sent.pop_front()
+        {
+            match delivery.map(|delivery| delivery.outcome().ok_or(delivery)) {
+                None => ticket.finish(Outcome::Stored),
+                Some(Ok(result)) => ticket.finish(self.outcome(result)),
+                Some(Err(delivery)) => self.oldest = Some((Box::pin(delivery.settled()), ticket)),
+            }
+        }
+    }
+
+    async fn finish_all(&mut self) {
+        while let Some((settled, _)) = &mut self.oldest {
+            let result = settled.await;
+            self.finish_oldest(result);
+        }
+    }
+
+    fn discard(&mut self) {
+        self.entries.close();
+        let unsent =
+            self.taken.drain(..).chain(std::iter::from_fn(|| self.entries.try_recv().ok()));
+        let tickets = (self.oldest.take().map(|(_, ticket)| ticket).into_iter())
+            .chain(self.sent.drain(..).map(|(_, ticket)| ticket))
+            .chain(self.sending.take())
+            .chain(unsent.map(|entry| entry.ticket));
+        tickets.for_each(|ticket| ticket.finish(Outcome::Stored));
+    }
+}

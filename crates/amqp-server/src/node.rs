@@ -1,0 +1,182 @@
+//! What all connections of a node share, and the way of a routed message into its queues.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use amqp_core::queue::Budget;
+use amqp_core::topology::{Home, Incarnation, Queue, Route};
+use amqp_core::{Message, Schedule};
+use client::Cluster;
+use env::{Env, Instant};
+use tokio::sync::mpsc;
+use wire::Uuid;
+
+use crate::account::Account;
+use crate::catalog::Catalog;
+use crate::dead_letters::DeadLetter;
+use crate::inbox::Inboxes;
+use crate::janitor::Chores;
+use crate::local::{Local, Memory, Stored};
+use crate::lock;
+use crate::server::Config;
+use crate::statistics::Statistics;
+use crate::ticket::{Outcome, Ticket};
+
+const NAME_LOCKS: usize = 64;
+
+pub(crate) struct Node {
+    pub(crate) env: Env,
+    pub(crate) config: Config,
+    pub(crate) incarnation: Incarnation,
+    /// The node's own principal.
+    pub(crate) system: Arc<Account>,
+    pub(crate) catalog: Catalog,
+    pub(crate) statistics: Statistics,
+    pub(crate) budget: Arc<Budget>,
+    pub(crate) inboxes: Inboxes,
+    pub(crate) chores: Chores,
+    /// Bounded by the budget and the record locks, which its messages hold on to.
+    pub(crate) dead_letters: mpsc::UnboundedSender<DeadLetter>,
+    /// Lock it before the catalog, never after.
+    locals: Mutex<BTreeMap<Uuid, Local>>,
+    name_locks: [tokio::sync::Mutex<()>; NAME_LOCKS],
+    last_id: AtomicU64,
+    started: Instant,
+}
+
+impl Node {
+    pub(crate) fn new(
+        system: &Cluster,
+        config: Config,
+        dead_letters: mpsc::UnboundedSender<DeadLetter>,
+    ) -> Self {
+        let env = system.env().clone();
+        Self {
+            incarnation: Incarnation { node: config.node_id, run: env.random().u64() as i64 },
+            system: Account::new(system),
+            catalog: Catalog::new(system),
+            statistics: Statistics::default(),
+            budget: Budget::new(config.temporary_bytes_max),
+            inboxes: Inboxes::default(),
+            chores: Chores::default(),
+            dead_letters,
+            locals: Mutex::default(),
+            name_locks: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
+            last_id: AtomicU64::new(0),
+            started: env.now(),
+            config,
+            env,
+        }
+    }
+
+    /// Monotonic time for the state machines.
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.env.now().duration_since(self.started).as_millis() as i64
+    }
+
+    pub(crate) fn instant(&self, ms: i64) -> Instant {
+        self.started + std::time::Duration::from_millis(ms.unsigned_abs())
+    }
+
+    /// Returns a number for a connection, a channel or a consumer.
+    pub(crate) fn next_id(&self) -> u64 {
+        self.last_id.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// Orders this node's operations on one queue or exchange. Hold one at a time.
+    pub(crate) async fn lock_name(&self, name: &str) -> tokio::sync::MutexGuard<'_, ()> {
+        let mut hasher = DefaultHasher::new();
+        name.hash(&mut hasher);
+        self.name_locks[hasher.finish() as usize % NAME_LOCKS].lock().await
+    }
+
+    /// Returns this node's part of a queue. `None` if the queue is deleted, or in another node's
+    /// memory.
+    pub(crate) fn local(self: &Arc<Self>, queue: &Arc<Queue>) -> Option<Local> {
+        let mut locals = lock(&self.locals);
+        if let Some(local) = locals.get(&queue.id) {
+            return Some(local.clone());
+        }
+        self.catalog.read().queue_by_id(queue.id)?;
+        let local = Local::Stored(Stored::new(self, queue, queue.topic()?));
+        locals.insert(queue.id, local.clone());
+        Some(local)
+    }
+
+    pub(crate) fn existing_local(&self, id: Uuid) -> Option<Local> {
+        lock(&self.locals).get(&id).cloned()
+    }
+
+    pub(crate) fn all_locals(&self) -> Vec<Local> {
+        lock(&self.locals).values().cloned().collect()
+    }
+
+    /// Creates a queue in memory. It must exist before other nodes learn of it.
+    pub(crate) fn add_memory(self: &Arc<Self>, queue: &Arc<Queue>) -> Arc<Memory> {
+        let memory = Memory::new(self, queue);
+        lock(&self.locals).insert(queue.id, Local::Memory(Arc::clone(&memory)));
+        memory
+    }
+
+    /// Drops this node's part of a queue, and cancels its consumers.
+    pub(crate) fn close_local(&self, id: Uuid) {
+        let local = lock(&self.locals).remove(&id);
+        local.into_iter().for_each(|local| local.close());
+    }
+
+    /// Acts on a replayed record about a queue or its consumers.
+    pub(crate) fn queue_changed(&self, id: Uuid) {
+        let queue = self.catalog.read().queue_by_id(id).cloned();
+        match queue {
+            None => self.close_local(id),
+            Some(queue) => {
+                self.chores.used(self, &queue);
+                self.existing_local(id).into_iter().for_each(|local| local.elect(self));
+            }
+        }
+    }
+
+    /// Gives a copy of a message to each queue of its route.
+    pub(crate) fn send(
+        self: &Arc<Self>,
+        account: &Arc<Account>,
+        route: &Route,
+        (message, schedule): (&Message, Schedule),
+        ticket: Ticket,
+    ) {
+        for queue in &route.queues {
+            match (&queue.home, self.local(queue)) {
+                (_, Some(Local::Stored(stored))) => {
+                    stored.publish(account, message.clone(), schedule, ticket.clone());
+                }
+                (Home::Memory { owner, .. }, _) => {
+                    self.send_to_memory((owner.node, queue.id), message, schedule, ticket.clone());
+                }
+                (Home::Topic(_), _) => {}
+            }
+        }
+        for address in &route.replies {
+            self.send_to_memory(*address, message, schedule, ticket.clone());
+        }
+        ticket.finish(Outcome::Stored);
+    }
+
+    pub(crate) fn send_to_memory(
+        self: &Arc<Self>,
+        (node, id): (i32, Uuid),
+        message: &Message,
+        schedule: Schedule,
+        ticket: Ticket,
+    ) {
+        if node != self.incarnation.node {
+            return self.inboxes.send(self, (node, id), message.clone(), schedule, ticket);
+        }
+        ticket.finish(match self.existing_local(id) {
+            Some(Local::Memory(memory)) => memory.publish(message, schedule),
+            // The queue has just been deleted, and its messages with it.
+            _ => Outcome::Stored,
+        });
+    }
+}

@@ -1,0 +1,207 @@
+//! Declares, finds and deletes queues.
+
+use std::sync::Arc;
+
+use amqp_codec::Table;
+use amqp_core::policy::Subject;
+use amqp_core::topology::{Change, Declaration, Home, Queue};
+use amqp_core::{Code, names};
+use client::{ErrorCode, Str};
+use wire::Uuid;
+
+use crate::account::{Account, Operation};
+use crate::error::{OrException, Result, is_code, not_found};
+use crate::local::Local;
+use crate::node::Node;
+use crate::topics;
+
+/// A user in a virtual host, on one connection.
+pub(crate) struct Client {
+    pub(crate) node: Arc<Node>,
+    pub(crate) account: Arc<Account>,
+    pub(crate) vhost: Str,
+    pub(crate) connection: i64,
+}
+
+impl Client {
+    pub(crate) fn new(node: &Arc<Node>, account: &Arc<Account>, vhost: Str) -> Self {
+        let connection = node.next_id() as i64;
+        Self { node: Arc::clone(node), account: Arc::clone(account), vhost, connection }
+    }
+
+    pub(crate) async fn check_queue(&self, operation: Operation, name: &str) -> Result<()> {
+        self.account.check(operation, "queue", &self.vhost, name).await
+    }
+
+    /// The home of this connection's exclusive queues.
+    pub(crate) fn own_memory(&self) -> Home {
+        Home::Memory { owner: self.node.incarnation, connection: self.connection }
+    }
+
+    /// # Errors
+    /// The queue is exclusive to another connection.
+    pub(crate) fn check_owner(&self, queue: &Queue) -> Result<()> {
+        if queue.topic().is_some() || queue.home == self.own_memory() {
+            Ok(())
+        } else {
+            Err(locked(queue))
+        }
+    }
+
+    /// Returns a queue that this connection may use, as far as this node knows.
+    pub(crate) fn known_queue(&self, name: &str) -> Result<Local> {
+        let missing = || not_found("queue", &self.vhost, name);
+        let queue =
+            self.node.catalog.read().queue(&self.vhost, name).cloned().ok_or_else(missing)?;
+        self.check_owner(&queue)?;
+        self.node.local(&queue).ok_or_else(missing)
+    }
+
+    pub(crate) async fn find_queue(&self, operation: Operation, name: &str) -> Result<Local> {
+        self.check_queue(operation, name).await?;
+        self.node.catalog.sync().await?;
+        self.known_queue(name)
+    }
+
+    /// Returns the queue, and whether it is new.
+    pub(crate) async fn declare_queue(
+        &self,
+        declaration: Declaration,
+        exclusive: bool,
+    ) -> Result<(Local, bool)> {
+        let (node, name) = (&self.node, declaration.name.clone());
+        self.check_queue(Operation::Create, &name).await?;
+        let home = match exclusive {
+            true => self.own_memory(),
+            false => Home::Topic(names::resource(&self.vhost, &name)),
+        };
+        let id = Uuid(node.env.random().uuid());
+        let declared = Queue::new(declaration.clone(), id, home, Table::default())?;
+        let _lock = node.lock_name(&name).await;
+        node.catalog.sync().await?;
+        let is_new = node.catalog.read().queue(&self.vhost, &name).is_none();
+        if is_new {
+            Box::pin(self.create(declared)).await?;
+        }
+        let local = self.known_queue(&name)?;
+        if local.queue().topic().is_some() == exclusive {
+            return Err(locked(local.queue()));
+        }
+        local.queue().check_same(&declaration)?;
+        Ok((local, is_new))
+    }
+
+    async fn create(&self, Queue { declaration, id, home, settings, .. }: Queue) -> Result<()> {
+        let node = &self.node;
+        node.catalog.check_room()?;
+        if let Some(exchange) = &settings.dead_letter_exchange {
+            self.check_queue(Operation::Read, &declaration.name).await?;
+            self.check_exchange(Operation::Write, exchange).await?;
+        }
+        let subject = Subject::Queue { is_quorum: settings.is_quorum };
+        let policy = node.catalog.read().policy(&declaration, subject);
+        let mut queue = Queue::new(declaration, id, home, policy)?;
+        if let Some(topic) = queue.topic().cloned() {
+            let (topic, id) = match self.create_topic(&queue, &topic).await {
+                Err(error) if is_code(&error, ErrorCode::InvalidTopicException) => {
+                    let topic = names::resource_with_hash(&queue.vhost, &queue.name);
+                    (topic.clone(), self.create_topic(&queue, &topic).await)
+                }
+                created => (topic, created),
+            };
+            (queue.id, queue.home) = (id.or_exception()?, Home::Topic(topic));
+        }
+        let queue = Arc::new(queue);
+        if queue.topic().is_none() {
+            node.add_memory(&queue);
+        }
+        let written = node.catalog.write(vec![Change::queue(&queue)]).await;
+        if written.is_err() {
+            // The record may still arrive. The janitor then removes an exclusive queue's.
+            node.close_local(queue.id);
+            return written;
+        }
+        let winner = node.catalog.read().queue(&queue.vhost, &queue.name).map(|it| it.id);
+        match winner.is_some_and(|id| id != queue.id) {
+            true => node.remove_queue(&node.system, &queue).await,
+            false => Ok(()),
+        }
+    }
+
+    /// The group is configured first, so that no broker knows the topic without the settings.
+    async fn create_topic(
+        &self,
+        queue: &Queue,
+        topic: &Str,
+    ) -> std::result::Result<Uuid, client::Error> {
+        let Node { system, config, chores, .. } = &*self.node;
+        topics::configure_group(&system.admin, config, topic, Some(&queue.settings)).await?;
+        let partitions = queue.settings.levels().into();
+        let created =
+            topics::ensure(&self.account.admin, config.queue_topic(topic), partitions).await;
+        created.inspect_err(|_| chores.retire(&self.node, topic))
+    }
+
+    /// Returns the number of messages that were waiting. A missing queue is no error.
+    pub(crate) async fn delete_queue(
+        &self,
+        name: &str,
+        if_unused: bool,
+        if_empty: bool,
+    ) -> Result<u64> {
+        let _lock = self.node.lock_name(name).await;
+        let counted = async {
+            let local = self.find_queue(Operation::Delete, name).await?;
+            Ok::<_, amqp_core::Exception>((local.ready().await?, local))
+        };
+        let (ready, local) = match counted.await {
+            Err(error) if error.code == Code::NotFound => return Ok(0),
+            counted => counted?,
+        };
+        let label = local.queue().label("queue");
+        if if_empty && ready > 0 {
+            return Err(Code::PreconditionFailed.because(format!("{label} not empty")));
+        }
+        if if_unused && local.consumer_count(&self.node) > 0 {
+            return Err(Code::PreconditionFailed.because(format!("{label} in use")));
+        }
+        self.node.remove_queue(&self.account, local.queue()).await.map(|()| ready)
+    }
+}
+
+fn locked(queue: &Queue) -> amqp_core::Exception {
+    Code::ResourceLocked.because(format!(
+        "cannot obtain exclusive access to locked {}. It could be originally declared on another \
+         connection or the exclusive property value does not match that of the original declaration.",
+        queue.label("queue")
+    ))
+}
+
+impl Node {
+    /// The ID of a queue's topic differs from the queue's own after a restore from a backup.
+    async fn topic_id(&self, queue: &Queue, topic: &Str) -> Result<Uuid> {
+        let cluster = self.system.admin.cluster();
+        let metadata = cluster.retrying(|| cluster.metadata(Some(std::slice::from_ref(topic))));
+        let found = Box::pin(metadata).await.or_exception()?.topics.pop();
+        let other = found.filter(|it| it.error_code == 0 && it.topic_id != queue.id);
+        let Some(other) = other else { return Ok(queue.id) };
+        // A later queue can have created the topic only after this one was removed.
+        self.catalog.sync().await?;
+        Ok(self.catalog.read().queue_by_id(queue.id).map_or(queue.id, |_| other.topic_id))
+    }
+
+    /// Deletes a queue with its messages and bindings. The topic goes first: a queue without its
+    /// topic is found and removed, but a topic without its queue would revive old messages.
+    pub(crate) async fn remove_queue(&self, account: &Account, queue: &Queue) -> Result<()> {
+        match queue.topic() {
+            Some(topic) => {
+                let id = self.topic_id(queue, topic).await?;
+                Box::pin(topics::delete(&account.admin, id)).await.or_exception()?;
+                self.chores.retire(self, topic);
+            }
+            None => self.close_local(queue.id),
+        }
+        let changes = self.catalog.read().queue_removal(queue);
+        self.catalog.write(changes).await
+    }
+}

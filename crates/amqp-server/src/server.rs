@@ -1,0 +1,203 @@
+//! Starts and stops the server, and accepts connections.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use amqp_core::definitions::Definitions;
+use client::{ClientConfig, Cluster, UserLogins, Users};
+use env::{Backoff, Listener, Task};
+use tokio::sync::{Semaphore, mpsc, watch};
+
+use crate::account::Account;
+use crate::error::{OrException, Result};
+use crate::janitor::Janitor;
+use crate::local::Local;
+use crate::node::Node;
+use crate::{catalog, connection, dead_letters, import, inbox, lock, statistics, topics};
+
+/// How long nothing is accepted after the system refused a connection.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How long a stopping server waits for its connections to clean up.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time for which a call to the brokers is retried. It covers a failover.
+const API_TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Debug)]
+pub struct Config {
+    pub node_id: i32,
+    /// Those that exist without being imported.
+    pub virtual_hosts: Vec<String>,
+    /// Declared at the start.
+    pub definitions: Option<Definitions>,
+    /// The largest body.
+    pub message_bytes_max: usize,
+    /// How long a delivery may stay unacknowledged.
+    pub consumer_timeout: Option<Duration>,
+    pub temporary_bytes_max: usize,
+    pub connections_max: u32,
+    /// For all topics that the server creates.
+    pub replication_factor: i16,
+    pub min_insync_replicas: i16,
+    /// The most unacknowledged messages of a queue.
+    pub record_locks_max: i32,
+}
+
+/// How clients' operations reach the brokers.
+pub enum Access {
+    /// Any name and password are accepted, and all clients have the rights of this Kafka client.
+    Open(ClientConfig),
+    /// Each client logs in to the brokers.
+    Users(ClientConfig, UserLogins),
+}
+
+pub(crate) enum Accounts {
+    Open(Arc<Account>),
+    Users(Box<Users<Arc<Account>>>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    Starting,
+    Serving,
+    Stopping,
+}
+
+/// What connections need of the server.
+pub(crate) struct Frontend {
+    pub(crate) node: Arc<Node>,
+    pub(crate) accounts: Accounts,
+    pub(crate) phase: watch::Sender<Phase>,
+    /// A permit for each connection.
+    room: Arc<Semaphore>,
+    tasks: Mutex<Vec<Task<()>>>,
+}
+
+/// Its tasks run in the environment of its cluster client, which should have one thread.
+#[derive(Clone)]
+pub struct Server(Arc<Frontend>);
+
+impl Server {
+    /// Starts in the background; connections wait until the topology is loaded. `system` has the
+    /// node's own principal.
+    pub fn start(system: &Cluster, access: Access, config: Config) -> Self {
+        let env = system.env();
+        let bounded = |config: ClientConfig| ClientConfig { api_timeout: API_TIMEOUT, ..config };
+        let accounts = match access {
+            Access::Open(client) => {
+                Accounts::Open(Account::new(&Cluster::new(env, bounded(client))))
+            }
+            Access::Users(client, logins) => {
+                let users = Users::new(env, bounded(client), logins, |it, _, _| Account::new(it));
+                Accounts::Users(Box::new(users))
+            }
+        };
+        let (sender, letters) = mpsc::unbounded_channel();
+        let room = Arc::new(Semaphore::new(config.connections_max as usize));
+        let system = Cluster::new(env, bounded(system.config().clone()));
+        let node = Arc::new(Node::new(&system, config, sender));
+        let phase = watch::Sender::new(Phase::Starting);
+        let server =
+            Self(Arc::new(Frontend { node, accounts, phase, room, tasks: Mutex::default() }));
+        server.spawn(
+            "amqp dead letters",
+            dead_letters::route_all(Arc::clone(&server.0.node), letters),
+        );
+        server.spawn("amqp start", server.clone().run());
+        server
+    }
+
+    fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        lock(&self.0.tasks).push(self.0.node.env.spawn(name, Box::pin(task)));
+    }
+
+    async fn run(self) {
+        let node = &self.0.node;
+        let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
+        let (mut janitor, mut last_error) = (Janitor::new(node), None);
+        let inbox = loop {
+            match Box::pin(self.load(&mut janitor)).await {
+                Ok(inbox) => break inbox,
+                Err(error) if last_error.as_ref() == Some(&error) => {}
+                Err(error) => {
+                    tracing::warn!("the AMQP server is not ready yet: {}", error.reason);
+                    last_error = Some(error);
+                }
+            }
+            node.env.sleep(backoff.next(node.env.random())).await;
+        };
+        self.spawn("amqp inbox", inbox::run(Arc::clone(node), inbox));
+        self.spawn("amqp transit", dead_letters::read_transit(Arc::clone(node)));
+        self.0.phase.send_replace(Phase::Serving);
+        janitor.run().await;
+    }
+
+    async fn load(&self, janitor: &mut Janitor) -> Result<client::Replay> {
+        let node = &self.0.node;
+        let compacted = [("cleanup.policy", "compact"), ("segment.bytes", "33554432")];
+        let topic = node.config.topic(&catalog::TOPIC, &compacted);
+        topics::ensure(&node.system.admin, topic, 1).await.or_exception()?;
+        let weak = Arc::downgrade(node);
+        node.catalog.follow(move |records| {
+            if let Some(node) = weak.upgrade() {
+                node.catalog.apply(records).into_iter().for_each(|id| node.queue_changed(id));
+            }
+        });
+        dead_letters::open(node).await?;
+        node.catalog.sync().await?;
+        janitor.bury_nodes().await?;
+        if let Some(definitions) = &node.config.definitions {
+            import::import(node, definitions).await?;
+        }
+        inbox::open(node).await
+    }
+
+    /// Accepts connections until the future is dropped. With `tls`, they must use TLS.
+    pub async fn serve(self, listener: Listener, tls: Option<Arc<tls::Acceptor>>) {
+        let env = &self.0.node.env;
+        loop {
+            let Ok((socket, peer)) = listener.accept().await else {
+                env.sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            let Ok(permit) = Arc::clone(&self.0.room).try_acquire_owned() else {
+                tracing::warn!("closing the AMQP connection of {peer}: see amqp.max.connections");
+                continue;
+            };
+            let halves = match &tls {
+                Some(tls) => tls.accept(socket).map(|(reader, writer, _)| (reader, writer)),
+                None => Ok(socket.split()),
+            };
+            let Ok(halves) = halves else { continue };
+            let serving = Box::pin(connection::serve(Arc::clone(&self.0), halves, peer));
+            drop(env.spawn("amqp connection", async move {
+                serving.await;
+                drop(permit);
+            }));
+        }
+    }
+
+    /// Closes the connections with `CONNECTION_FORCED`, and ends the server's tasks.
+    pub async fn stop(self) {
+        let Frontend { node, phase, room, tasks, .. } = &*self.0;
+        phase.send_replace(Phase::Stopping);
+        let finished = async {
+            _ = room.acquire_many(node.config.connections_max).await;
+            for local in node.all_locals() {
+                if let Local::Stored(stored) = local {
+                    stored.flush().await;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = finished => {}
+            () = node.env.sleep(STOP_TIMEOUT) => {}
+        }
+        lock(tasks).drain(..).for_each(|task| task.abort());
+        node.all_locals().iter().for_each(|local| node.close_local(local.queue().id));
+    }
+
+    pub fn write_metrics(&self, text: &mut metrics::Text) {
+        statistics::write(&self.0.node, text);
+    }
+}

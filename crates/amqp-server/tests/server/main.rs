@@ -1,0 +1,8 @@
+//! The server beside real nodes, on a simulated clock, disk and network.
+
+mod access;
+mod cluster;
+mod peer;
+mod protocol;
+mod queues;
+mod world;

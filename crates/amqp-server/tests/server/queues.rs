@@ -1,0 +1,277 @@
+//! Queues in topics and in memory behave alike.
+
+use std::time::Duration;
+
+use amqp_codec::{Method, Properties, Table, Value, id};
+use client::{Admin, Header, Producer, ProducerConfig, ProducerRecord};
+
+use crate::peer::Peer;
+use crate::world::{World, on_one_node, seconds};
+
+/// Runs a test with the queue `q` in a topic, and again with an exclusive one. The queue `dead` is
+/// bound to `amq.fanout`.
+fn with_both_kinds(arguments: &[(&str, Value)], test: impl AsyncFn(&World, &mut Peer)) {
+    on_one_node(async |world| {
+        for (vhost, exclusive) in [("/", false), ("other", true)] {
+            let mut peer = world.log_in(1, "guest", "", vhost).await.expect("a connection");
+            peer.queue("dead").await;
+            peer.bind("dead", "amq.fanout", "").await.expect("a binding");
+            let arguments = arguments.iter().map(|(name, it)| (name.to_string(), it.clone()));
+            peer.declare("q", exclusive, Table(arguments.collect())).await.expect("a queue");
+            test(world, &mut peer).await;
+        }
+    });
+}
+
+fn to_fanout() -> (&'static str, Value) {
+    ("x-dead-letter-exchange", Value::text("amq.fanout"))
+}
+
+#[test]
+fn prefetch_limits_deliveries_and_a_requeued_message_is_next() {
+    with_both_kinds(&[], async |_, peer| {
+        peer.publish("q", &["a", "b", "c", "d"]).await;
+        peer.consume("q", 2).await.unwrap();
+        let (a, b) = (peer.next().await, peer.next().await);
+        assert_eq!((peer.deliveries().await.len(), peer.counts("q").await), (0, Ok((2, 1))));
+        peer.reject(&a, true).await;
+        let again = peer.next().await;
+        assert_eq!((&*again.body, again.delivery()), ("a", (3, true)));
+        peer.ack(&b).await;
+        let c = peer.next().await;
+        assert_eq!((&*c.body, c.delivery()), ("c", (4, false)));
+        peer.cancel("q").await;
+        let purged = peer.call(Method::QueuePurge { queue: "q", no_wait: false }).await.unwrap();
+        assert_eq!(purged.method(), Method::QueuePurgeOk { messages: 1 });
+        peer.ack(&b).await;
+        assert_eq!(peer.counts("q").await, Err(406));
+        assert_eq!(peer.drain("q").await, ["a", "c"]);
+    });
+}
+
+#[test]
+fn higher_priorities_come_first() {
+    with_both_kinds(&[("x-max-priority", Value::U8(3))], async |_, peer| {
+        for (body, priority) in
+            [("none", None), ("two", Some(2)), ("nine", Some(9)), ("three", Some(3))]
+        {
+            peer.publish_with(("", "q"), Properties { priority, ..Default::default() }, body).await;
+        }
+        assert_eq!(peer.counts("q").await, Ok((4, 0)));
+        peer.consume("q", 0).await.unwrap();
+        assert_eq!(peer.deliveries().await, ["nine", "three", "two", "none"]);
+    });
+}
+
+#[test]
+fn rejected_and_expired_messages_are_dead_lettered() {
+    with_both_kinds(&[to_fanout(), ("x-message-ttl", Value::I32(3_000))], async |world, peer| {
+        peer.publish("q", &["rejected"]).await;
+        let expiration = Properties { expiration: Some(b"1000"), ..Default::default() };
+        peer.publish_with(("", "q"), expiration, "short").await;
+        peer.publish("q", &["long"]).await;
+        let (first, start) = (peer.get("q", false).await.unwrap(), world.env.now());
+        peer.reject(&first, false).await;
+        peer.consume("dead", 0).await.unwrap();
+        for (body, reason, second) in
+            [("rejected", "rejected", 0), ("short", "expired", 1), ("long", "expired", 3)]
+        {
+            let dead = peer.next().await;
+            assert_eq!((&*dead.body, dead.death_reason()), (body, Some(Value::text(reason))));
+            assert_eq!(dead.properties().expiration, None);
+            assert_eq!((world.env.now() - start).as_secs_f64().round(), f64::from(second));
+        }
+        assert_eq!(peer.counts("q").await, Ok((0, 0)));
+    });
+}
+
+#[test]
+fn a_cycle_of_expiries_ends() {
+    with_both_kinds(&[to_fanout(), ("x-message-ttl", Value::I32(100))], async |world, peer| {
+        peer.bind("q", "amq.fanout", "").await.unwrap();
+        peer.publish("q", &["a"]).await;
+        world.env.sleep(seconds(3)).await;
+        assert_eq!(
+            (peer.counts("q").await, peer.drain("dead").await),
+            (Ok((0, 0)), vec!["a".into()])
+        );
+    });
+}
+
+#[test]
+fn a_full_queue_drops_its_head() {
+    for limit in [("x-max-length", Value::I8(2)), ("x-max-length-bytes", Value::I8(5))] {
+        with_both_kinds(&[to_fanout(), limit], async |world, peer| {
+            peer.publish("q", &["aa", "bb", "cc", "dd"]).await;
+            assert_eq!(peer.drain("q").await, ["cc", "dd"]);
+            world.env.sleep(seconds(1)).await;
+            let dead = peer.get("dead", true).await.unwrap();
+            assert_eq!((&*dead.body, dead.death_reason()), ("aa", Some(Value::text("maxlen"))));
+            assert_eq!(peer.drain("dead").await, ["bb"]);
+        });
+    }
+}
+
+#[test]
+fn a_full_queue_rejects_publishes() {
+    for limit in [("x-max-length", Value::I8(1)), ("x-max-length-bytes", Value::I8(3))] {
+        with_both_kinds(
+            &[("x-overflow", Value::text("reject-publish")), limit],
+            async |_, peer| {
+                peer.confirms().await;
+                peer.publish("q", &["aa", "bb"]).await;
+                assert_eq!(
+                    [peer.next().await.id, peer.next().await.id],
+                    [id::BASIC_ACK, id::BASIC_NACK]
+                );
+                assert_eq!(peer.drain("q").await, ["aa"]);
+                peer.publish("q", &["cc"]).await;
+                assert_eq!(peer.next().await.id, id::BASIC_ACK);
+            },
+        );
+    }
+}
+
+#[test]
+fn a_delayed_exchange_holds_a_message_back() {
+    with_both_kinds(&[], async |world, peer| {
+        let arguments = Table::from([("x-delayed-type", Value::text("fanout"))]);
+        let (exchange, kind, [passive, durable, auto_delete, internal, no_wait]) =
+            ("later", "x-delayed-message", [false; 5]);
+        let declare = Method::ExchangeDeclare {
+            exchange,
+            kind,
+            passive,
+            durable,
+            auto_delete,
+            internal,
+            no_wait,
+            arguments,
+        };
+        peer.call(declare).await.unwrap();
+        peer.bind("q", "later", "").await.unwrap();
+        peer.consume("q", 0).await.unwrap();
+        let (headers, start) =
+            (Table::from([("x-delay", Value::I32(2_000))]).to_fields(), world.env.now());
+        peer.publish_with(
+            ("later", ""),
+            Properties { headers: Some(&headers), ..Default::default() },
+            "late",
+        )
+        .await;
+        peer.publish("q", &["now"]).await;
+        assert_eq!([peer.next().await.body, peer.next().await.body], ["now", "late"]);
+        assert!((Duration::from_millis(1_999)..seconds(3)).contains(&(world.env.now() - start)));
+    });
+}
+
+#[test]
+fn a_transaction_covers_publishes_and_acknowledgements() {
+    with_both_kinds(&[], async |_, peer| {
+        peer.call(Method::TxSelect).await.unwrap();
+        peer.publish("q", &["rolled back"]).await;
+        peer.call(Method::TxRollback).await.unwrap();
+        peer.publish("q", &["a", "b"]).await;
+        assert_eq!(peer.counts("q").await, Ok((0, 0)));
+        peer.call(Method::TxCommit).await.unwrap();
+        for end in [Method::TxCommit, Method::TxRollback] {
+            let received = peer.get("q", false).await.unwrap();
+            peer.ack(&received).await;
+            peer.call(end).await.unwrap();
+        }
+        peer.call(Method::BasicRecover { requeue: true }).await.unwrap();
+        assert_eq!(peer.drain("q").await, ["b"]);
+    });
+}
+
+#[test]
+fn an_unused_queue_expires() {
+    with_both_kinds(&[("x-expires", Value::I32(2_000))], async |world, peer| {
+        peer.consume("q", 0).await.unwrap();
+        world.env.sleep(seconds(4)).await;
+        peer.cancel("q").await;
+        for _ in 0..3 {
+            world.env.sleep(seconds(1)).await;
+            assert!(peer.get("q", true).await.is_none());
+        }
+        world.env.sleep(seconds(3)).await;
+        assert_eq!(peer.counts("q").await, Err(404));
+    });
+}
+
+#[test]
+fn a_consumer_that_never_acknowledges_keeps_its_message_until_the_timeout() {
+    on_one_node(async |world| {
+        let (mut slow, mut other) = (world.connect(1).await, world.connect(1).await);
+        slow.queue("q").await;
+        slow.publish("q", &["a"]).await;
+        slow.consume("q", 1).await.unwrap();
+        slow.next().await;
+        other.consume("q", 1).await.unwrap();
+        assert!(other.next_within(seconds(88)).await.unwrap().is_none());
+        assert_eq!(slow.next_within(seconds(5)).await.unwrap_err(), 406);
+        assert_eq!(other.next().await.delivery(), (1, true));
+    });
+}
+
+#[test]
+fn a_poison_message_leaves_a_quorum_queue() {
+    on_one_node(async |world| {
+        let mut peer = world.connect(1).await;
+        peer.queue("dead").await;
+        peer.bind("dead", "amq.fanout", "").await.unwrap();
+        let arguments = [
+            to_fanout(),
+            ("x-queue-type", Value::text("quorum")),
+            ("x-delivery-limit", Value::I8(2)),
+        ];
+        peer.declare("q", false, arguments.into()).await.unwrap();
+        peer.publish("q", &["poison"]).await;
+        peer.consume("q", 1).await.unwrap();
+        for count in [None, Some(Value::I64(1)), Some(Value::I64(2))] {
+            let received = peer.next().await;
+            assert_eq!(received.properties().header("x-delivery-count"), count);
+            peer.reject(&received, true).await;
+        }
+        assert!(peer.deliveries().await.is_empty());
+        let dead = peer.get("dead", true).await.unwrap();
+        assert_eq!(dead.death_reason(), Some(Value::text("delivery_limit")));
+    });
+}
+
+#[test]
+fn a_queue_is_a_topic_for_kafka_clients_and_leaves_nothing_behind() {
+    on_one_node(async |world| {
+        let (mut peer, admin) = (world.connect(1).await, Admin::new(&world.kafka));
+        // The second name collides with the first as a topic name.
+        for name in ["a.b", "a_b"] {
+            peer.queue(name).await;
+        }
+        let headers = vec![Header { key: "from".into(), value: Some("kafka".into()) }];
+        let record = ProducerRecord {
+            topic: "amqp.a.b".into(),
+            value: Some("record".into()),
+            headers,
+            ..Default::default()
+        };
+        let producer = Producer::new(&world.kafka, ProducerConfig::default());
+        producer.send(record).await.unwrap().settled().await.unwrap();
+        let received = peer.get("a.b", true).await.unwrap();
+        assert_eq!(
+            (&*received.body, received.properties().header("from")),
+            ("record", Some(Value::text("kafka")))
+        );
+        peer.publish("a_b", &["x"]).await;
+        let delete =
+            Method::QueueDelete { queue: "a_b", if_unused: false, if_empty: false, no_wait: false };
+        assert_eq!(
+            peer.call(delete).await.unwrap().method(),
+            Method::QueueDeleteOk { messages: 1 }
+        );
+        admin.delete_topics(&["amqp.a.b".into()]).await.unwrap();
+        world.env.sleep(seconds(30)).await;
+        assert_eq!(peer.counts("a.b").await, Err(404));
+        let groups = admin.list_config_resources(&[32]).await.unwrap();
+        assert_eq!(groups.iter().map(|it| &*it.name).collect::<Vec<_>>(), ["dlq.amqp"]);
+    });
+}

@@ -1,0 +1,150 @@
+//! Simulated nodes with an AMQP server each.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use amqp_server::{Access, Config, Definitions, Server};
+use client::{ClientConfig, Cluster, UserLogins};
+use config::{Origin, ServerConfig, StaticConfig};
+use env::{Env, ListenOptions, Sim, SimNode};
+use node::{Loggers, Node, NodeOptions};
+
+use crate::peer::Peer;
+
+const PORT: u16 = 5672;
+
+#[derive(Clone, Default)]
+pub(crate) struct Plan {
+    pub(crate) seed: u64,
+    pub(crate) is_cluster: bool,
+    /// Users log in, and ACLs apply to them. Their password is their name twice.
+    pub(crate) has_users: bool,
+    pub(crate) definitions: Option<&'static str>,
+}
+
+pub(crate) struct World {
+    plan: Plan,
+    pub(crate) hosts: Vec<SimNode>,
+    /// Of the clients' machine.
+    pub(crate) env: Env,
+    pub(crate) kafka: Cluster,
+}
+
+pub(crate) fn seconds(count: u64) -> Duration {
+    Duration::from_secs(count)
+}
+
+pub(crate) fn run(plan: Plan, test: impl AsyncFnOnce(&World)) {
+    let sim = Sim::new(plan.seed);
+    let ids = 1..=if plan.is_cluster { 3 } else { 1 };
+    let hosts: Vec<SimNode> = ids.map(|id| sim.node(&format!("n{id}"))).collect();
+    let user = sim.node("user");
+    sim.block_on(Box::pin(async {
+        let env = user.start();
+        let servers: Vec<String> = (1..=hosts.len()).map(|id| format!("n{id}:9092")).collect();
+        let kafka =
+            Cluster::new(&env, ClientConfig::new(&servers.join(","), "test").expect("addresses"));
+        let world = World { plan, hosts, env, kafka };
+        (1..=world.hosts.len()).for_each(|id| world.start(id));
+        test(&world).await;
+    }));
+}
+
+pub(crate) fn on_one_node(test: impl AsyncFnOnce(&World)) {
+    run(Plan::default(), test);
+}
+
+impl World {
+    pub(crate) fn start(&self, id: usize) {
+        let env = self.hosts[id - 1].start();
+        drop(env.spawn("node", Box::pin(live(env.clone(), self.plan.clone(), id))));
+    }
+
+    pub(crate) fn address(&self, id: usize) -> SocketAddr {
+        SocketAddr::new(self.hosts[id - 1].address(), PORT)
+    }
+
+    pub(crate) async fn connect(&self, id: usize) -> Peer {
+        self.log_in(id, "guest", "guest", "/").await.expect("a connection")
+    }
+
+    pub(crate) async fn log_in(
+        &self,
+        id: usize,
+        user: &str,
+        password: &str,
+        vhost: &str,
+    ) -> Result<Peer, u16> {
+        Peer::dial(&self.env, self.address(id)).await.open(user, password, vhost).await
+    }
+}
+
+fn node_config(plan: &Plan, id: usize) -> ServerConfig {
+    let (count, min_isr) = if plan.is_cluster { (3, "2") } else { (1, "1") };
+    let voters: Vec<String> = (1..=count).map(|id| format!("{id}@n{id}:9093")).collect();
+    let advertised =
+        format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093,SASL_PLAINTEXT://n{id}:9094");
+    let users = "org.apache.kafka.common.security.plain.PlainLoginModule required \
+                 user_ann=\"annann\" user_bob=\"bobbob\";";
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT";
+    let mut settings = StaticConfig::new();
+    for (name, value) in [
+        ("process.roles", "broker,controller"),
+        ("node.id", &id.to_string()),
+        ("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093,SASL_PLAINTEXT://:9094"),
+        ("advertised.listeners", &advertised),
+        ("controller.listener.names", "CONTROLLER"),
+        ("listener.security.protocol.map", protocols),
+        ("controller.quorum.voters", &voters.join(",")),
+        ("log.dirs", "/data"),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("listener.name.sasl_plaintext.plain.sasl.jaas.config", users),
+        ("authorizer.class.name", if plan.has_users { authorizer } else { "" }),
+        ("super.users", "User:ANONYMOUS"),
+        ("offsets.topic.replication.factor", &count.to_string()),
+        ("offsets.topic.num.partitions", "2"),
+        ("share.coordinator.state.topic.replication.factor", &count.to_string()),
+        ("share.coordinator.state.topic.min.isr", min_isr),
+        ("share.coordinator.state.topic.num.partitions", "2"),
+    ] {
+        settings.set(name, value, Origin::CommandLine);
+    }
+    ServerConfig::new(settings).expect("a configuration")
+}
+
+async fn live(env: Env, plan: Plan, id: usize) {
+    let (config, cluster_id) = (node_config(&plan, id), Some("cluster".to_owned()));
+    let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
+    let _node = Node::start(&env, options).await.expect("the node starts");
+    let client =
+        |port: u16| ClientConfig::new(&format!("n{id}:{port}"), "amqp").expect("an address");
+    let logins = UserLogins {
+        protocol: "SASL_PLAINTEXT".to_owned(),
+        tls: tls::Settings::default(),
+        mechanisms: vec!["PLAIN".to_owned()],
+    };
+    let access = if plan.has_users {
+        Access::Users(client(9094), logins)
+    } else {
+        Access::Open(client(9092))
+    };
+    let config = Config {
+        node_id: id as i32,
+        virtual_hosts: vec!["/".to_owned(), "other".to_owned()],
+        definitions: plan
+            .definitions
+            .map(|it| Definitions::parse(it.as_bytes()).expect("definitions")),
+        message_bytes_max: 2 << 20,
+        consumer_timeout: Some(seconds(90)),
+        temporary_bytes_max: 1 << 20,
+        connections_max: 100,
+        replication_factor: if plan.is_cluster { 3 } else { 1 },
+        min_insync_replicas: 2,
+        record_locks_max: 4_000,
+    };
+    let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT));
+    let port = env.network().bind(address, &ListenOptions::default()).expect("a free port");
+    let server = Server::start(&Cluster::new(&env, client(9092)), access, config);
+    server.serve(port.listen().expect("a listener"), None).await;
+}

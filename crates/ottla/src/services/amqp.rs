@@ -1,0 +1,104 @@
+//! The AMQP 0-9-1 server beside a broker.
+
+use std::time::Duration;
+
+use amqp_server::{Config, Definitions, Server};
+use client::Cluster;
+use config::ServerConfig;
+use env::{Env, ListenOptions};
+use node::http_address::resolve_any;
+use node::{StartError, settings};
+
+use crate::services::embedded::{Host, Service};
+use crate::services::http_access::{Access, own_client};
+use crate::services::products::{Running, start_error};
+
+const CLIENT_ID: &str = "ottla-amqp";
+const LISTENERS: &str = "amqp.listeners";
+
+pub(crate) const SERVICE: Service = Service {
+    name: "amqp",
+    title: "AMQP",
+    setting: LISTENERS,
+    listeners: |config| &config.products.amqp_listeners,
+    start: |host, running| Box::pin(start(host, running)),
+};
+
+/// Spells a listener as the HTTP listener with the same address and TLS, which is what the code for
+/// listeners reads.
+fn as_http(listener: &str) -> Result<String, StartError> {
+    let http = listener.trim().strip_prefix("amqp").map(|rest| format!("http{rest}"));
+    http.filter(|url| node::http_address::any_address(url).is_some()).ok_or_else(|| {
+        start_error(format!(
+            "{LISTENERS}: {listener} is not a valid listener; expected amqp://host:port or \
+             amqps://host:port"
+        ))
+    })
+}
+
+fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError> {
+    let (products, share) = (&config.products, &config.share);
+    let path = Some(&products.amqp_definitions_file).filter(|path| !path.is_empty());
+    let definitions = path.map(|path| {
+        let bytes = env.files().read(path).map_err(|error| error.to_string());
+        let parsed =
+            bytes.and_then(|it| Definitions::parse(&it).map_err(|error| error.to_string()));
+        parsed.map_err(|error| start_error(format!("amqp.definitions.file: {path}: {error}")))
+    });
+    let timeout_ms = u64::try_from(products.amqp_consumer_timeout_ms).ok().filter(|ms| *ms > 0);
+    Ok(Config {
+        node_id: config.node.node_id,
+        virtual_hosts: products.amqp_virtual_hosts.clone(),
+        definitions: definitions.transpose()?,
+        message_bytes_max: products.amqp_message_max_bytes.unsigned_abs() as usize,
+        consumer_timeout: timeout_ms.map(Duration::from_millis),
+        temporary_bytes_max: products.amqp_temporary_max_bytes.unsigned_abs() as usize,
+        connections_max: products.amqp_max_connections.unsigned_abs(),
+        // A queue is as available as the state of its share group.
+        replication_factor: share.state_topic_replication_factor,
+        min_insync_replicas: share.state_topic_min_isr,
+        record_locks_max: share.max_partition_max_record_locks,
+    })
+}
+
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, view, .. } = host;
+    let urls = config.products.amqp_listeners.iter().map(|listener| as_http(listener));
+    let urls = urls.collect::<Result<Vec<_>, _>>()?;
+    let server_config = server_config(env, config)?;
+    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, &urls).await;
+    let access = match access.map_err(start_error)? {
+        Access::Open(client) => amqp_server::Access::Open(client),
+        Access::Users { users, logins, .. } => amqp_server::Access::Users(users, logins),
+    };
+    let system = own_client(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
+    let own = env.separate_equal("amqp").map_err(start_error)?;
+    *running = Running::with_tls(settings::ssl_settings(config, ""));
+    let mut listeners = Vec::new();
+    for url in &urls {
+        let (address, is_tls) = resolve_any(env, LISTENERS, url).await?;
+        let tls = if is_tls { Some(running.acceptor(env, LISTENERS)?) } else { None };
+        let failed = |error: &dyn std::error::Error| start_error(format!("{LISTENERS}: {error}"));
+        let options = ListenOptions { backlog: 1_024, ..ListenOptions::default() };
+        let port = env.network().bind(address, &options).map_err(|error| failed(&error))?;
+        let url = format!("{}://{}", if is_tls { "amqps" } else { "amqp" }, port.address());
+        // It has to listen on the thread that serves.
+        let listening = own.spawn("amqp", async move { port.listen() }).await;
+        let listener =
+            listening.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
+        listeners.push((url, listener, tls));
+    }
+    let server = Server::start(&Cluster::new(&own, system), access, server_config);
+    for (url, listener, tls) in listeners {
+        running.urls.push(url);
+        running.also(own.spawn("amqp", server.clone().serve(listener, tls)));
+    }
+    if let Some(view) = view {
+        let reported = server.clone();
+        view.add_metrics(Box::new(move |text| reported.write_metrics(text)));
+    }
+    running.on_stop(move || async move {
+        _ = own.spawn("amqp stop", server.stop()).await;
+    });
+    Ok(())
+}
