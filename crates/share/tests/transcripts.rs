@@ -20,6 +20,12 @@ fn partition_transcripts_say_what_the_machine_does() {
     check("partition", transcript::partition::World::new);
 }
 
+/// Every file in `transcripts/queue`, likewise.
+#[test]
+fn queue_transcripts_say_what_the_machine_does() {
+    check("queue", transcript::queue::World::default);
+}
+
 fn check<S: Subject>(folder: &str, make: impl Fn() -> S) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("transcripts").join(folder);
     let mut differing = Vec::new();

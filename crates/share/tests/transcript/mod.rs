@@ -3,10 +3,12 @@
 //! A paragraph is a remark, or one or more commands, a line `----` and the effects.
 //!
 //! Stretches of offsets are written `FIRST-LAST:STATE*COUNT`, with the states `av` (available), `aq`
-//! (acquired), `ak` (acknowledged) and `ar` (archived).
+//! (acquired), `ak` (acknowledged), `ag` (archiving) and `ar` (archived).
 
 pub(crate) mod coordinator;
 pub(crate) mod partition;
+pub(crate) mod queue;
+mod queue_histories;
 
 use share::StateBatch;
 
@@ -49,7 +51,7 @@ pub(crate) fn number<T: std::str::FromStr>(words: &[&str], key: &str, default: T
     value(words, key).map_or(default, |text| text.parse().ok().expect("a number"))
 }
 
-const STATES: [(&str, i8); 4] = [("av", 0), ("aq", 1), ("ak", 2), ("ar", 4)];
+const STATES: [(&str, i8); 5] = [("av", 0), ("aq", 1), ("ak", 2), ("ag", 3), ("ar", 4)];
 
 /// `FIRST-LAST:STATE*COUNT`.
 pub(crate) fn batch(word: &str) -> StateBatch {
