@@ -37,6 +37,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--streams", "interop/streams/oracle.py"),
     ("--streams-runtime", "interop/streams/runtime.py"),
     ("--syslog", "interop/syslog.py"),
+    ("--queues", "interop/queues.py"),
     ("--tiered", "interop/tiered.py"),
     ("--tools", "interop/tools.py"),
 ];

@@ -1,7 +1,7 @@
 //! `sim [--cluster] [--seeds N] [--from S] [--seed S] [--twice] [--log FILTER] [--events TEXT]
 //! [--dev]`: runs N seeds of the simulation (1,000 by default) on all cores, starting with S; with
 //! `--cluster` those of three nodes that replicate, with `--disks` those in which they start with
-//! the wrong directories, with `--tiered` those with an object store.
+//! the wrong directories, with `--tiered` those with an object store, with `--queues` a queue.
 //!
 //! `sim --mirror [--seeds N] [--from S]`: runs the tests of mirror links, with N seeds of two clusters.
 //!
@@ -9,7 +9,8 @@
 //!
 //! `sim --canaries`: proves that the simulation can find bugs. Each patch in `crates/sim/canaries`
 //! adds a bug to a copy of the source tree, and seeds run until one fails. Those whose names begin
-//! with `cluster-`, `disks-` or `tiered-` are for runs with that flag, as are those with `mirror-`.
+//! with `cluster-`, `disks-`, `queues-` or `tiered-` are for runs with that flag,
+//! as are those with `mirror-`.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -54,7 +55,7 @@ impl Arguments {
                 "--canaries" => parsed.canaries = true,
                 "--mirror" => parsed.mirror = true,
                 "--dev" => parsed.dev = true,
-                "--twice" | "--cluster" | "--disks" | "--tiered" => {
+                "--twice" | "--cluster" | "--disks" | "--queues" | "--tiered" => {
                     parsed.rest.push(argument.clone())
                 }
                 "--log" | "--events" => parsed.rest.extend([argument.clone(), value()?.clone()]),
@@ -258,7 +259,7 @@ fn find(program: &Path, canary: &str) -> Result<Option<u64>, Box<dyn std::error:
     let output = Command::new(program)
         .args(["--seeds", &seeds, "--until-failed"])
         .args(
-            ["--cluster", "--disks", "--tiered"]
+            ["--cluster", "--disks", "--queues", "--tiered"]
                 .iter()
                 .filter(|flag| canary.starts_with(&flag[2..])),
         )

@@ -7,6 +7,7 @@ use std::time::Duration;
 use client::Acks;
 use env::{Clock, Instant};
 
+use crate::queues::{Place, QueueEvent};
 use crate::rot::Rotten;
 use crate::value;
 
@@ -188,6 +189,8 @@ pub enum Event {
         /// The result of the acknowledgement.
         status: Status,
     },
+    /// Something has happened to a record of a queue.
+    Queue(Place, QueueEvent),
     /// A client has succeeded with something, which proves that it makes progress.
     Progress(&'static str),
     /// A note for the reader. No invariant uses it.

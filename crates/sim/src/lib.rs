@@ -8,6 +8,7 @@
 //! [`run_cluster()`] does the same with three nodes that replicate, and with faults of each node and
 //! of the network between them. In [`run_disks()`] they start with empty, restored or each other's
 //! directories. [`run_tiered()`] adds an object store with faults to a node or a cluster.
+//! [`run_queues()`] has a queue with dead letters, delays and key order on a cluster.
 //! [`cost_of()`] tells what many nodes with many partitions cost.
 
 mod audit;
@@ -18,6 +19,7 @@ mod host;
 pub mod invariants;
 mod logs;
 mod plan;
+mod queues;
 mod report;
 mod rot;
 mod run;
@@ -30,6 +32,7 @@ pub use audit::StoredPartition;
 pub use cluster::{DiskPlan, NodeFault, run_cluster, run_disks};
 pub use faults::Fault;
 pub use plan::{Cleanup, ClientPlan, GroupProtocol, Plan, TopicPlan};
+pub use queues::{Place, QueueEvent, QueuePlan, run_queues};
 pub use rot::Rotten;
 pub use run::{Outcome, run};
 pub use size::{Phase, Size, cost_of};

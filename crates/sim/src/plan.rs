@@ -100,6 +100,8 @@ pub enum ClientPlan {
     Members { topic: usize, members: usize, protocol: GroupProtocol },
     /// Members of a share group.
     ShareGroup { topic: usize, members: usize },
+    /// The producer and the workers of a queue, with topics of their own.
+    Queue(crate::QueuePlan),
     /// Asks for the start and end offsets of partitions.
     Watcher { topic: usize },
     /// Deletes records.
@@ -153,7 +155,7 @@ impl ClientPlan {
             | Self::Watcher { topic }
             | Self::Deleter { topic }
             | Self::Configurer { topic } => Some(*topic),
-            Self::Transactor { .. } | Self::TopicRecreator => None,
+            Self::Transactor { .. } | Self::TopicRecreator | Self::Queue(_) => None,
         }
     }
 }

@@ -11,6 +11,8 @@ const CLUSTER_SEEDS: u64 = 60;
 const DISK_SEEDS: u64 = 30;
 /// The number of seeds with tiered storage.
 const TIERED_SEEDS: u64 = 12;
+/// The number of seeds with a queue.
+const QUEUE_SEEDS: u64 = 4;
 
 fn sim(arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
@@ -50,6 +52,11 @@ fn no_seed_with_the_wrong_directories_breaks_an_invariant() {
 #[test]
 fn no_seed_with_tiered_storage_breaks_an_invariant() {
     no_seed_fails(TIERED_SEEDS, &["--tiered"]);
+}
+
+#[test]
+fn no_seed_with_a_queue_breaks_an_invariant() {
+    no_seed_fails(QUEUE_SEEDS, &["--queues"]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Runs seeds: `sim [--from S] [--seeds N] [--step K] [--twice] [--until-failed] [--log FILTER]`.
 //! With `--seed S` it runs only that seed, and `--events TEXT` lists its events that contain the
 //! text. With `--cluster` each run has three nodes; with `--disks` they also start with the
-//! wrong directories. With `--tiered` there is an object store with faults.
+//! wrong directories. With `--tiered` there is an object store with faults, with `--queues` a queue.
 //! `--size NODES,PARTITIONS,REPLICAS` runs no
 //! seed, but tells what a cluster of that size costs. `cargo xtask sim` builds this program and runs it
 //! on all cores.
@@ -50,7 +50,9 @@ fn parse() -> Result<Arguments, String> {
             "--seed" => (parsed.from, parsed.seeds) = (number(value()?)?, 1),
             "--twice" => parsed.twice = true,
             "--until-failed" => parsed.until_failed = true,
-            flag @ ("--cluster" | "--disks" | "--tiered") => parsed.kind = Some(flag.to_owned()),
+            flag @ ("--cluster" | "--disks" | "--queues" | "--tiered") => {
+                parsed.kind = Some(flag.to_owned())
+            }
             "--events" => parsed.events = Some(value()?),
             "--size" => {
                 let text = value()?;
@@ -153,6 +155,7 @@ fn run_all(arguments: &Arguments) -> ExitCode {
 fn simulate(seed: u64, kind: Option<&str>) -> sim::Outcome {
     match kind {
         Some("--disks") => sim::run_disks(seed),
+        Some("--queues") => sim::run_queues(seed),
         Some("--tiered") => sim::run_tiered(seed),
         Some(_) => sim::run_cluster(seed),
         None => sim::run(seed),

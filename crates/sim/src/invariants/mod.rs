@@ -17,6 +17,7 @@ mod lock_expiry;
 mod log_start;
 mod order;
 mod ownership;
+mod queues;
 mod share_locks;
 mod stable;
 mod timestamps;
@@ -69,6 +70,7 @@ pub fn check(plan: &Plan, history: &Recorded, kept: &[StoredPartition]) -> Vec<V
         log_start::check,
         order::check,
         ownership::check,
+        queues::check,
         lock_expiry::check,
         stable::check,
         timestamps::check,

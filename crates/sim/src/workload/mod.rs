@@ -10,6 +10,7 @@ pub(crate) mod offsets;
 mod pipeliner;
 mod produce;
 mod producer;
+mod queue;
 mod reader;
 pub(crate) mod share_group;
 mod topic_recreator;
@@ -146,6 +147,7 @@ impl Client {
             ClientPlan::ShareGroup { topic, members } => {
                 share_group::run(self, *topic, *members).await;
             }
+            ClientPlan::Queue(queue) => Box::pin(queue::run(self, *queue)).await,
             ClientPlan::Watcher { topic } => offsets::watch(self, *topic).await,
             ClientPlan::Deleter { topic } => deleter::run(self, *topic).await,
             ClientPlan::Configurer { topic } => configurer::run(self, *topic).await,
