@@ -9,8 +9,8 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
     fs::create_dir_all(&folder)?;
     for (class, number) in id::ALL.iter().copied() {
         // Zeros are valid arguments of every method, at one length.
-        let mut out = Vec::new();
-        let methods = (0..32).filter_map(|end| Method::read((class, number), &[0; 32][..end]).ok());
+        let (zeros, mut out) = ([0; 32], Vec::new());
+        let methods = (0..32).filter_map(|end| Method::read((class, number), &zeros[..end]).ok());
         methods.for_each(|method| put_method(&mut out, 1, &method));
         fs::write(folder.join(format!("seed-{class}-{number}")), out)?;
     }

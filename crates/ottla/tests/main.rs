@@ -1,5 +1,6 @@
 //! The executable and its services, as one test binary.
 
+mod amqp;
 mod connect;
 mod console;
 mod container;

@@ -11,8 +11,6 @@ use amqp_codec::{
 use bytes::{Bytes, BytesMut};
 use env::{Env, SocketReader, SocketWriter};
 
-use crate::world::seconds;
-
 /// The code for a connection that has ended without one.
 pub(crate) const GONE: u16 = 0;
 const FRAME_MAX: usize = 128 << 10;
@@ -197,13 +195,18 @@ impl Peer {
     }
 
     pub(crate) async fn next(&mut self) -> Received {
-        self.next_within(seconds(5)).await.expect("an open channel").expect("a method in time")
+        self.next_within(Duration::from_secs(5))
+            .await
+            .expect("an open channel")
+            .expect("a method in time")
     }
 
     /// The bodies of all deliveries until none comes for a second.
     pub(crate) async fn deliveries(&mut self) -> Vec<String> {
         let mut bodies = Vec::new();
-        while let Some(received) = self.next_within(seconds(1)).await.expect("an open channel") {
+        while let Some(received) =
+            self.next_within(Duration::from_secs(1)).await.expect("an open channel")
+        {
             bodies.extend((received.id == id::BASIC_DELIVER).then_some(received.body));
         }
         bodies

@@ -195,9 +195,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         let Some(node) = unless_terminated(starting, &mut termination).await else { return Ok(()) };
         let mut node = node?;
         let addresses = node.addresses();
-        let view = node.broker_view();
-        let services =
-            Services::start(&serving, &config, &addresses, &loggers, view.as_ref()).await;
+        let services = Services::start(&serving, &config, &node, &loggers).await;
         let backups = Backups::start(&serving, &config, &node, &addresses).await?;
         let mirrors = Mirrors::start(&serving, &config, &node);
         greeting.print(&node, &config, &services, began.elapsed());

@@ -7,7 +7,7 @@ use broker::Loggers;
 use client::BoxFuture;
 use config::ServerConfig;
 use env::Env;
-use node::{BrokerView, StartError};
+use node::{BrokerView, Node, StartError};
 
 use crate::services::products::{Running, log_start_failure};
 use crate::services::{amqp, connect_beside, console, rest_proxy, schema_registry, sql};
@@ -64,10 +64,11 @@ impl Services {
     pub(crate) async fn start(
         env: &Env,
         config: &ServerConfig,
-        addresses: &[(String, SocketAddr)],
+        node: &Node,
         loggers: &Arc<Loggers>,
-        view: Option<&BrokerView>,
     ) -> Self {
+        let (addresses, view) = (&node.addresses(), node.broker_view());
+        let view = view.as_ref();
         let mut started: Vec<(Service, Running)> = Vec::new();
         let none = Running::default();
         let mut order = SERVICES;

@@ -48,6 +48,9 @@ pub(crate) struct Process {
     pub(crate) connect_port: Option<u16>,
     /// Port of the SQL server, if it is served.
     pub(crate) sql_port: Option<u16>,
+    /// Port of the AMQP server, if it is served.
+    #[allow(dead_code, reason = "not every test uses it")]
+    pub(crate) amqp_port: Option<u16>,
     /// Port of the controller.
     #[allow(dead_code, reason = "not every test talks to the controller")]
     pub(crate) controller_port: u16,
@@ -152,7 +155,7 @@ impl Process {
         let secure_port = port("SASL_SSL");
         let http = |name| port(name).or_else(|| secure_port.map(|_| 0));
         let connect_port = port("connect http");
-        let sql_port = port("sql http");
+        let (sql_port, amqp_port) = (port("sql http"), port("amqp amqp"));
         let ports = [
             secure_port.or_else(|| port("PLAINTEXT")),
             port("CONTROLLER"),
@@ -185,6 +188,7 @@ impl Process {
             console_port,
             connect_port,
             sql_port,
+            amqp_port,
             controller_port,
             child,
         }
