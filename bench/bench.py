@@ -1,6 +1,6 @@
 """Ottla and Apache Kafka side by side in one run, with the same clients and settings.
 
-bench.py [--quick] [--only ottla|apache] [--page [TABLE ...]] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--size] [--tails] [--tiered] [--tools] [--transactions N]
+bench.py [--quick] [--only ottla|apache] [--page [TABLE ...]] [--amqp] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--size] [--tails] [--tiered] [--tools] [--transactions N]
 
 Prints one table, or writes the page of figures with --page. The other switches measure something else each: three
 nodes, compaction, groups, HTTP, changes of databases, connectors for files and programs, what the disk does, what
@@ -17,6 +17,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(ROOT / "bench"), str(ROOT / "interop")]
 
+import amqp_load  # noqa: E402
 import budget  # noqa: E402
 import changes  # noqa: E402
 import command_line  # noqa: E402
@@ -177,6 +178,8 @@ def measure_part(part, options):
         return command_line.measure(options.quick, options.only)
     if part == "changes":
         return changes.measure(options.quick, options.only)
+    if part == "amqp":
+        return amqp_load.measure(options.quick)
     if part == "mirror":
         return mirroring.measure(options.quick)
     if part == "budget":
@@ -217,6 +220,7 @@ def main():
     arguments.add_argument("--quick", action="store_true", help="a tenth of the load")
     arguments.add_argument("--only", choices=["ottla", "apache"])
     arguments.add_argument("--page", nargs="*", metavar="TABLE", help=f"write docs/benchmarks.md, or these of its tables: {', '.join(page.PARTS)}")
+    arguments.add_argument("--amqp", action="store_true", help="the AMQP server beside RabbitMQ")
     arguments.add_argument("--budget", action="store_true", help="where the time of a record goes; needs perf")
     arguments.add_argument("--cluster", action="store_true", help="three nodes only")
     arguments.add_argument("--compaction", action="store_true", help="compaction only")
@@ -244,7 +248,7 @@ def main():
         import browser
         print(browser.text())
         return
-    parts = ("tools", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
+    parts = ("tools", "amqp", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
     if options.page is None:
         part = next((part for part in parts if getattr(options, part)), "records")
         print(page.as_text(measure_part(part, options)))

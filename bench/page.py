@@ -39,6 +39,12 @@ PARTS: dict[str, tuple[str, str, str]] = {
                 "A snapshot of one PostgreSQL table with 500,000 rows, then as many inserts, written as JSON to the same broker. Each connector "
                 "runs on its own worker, Ottla's or Apache Kafka's, whose CPU and memory are measured. Commit-to-consumer latency is for "
                 "single rows."),
+    "amqp": ("AMQP", "--amqp",
+             "RabbitMQ's PerfTest 2.22 against Ottla and against a quorum queue of RabbitMQ 4.2: one publisher and one consumer on the first "
+             "node, persistent 1 KB messages, up to 500 unconfirmed, a prefetch of 500, and an acknowledgement for each message. CPU is the "
+             "sum of all nodes, which share the cores with PerfTest; Erlang's busy waiting is off. RabbitMQ syncs a message to disk before "
+             "it confirms it; Ottla replicates it, and does not sync. Latency is from publisher to consumer, as the median of "
+             "PerfTest's figures for each second. The backlog has 16-byte messages, and its memory is the resident size without mapped files."),
     "sql": ("SQL server", "--sql",
             "Inside a node, Ottla only. Pull queries ask for random keys of a table of 100,000 rows over HTTP/1.1, from `wrk` on the same "
             "cores. Of the idle queries, half are filters and half aggregations; their memory includes the broker's for their topics. "
@@ -79,7 +85,7 @@ SUMMARY: list[tuple[str, str, str]] = [
 ]
 
 # Rows that are rates, where more is better. All others are costs.
-RATE = re.compile(r"(records/s|: per s|records per (broker CPU )?s)$")
+RATE = re.compile(r"(records/s|messages/s|messages per CPU s|: per s|records per (broker CPU )?s)$")
 
 # A section that `bench` does not measure: it is edited in the page, and kept.
 SIMULATED = "Large clusters (simulated)"

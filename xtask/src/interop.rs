@@ -13,6 +13,7 @@ use crate::{Outcome, image, workspace};
 
 /// Suites that have their own script.
 pub(crate) const SCRIPTS: &[(&str, &str)] = &[
+    ("--amqp", "interop/amqp_suite.py"),
     ("--answers", "interop/answers.py"),
     ("--backup", "interop/backup.py"),
     ("--mirror", "interop/mirror.py"),

@@ -165,6 +165,12 @@ pub(super) const STEPS: &[Step] = &[
         &[PYTHON, Commands("ip"), NetworkNamespaces],
     ),
     suite("kerberos", "interop --security kerberos", KERBEROS),
+    suite("amqp", "interop --amqp", &[KAFKA, NODE, GO, CONDA, OPENSSL]),
+    suite(
+        "amqp-cluster",
+        "interop --amqp --nodes 3 go pika amqplib spring celery generated definitions",
+        &[KAFKA, NODE, GO, CONDA],
+    ),
     suite("schemas", "interop --schemas", &[KAFKA, NODE]),
     suite("connect", "interop --connect", &[KAFKA, Postgres, Root]),
     suite("cdc", "interop --cdc", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
