@@ -114,6 +114,25 @@ def fill(node, console, has_schemas):
         call(console, "POST", "topics/payments/records", {"key": {"text": "1"}, "value": value})
 
 
+def fill_queues(node: nodes.Ottla, console: str) -> None:
+    """A queue with a backlog, one with dead letters, and one whose push target is down."""
+    url = f"http://127.0.0.1:{nodes.free_port()}/orders"
+
+    def ottla(*words: str) -> None:
+        subprocess.run([nodes.Ottla.binary(), *words, "--server", node.bootstrap], check=True, capture_output=True)
+
+    ottla("config", "set", "broker", "all", f"push.allowed.urls={url}")
+    for name, options, values in [("thumbnails", [], ["cat.png", "dog.png", "owl.png"]), ("webhooks", ["--push", url], ["order shipped"]),
+                                  ("emails", ["--ttl", "1ms"], ["<b>welcome</b>", "invoice"])]:
+        ottla("queue", "create", name, *options)
+        ottla("record", "write", name, *values)
+    for _ in range(300):
+        if call(console, "GET", "queues/emails")["dead_letters"] == 2:
+            return ottla("queue", "update", "emails", "--ttl", "off")
+        time.sleep(0.1)
+    raise TimeoutError("the records of the queue emails do not expire")
+
+
 def traffic(node):
     """Somebody who writes and somebody who reads, until they are ended."""
     base = [nodes.Ottla.binary()]
@@ -195,6 +214,8 @@ def run(kind, browser):
             others.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
         wait_for(console)
         fill(node, console, kind == "ottla")
+        if kind == "ottla":
+            fill_queues(node, console)
         others += traffic(node)
         shots = nodes.fresh(FOLDER / "shots" / kind)
         shots.mkdir(parents=True)

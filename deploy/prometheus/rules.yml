@@ -75,6 +75,16 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "Mirror link {{ $labels.link }} has a problem; see ottla mirror status"}
+      - alert: DeadLetters
+        expr: sum by (group) (increase(ottla_queue_dead_letters_total[15m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "Queue {{ $labels.group }} has new dead letters; see ottla queue peek --dead-letters"}
+      - alert: PushFailing
+        expr: max by (group) (ottla_push_failing) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "The push subscription of queue {{ $labels.group }} is failing or blocked; see ottla queue show"}
       - alert: DataThreadsBusy
         expr: kafka_network_socketserver_networkprocessoravgidle_percent < 0.1
         for: 10m

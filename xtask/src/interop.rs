@@ -25,6 +25,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--differential", "interop/differential.py"),
     ("--pipeline", "interop/pipeline.py"),
     ("--prometheus", "interop/prometheus.py"),
+    ("--queues", "interop/queues.py"),
     ("--round-trip", "interop/round_trip.py"),
     ("--runbooks", "interop/runbooks.py"),
     ("--rust-client", "interop/rust_client.py"),
@@ -38,7 +39,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--streams", "interop/streams/oracle.py"),
     ("--streams-runtime", "interop/streams/runtime.py"),
     ("--syslog", "interop/syslog.py"),
-    ("--queues", "interop/queues.py"),
+    ("--push", "interop/push.py"),
     ("--tiered", "interop/tiered.py"),
     ("--tools", "interop/tools.py"),
 ];

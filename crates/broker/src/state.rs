@@ -114,8 +114,9 @@ pub struct Broker {
     pub(crate) backups: OnceLock<crate::BackupReport>,
     /// Signals that the metadata has changed, to services beside the broker.
     pub changes: tokio::sync::watch::Sender<()>,
-    /// Adds the metrics of such a service to the node's.
-    pub service_metrics: OnceLock<ServiceMetrics>,
+    /// Add the metrics of such services to the node's.
+    pub service_metrics: Mutex<Vec<ServiceMetrics>>,
+    pub push_report: OnceLock<crate::PushReport>,
     /// The request times of the client listeners, once they exist.
     pub(crate) meter: OnceLock<net::Meter>,
     schema_checks: OnceLock<Arc<dyn SchemaChecks>>,
@@ -173,7 +174,8 @@ impl Broker {
             holds: Holds::default(),
             backups: OnceLock::new(),
             changes: tokio::sync::watch::Sender::new(()),
-            service_metrics: OnceLock::new(),
+            service_metrics: Mutex::default(),
+            push_report: OnceLock::new(),
             meter: OnceLock::new(),
             schema_checks: OnceLock::new(),
         })

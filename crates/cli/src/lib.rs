@@ -10,6 +10,7 @@ pub mod doctor;
 mod group;
 mod lag;
 mod mirror;
+mod queue;
 mod reach;
 mod record;
 mod rights;
@@ -50,6 +51,17 @@ pub enum ClusterCommand {
         /// The command.
         #[command(subcommand)]
         command: Option<group::GroupCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Creates and inspects queues, redrives their dead letters, and pushes their records to a URL.
+    ///
+    /// Example: ottla queue create jobs --max-attempts 3
+    Queue {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<queue::QueueCommand>,
         /// The cluster.
         #[command(flatten)]
         to: ClusterOptions,
@@ -160,6 +172,7 @@ impl ClusterCommand {
         match self {
             Self::Topic { to, .. }
             | Self::Group { to, .. }
+            | Self::Queue { to, .. }
             | Self::Record { to, .. }
             | Self::Config { to, .. }
             | Self::User { to, .. }
@@ -283,6 +296,9 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         }
         ClusterCommand::Group { command, .. } => {
             group::run(command.unwrap_or(group::GroupCommand::List), &mut context).await
+        }
+        ClusterCommand::Queue { command, .. } => {
+            queue::run(command.unwrap_or(queue::QueueCommand::List), &mut context).await
         }
         ClusterCommand::Record { command, .. } => record::run(command, &mut context).await,
         ClusterCommand::Config { command, .. } => {

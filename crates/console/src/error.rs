@@ -55,6 +55,16 @@ impl From<&client::Error> for Error {
     }
 }
 
+impl From<queue_admin::Error> for Error {
+    fn from(error: queue_admin::Error) -> Self {
+        match error {
+            queue_admin::Error::NotFound(_) => Self::not_found(error.to_string()),
+            queue_admin::Error::Rejected(text) => Self::new(409, text),
+            queue_admin::Error::Cluster(error) => error.into(),
+        }
+    }
+}
+
 fn status(code: ErrorCode) -> u16 {
     match code {
         ErrorCode::UnknownTopicOrPartition

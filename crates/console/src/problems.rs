@@ -33,6 +33,8 @@ pub(crate) enum Kind {
     Storage,
     /// A mirror link is behind, or has a problem.
     Mirror,
+    /// A push subscription is failing or blocked.
+    Push,
 }
 
 /// Something that is wrong, for people.
@@ -91,6 +93,7 @@ impl Problem {
             Kind::Lag => "lag",
             Kind::Storage => "storage",
             Kind::Mirror => "mirror",
+            Kind::Push => "push",
         };
         format!("{kind}/{}", self.subject)
     }
@@ -155,6 +158,7 @@ pub(crate) fn find(picture: &ClusterSnapshot, connectors: &[Connector]) -> Vec<P
     disks(picture, FREE_RATIO_MIN, &mut problems);
     storage(picture, &mut problems);
     mirrors(picture, &mut problems);
+    pushes(picture, &mut problems);
     problems.extend(connectors.iter().filter_map(Problem::failed_tasks));
     lags(picture, connectors, &mut problems);
     problems
@@ -285,6 +289,22 @@ pub(crate) fn mirrors(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
             continue;
         };
         problems.push(Problem::new((Kind::Mirror, name), level, title, advice, "/mirrors"));
+    }
+}
+
+/// Push subscriptions that deliver nothing although they are not paused.
+pub(crate) fn pushes(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    let stuck = || picture.pushes.iter().filter(|(_, status)| status.is_problem());
+    for (name, status) in stuck().take(EACH_MAX) {
+        let title = format!("The push subscription of queue {name} is {}", status.state);
+        let advice = format!("Cause: {}.", status.error.as_deref().unwrap_or("unknown"));
+        let link = format!("/queues/{}", web::url::encode(name));
+        problems.push(Problem::new((Kind::Push, name), Level::Error, title, advice, &link));
+    }
+    if let more @ 1.. = stuck().skip(EACH_MAX).count() {
+        let more = count(more, "more push subscription is", "more push subscriptions are");
+        let (title, advice) = (format!("{more} failing or blocked"), "See the list of queues.");
+        problems.push(Problem::new((Kind::Push, "others"), Level::Error, title, advice, "/queues"));
     }
 }
 

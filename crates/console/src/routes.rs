@@ -5,7 +5,7 @@ use web::api::{About, Parameter, Route};
 
 use crate::api::{
     access, alerts, assistants, brokers, flow, groups, history, metrics, mirrors, moves, overview,
-    policies, produce, records, reset, settings, sql, storage, topics,
+    policies, produce, queues, records, reset, settings, sql, storage, topics,
 };
 use crate::call::Action;
 use crate::chat;
@@ -238,6 +238,36 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         "/api/brokers",
         |call| Box::pin(brokers::list(call)),
         "List brokers, log directories and the controller quorum",
+    ),
+    get(
+        "/api/queues",
+        |call| Box::pin(queues::list(call)),
+        "List queues with their depth, records in flight, oldest age and dead letters",
+    ),
+    get(
+        "/api/queues/{queue}",
+        |call| Box::pin(queues::show(call)),
+        "Get a queue with its partitions, settings and push subscription",
+    ),
+    asking(
+        "/api/queues/{queue}/records",
+        |call| Box::pin(queues::peek(call)),
+        "Get a queue's oldest unfinished records, without acquiring them",
+        &[text("dead_letters", "true for its dead letters instead")],
+    ),
+    change(
+        ("POST", "/api/queues/{queue}/redrive"),
+        |call| Box::pin(queues::redrive(call)),
+        "Move a queue's dead letters back into it",
+        Some("QueueChange"),
+        "Response",
+    ),
+    change(
+        ("POST", "/api/queues/{queue}/purge"),
+        |call| Box::pin(queues::purge(call)),
+        "Discard a queue's unfinished records, or its dead letters",
+        Some("QueueChange"),
+        "Response",
     ),
     get(
         "/api/mirrors",
@@ -490,6 +520,9 @@ pub(crate) fn schemas() -> Value {
             "type": "array", "items": {"type": "array", "items": integer},
         }})),
         "SqlScript": object(&["sql"], json!({"sql": text, "from_beginning": {"type": "boolean"}})),
+        "QueueChange": object(&[], json!({
+            "preview": {"type": "boolean"}, "dead_letters": {"type": "boolean"},
+        })),
         "ResendRequest": object(&[], json!({"topic": text})),
         "OffsetReset": object(&["to"], json!({
             "to": one_of, "topic": text, "partition": integer, "preview": {"type": "boolean"},

@@ -1,9 +1,12 @@
 //! What a service in the node's process can know of its broker without a request.
 
-use std::sync::{Arc, Weak};
+use std::net::IpAddr;
+use std::sync::{Arc, PoisonError, Weak};
 
-use broker::{Broker, ServiceMetrics};
+use broker::{Broker, PushReport, ServiceMetrics};
 use config::ServerConfig;
+use metadata::Image;
+use security::{Principal, Resource};
 use tokio::sync::watch;
 use wire::Uuid;
 
@@ -29,10 +32,26 @@ impl BrokerView {
         Some(self.broker.upgrade()?.config())
     }
 
-    /// Adds metrics to the node's from now on. Only the first call has an effect.
+    pub fn image(&self) -> Option<Arc<Image>> {
+        Some(self.broker.upgrade()?.image())
+    }
+
+    /// Whether the current ACLs let a principal read a resource from a host.
+    pub fn allows_read(&self, principal: Principal, host: IpAddr, resource: Resource<'_>) -> bool {
+        self.broker.upgrade().is_some_and(|broker| broker.allows_read(principal, host, resource))
+    }
+
+    /// Adds metrics to the node's from now on.
     pub fn add_metrics(&self, write: ServiceMetrics) {
         if let Some(broker) = self.broker.upgrade() {
-            _ = broker.service_metrics.set(write);
+            broker.service_metrics.lock().unwrap_or_else(PoisonError::into_inner).push(write);
+        }
+    }
+
+    /// Answers requests for the status of push subscriptions. Only the first call has an effect.
+    pub fn report_push(&self, report: PushReport) {
+        if let Some(broker) = self.broker.upgrade() {
+            _ = broker.push_report.set(report);
         }
     }
 }

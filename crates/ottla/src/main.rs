@@ -52,6 +52,7 @@ Use it
   ottla record write orders apples       produce records from arguments or standard input
   ottla record read orders --follow      consume records from any offset or time
   ottla group show billing               show a consumer group's offsets and lag
+  ottla queue create jobs                create a queue with retries and dead letters
   ottla config set topic orders retention.ms=86400000
   ottla cluster                          show nodes, leaders and lagging replicas
   ottla top                              watch throughput and consumer lag

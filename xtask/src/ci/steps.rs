@@ -188,6 +188,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("stores", "interop --stores", &[KAFKA, NODE, CONDA, OPENSSL]),
     suite("backup", "interop --backup", &[KAFKA, NODE, CONDA]),
     suite("mirror", "interop --mirror", &[KAFKA]),
+    suite("push", "interop --push", &[PYTHON, OPENSSL]),
     suite("tiered", "interop --tiered", &[KAFKA, NODE, CONDA]),
     suite("queues", "interop --queues", &[KAFKA]),
     suite("pipeline", "interop --pipeline", &[KAFKA, Postgres, CONDA]),

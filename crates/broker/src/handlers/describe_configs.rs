@@ -13,7 +13,9 @@ use wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use wire::{ErrorCode, Str};
 
 use crate::broker_settings::Refused;
+use crate::push::PUSH_STATUS;
 use crate::request::Request;
+use crate::share::record_states;
 use crate::state::Broker;
 use crate::storage::{self, STORAGE};
 use crate::traffic::{self, TRAFFIC};
@@ -40,6 +42,14 @@ pub(crate) async fn handle(
             Some(ResourceType::Broker) if asks_for(resource, STORAGE) => {
                 Some(of_process(&request, resource, || report(&request, storage::report)))
             }
+            Some(ResourceType::Group) if asks_for(resource, PUSH_STATUS) => {
+                let report = request.broker.push_report.get();
+                let entries = report.map(|report| report(&resource.resource_name));
+                Some(of_group(resource, entries.unwrap_or_default()))
+            }
+            Some(ResourceType::Group) => {
+                record_states(&request, resource).map(|entries| of_group(resource, entries))
+            }
             _ => None,
         }
     })
@@ -62,6 +72,24 @@ fn of_process(
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
         configs,
+        ..DescribeConfigsResult::default()
+    }
+}
+
+fn of_group(
+    group: &DescribeConfigsResource,
+    entries: Vec<(&'static str, String)>,
+) -> DescribeConfigsResult {
+    let entry = |(name, value)| DescribeConfigsResourceResult {
+        name: Str::from_static(name),
+        value: Some(Str::from(value)),
+        read_only: true,
+        ..DescribeConfigsResourceResult::default()
+    };
+    DescribeConfigsResult {
+        resource_type: group.resource_type,
+        resource_name: group.resource_name.clone(),
+        configs: entries.into_iter().map(entry).collect(),
         ..DescribeConfigsResult::default()
     }
 }

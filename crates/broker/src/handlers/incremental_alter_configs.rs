@@ -35,7 +35,8 @@ pub(crate) async fn handle(
             ResourceType::BrokerLogger => alter_loggers(&request, resource, validate_only),
             ResourceType::Broker => check_broker(&config, resource),
             ResourceType::ClientMetrics => check_subscription(resource),
-            ResourceType::Group => broker_settings::check_group(&config, &any_changes(resource)),
+            ResourceType::Group => broker_settings::check_group(&config, &any_changes(resource))
+                .and_then(|()| crate::push::check_url(&request, resource)),
             ResourceType::Topic => Ok(()),
         });
         if done.is_ok() && resource.resource_type != ResourceType::BrokerLogger.code() {

@@ -3,11 +3,12 @@
 //! `served` is a queue's share partition on its leader, and `task` stores its state. `scan` reads
 //! keys and times from the log, `deliver` finds the batches of the records that a member acquires.
 //! `dead_letters` forwards records that were given up: `letter` builds them, `target` writes them.
-//! `unattended` serves `queue.topics` without consumers. `stats` answers tools and metrics.
+//! `unattended` serves `queue.topics` without consumers. `stats` and `peek` answer tools and metrics.
 
 mod dead_letters;
 mod deliver;
 mod letter;
+mod peek;
 mod scan;
 mod served;
 mod settings;
@@ -17,6 +18,7 @@ mod task;
 mod unattended;
 
 pub(super) use deliver::{Delivery, Wanted};
+pub(crate) use peek::record_states;
 pub(super) use served::Served;
 pub(super) use settings::QueueSettings;
 pub(super) use stats::Counters;

@@ -57,6 +57,9 @@ pub(super) fn text(settings: &Settings) -> String {
     }
     rules.extend(storage());
     rules.extend(mirrors());
+    let failing = "max by (group) (ottla_push_failing) > 0".to_owned();
+    let says = "The push subscription of queue {{ $labels.group }} is failing or blocked";
+    rules.push(("PushFailing", "2m", "critical", failing, says));
     let mut text = "groups:\n  - name: ottla-console\n    rules:\n".to_owned();
     for (name, time, severity, expression, says) in rules {
         // What JSON quotes, YAML reads.

@@ -14,6 +14,7 @@ pub(crate) mod other;
 pub(crate) mod overview;
 pub(crate) mod policies;
 pub(crate) mod produce;
+pub(crate) mod queues;
 mod reason;
 pub(crate) mod records;
 pub(crate) mod reset;

@@ -267,6 +267,12 @@ impl Survey {
             Ok(groups) => picture.groups = Some(groups),
             Err(error) => note("groups", Err(error)),
         }
+        if is_slow_due {
+            let shared = picture.groups.iter().flatten().filter(|group| group.kind == "share");
+            let shared: Vec<Str> = shared.map(|group| group.id.clone()).collect();
+            let pushes = queue_admin::push_statuses(cluster, &shared).await.map_err(Error::from);
+            note("push subscriptions", pushes.map(|pushes| picture.pushes = Arc::new(pushes)));
+        }
         picture.missing = missing;
         lock(&self.0.history).add(&mut picture, before.as_deref());
         Ok(picture)

@@ -23,6 +23,8 @@ pub(crate) struct ClusterSnapshot {
     pub(crate) groups: Option<Vec<Group>>,
     pub(crate) storage: Arc<Storage>,
     pub(crate) mirrors: Arc<Vec<mirror::LinkReport>>,
+    /// The push subscriptions, by group.
+    pub(crate) pushes: Arc<std::collections::BTreeMap<String, queue_admin::PushStatus>>,
     /// When sizes and first offsets were last asked for, which happens less often.
     pub(crate) slow_part: Option<Instant>,
     /// What could not be asked, in words.
@@ -220,6 +222,7 @@ impl ClusterSnapshot {
             groups: Some(Vec::new()),
             storage: Arc::default(),
             mirrors: Arc::default(),
+            pushes: Arc::default(),
             slow_part: None,
             missing: Vec::new(),
         }

@@ -36,6 +36,7 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
         groups: None,
         storage: Default::default(),
         mirrors: Default::default(),
+        pushes: Default::default(),
         slow_part: None,
         missing: Vec::new(),
     })
@@ -107,6 +108,7 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
 pub(super) fn keep_slow_part(picture: &mut ClusterSnapshot, before: &ClusterSnapshot) {
     picture.storage.clone_from(&before.storage);
     picture.mirrors.clone_from(&before.mirrors);
+    picture.pushes.clone_from(&before.pushes);
     for broker in &mut picture.brokers {
         if let Some(known) = before.brokers.iter().find(|known| known.id == broker.id) {
             broker.dirs.clone_from(&known.dirs);

@@ -11,6 +11,7 @@ use wire::messages::{AlterConfigsRequest, AlterConfigsResponse};
 use wire::{ErrorCode, Str};
 
 use super::incremental_alter_configs::{Refused, Resources};
+use super::push_owner;
 use super::queue_rights::take_denied;
 use crate::handle::Handle;
 
@@ -24,7 +25,14 @@ impl Handle {
         let given = request.resources.iter();
         let given =
             given.map(|r| (r.resource_type, &r.resource_name, configs(r))).collect::<Vec<_>>();
-        let resources = Resources::sort(context, given);
+        let mut resources = Resources::sort(context, given);
+        resources.accepted.retain_mut(|(resource, configs)| {
+            let stamped = push_owner::stamp(context, resource, configs).map(|owner| {
+                configs.retain(|(name, _)| owner.iter().all(|(replaced, _)| replaced != name));
+                configs.extend(owner);
+            });
+            stamped.map_err(|refusal| resources.refused.push(refusal)).is_ok()
+        });
         let wanted = LegacyAlterConfigs {
             resources: resources.accepted,
             validate_only: request.validate_only,

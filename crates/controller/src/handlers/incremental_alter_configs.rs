@@ -10,6 +10,7 @@ use wire::messages::incremental_alter_configs_response::AlterConfigsResourceResp
 use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 use wire::{ErrorCode, Str};
 
+use super::push_owner;
 use super::queue_rights::take_denied;
 use crate::handle::Handle;
 
@@ -25,9 +26,10 @@ impl Handle {
         let mut refused = resources.refused;
         let mut accepted = Vec::new();
         for (resource, ops) in resources.accepted {
-            match ops {
-                Some(ops) => accepted.push((resource, ops)),
-                None => refused.push(Refused::unknown_operation(&resource)),
+            let ops = ops.ok_or_else(|| Refused::unknown_operation(&resource));
+            match ops.and_then(|ops| with_push_owner(context, &resource, ops)) {
+                Ok(ops) => accepted.push((resource, ops)),
+                Err(refusal) => refused.push(refusal),
             }
         }
         let wanted = IncrementalAlterConfigs {
@@ -78,6 +80,20 @@ fn ops(resource: &AlterConfigsResource) -> Option<Vec<ConfigOp>> {
     let mut ops: Vec<_> = all.into_iter().rev().filter(|op| seen.insert(op.name.clone())).collect();
     ops.reverse();
     Some(ops)
+}
+
+fn with_push_owner(
+    context: &RequestContext,
+    resource: &ConfigResource,
+    mut ops: Vec<ConfigOp>,
+) -> Result<Vec<ConfigOp>, Refused> {
+    let sets = ops.iter().filter(|op| !matches!(op.kind, OpKind::Delete));
+    let sets: Vec<_> = sets.map(|op| (op.name.clone(), op.value.clone())).collect();
+    for (name, value) in push_owner::stamp(context, resource, &sets)? {
+        ops.retain(|op| op.name != name);
+        ops.push(ConfigOp { name, kind: OpKind::Set, value });
+    }
+    Ok(ops)
 }
 
 /// Resources of a request: those the machine is asked about, and those that cannot be.

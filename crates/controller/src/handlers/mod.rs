@@ -23,6 +23,7 @@ mod endpoints;
 mod envelope;
 mod incremental_alter_configs;
 mod list_partition_reassignments;
+mod push_owner;
 mod queue_rights;
 mod unregister_broker;
 mod update_features;

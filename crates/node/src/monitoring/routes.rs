@@ -73,8 +73,8 @@ async fn write(
         tiered::write(&sources, &mut page).await;
         quorum::write(&sources, &mut page.text);
         backup::write(&sources, &mut page.text);
-        if let Some(write) = sources.parts.broker.service_metrics.get() {
-            write(&mut page.text);
+        if let Ok(services) = sources.parts.broker.service_metrics.lock() {
+            services.iter().for_each(|write| write(&mut page.text));
         }
         cluster::write(&sources, &mut page).await;
         let mut left_out = partitions::LeftOut::default();

@@ -23,6 +23,7 @@ use crate::launch::systemd::Systemd;
 use crate::services::backups::{self, Backups};
 use crate::services::embedded::Services;
 use crate::services::mirrors::Mirrors;
+use crate::services::push::Push;
 
 /// Starts a Kafka node.
 ///
@@ -198,6 +199,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         let services = Services::start(&serving, &config, &node, &loggers).await;
         let backups = Backups::start(&serving, &config, &node, &addresses).await?;
         let mirrors = Mirrors::start(&serving, &config, &node);
+        let push = Push::start(&serving, &config, &node);
         greeting.print(&node, &config, &services, began.elapsed());
         warn_of_strangers(&node, &config);
         let _renewal = match secure {
@@ -219,6 +221,9 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         }
         systemd.stopping();
         drop((backups, mirrors));
+        if let Some(push) = push {
+            push.stop().await;
+        }
         node.keep_replicas_in_memory();
         systemd.wait_for(&serving, services.stop()).await;
         systemd.wait_for(&serving, node.stop()).await;

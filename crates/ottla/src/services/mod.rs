@@ -14,6 +14,7 @@ pub mod mcp;
 pub mod mirror_maker;
 pub(crate) mod mirrors;
 pub(crate) mod products;
+pub(crate) mod push;
 pub mod rest_proxy;
 pub mod schema_registry;
 pub mod sql;

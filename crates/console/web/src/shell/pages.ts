@@ -17,6 +17,7 @@ export const PAGES: PageLink[] = [
   { name: "Topology", to: "/flow", icon: "topology", key: "f" },
   { name: "Topics", to: "/topics", icon: "topic", key: "t", section: "Data" },
   { name: "Consumer groups", to: "/groups", icon: "group", key: "g" },
+  { name: "Queues", to: "/queues", icon: "queue", key: "u" },
   { name: "Schemas", to: "/schemas", icon: "schema", key: "s" },
   { name: "Connectors", to: "/connectors", icon: "connector", key: "c" },
   { name: "SQL", to: "/sql", icon: "sql", key: "q" },

@@ -9,6 +9,8 @@ const Topics = lazy(async () => (await import("../pages/topics")).TopicsPage);
 const Topic = lazy(async () => (await import("../pages/topic")).TopicPage);
 const Groups = lazy(async () => (await import("../pages/groups")).GroupsPage);
 const Group = lazy(async () => (await import("../pages/group")).GroupPage);
+const Queues = lazy(async () => (await import("../pages/queues")).QueuesPage);
+const Queue = lazy(async () => (await import("../pages/queue")).QueuePage);
 const Brokers = lazy(async () => (await import("../pages/brokers")).BrokersPage);
 const Broker = lazy(async () => (await import("../pages/brokers")).BrokerPage);
 const Mirrors = lazy(async () => (await import("../pages/mirrors")).MirrorsPage);
@@ -46,6 +48,8 @@ export function Page(): JSX.Element {
       return name === undefined ? <Topics /> : <Topic key={name} name={name} tab={tab} />;
     case "groups":
       return name === undefined ? <Groups /> : <Group key={name} id={name} />;
+    case "queues":
+      return name === undefined ? <Queues /> : <Queue key={name} name={name} tab={tab} />;
     case "brokers":
       return name === undefined ? <Brokers /> : <Broker key={name} id={name} tab={tab} />;
     case "mirrors":

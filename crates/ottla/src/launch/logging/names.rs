@@ -40,6 +40,7 @@ pub(super) const CRATES: &[&str] = &[
     "ottla_client",
     "ottla_streams",
     "peers",
+    "push",
     "quorum_node",
     "reassignment",
     "registry",

@@ -1,0 +1,49 @@
+//! What the broker does for push subscriptions, which run beside it as clients.
+
+use std::net::IpAddr;
+
+use config::PushUrl;
+use requests::{Operation, Principal, RequestContext, Resource};
+use wire::ErrorCode;
+use wire::messages::incremental_alter_configs_request::AlterConfigsResource;
+
+use crate::broker_settings::Refused;
+use crate::request::Request;
+use crate::state::Broker;
+
+/// DescribeConfigs of a group returns the status of its push subscription if it is asked for this
+/// name alone. Only the broker that runs the subscription returns entries.
+pub(crate) const PUSH_STATUS: &str = "ottla.push";
+
+/// Returns the entries of that status for a group.
+pub type PushReport = Box<dyn Fn(&str) -> Vec<(&'static str, String)> + Send + Sync>;
+
+impl Broker {
+    /// Whether the current ACLs let a principal read a resource from a host.
+    pub fn allows_read(&self, principal: Principal, host: IpAddr, resource: Resource<'_>) -> bool {
+        let mut context = RequestContext::of_this_node(0);
+        context.access = self.access.clone();
+        context.principal = principal;
+        context.client_address = (host, 0).into();
+        context.may_unlogged(Operation::Read, resource)
+    }
+}
+
+/// Rejects a URL that could not be used. This is a convenience: the list is enforced where the
+/// subscription runs.
+pub(crate) fn check_url(request: &Request, group: &AlterConfigsResource) -> Result<(), Refused> {
+    let value = |name: &str| group.configs.iter().find(|it| it.name == *name)?.value.as_deref();
+    let Some(Ok(url)) = value("push.url").map(PushUrl::parse) else { return Ok(()) };
+    // A restore names the principal, and must not fail for a subscription that cannot run here.
+    if value("push.principal").is_some()
+        || url.is_allowed(&request.broker.config().products.push_allowed_urls)
+        || !request.may_unlogged(Operation::AlterConfigs, Resource::Group(&group.resource_name))
+    {
+        return Ok(());
+    }
+    let message = format!(
+        "{url} is not an allowed push target; an administrator must add it to the broker setting \
+         push.allowed.urls"
+    );
+    Err((ErrorCode::PolicyViolation, message))
+}

@@ -1,0 +1,89 @@
+//! Reports the states of a share partition's first records, for `ottla queue peek`.
+//!
+//! DescribeConfigs of a group returns them if it is asked for `ottla.queue.records:PARTITION:TOPIC`
+//! alone. The value has a line `FIRST LAST ATTEMPTS STATE` for each range of offsets, in order.
+//! There is no entry unless this broker has loaded the share partition.
+
+use std::fmt::Write as _;
+
+use requests::{Operation, Resource};
+use share::ShareKey;
+use share::partition::RecordState;
+use share::queue::Status;
+use wire::messages::describe_configs_request::DescribeConfigsResource;
+
+use super::Served;
+use crate::request::Request;
+use crate::share::partition::{Access, Phase};
+
+const PREFIX: &str = "ottla.queue.records:";
+/// As many as one peek can show.
+const RECORDS_MAX: usize = 1_000;
+const FINISHED: &str = "finished";
+
+type Range = (i64, i64, i16, &'static str);
+
+/// `None` if the request asks for something else.
+pub(crate) fn record_states(
+    request: &Request,
+    group: &DescribeConfigsResource,
+) -> Option<Vec<(&'static str, String)>> {
+    let [key] = group.configuration_keys.as_deref()? else { return None };
+    let (partition, topic) = key.strip_prefix(PREFIX)?.split_once(':')?;
+    let ranges = || {
+        request.may_unlogged(Operation::Describe, Resource::Topic(topic)).then_some(())?;
+        let shared = request.broker.shares.get(&ShareKey {
+            group_id: group.resource_name.clone(),
+            topic_id: request.image.topics.id(topic)?,
+            partition: partition.parse().ok()?,
+        })?;
+        if let Phase::Active(machine) = &shared.lock().phase {
+            return Some(machine.runs().map(of_share_group).collect());
+        }
+        match shared.with_queue(&request.broker, |served| of_queue(served)) {
+            Access::Done(ranges) => Some(ranges),
+            Access::Loading | Access::Refused(_) => None,
+        }
+    };
+    let lines = |ranges: Vec<Range>| {
+        ranges.into_iter().fold(String::new(), |mut text, (first, last, attempts, state)| {
+            _ = writeln!(text, "{first} {last} {attempts} {state}");
+            text
+        })
+    };
+    Some(ranges().map(|ranges| ("states", lines(ranges))).into_iter().collect())
+}
+
+fn of_share_group((first, last, state, attempts): (i64, i64, RecordState, i16)) -> Range {
+    let state = match state {
+        RecordState::Available => "ready",
+        RecordState::Acquired => "in flight",
+        RecordState::Acknowledged | RecordState::Archived => FINISHED,
+    };
+    (first, last, attempts, state)
+}
+
+fn of_queue(Served { machine, .. }: &Served) -> Vec<Range> {
+    let (mut ranges, mut next) = (Vec::new(), machine.start_offset());
+    let finished = |first: i64, end: i64| (first < end).then_some((first, end - 1, 0, FINISHED));
+    for (count, (offset, status, attempts)) in machine.records().enumerate() {
+        if count == RECORDS_MAX {
+            return ranges;
+        }
+        let state = match status {
+            Status::Blocked => "behind its key",
+            Status::Delayed => "delayed",
+            Status::BackingOff => "backing off",
+            Status::Ready => "ready",
+            Status::Acquired => "in flight",
+            Status::Dead(_) => "dead-lettering",
+        };
+        ranges.extend(finished(next, offset));
+        ranges.push((offset, offset, attempts, state));
+        next = offset + 1;
+    }
+    ranges.extend(finished(next, machine.scan_offset()));
+    let ahead = machine.finished_ahead().take(RECORDS_MAX);
+    ranges.extend(ahead.map(|(first, last)| (first, last, 0, FINISHED)));
+    ranges
+}

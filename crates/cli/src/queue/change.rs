@@ -1,0 +1,96 @@
+//! `ottla queue redrive`, `purge` and `delete`, which show a plan unless they get `--execute`.
+
+use kafka_tools::error::Error;
+use queue_admin::{Deletion, Purge, Redrive};
+use serde_json::{Value, json};
+
+use super::{describe, failed};
+use crate::backup::{DRY_RUN, note};
+use crate::show::{counted, printable};
+use crate::{Context, Format};
+
+pub(super) async fn redrive(
+    context: &mut Context<'_>,
+    name: &str,
+    max: Option<u32>,
+    execute: bool,
+) -> Result<(), Error> {
+    let queue = describe(context, name).await?;
+    let plan = Redrive::plan(&context.admin, &queue, max).await.map_err(failed)?;
+    let (verb, records) = match execute {
+        true => ("Moved", plan.execute(&context.admin).await.map_err(failed)?),
+        false => ("Plan: move", plan.records.unsigned_abs()),
+    };
+    let mut text = format!("{verb} {} back into queue {name}.", counted(records, "dead letter"));
+    if plan.has_shared_topics {
+        text += " Other readers of its topic also get them again.";
+    }
+    report(context, execute, &text, json!({"records": records}))
+}
+
+pub(super) async fn purge(
+    context: &mut Context<'_>,
+    name: &str,
+    dead_letters: bool,
+    execute: bool,
+) -> Result<(), Error> {
+    let queue = describe(context, name).await?;
+    let (plan, what) = match dead_letters {
+        true => (Purge::plan_dead_letters(&context.admin, &queue).await, "dead letter"),
+        false => (Purge::plan(&context.admin, &queue).await, "unfinished record"),
+    };
+    let plan = plan.map_err(failed)?;
+    if execute {
+        plan.execute(&context.admin).await.map_err(failed)?;
+    }
+    let verb = match (plan.deletes_records, execute) {
+        (true, true) => "Deleted",
+        (true, false) => "Plan: delete",
+        (false, true) => "Skipped",
+        (false, false) => "Plan: skip",
+    };
+    let kept = if plan.deletes_records { "" } else { " The topic keeps them for other readers." };
+    let text = format!("{verb} {} of queue {name}.{kept}", counted(plan.records, what));
+    let fields = json!({"records": plan.records, "deletes_records": plan.deletes_records});
+    report(context, execute, &text, fields)
+}
+
+pub(super) async fn delete(
+    context: &mut Context<'_>,
+    name: &str,
+    execute: bool,
+) -> Result<(), Error> {
+    let queue = describe(context, name).await?;
+    let plan = Deletion::plan(&context.admin, &queue).await.map_err(failed)?;
+    if execute {
+        plan.execute(&context.admin).await.map_err(failed)?;
+    }
+    let names =
+        |topics: &[String]| if topics.is_empty() { "none".into() } else { topics.join(", ") };
+    let (verb, deleted, kept) = match execute {
+        true => ("Deleted", "Deleted topics", "Kept topics"),
+        false => ("Plan: delete", "Topics to delete", "Topics to keep"),
+    };
+    let text = format!(
+        "{verb} queue {name} with {} and {}.\n{deleted}: {}. {kept}: {}.",
+        counted(queue.depth.unwrap_or_default(), "unfinished record"),
+        counted(queue.dead_letters.unwrap_or_default(), "dead letter"),
+        names(&plan.topics),
+        names(&plan.kept_topics),
+    );
+    report(context, execute, &text, json!({"topics": plan.topics, "kept_topics": plan.kept_topics}))
+}
+
+fn report(
+    context: &mut Context<'_>,
+    execute: bool,
+    text: &str,
+    mut fields: Value,
+) -> Result<(), Error> {
+    fields["executed"] = execute.into();
+    match context.format {
+        Format::Json => context.terminal.say(format!("{fields:#}"))?,
+        Format::Table => text.lines().try_for_each(|line| context.terminal.say(printable(line)))?,
+    }
+    if execute { Ok(()) } else { note(context, DRY_RUN) }
+}

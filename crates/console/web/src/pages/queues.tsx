@@ -1,0 +1,109 @@
+// The list of queues, and what their pages share.
+
+import type { JSX } from "preact";
+import { type Column, count, duration, EmptyState, Filter, go, Heading, Notice, State, Table, Tag, Title, to, type Tone, Trouble, useData, useFilter, Waiting } from "../ui";
+
+interface PushStatus {
+  broker: number;
+  state: string;
+  acknowledged: number;
+  failed: number;
+  error: string | null;
+  error_ms: number | null;
+}
+
+export interface Push {
+  url: string;
+  principal: string | null;
+  status: PushStatus | null;
+}
+
+export interface Depth {
+  depth: number | null;
+  in_flight: number | null;
+  delayed: number | null;
+  oldest_age_ms: number | null;
+}
+
+export interface PartitionDepth extends Depth {
+  topic: string;
+  partition: number;
+  start_offset: number;
+}
+
+export interface Queue extends Depth {
+  name: string;
+  topics: string[];
+  consumers: number | null;
+  dead_letter_topic: string | null;
+  dead_letters: number | null;
+  is_amqp: boolean;
+  push: Push | null;
+  partitions: PartitionDepth[];
+  settings: Record<string, string | null>;
+  errors: string[];
+}
+
+const PUSH_STATES: Record<string, [Tone, string]> = {
+  running: ["good", "Pushing"],
+  paused: ["quiet", "Push paused"],
+  failing: ["bad", "Push failing"],
+  blocked: ["bad", "Push blocked"],
+};
+const ERRORS_SHOWN = 3;
+
+export const age = (ms: number | null): string => (ms === null ? "–" : duration(ms));
+
+export function PushState({ push }: { push: Push }): JSX.Element {
+  const [tone, text] = PUSH_STATES[push.status?.state ?? ""] ?? ["warn", "Push unassigned"];
+  return <State tone={tone}>{text}</State>;
+}
+
+export function depthColumns<Row extends Depth>(): Column<Row>[] {
+  return [
+    { id: "depth", title: "Depth", hint: "Unfinished records, including those in flight and the delayed ones", number: true, by: (row) => row.depth ?? -1, show: (row) => count(row.depth) },
+    { id: "in_flight", title: "In flight", hint: "Records that consumers have acquired", number: true, wide: true, by: (row) => row.in_flight ?? -1, show: (row) => count(row.in_flight) },
+    { id: "delayed", title: "Delayed", hint: "Records that wait for a delay or a back-off", number: true, wide: true, by: (row) => row.delayed ?? -1, show: (row) => count(row.delayed) },
+    { id: "oldest", title: "Oldest", hint: "The age of the oldest unfinished record", number: true, wide: true, by: (row) => row.oldest_age_ms ?? -1, show: (row) => age(row.oldest_age_ms) },
+  ];
+}
+
+function Consumers({ queue }: { queue: Queue }): JSX.Element {
+  if (queue.push) return <PushState push={queue.push} />;
+  return queue.is_amqp ? <Tag>AMQP</Tag> : <>{count(queue.consumers)}</>;
+}
+
+const COLUMNS: Column<Queue>[] = [
+  { id: "name", title: "Queue", main: true, by: ({ name }) => name.toLowerCase(), show: ({ name }) => <a class="name" href={to("queues", name)} title={name}>{name}</a> },
+  { id: "consumers", title: "Consumers", wide: true, by: (queue) => queue.consumers ?? -1, show: (queue) => <Consumers queue={queue} /> },
+  ...depthColumns<Queue>(),
+  {
+    id: "dead_letters",
+    title: "Dead letters",
+    number: true,
+    by: (queue) => queue.dead_letters ?? -1,
+    show: ({ name, dead_letters }) => (dead_letters ? <a href={to("queues", name, "dead-letters")}><State tone="warn">{count(dead_letters)}</State></a> : count(dead_letters)),
+  },
+];
+
+export function QueuesPage(): JSX.Element {
+  const { data, error } = useData<{ queues: Queue[] }>("queues", 5000);
+  const rows = data?.queues ?? [];
+  const shown = useFilter(rows, ({ name, topics }) => `${name} ${topics.join(" ")}`);
+  const title = <Title><Heading text="Queues" /></Title>;
+  if (!data) return <>{title}<Waiting error={error} /></>;
+  const empty = rows.length > 0 ? <EmptyState icon="search" title="No matching queues" /> : (
+    <EmptyState icon="queue" title="No queues yet" command="ottla queue create jobs">
+      A queue is a topic with a share group: each record goes to one consumer, with retries and dead letters.
+    </EmptyState>
+  );
+  return (
+    <>
+      {title}
+      <Trouble error={error} has />
+      {rows.flatMap((queue) => queue.errors).slice(0, ERRORS_SHOWN).map((text) => <Notice key={text} tone="warn">{text}</Notice>)}
+      <div class="tools"><Filter what="queues or topics" shown={shown.length} all={rows.length} /></div>
+      <Table name="Queues" columns={COLUMNS} rows={shown} id={({ name }) => name} sort="name" empty={empty} onRowClick={({ name }) => go(to("queues", name))} />
+    </>
+  );
+}

@@ -1,0 +1,67 @@
+//! Push subscriptions beside a broker.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use client::{BoxFuture, Cluster};
+use config::ServerConfig;
+use env::{Env, Task};
+use metadata::Image;
+use node::{BrokerView, Node};
+use push::{Host, Service};
+use security::{Principal, Resource};
+
+use crate::services::http_access::own_client;
+
+pub(crate) struct Push {
+    service: Arc<Service>,
+    task: Task<()>,
+}
+
+struct Broker {
+    env: Env,
+    config: ServerConfig,
+    addresses: Vec<(String, SocketAddr)>,
+    view: BrokerView,
+}
+
+impl Push {
+    /// `None` if the node is not a broker.
+    pub(crate) fn start(env: &Env, config: &ServerConfig, node: &Node) -> Option<Self> {
+        let (view, addresses) = (node.broker_view()?, node.addresses());
+        let host =
+            Broker { env: env.clone(), config: config.clone(), addresses, view: view.clone() };
+        let service = Arc::new(Service::new(env, Box::new(host)));
+        let [measured, reported, running] = [(); 3].map(|()| Arc::clone(&service));
+        view.add_metrics(Box::new(move |text| measured.write_metrics(text)));
+        view.report_push(Box::new(move |group| reported.report(group)));
+        let task = env.spawn("push subscriptions", async move { running.run(view.changes).await });
+        Some(Push { service, task })
+    }
+
+    /// Lets open requests finish while the broker still takes their acknowledgements.
+    pub(crate) async fn stop(self) {
+        self.task.abort();
+        _ = self.task.await;
+        self.service.stop().await;
+    }
+}
+
+impl Host for Broker {
+    fn state(&self) -> Option<(Arc<Image>, Arc<ServerConfig>)> {
+        self.view.image().zip(self.view.config())
+    }
+
+    fn allows_read(&self, principal: Principal, host: IpAddr, resource: Resource<'_>) -> bool {
+        self.view.allows_read(principal, host, resource)
+    }
+
+    fn connect(&self) -> BoxFuture<'_, Result<Cluster, String>> {
+        Box::pin(async {
+            let client_id = queue_admin::PUSH_CLIENT_ID;
+            let client = own_client(&self.env, &self.config, &self.addresses, client_id).await?;
+            let thread = self.env.separate_equal("push").map_err(|error| error.to_string())?;
+            Ok(Cluster::new(&thread, client))
+        })
+    }
+}

@@ -1,0 +1,232 @@
+//! Runs one subscription: takes records from its share group, sends them, and acknowledges them.
+//!
+//! **Invariant:** a record is accepted only after the target has responded to it with 2xx.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use client::{
+    AcknowledgeType, BoxFuture, Cluster, ConsumerConfig, ShareEvent, ShareHandle, ShareStream,
+};
+use env::{Env, Instant};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tls::Connector;
+use tokio::sync::oneshot;
+use web::client::Client;
+
+use crate::message::Message;
+use crate::status::SharedStatus;
+use crate::subscription::Subscription;
+use crate::window::{Outcome, Window};
+
+/// No more records are fetched while the held ones are larger than this.
+const HELD_BYTES_MAX: usize = 16 << 20;
+const FETCH_BYTES_MAX: i32 = 4 << 20;
+/// How long open requests may take when the subscription stops.
+pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// Unused connections are closed after this time.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+
+pub(crate) struct Runner {
+    pub(crate) cluster: Cluster,
+    pub(crate) subscription: Subscription,
+    pub(crate) tls: Connector,
+    pub(crate) status: SharedStatus,
+}
+
+struct Sent {
+    message: Message,
+    client: Client,
+    outcome: Outcome,
+    began: Instant,
+}
+
+/// The records that one member of the group holds.
+struct Session<'a> {
+    runner: &'a Runner,
+    handle: ShareHandle,
+    window: Window,
+    waiting: VecDeque<Message>,
+    requests: FuturesUnordered<BoxFuture<'a, Sent>>,
+    /// Of `waiting` and `requests`.
+    held_bytes: usize,
+    idle: Vec<Client>,
+}
+
+impl Runner {
+    /// Runs until the sender of `stop` is dropped.
+    pub(crate) async fn run(self, mut stop: oneshot::Receiver<()>) {
+        while let Err(error) = self.consume(&mut stop).await {
+            let (error, now_ms) =
+                (format!("cannot consume: {error}"), self.env().clock().wall_ms());
+            self.status.lock().fail(&self.subscription.group, error, now_ms);
+            tokio::select! {
+                biased;
+                _ = &mut stop => return,
+                () = self.env().sleep(RETRY_DELAY) => {}
+            }
+        }
+    }
+
+    fn env(&self) -> &Env {
+        self.cluster.env()
+    }
+
+    async fn consume(&self, stop: &mut oneshot::Receiver<()>) -> Result<(), client::Error> {
+        let Subscription { group, topic, in_flight_max, .. } = &self.subscription;
+        let config = ConsumerConfig {
+            group_id: Some(group.clone()),
+            fetch_bytes_max: FETCH_BYTES_MAX,
+            fetch_wait_max: Duration::from_secs(5),
+            may_create_topics: false,
+            ..ConsumerConfig::default()
+        };
+        let mut stream = ShareStream::open(&self.cluster, config, std::slice::from_ref(topic))?;
+        let mut session = Session {
+            runner: self,
+            handle: stream.handle(),
+            window: Window::new(*in_flight_max),
+            waiting: VecDeque::new(),
+            requests: FuturesUnordered::new(),
+            held_bytes: 0,
+            idle: Vec::new(),
+        };
+        let result = loop {
+            let now = self.env().now();
+            let resume_at = session.window.paused_until(now);
+            if resume_at.is_none() {
+                session.send();
+            }
+            session.handle.set_limit(session.limit());
+            let idle_at = (!session.idle.is_empty()).then(|| now + IDLE_TIMEOUT);
+            let wake_at = resume_at.or(idle_at);
+            tokio::select! {
+                biased;
+                _ = &mut *stop => break Ok(()),
+                Some(sent) = session.requests.next() => session.finish(sent),
+                event = stream.next() => match event {
+                    Ok(event) => session.take(event),
+                    Err(error) => break Err(error),
+                },
+                () = self.env().sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {
+                    session.idle.clear();
+                }
+            }
+        };
+        session.drain().await;
+        stream.close().await;
+        result
+    }
+
+    fn client(&self) -> Client {
+        let Subscription { url, timeout, .. } = &self.subscription;
+        let tls = url.is_tls.then(|| self.tls.clone());
+        Client::new(self.env().clone(), &url.host, url.port, tls, *timeout)
+    }
+
+    async fn post(&self, mut client: Client, message: Message) -> Sent {
+        let began = self.env().now();
+        let outcome = match client.connect().await {
+            Ok(()) => {
+                let request = message.request(&self.subscription, self.env().clock().wall_ms());
+                let status = client.send_for_status(&request).await;
+                status.map_or_else(Outcome::NoResponse, Outcome::Status)
+            }
+            Err(error) => Outcome::NoConnection(error),
+        };
+        Sent { message, client, outcome, began }
+    }
+}
+
+impl Session<'_> {
+    /// The number of records to hold: twice the window, so that the next ones are at hand.
+    fn limit(&self) -> usize {
+        match self.held_bytes < HELD_BYTES_MAX {
+            true => 2 * self.window.size(),
+            false => 1,
+        }
+    }
+
+    fn take(&mut self, event: ShareEvent) {
+        match event {
+            ShareEvent::Records(records) => {
+                for record in records {
+                    let Some(message) = Message::new(&self.runner.subscription, &record) else {
+                        let (partition, offset) = (record.partition, record.offset);
+                        let error = format!(
+                            "offset {offset} of partition {partition} was rejected: its headers \
+                             do not fit into an HTTP request"
+                        );
+                        let Runner { status, subscription, .. } = self.runner;
+                        let now_ms = self.runner.env().clock().wall_ms();
+                        status.lock().fail(&subscription.group, error, now_ms);
+                        self.acknowledge(partition, offset, AcknowledgeType::Reject);
+                        continue;
+                    };
+                    self.held_bytes += message.bytes();
+                    self.waiting.push_back(message);
+                }
+            }
+            ShareEvent::Lost { partition: (_, partition), offsets } => {
+                self.waiting.retain(|message| {
+                    let is_lost =
+                        message.partition == partition && offsets.contains(&message.offset);
+                    self.held_bytes -= if is_lost { message.bytes() } else { 0 };
+                    !is_lost
+                });
+            }
+        }
+    }
+
+    fn send(&mut self) {
+        while self.requests.len() < self.window.size()
+            && let Some(message) = self.waiting.pop_front()
+        {
+            let client = self.idle.pop().unwrap_or_else(|| self.runner.client());
+            self.requests.push(Box::pin(self.runner.post(client, message)));
+            self.runner.status.lock().in_flight += 1;
+        }
+    }
+
+    fn finish(&mut self, Sent { message, client, outcome, began }: Sent) {
+        let (env, group) = (self.runner.env(), &self.runner.subscription.group);
+        self.window.observe(&outcome, env.now(), env.random());
+        {
+            let mut status = self.runner.status.lock();
+            status.in_flight -= 1;
+            status.count(group, &outcome, env.now() - began, env.clock().wall_ms());
+        }
+        let kind = match outcome {
+            // The record stays locked, so an outage does not use up its attempts.
+            Outcome::NoConnection(_) => return self.waiting.push_front(message),
+            _ if outcome.is_ack() => AcknowledgeType::Accept,
+            _ => AcknowledgeType::Release,
+        };
+        self.idle.push(client);
+        self.held_bytes -= message.bytes();
+        self.acknowledge(message.partition, message.offset, kind);
+    }
+
+    fn acknowledge(&self, partition: i32, offset: i64, kind: AcknowledgeType) {
+        self.handle.acknowledge(&self.runner.subscription.topic, partition, offset, kind);
+    }
+
+    /// Waits for the open requests, so that a restart sends no record twice.
+    async fn drain(mut self) {
+        self.handle.set_limit(0);
+        let deadline = self.runner.env().now() + DRAIN_TIMEOUT;
+        while !self.requests.is_empty() {
+            tokio::select! {
+                biased;
+                Some(sent) = self.requests.next() => self.finish(sent),
+                () = self.runner.env().sleep_until(deadline) => break,
+            }
+        }
+        self.runner.status.lock().in_flight -= self.requests.len();
+        for message in &self.waiting {
+            self.acknowledge(message.partition, message.offset, AcknowledgeType::PutBack);
+        }
+    }
+}

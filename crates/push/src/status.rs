@@ -1,0 +1,115 @@
+//! The counters and the health of a subscription, for `ottla queue`, the console and metrics.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use metrics::Text;
+use metrics::table::push as table;
+use web::client::Unreachable;
+use wire::Str;
+
+use crate::subscription::Stopped;
+use crate::window::{FAILURES_MAX, Outcome};
+
+/// An idle subscription is not failing any more this long after its last failure.
+const FAILING_MS: i64 = 60_000;
+const RESULTS: [&str; 4] = ["ack", "nack", "timeout", "unreachable"];
+
+/// It outlasts the restarts of a subscription's task on one broker.
+#[derive(Clone, Default)]
+pub(crate) struct SharedStatus(Arc<Mutex<Status>>);
+
+impl SharedStatus {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Status> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Status {
+    pub(crate) stopped: Option<Stopped>,
+    pub(crate) in_flight: usize,
+    /// In the order of [`RESULTS`].
+    requests: [u64; 4],
+    duration: Duration,
+    failures: u32,
+    /// With its time in ms since the Unix epoch.
+    last_error: Option<(i64, String)>,
+    warned_ms: Option<i64>,
+}
+
+impl Status {
+    pub(crate) fn count(&mut self, group: &str, outcome: &Outcome, took: Duration, now_ms: i64) {
+        // A response's body is never shown: it may hold what the group's users must not see.
+        let (result, error) = match outcome {
+            _ if outcome.is_ack() => (0, None),
+            Outcome::Status(status @ 300..=399) => {
+                (1, Some(format!("the target responded with {status}; redirects are not followed")))
+            }
+            Outcome::Status(status) => (1, Some(format!("the target responded with {status}"))),
+            Outcome::NoResponse(error @ Unreachable::Silent { .. }) => (2, Some(error.to_string())),
+            Outcome::NoResponse(error) | Outcome::NoConnection(error) => {
+                (3, Some(error.to_string()))
+            }
+        };
+        self.requests[result] += 1;
+        self.duration += took;
+        match error {
+            Some(error) => self.fail(group, error, now_ms),
+            None => self.failures = 0,
+        }
+    }
+
+    pub(crate) fn fail(&mut self, group: &str, error: String, now_ms: i64) {
+        self.failures = self.failures.saturating_add(1);
+        // At most once a minute for a target that alternates between success and failure.
+        let is_quiet = self.warned_ms.is_none_or(|at_ms| now_ms - at_ms >= FAILING_MS);
+        if self.failures >= FAILURES_MAX && is_quiet {
+            self.warned_ms = Some(now_ms);
+            tracing::warn!(group, "push subscription is failing: {error}");
+        }
+        self.last_error = Some((now_ms, error));
+    }
+
+    fn state(&self, now_ms: i64) -> &'static str {
+        let is_recent = self.last_error.as_ref().is_some_and(|(at, _)| now_ms - at < FAILING_MS);
+        match self.stopped {
+            Some(Stopped::Paused) => "paused",
+            Some(Stopped::Blocked(_)) => "blocked",
+            None if self.failures >= FAILURES_MAX && (is_recent || self.in_flight > 0) => "failing",
+            None => "running",
+        }
+    }
+
+    pub(crate) fn entries(&self, now_ms: i64) -> Vec<(&'static str, String)> {
+        let mut entries = vec![
+            ("state", self.state(now_ms).to_owned()),
+            ("acknowledged", self.requests[0].to_string()),
+            ("failed", self.requests[1..].iter().sum::<u64>().to_string()),
+        ];
+        match (&self.stopped, &self.last_error) {
+            (Some(Stopped::Blocked(reason)), _) => entries.push(("error", reason.clone())),
+            (_, Some((at_ms, error))) => {
+                entries.extend([("error", error.clone()), ("error.ms", at_ms.to_string())]);
+            }
+            (_, None) => {}
+        }
+        entries
+    }
+}
+
+pub(crate) fn write_metrics(text: &mut Text, all: &[(Str, Status)], now_ms: i64) {
+    let mut family = text.family(&table::REQUESTS);
+    for (group, status) in all {
+        for (result, count) in RESULTS.into_iter().zip(status.requests) {
+            family.sample([group, result], count);
+        }
+    }
+    let mut gauge = |metric, value: &dyn Fn(&Status) -> f64| {
+        let mut family = text.family(metric);
+        all.iter().for_each(|(group, status)| family.sample([group.as_str()], value(status)));
+    };
+    gauge(&table::REQUEST_SECONDS, &|status| status.duration.as_secs_f64());
+    gauge(&table::IN_FLIGHT, &|status| status.in_flight as f64);
+    gauge(&table::FAILING, &|status| matches!(status.state(now_ms), "blocked" | "failing").into());
+}

@@ -1,0 +1,103 @@
+//! Reads a subscription from its group's settings, and decides whether and where it runs.
+
+use std::time::Duration;
+
+use config::{PushUrl, Value, table};
+use metadata::{ConfigMap, Image};
+use security::Resource;
+use wire::{Str, Uuid};
+
+use crate::service::Host;
+use crate::signature::Secrets;
+
+pub(crate) const URL: &str = "push.url";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    PubSub,
+    Raw,
+}
+
+/// A subscription that may run. Its task is restarted when any of this changes.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Subscription {
+    pub(crate) group: Str,
+    pub(crate) topic: Str,
+    pub(crate) topic_id: Uuid,
+    pub(crate) url: PushUrl,
+    pub(crate) format: Format,
+    pub(crate) secrets: Secrets,
+    pub(crate) timeout: Duration,
+    pub(crate) in_flight_max: usize,
+}
+
+/// Why a subscription does not run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Stopped {
+    Paused,
+    Blocked(String),
+}
+
+/// The active broker that runs a group's subscription. With rendezvous hashing, a broker that comes
+/// or goes moves only its own subscriptions.
+pub(crate) fn owner(image: &Image, group: &str) -> Option<i32> {
+    let active = image.cluster.brokers.values().filter(|broker| broker.is_active());
+    let weight = |id: i32| client::partition_of_key(format!("{id}/{group}").as_bytes(), 1 << 31);
+    active.map(|broker| broker.id).max_by_key(|id| weight(*id))
+}
+
+impl Subscription {
+    /// Checks the allow list and the creator's permissions as they are now.
+    pub(crate) fn read(
+        host: &dyn Host,
+        (image, allowed_urls): (&Image, &[String]),
+        group: &Str,
+        settings: &ConfigMap,
+    ) -> Result<Self, Stopped> {
+        let blocked = |reason: String| Stopped::Blocked(reason);
+        let value = |name: &str| {
+            let row = table::find(table::GROUP, name)?;
+            settings.get(name).map_or_else(|| Value::default_of(row), |text| row.parse(text).ok())
+        };
+        let invalid = |name: &str| blocked(format!("{name} is missing or invalid"));
+        let text = |name: &str| match value(name) {
+            Some(Value::String(text)) if !text.is_empty() => Ok(text),
+            Some(Value::Password(text)) => Ok(text.reveal().to_owned()),
+            _ => Err(invalid(name)),
+        };
+        let number = |name: &str| match value(name) {
+            Some(Value::Int(number)) => Ok(number.unsigned_abs()),
+            _ => Err(invalid(name)),
+        };
+        if matches!(value("push.paused"), Some(Value::Boolean(true))) {
+            return Err(Stopped::Paused);
+        }
+        let url = PushUrl::parse(&text(URL)?).map_err(|_| invalid(URL))?;
+        if !url.is_allowed(allowed_urls) {
+            return Err(blocked(format!("{url} is not in push.allowed.urls")));
+        }
+        let (topic, principal) = (text("push.topic")?, text("push.principal")?);
+        let address = text("push.principal.host")?.parse();
+        let address = address.map_err(|_| invalid("push.principal.host"))?;
+        for (kind, resource) in
+            [("topic", Resource::Topic(&topic)), ("group", Resource::Group(group))]
+        {
+            let parsed = principal.parse().map_err(|_| invalid("push.principal"))?;
+            if !host.allows_read(parsed, address, resource) {
+                let name = resource.name();
+                return Err(blocked(format!("{principal} is denied Read on {kind} {name}")));
+            }
+        }
+        let missing = || blocked(format!("topic {topic} does not exist"));
+        Ok(Subscription {
+            group: group.clone(),
+            topic_id: image.topics.id(&topic).ok_or_else(missing)?,
+            topic: Str::from(topic),
+            url,
+            format: if text("push.format")? == "raw" { Format::Raw } else { Format::PubSub },
+            secrets: Secrets::parse(&text("push.secret")?).ok_or_else(|| invalid("push.secret"))?,
+            timeout: Duration::from_millis(number("push.timeout.ms")?.into()),
+            in_flight_max: number("push.max.in.flight")? as usize,
+        })
+    }
+}

@@ -1,0 +1,147 @@
+//! The operations of `ottla queue`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use client::{AcknowledgeType, ConsumerConfig, ShareEvent, ShareStream, Str};
+use queue_admin::{Changes, Deletion, Peeked, Purge, Redrive, Source};
+
+use crate::support::{SECOND, World, changes, run};
+
+const OWN: Source = Source::NewTopic { partitions: Some(1), retention_ms: None };
+
+fn existing(topic: &str, from_beginning: bool) -> Source {
+    Source::Existing { topic: topic.to_owned(), from_beginning }
+}
+
+fn lines(peeked: Result<Vec<Peeked>, queue_admin::Error>) -> Vec<String> {
+    let line = |Peeked { record, state, attempts }| {
+        let value = String::from_utf8_lossy(record.value.as_deref().unwrap_or_default());
+        format!("{value} {} {}", state.unwrap_or_default(), attempts.unwrap_or(-1))
+    };
+    peeked.expect("records").into_iter().map(line).collect()
+}
+
+async fn topics(world: &World) -> Vec<String> {
+    let topics = world.admin.list_topics().await.expect("topics").into_iter();
+    topics.filter(|it| !it.is_internal).map(|it| it.name.unwrap_or_default().to_string()).collect()
+}
+
+#[test]
+fn peek_shows_only_unfinished_records_and_purge_works_under_a_consumer() {
+    run(1, 1, async |world| {
+        let admin = &world.admin;
+        world
+            .create("jobs", OWN, changes(&[("queue.backoff.ms", "60000")]))
+            .await
+            .expect("a queue");
+        world.produce("jobs", 0..6, 6).await;
+        let jobs = Str::from_static("jobs");
+        let config = ConsumerConfig { group_id: Some(jobs.clone()), ..ConsumerConfig::default() };
+        let mut stream = ShareStream::open(admin.cluster(), config, std::slice::from_ref(&jobs))
+            .expect("a group");
+        stream.handle().set_limit(4);
+        assert!(matches!(stream.next().await, Ok(ShareEvent::Records(all)) if all.len() == 4));
+        stream.handle().set_limit(1);
+        for (offset, kind) in
+            (1..).zip([AcknowledgeType::Accept, AcknowledgeType::Release, AcknowledgeType::Reject])
+        {
+            stream.handle().acknowledge(&jobs, 0, offset, kind);
+        }
+        world.settle("jobs", 4, 1).await;
+        let queue = world.queue("jobs").await;
+        assert_eq!((queue.in_flight, queue.delayed, queue.consumers), (Some(1), Some(1), Some(1)));
+        let expected = ["0 in flight 1", "2 backing off 1", "4 ready 0"];
+        assert_eq!(lines(queue_admin::peek(admin, &queue, 3).await), expected);
+        assert_eq!(lines(queue_admin::peek_dead_letters(admin, &queue, 3).await), ["3 rejected 1"]);
+        assert!(Deletion::plan(admin, &queue).await.is_err());
+
+        let purge = Purge::plan(admin, &queue).await.expect("a plan");
+        world.produce("jobs", 6..7, 1).await;
+        purge.execute(admin).await.expect("a purge");
+        world.settle("jobs", 1, 1).await;
+        let purge = Purge::plan_dead_letters(admin, &queue).await.expect("a plan");
+        purge.execute(admin).await.expect("a purge");
+        world.settle("jobs", 1, 0).await;
+    });
+}
+
+#[test]
+fn a_redrive_moves_dead_letters_back_and_stops_at_a_foreign_record() {
+    run(2, 1, async |world| {
+        let (admin, is_fixed) = (&world.admin, Arc::new(AtomicBool::new(false)));
+        let works = Arc::clone(&is_fixed);
+        let target = world.target(move |_, _| {
+            (Duration::ZERO, if works.load(Ordering::Relaxed) { 204 } else { 400 })
+        });
+        world.pushed_queue(2, &[("queue.delivery.limit", "1")]).await;
+        world.produce("jobs", 0..6, 6).await;
+        world.settle("jobs", 0, 6).await;
+        is_fixed.store(true, Ordering::Relaxed);
+        let redrive = async |limit| {
+            Redrive::plan(admin, &world.queue("jobs").await, limit).await?.execute(admin).await
+        };
+        assert_eq!(redrive(Some(2)).await.ok(), Some(2));
+        world.settle("jobs", 0, 4).await;
+        world.produce("dlq.jobs", 9..10, 1).await;
+        let error = redrive(None).await.unwrap_err().to_string();
+        assert!(error.starts_with("stopped after 4 records: offset 6 of dlq.jobs-0"), "{error}");
+        world.settle("jobs", 0, 1).await;
+        assert_eq!(target.accepted(), Vec::from_iter(0..6));
+
+        let deletion = Deletion::plan(admin, &world.queue("jobs").await).await.expect("a plan");
+        deletion.execute(admin).await.expect("a deletion");
+        world.env.sleep(10 * SECOND).await;
+        assert!(queue_admin::list(admin).await.expect("a list").is_empty());
+        assert!(topics(world).await.is_empty());
+    });
+}
+
+#[test]
+fn queues_that_share_a_topic_never_delete_its_records() {
+    run(3, 1, async |world| {
+        let admin = &world.admin;
+        let kept = Source::NewTopic { partitions: Some(2), retention_ms: Some(3_600_000) };
+        world.create("orders", kept, Changes::new()).await.expect("a queue");
+        world.produce("orders", 0..5, 5).await;
+        world.create("all", existing("orders", true), Changes::new()).await.expect("a queue");
+        world.create("new", existing("orders", false), Changes::new()).await.expect("a queue");
+        world.produce("orders", 5..7, 5).await;
+        world.settle("all", 7, 0).await;
+        world.settle("new", 2, 0).await;
+        let queue = world.queue("orders").await;
+        Purge::plan(admin, &queue).await.expect("a plan").execute(admin).await.expect("a purge");
+        world.settle("orders", 0, 0).await;
+        Deletion::plan(admin, &queue)
+            .await
+            .expect("a plan")
+            .execute(admin)
+            .await
+            .expect("a deletion");
+        let queues = queue_admin::list(admin).await.expect("a list");
+        let depths: Vec<_> = queues.iter().map(|it| (it.name.as_str(), it.depth)).collect();
+        assert_eq!(depths, [("all", Some(7)), ("new", Some(2))]);
+    });
+}
+
+#[test]
+fn a_rejected_creation_leaves_nothing_behind() {
+    run(4, 1, async |world| {
+        world.create("jobs", OWN, Changes::new()).await.expect("a queue");
+        for (name, source, settings, expected) in [
+            ("jobs", OWN, Changes::new(), "already exists"),
+            ("amqp.a", OWN, Changes::new(), "reserved"),
+            ("a", existing("jobs", true), Changes::new(), "would miss some"),
+            ("a", existing("none", true), Changes::new(), "topic none does not exist"),
+            ("a", OWN, changes(&[("queue.order", "any")]), "queue.order"),
+            ("a", OWN, changes(&[("push.url", "http://other/")]), "not an allowed push target"),
+        ] {
+            let error = world.create(name, source, settings).await.unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+            world.env.sleep(SECOND).await;
+            assert_eq!(topics(world).await, ["dlq.jobs", "jobs"]);
+            assert_eq!(queue_admin::list(&world.admin).await.expect("a list").len(), 1);
+        }
+    });
+}

@@ -1,0 +1,170 @@
+//! What a target receives.
+
+use std::time::Duration;
+
+use client::{ConfigChange, Str};
+
+use crate::support::{Call, SECOND, World, changes, run};
+
+const SHORT: Duration = Duration::from_millis(20);
+
+fn most_at_once(calls: &[Call]) -> usize {
+    let open_at =
+        |at: &Call| calls.iter().filter(|it| (it.began..it.ends).contains(&at.began)).count();
+    calls.iter().map(open_at).max().unwrap_or(0)
+}
+
+async fn reach(world: &World, state: &str) -> Option<String> {
+    world.until(state, async || world.status().await.is_some_and(|it| it.state == state)).await;
+    world.status().await?.error
+}
+
+#[test]
+fn each_record_is_sent_once_and_concurrency_grows_to_its_limit() {
+    run(1, 1, async |world| {
+        let target = world.target(|_, _| (SECOND, 204));
+        world.pushed_queue(2, &[("push.max.in.flight", "16")]).await;
+        world.produce("jobs", 0..150, 150).await;
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(target.accepted(), Vec::from_iter(0..150));
+        assert_eq!(most_at_once(&target.calls()), 16);
+    });
+}
+
+#[test]
+fn a_failing_record_backs_off_and_becomes_a_dead_letter_without_stalling_others() {
+    run(2, 1, async |world| {
+        let target = world.target(|number, _| (SHORT, if number == 0 { 500 } else { 204 }));
+        world.pushed_queue(1, &[("queue.delivery.limit", "3")]).await;
+        world.produce("jobs", 0..30, 30).await;
+        world.settle("jobs", 0, 1).await;
+        assert_eq!(target.accepted(), Vec::from_iter(1..30));
+        let failed: Vec<Call> = target.calls().into_iter().filter(|it| it.number == 0).collect();
+        assert_eq!(Vec::from_iter(failed.iter().map(|it| it.attempt)), [1, 2, 3]);
+        assert!(failed[1].began >= failed[0].ends + SECOND);
+        assert!(failed[2].began >= failed[1].ends + 2 * SECOND);
+        assert!(target.calls().iter().all(|it| it.number == 0 || it.began < failed[1].began));
+    });
+}
+
+#[test]
+fn the_records_of_a_key_arrive_one_at_a_time_and_in_order() {
+    run(3, 1, async |world| {
+        let fails = |number: u32, attempt| number.is_multiple_of(7) && attempt == 1;
+        let target = world.target(move |number, attempt| {
+            (5 * SHORT, if fails(number, attempt) { 500 } else { 204 })
+        });
+        world.pushed_queue(1, &[("queue.order", "key")]).await;
+        world.produce("jobs", 0..60, 4).await;
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(target.accepted(), Vec::from_iter(0..60));
+        for key in 0..4 {
+            let calls: Vec<Call> =
+                target.calls().into_iter().filter(|it| it.number % 4 == key).collect();
+            assert!(
+                calls.is_sorted_by_key(|call| call.number) && most_at_once(&calls) == 1,
+                "{calls:?}"
+            );
+        }
+        assert!(most_at_once(&target.calls()) > 1);
+    });
+}
+
+#[test]
+fn a_target_that_is_down_uses_up_no_attempts() {
+    run(4, 1, async |world| {
+        world.pushed_queue(1, &[("queue.delivery.limit", "2")]).await;
+        world.produce("jobs", 0..20, 20).await;
+        world.env.sleep(100 * SECOND).await;
+        let status = world.status().await.expect("a status");
+        assert!(status.state == "failing" && status.failed < 40, "{status:?}");
+        let target = world.target(|_, _| (SHORT, 204));
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(target.accepted(), Vec::from_iter(0..20));
+        assert!(target.calls().iter().all(|call| call.attempt == 1));
+    });
+}
+
+#[test]
+fn a_target_that_hangs_gets_one_request_at_a_time() {
+    run(5, 1, async |world| {
+        let target = world.target(|_, _| (1_000 * SECOND, 204));
+        world.pushed_queue(1, &[("push.timeout.ms", "2000")]).await;
+        world.produce("jobs", 0..200, 200).await;
+        world.env.sleep(60 * SECOND).await;
+        assert!(target.calls().len() < 25, "{}", target.calls().len());
+        assert!(reach(world, "failing").await.is_some_and(|it| it.contains("within 2000 ms")));
+        let queue = world.queue("jobs").await;
+        assert!(queue.depth == Some(200) && queue.in_flight <= Some(2), "{queue:?}");
+    });
+}
+
+#[test]
+fn a_request_may_outlast_the_lock_duration() {
+    run(6, 1, async |world| {
+        let target = world.target(|_, _| (50 * SECOND, 204));
+        world.pushed_queue(1, &[("push.timeout.ms", "60000")]).await;
+        world.produce("jobs", 0..6, 6).await;
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(target.accepted(), Vec::from_iter(0..6));
+    });
+}
+
+#[test]
+fn nothing_is_sent_while_paused_or_not_allowed() {
+    run(7, 1, async |world| {
+        let target = world.target(|_, _| (SHORT, 204));
+        world.pushed_queue(1, &[("push.paused", "true")]).await;
+        let update = async |pairs: &[(&str, &str)]| {
+            queue_admin::update(&world.admin, &world.queue("jobs").await, changes(pairs)).await
+        };
+        let allow = async |change: ConfigChange| {
+            let change = vec![(Str::from_static("push.allowed.urls"), change)];
+            world.admin.alter_configs(4, &Str::new(), change).await.expect("a setting");
+        };
+        let error = update(&[("push.url", "http://target/admin")]).await.unwrap_err();
+        assert!(error.to_string().contains("push.allowed.urls"), "{error}");
+        let error = update(&[("push.topic", "other")]).await.unwrap_err();
+        assert!(error.to_string().contains("must be set together"), "{error}");
+        world.produce("jobs", 0..3, 3).await;
+        reach(world, "paused").await;
+        allow(ConfigChange::Set(Str::from_static("http://target/other"))).await;
+        update(&[("push.paused", "false")]).await.expect("a change");
+        assert!(reach(world, "blocked").await.is_some_and(|it| it.contains("push.allowed.urls")));
+        world.env.sleep(5 * SECOND).await;
+        assert!(target.calls().is_empty());
+        allow(ConfigChange::Delete).await;
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(target.accepted(), [0, 1, 2]);
+    });
+}
+
+#[test]
+fn no_record_is_lost_when_each_broker_is_killed_in_turn() {
+    run(8, 3, async |world| {
+        let target = world.target(|_, _| (SECOND / 2, 204));
+        world.pushed_queue(3, &[("push.max.in.flight", "4"), ("queue.order", "key")]).await;
+        for (index, broker) in (0..).zip(&world.brokers) {
+            world.produce("jobs", index * 30..index * 30 + 30, 10).await;
+            world.env.sleep(SECOND).await;
+            broker.kill();
+            let killed = world.env.now();
+            world.settle("jobs", 0, 0).await;
+            assert!(
+                world.env.now() - killed < 40 * SECOND,
+                "it waited for the session of the dead member"
+            );
+            world.start(index as usize);
+            world.env.sleep(10 * SECOND).await;
+        }
+        let mut accepted = target.accepted();
+        assert!(accepted.len() <= 90 + 3 * 8, "{}", accepted.len());
+        accepted.dedup();
+        assert_eq!(accepted, Vec::from_iter(0..90));
+        for key in 0..10 {
+            assert!(
+                target.calls().iter().map(|it| it.number).filter(|it| it % 10 == key).is_sorted()
+            );
+        }
+    });
+}

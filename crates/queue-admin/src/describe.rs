@@ -1,0 +1,203 @@
+//! Finds the queues of a cluster, with their depth and dead letters.
+
+use std::collections::BTreeSet;
+
+use client::{Admin, BoxFuture, ErrorCode, queue};
+use futures_util::future::join_all;
+use serde::Serialize;
+use wire::Str;
+
+use crate::push::{PUSH_CLIENT_ID, Push, push_statuses};
+use crate::settings::{self, GROUP_RESOURCE, Settings, is_amqp};
+use crate::{Error, reader};
+
+/// Queues that are described at the same time.
+const CONCURRENCY: usize = 16;
+
+/// A figure is `None` if it is unknown: Apache Kafka reports only the depth.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Queue {
+    pub name: String,
+    pub topics: Vec<String>,
+    /// Members of the group, without the one that pushes. AMQP consumers are not members.
+    pub consumers: Option<usize>,
+    /// Unfinished records, including those in flight and the delayed ones.
+    pub depth: Option<i64>,
+    pub in_flight: Option<i64>,
+    pub delayed: Option<i64>,
+    pub oldest_age_ms: Option<i64>,
+    pub dead_letter_topic: Option<String>,
+    /// The records in that topic.
+    pub dead_letters: Option<i64>,
+    pub is_amqp: bool,
+    pub push: Option<Push>,
+    pub partitions: Vec<PartitionDepth>,
+    pub settings: Settings,
+    /// What could not be read.
+    pub errors: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct PartitionDepth {
+    pub topic: String,
+    pub partition: i32,
+    pub start_offset: i64,
+    pub depth: i64,
+    pub in_flight: Option<i64>,
+    pub delayed: Option<i64>,
+    pub oldest_age_ms: Option<i64>,
+}
+
+impl Queue {
+    pub(crate) fn group(&self) -> Str {
+        Str::copy_from(&self.name)
+    }
+
+    pub(crate) fn topic_names(&self) -> Vec<Str> {
+        self.topics.iter().map(|topic| Str::copy_from(topic)).collect()
+    }
+
+    /// A change must not rely on an incomplete description.
+    pub(crate) fn check_complete(&self) -> Result<(), Error> {
+        self.errors.first().map_or(Ok(()), |error| Err(Error::Rejected(error.clone())))
+    }
+
+    pub(crate) fn dead_letters_name(&self) -> Result<Str, Error> {
+        let name = &self.name;
+        self.dead_letter_topic.as_deref().map(Str::copy_from).ok_or_else(|| {
+            Error::Rejected(match self.is_amqp {
+                true => format!("the dead letters of {name} go to its AMQP dead letter exchange"),
+                false => format!("queue {name} has no dead letter topic"),
+            })
+        })
+    }
+
+    fn note<T>(&mut self, what: &str, result: Result<T, client::Error>) -> Option<T> {
+        let failed =
+            |error| self.errors.push(format!("cannot read the {what} of {}: {error}", self.name));
+        result.map_err(failed).ok()
+    }
+}
+
+/// Returns the queues that the client may see, by name.
+///
+/// # Errors
+/// The groups cannot be listed. Failures of single queues are in [`Queue::errors`].
+pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<Queue>, Error>> {
+    Box::pin(async move {
+        let mut all = all_settings(admin).await?.into_iter();
+        let mut queues = Vec::new();
+        while all.len() > 0 {
+            let some = all.by_ref().take(CONCURRENCY);
+            let some: Vec<_> =
+                some.map(|(name, settings)| measure(admin, name, settings)).collect();
+            queues.extend(join_all(some).await.into_iter().flatten());
+        }
+        add_push_statuses(admin, &mut queues).await?;
+        Ok(queues)
+    })
+}
+
+/// Describes one queue.
+///
+/// # Errors
+/// There is no such queue.
+pub fn describe<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Queue, Error>> {
+    Box::pin(async move {
+        let group = Str::copy_from(name);
+        let settings = settings::read(admin, std::slice::from_ref(&group)).await?.remove(name);
+        let found =
+            measure(admin, group, settings.unwrap_or_else(|| Ok(Settings::default()))).await;
+        let mut queue = found.ok_or_else(|| Error::NotFound(name.to_owned()))?;
+        add_push_statuses(admin, std::slice::from_mut(&mut queue)).await?;
+        Ok(queue)
+    })
+}
+
+/// The settings of the share groups, and of the queues whose group does not exist yet.
+pub(crate) async fn all_settings(
+    admin: &Admin,
+) -> Result<Vec<(Str, Result<Settings, client::Error>)>, Error> {
+    let mut groups = admin.list_groups(&[], &[]).await?;
+    groups.retain(|group| group.group_type.eq_ignore_ascii_case("share"));
+    let groups: BTreeSet<Str> = groups.into_iter().map(|group| group.group_id).collect();
+    // This list needs a permission on the cluster, and older brokers lack it.
+    let configured = admin.list_config_resources(&[GROUP_RESOURCE]).await.unwrap_or_default();
+    let mut names = groups.clone();
+    names.extend(configured.into_iter().map(|resource| resource.name));
+    let mut all = settings::read(admin, &Vec::from_iter(names)).await?;
+    all.retain(|name, settings| groups.contains(name) || settings.as_ref().is_ok_and(is_queue));
+    Ok(all.into_iter().collect())
+}
+
+fn is_queue(settings: &Settings) -> bool {
+    settings.0.keys().any(|name| queue::is_setting(name) || name == "push.url")
+}
+
+/// `None` if it is neither a share group nor has the settings of a queue.
+async fn measure(
+    admin: &Admin,
+    group: Str,
+    settings: Result<Settings, client::Error>,
+) -> Option<Queue> {
+    let mut queue = Queue { name: group.to_string(), is_amqp: is_amqp(&group), ..Queue::default() };
+    let settings = queue.note("settings", settings).unwrap_or_default();
+    let mut topics: BTreeSet<Str> =
+        settings.topics().chain(settings.get("push.topic")).map(Str::copy_from).collect();
+    match admin.describe_share_group(&group).await {
+        Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
+            queue.consumers = is_queue(&settings).then_some(0);
+            queue.consumers?;
+        }
+        described => {
+            queue.consumers = queue.note("members", described).map(|described| {
+                described.members.iter().filter(|it| it.client_id != *PUSH_CLIENT_ID).count()
+            });
+            let offsets = queue.note("offsets", admin.share_group_offsets(&group).await);
+            topics.extend(offsets.into_iter().flatten().map(|((topic, _), _)| topic));
+        }
+    }
+    queue.topics = topics.iter().map(Str::to_string).collect();
+    add_depth(admin, &mut queue).await;
+    if let Some(topic) = settings.dead_letter_topic() {
+        let spans = reader::spans(admin, &[Str::copy_from(topic)]).await;
+        queue.dead_letters = queue.note("dead letters", spans).map(|spans| reader::count(&spans));
+        queue.dead_letter_topic = Some(topic.to_owned());
+    }
+    (queue.push, queue.settings) = (Push::of(&settings), settings);
+    Some(queue)
+}
+
+async fn add_depth(admin: &Admin, queue: &mut Queue) {
+    let (group, topics) = (queue.group(), queue.topic_names());
+    let stats = admin.cluster().retrying(|| admin.queue_stats(&group, &topics)).await;
+    let Some(stats) = queue.note("depth", stats) else { return };
+    let now_ms = admin.cluster().env().clock().wall_ms();
+    for ((topic, partition), stats) in stats {
+        queue.partitions.push(PartitionDepth {
+            topic: topic.to_string(),
+            partition,
+            start_offset: stats.start_offset,
+            depth: stats.depth,
+            in_flight: stats.in_flight,
+            delayed: stats.delayed,
+            oldest_age_ms: stats.oldest_timestamp.map(|time| now_ms.saturating_sub(time).max(0)),
+        });
+    }
+    let partitions = || queue.partitions.iter();
+    queue.depth = Some(partitions().map(|it| it.depth).sum());
+    queue.in_flight = partitions().map(|it| it.in_flight).sum();
+    queue.delayed = partitions().map(|it| it.delayed).sum();
+    queue.oldest_age_ms = partitions().filter_map(|it| it.oldest_age_ms).max();
+}
+
+async fn add_push_statuses(admin: &Admin, queues: &mut [Queue]) -> Result<(), Error> {
+    let pushed: Vec<Str> = queues.iter().filter(|it| it.push.is_some()).map(Queue::group).collect();
+    let mut statuses = push_statuses(admin.cluster(), &pushed).await?;
+    for queue in queues {
+        if let Some(push) = &mut queue.push {
+            push.status = statuses.remove(&queue.name);
+        }
+    }
+    Ok(())
+}

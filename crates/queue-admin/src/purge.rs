@@ -1,0 +1,90 @@
+//! Discards the unfinished records of a queue, or its dead letters.
+
+use client::{Admin, BoxFuture, ErrorCode, Partitions};
+
+use crate::delete::other_user;
+use crate::{Error, Queue, reader};
+
+/// The plan of a purge. Records that are written after it was made stay.
+pub struct Purge {
+    queue: Queue,
+    ends: Partitions<i64>,
+    pub records: i64,
+    /// Whether records are deleted from the topics. Otherwise only the queue skips them.
+    pub deletes_records: bool,
+}
+
+impl Purge {
+    /// Plans to discard the unfinished records.
+    ///
+    /// # Errors
+    /// The queue shares its topics and has consumers.
+    pub fn plan<'a>(admin: &'a Admin, queue: &'a Queue) -> BoxFuture<'a, Result<Self, Error>> {
+        Box::pin(async move {
+            queue.check_complete()?;
+            let mut deletes_records = true;
+            for topic in &queue.topics {
+                deletes_records &=
+                    queue.settings.owns(topic) && other_user(admin, queue, topic).await?.is_none();
+            }
+            let is_pushing = queue.push.is_some() && !queue.settings.is_true("push.paused");
+            if !deletes_records && (queue.consumers != Some(0) || is_pushing) {
+                return Err(is_active(queue));
+            }
+            let spans = reader::spans(admin, &queue.topic_names()).await?;
+            let ends = spans.into_iter().map(|(at, span)| (at, span.end)).collect();
+            let records = queue.depth.unwrap_or_default();
+            Ok(Purge { queue: queue.clone(), ends, records, deletes_records })
+        })
+    }
+
+    /// Plans to delete the dead letters.
+    ///
+    /// # Errors
+    /// The queue has no dead letter topic of its own.
+    pub fn plan_dead_letters<'a>(
+        admin: &'a Admin,
+        queue: &'a Queue,
+    ) -> BoxFuture<'a, Result<Self, Error>> {
+        Box::pin(async move {
+            queue.check_complete()?;
+            let topic = queue.dead_letters_name()?;
+            if let Some(other) = other_user(admin, queue, &topic).await? {
+                return Err(Error::Rejected(format!("queue {other} also uses the topic {topic}")));
+            }
+            let spans = reader::spans(admin, &[topic]).await?;
+            let records = reader::count(&spans);
+            let ends = spans.into_iter().map(|(at, span)| (at, span.end)).collect();
+            Ok(Purge { queue: queue.clone(), ends, records, deletes_records: true })
+        })
+    }
+
+    /// Purges the records.
+    ///
+    /// # Errors
+    /// The cluster rejects it, perhaps after some partitions were purged.
+    pub fn execute<'a>(&'a self, admin: &'a Admin) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            if self.ends.is_empty() {
+                return Ok(());
+            }
+            if self.deletes_records {
+                return reader::delete_below(admin, self.ends.clone()).await;
+            }
+            match admin.alter_share_group_offsets(&self.queue.group(), &self.ends).await {
+                Err(client::Error::Refused { code: ErrorCode::NonEmptyGroup, .. }) => {
+                    Err(is_active(&self.queue))
+                }
+                altered => Ok(altered?),
+            }
+        })
+    }
+}
+
+fn is_active(queue: &Queue) -> Error {
+    Error::Rejected(format!(
+        "queue {} shares its topic, so a purge resets its offsets; first stop its consumers and \
+         pause its push subscription",
+        queue.name
+    ))
+}

@@ -1,0 +1,115 @@
+//! Reads a range of offsets without a group, so that no record is acquired.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use client::{
+    Admin, ConsumedRecord, Consumer, ConsumerConfig, ErrorCode, Isolation, OffsetReset, Partitions,
+    TopicPartition, check,
+};
+use wire::Str;
+
+use crate::Error;
+
+const EARLIEST: i64 = -2;
+const LATEST: i64 = -1;
+const POLL_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// The offsets that each partition of these topics has. Missing topics are left out.
+pub(crate) async fn spans(
+    admin: &Admin,
+    topics: &[Str],
+) -> Result<Partitions<Range<i64>>, client::Error> {
+    let spans = || async {
+        let mut partitions = Vec::new();
+        for topic in admin.cluster().metadata(Some(topics)).await?.topics {
+            if topic.error_code != ErrorCode::UnknownTopicOrPartition.code() {
+                check(topic.error_code, None)?;
+            }
+            let name = topic.name.unwrap_or_default();
+            partitions.extend(topic.partitions.iter().map(|it| (name.clone(), it.partition_index)));
+        }
+        if partitions.is_empty() {
+            return Ok(Partitions::new());
+        }
+        let at = |time: i64| partitions.iter().map(|it| (it.clone(), time)).collect();
+        let starts = admin.list_offsets(at(EARLIEST), false).await?;
+        let ends = admin.list_offsets(at(LATEST), false).await?;
+        let both = starts.into_iter().zip(ends.into_values());
+        both.map(|((partition, start), end)| Ok((partition, start?.offset..end?.offset))).collect()
+    };
+    admin.cluster().retrying(spans).await
+}
+
+pub(crate) fn count(spans: &Partitions<Range<i64>>) -> i64 {
+    spans.values().map(|span| (span.end - span.start).max(0)).sum()
+}
+
+/// Deletes the records below these offsets.
+pub(crate) async fn delete_below(admin: &Admin, ends: Partitions<i64>) -> Result<(), Error> {
+    let delete = || async {
+        admin.delete_records(ends.clone()).await?.into_values().try_for_each(|it| it.map(drop))
+    };
+    Ok(admin.cluster().retrying(delete).await?)
+}
+
+pub(crate) struct Reader<'a> {
+    admin: &'a Admin,
+    consumer: Consumer,
+    partition: TopicPartition,
+    end: i64,
+}
+
+impl<'a> Reader<'a> {
+    pub(crate) fn new(
+        admin: &'a Admin,
+        partition: &TopicPartition,
+        span: Range<i64>,
+        isolation: Isolation,
+    ) -> Self {
+        let config = ConsumerConfig {
+            // Finished records may be deleted meanwhile.
+            offset_reset: OffsetReset::Earliest,
+            isolation,
+            auto_commit_interval: None,
+            fetch_wait_max: Duration::ZERO,
+            may_create_topics: false,
+            ..ConsumerConfig::default()
+        };
+        let mut consumer = Consumer::new(admin.cluster(), config);
+        consumer.assign(std::slice::from_ref(partition));
+        consumer.seek(partition, span.start);
+        Reader { admin, consumer, partition: partition.clone(), end: span.end }
+    }
+
+    pub(crate) fn skip_to(&mut self, offset: i64) {
+        if self.consumer.position(&self.partition).is_some_and(|position| position < offset) {
+            self.consumer.seek(&self.partition, offset);
+        }
+    }
+
+    /// Returns the next records; none at the end of the range.
+    pub(crate) async fn next(&mut self) -> Result<Vec<ConsumedRecord>, Error> {
+        let cluster = self.admin.cluster();
+        let deadline = cluster.env().now() + cluster.config().api_timeout;
+        loop {
+            // Under read_committed, the consumer's end is the last stable offset.
+            let end = self.consumer.end_offset(&self.partition).unwrap_or(i64::MAX).min(self.end);
+            if self.consumer.position(&self.partition).is_some_and(|position| position >= end) {
+                return Ok(Vec::new());
+            }
+            if cluster.env().now() >= deadline {
+                let (topic, partition) = &self.partition;
+                let text = format!("partition {partition} of {topic} could not be read in time");
+                return Err(
+                    client::Error::refused(ErrorCode::RequestTimedOut.code(), Some(&text)).into()
+                );
+            }
+            let mut records = self.consumer.poll(POLL_TIMEOUT).await?;
+            records.retain(|record| record.offset < self.end);
+            if !records.is_empty() {
+                return Ok(records);
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Moves dead letters back into the partitions that they came from.
+//!
+//! **Invariant:** a dead letter is deleted only after its copy is acknowledged. An interrupted
+//! redrive can repeat records, but loses none.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::queue::{DEAD_LETTER_COPY, header};
+use client::{
+    Admin, BoxFuture, ConsumedRecord, Isolation, Partitions, Producer, ProducerConfig,
+    ProducerRecord,
+};
+use wire::Str;
+
+use crate::peek::header_text;
+use crate::reader::{self, Reader};
+use crate::{Error, Queue};
+
+/// Topics limit the size of records; the producer only must not be stricter.
+const RECORD_BYTES_MAX: usize = 16 << 20;
+
+/// The plan of a redrive. Records that fail again while it runs stay dead letters.
+pub struct Redrive {
+    queue: Queue,
+    spans: Partitions<Range<i64>>,
+    pub records: i64,
+    /// Whether other readers of the queue's topics may exist. They get the records again, too.
+    pub has_shared_topics: bool,
+}
+
+impl Redrive {
+    /// Plans to move at most `limit` dead letters, the oldest of each partition first.
+    ///
+    /// # Errors
+    /// The queue has no dead letters with copies of its records.
+    pub fn plan<'a>(
+        admin: &'a Admin,
+        queue: &'a Queue,
+        limit: Option<u32>,
+    ) -> BoxFuture<'a, Result<Self, Error>> {
+        Box::pin(async move {
+            queue.check_complete()?;
+            let topic = queue.dead_letters_name()?;
+            if !queue.settings.is_true(DEAD_LETTER_COPY) {
+                return Err(Error::Rejected(format!(
+                    "the dead letters of {} have no keys or values, because {DEAD_LETTER_COPY} is false",
+                    queue.name
+                )));
+            }
+            let mut spans = reader::spans(admin, &[topic]).await?;
+            let mut left = limit.map_or(i64::MAX, i64::from);
+            for span in spans.values_mut() {
+                span.end = span.start + (span.end - span.start).clamp(0, left);
+                left -= span.end - span.start;
+            }
+            spans.retain(|_, span| !span.is_empty());
+            let has_shared_topics = !queue.topics.iter().all(|topic| queue.settings.owns(topic));
+            let records = reader::count(&spans);
+            Ok(Redrive { queue: queue.clone(), spans, records, has_shared_topics })
+        })
+    }
+
+    /// Moves the dead letters, and returns their number.
+    ///
+    /// # Errors
+    /// A dead letter is not this queue's, or cannot be written or deleted. The text says how many
+    /// were moved.
+    pub fn execute<'a>(&'a self, admin: &'a Admin) -> BoxFuture<'a, Result<u64, Error>> {
+        Box::pin(async move {
+            let mut moved = 0;
+            match self.move_all(admin, &mut moved).await {
+                Ok(()) => Ok(moved),
+                Err(error) if moved == 0 => Err(error),
+                Err(error) => {
+                    Err(Error::Rejected(format!("stopped after {moved} records: {error}")))
+                }
+            }
+        })
+    }
+
+    async fn move_all(&self, admin: &Admin, moved: &mut u64) -> Result<(), Error> {
+        let config = ProducerConfig {
+            linger: Duration::from_millis(5),
+            request_size_max: RECORD_BYTES_MAX,
+            may_create_topics: false,
+            ..ProducerConfig::default()
+        };
+        let producer = Producer::new(admin.cluster(), config);
+        for (at, span) in &self.spans {
+            let delete_below = |end: i64| reader::delete_below(admin, [(at.clone(), end)].into());
+            // This deletes nothing, but fails before any copy is written if deleting is denied.
+            delete_below(span.start).await?;
+            let mut reader = Reader::new(admin, at, span.clone(), Isolation::ReadUncommitted);
+            loop {
+                let letters = reader.next().await?;
+                if letters.is_empty() {
+                    break;
+                }
+                let mut deliveries = Vec::new();
+                for copy in letters.iter().map_while(|letter| self.copy(letter).ok()) {
+                    deliveries.push(producer.send(copy).await?);
+                }
+                let (copied, rest) = letters.split_at(deliveries.len());
+                for delivery in deliveries {
+                    delivery.settled().await.map_err(Arc::unwrap_or_clone)?;
+                }
+                if let Some(last) = copied.last() {
+                    delete_below(last.offset + 1).await?;
+                }
+                *moved += copied.len() as u64;
+                rest.first().map(|letter| self.copy(letter)).transpose()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn copy(&self, letter: &ConsumedRecord) -> Result<ProducerRecord, Error> {
+        let rejected = |reason: &str| {
+            let ConsumedRecord { topic, partition, offset, .. } = letter;
+            Error::Rejected(format!("offset {offset} of {topic}-{partition} {reason}"))
+        };
+        let is_own = header_text(letter, header::GROUP) == Some(&self.queue.name);
+        let topic = header_text(letter, header::TOPIC);
+        let topic =
+            topic.filter(|topic| is_own && self.queue.topics.iter().any(|own| own == topic));
+        let partition = header_text(letter, header::PARTITION).and_then(|text| text.parse().ok());
+        let (Some(topic), Some(partition)) = (topic, partition) else {
+            return Err(rejected(&format!("is not a dead letter of queue {}", self.queue.name)));
+        };
+        let mut headers = letter.headers.clone();
+        headers.retain(|it| !it.key.starts_with(header::DEAD_LETTER_PREFIX.as_bytes()));
+        if letter.key.is_none() && letter.value.is_none() && headers.is_empty() {
+            return Err(rejected("has no copy of its record"));
+        }
+        let (topic, key, value) = (Str::copy_from(topic), letter.key.clone(), letter.value.clone());
+        Ok(ProducerRecord {
+            topic,
+            partition: Some(partition),
+            timestamp: None,
+            key,
+            value,
+            headers,
+        })
+    }
+}

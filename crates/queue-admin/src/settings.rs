@@ -1,0 +1,90 @@
+//! The group settings of a queue, and what they say about its topics.
+
+use std::collections::BTreeMap;
+
+use client::{Admin, ConfigChange, queue};
+use serde::Serialize;
+use wire::Str;
+
+use crate::Error;
+
+pub(crate) const GROUP_RESOURCE: i8 = 32;
+/// The source of a value that is set for the group itself.
+const GROUP_SOURCE: i8 = 8;
+const GROUPS_PER_REQUEST: usize = 200;
+/// The AMQP server routes the dead letters of all its queues through this topic and group.
+const AMQP_TRANSIT: &str = "dlq.amqp";
+
+/// New values of group settings; `None` restores the default.
+pub type Changes = BTreeMap<String, Option<String>>;
+
+/// The settings that are set for a group. The value of a secret is `None`.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Settings(pub BTreeMap<String, Option<String>>);
+
+impl Settings {
+    /// The value of a setting, unless it is empty.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name)?.as_deref().map(str::trim).filter(|value| !value.is_empty())
+    }
+
+    pub(crate) fn is_true(&self, name: &str) -> bool {
+        self.get(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// The items of `queue.topics`.
+    pub(crate) fn topics(&self) -> impl Iterator<Item = &str> {
+        let items = self.get(queue::TOPICS).unwrap_or_default().split(',');
+        items.map(str::trim).filter(|topic| !topic.is_empty())
+    }
+
+    /// Whether the group deletes what it has finished in a topic, so that nobody else can rely on it.
+    pub(crate) fn owns(&self, topic: &str) -> bool {
+        self.is_true(queue::TRIM) && self.topics().any(|own| own == topic)
+    }
+
+    pub(crate) fn dead_letter_topic(&self) -> Option<&str> {
+        self.get(queue::DEAD_LETTER_TOPIC).filter(|topic| *topic != AMQP_TRANSIT)
+    }
+}
+
+/// Whether a name belongs to the AMQP server: `amqp.QUEUE` or `amqp-VHOST.QUEUE`.
+pub(crate) fn is_amqp(name: &str) -> bool {
+    name == AMQP_TRANSIT
+        || name.starts_with("amqp.")
+        || name.starts_with("amqp-") && name.contains('.')
+}
+
+/// Returns the settings of each group, or why they cannot be read.
+pub(crate) async fn read(
+    admin: &Admin,
+    groups: &[Str],
+) -> Result<BTreeMap<Str, Result<Settings, client::Error>>, Error> {
+    let mut all = BTreeMap::new();
+    for groups in groups.chunks(GROUPS_PER_REQUEST) {
+        for (group, entries) in admin.describe_configs(GROUP_RESOURCE, groups).await? {
+            let settings = entries.map(|entries| {
+                let own = entries.iter().filter(|entry| entry.config_source == GROUP_SOURCE);
+                let own =
+                    own.map(|it| (it.name.to_string(), it.value.as_ref().map(Str::to_string)));
+                Settings(own.collect())
+            });
+            all.insert(group, settings);
+        }
+    }
+    Ok(all)
+}
+
+pub(crate) async fn read_one(admin: &Admin, group: &str) -> Result<Settings, Error> {
+    let found = read(admin, &[Str::copy_from(group)]).await?.into_values().next();
+    Ok(found.transpose()?.unwrap_or_default())
+}
+
+pub(crate) async fn write(admin: &Admin, group: &str, changes: &Changes) -> Result<(), Error> {
+    let change = |(name, value): (&String, &Option<String>)| {
+        let change = value.as_deref().map(Str::copy_from);
+        (Str::copy_from(name), change.map_or(ConfigChange::Delete, ConfigChange::Set))
+    };
+    let changes = changes.iter().map(change).collect();
+    Ok(admin.alter_configs(GROUP_RESOURCE, &Str::copy_from(group), changes).await?)
+}

@@ -1,0 +1,371 @@
+"""Push subscriptions and `ottla queue`, against real HTTP targets on loopback.
+
+push.py [formats|targets|permissions|kills ...]
+
+formats      Google's classes parse the envelope, and the Standard Webhooks library verifies the signatures
+targets      TLS, redirects, and targets that hang or respond without end
+permissions  a subscription has only the permissions of whoever set its URL, and loses them with that user
+kills        each of three nodes is killed while records are pushed in key order
+
+The variable OTTLA names the binary. After a failure, the servers' directory is kept.
+"""
+
+import base64
+import contextlib
+import dataclasses
+import http.server
+import json
+import os
+import pathlib
+import shutil
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import certificates
+import nodes
+from round_trip import HTTP, NO_HTTP, TIMEOUT_SECONDS, CommandFailed, expect, ottla
+
+PACKAGES = "confluent-kafka==2.* google-events==0.14.* standardwebhooks==1.4.*"
+
+
+def enter_virtual_environment() -> None:
+    directory = nodes.CACHE / "push-python"
+    stamp, python = directory / ".prepared", directory / "bin" / "python"
+    if not stamp.exists() or stamp.read_text() != PACKAGES:
+        subprocess.run([sys.executable, "-m", "venv", "--clear", directory], check=True)
+        subprocess.run([python, "-m", "pip", "install", "-q", *PACKAGES.split()], check=True)
+        stamp.write_text(PACKAGES)
+    if pathlib.Path(sys.prefix).resolve() != directory.resolve():
+        os.execv(python, [str(python), *sys.argv])
+
+
+if __name__ == "__main__":
+    enter_virtual_environment()
+
+from confluent_kafka import Producer  # noqa: E402
+from confluent_kafka.admin import AdminClient, ConfigResource  # noqa: E402
+from google.events.cloud.pubsub import MessagePublishedData  # noqa: E402
+from standardwebhooks import Webhook, WebhookVerificationError  # noqa: E402
+
+
+@dataclasses.dataclass
+class Request:
+    path: str
+    headers: dict[str, str]
+    body: bytes
+    client_port: int
+
+    def verifies(self, secret: str) -> bool:
+        try:
+            Webhook(secret).verify(self.body, self.headers, json_parse=False)
+        except WebhookVerificationError:
+            return False
+        return True
+
+    def envelope(self) -> Any:
+        return MessagePublishedData.from_json(self.body)
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    """The last segment of the path says how to respond."""
+
+    protocol_version = "HTTP/1.1"
+    server: "Target"
+
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        headers = {name.lower(): value for name, value in self.headers.items()}
+        self.server.requests.append(Request(self.path, headers, body, self.client_address[1]))
+        kind = self.path.rsplit("/", 1)[1]
+        if kind == "hang":
+            self.rfile.read(1)
+            self.close_connection = True
+            return
+        if kind == "slow":
+            time.sleep(0.05)
+        self.send_response(307 if kind == "redirect" else 200)
+        self.send_header("Location", f"{self.server.url}/private")
+        self.send_header("Content-Length", str(1 << 40 if kind == "flood" else 0))
+        self.end_headers()
+        with contextlib.suppress(OSError):
+            while kind == "flood":
+                self.close_connection = True
+                self.wfile.write(bytes(1 << 16))
+
+    def log_message(self, *words: object) -> None:
+        pass
+
+
+class Target(http.server.ThreadingHTTPServer):
+    request_queue_size = 128
+
+    def __init__(self, certificate: pathlib.Path | None) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.requests: list[Request] = []
+        self.url = f"{'https' if certificate else 'http'}://127.0.0.1:{self.server_port}"
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificate)
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, request: object, client_address: object) -> None:
+        """Killed brokers reset their connections."""
+
+    def at(self, path: str) -> list[Request]:
+        return [request for request in self.requests if request.path == path]
+
+
+class World:
+    def __init__(self, directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+        self.directory, self.stack = directory, stack
+        self.target = self.add_target()
+
+    def add_target(self, certificate: pathlib.Path | None = None) -> Target:
+        target = Target(certificate)
+        self.stack.callback(target.shutdown)
+        return target
+
+    def node(self, name: str = "node", **settings: object) -> Any:
+        # An empty value would be left out of the file.
+        defaults = {
+            **dict.fromkeys([*NO_HTTP, "ksql.listeners"], " "),
+            "offsets.topic.num.partitions": 3,
+            "share.coordinator.state.topic.num.partitions": 3,
+            "push.allowed.urls": f"{self.target.url}/hooks",
+        }
+        node = nodes.Ottla(self.directory / name, defaults | {k.replace("_", "."): v for k, v in settings.items()})
+        self.stack.callback(node.stop, kill=True)
+        return node
+
+
+def queue(node: Any, *words: object) -> str:
+    return ottla("queue", *words, "--server", node.bootstrap).strip()
+
+
+def show(node: Any, name: str) -> Any:
+    return json.loads(queue(node, "show", name, "--format", "json"))
+
+
+def status(node: Any, name: str, field: str) -> Any:
+    return (show(node, name)["push"]["status"] or {}).get(field)
+
+
+def rejects(what: str, text: str, command: Callable[[], object]) -> None:
+    try:
+        command()
+    except CommandFailed as error:
+        assert text in str(error).split(": ", 1)[1], error
+        print(f"  {what}", flush=True)
+        return
+    raise AssertionError(f"{what}: it was accepted")
+
+
+def produce(servers: str, topic: str, records: list[dict[str, Any]]) -> None:
+    producer, errors = Producer({"bootstrap.servers": servers, "enable.idempotence": True, "log_level": 0}), []
+    for record in records:
+        producer.produce(topic, **record, on_delivery=lambda error, _: errors.append(error))
+    assert producer.flush(TIMEOUT_SECONDS) == 0 and not any(errors), errors
+
+
+def numbered(numbers: range, keys: int = 1000) -> list[dict[str, Any]]:
+    return [{"key": str(number % keys), "value": str(number)} for number in numbers]
+
+
+def threads(node: Any) -> list[str]:
+    return [path.read_text() for path in pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/comm")]
+
+
+def formats(world: World) -> None:
+    metrics = f"http://127.0.0.1:{nodes.free_port()}"
+    node, target = world.node(metrics_listeners=metrics).start().wait_ready(), world.target
+    ottla("topic", "create", "orders", "--server", node.bootstrap)
+    queue(node, "create", "plain")
+    assert not any("push" in name for name in threads(node))
+    fan_out = ["--topic", "orders", "--set", "queue.order=key"]
+    secret = queue(node, "create", "wrapped", *fan_out, "--push", f"{target.url}/hooks/a?token=1")
+    raw_secret = queue(node, "create", "raw", *fan_out, "--push", f"{target.url}/hooks/b", "--payload", "raw")
+    headers = [("Content-Type", b"text/plain"), ("Authorization", b"x"), ("bytes", b"\xff")]
+    values = ["größe".encode(), bytes(range(256)), b"", None, b"x" * 900_000]
+    produce(node.bootstrap, "orders", [{"key": "kü", "value": value, "headers": headers} for value in values])
+    expect("each queue of the topic gets every record", lambda: len(target.requests), 2 * len(values))
+    assert any("push" in name for name in threads(node))
+
+    wrapped, raw = target.at("/hooks/a?token=1"), target.at("/hooks/b")
+    assert [request.envelope().message.data for request in wrapped] == [value or b"" for value in values]
+    envelope = wrapped[0].envelope()
+    assert (envelope.subscription, envelope.delivery_attempt) == ("projects/ottla/subscriptions/wrapped", 1)
+    attributes = {"Content-Type": "text/plain", "Authorization": "x", "bytes-bin": "/w=="}
+    assert dict(envelope.message.attributes) == attributes
+    assert (envelope.message.ordering_key, envelope.message.message_id) == ("kü", wrapped[0].headers["webhook-id"])
+    assert abs(envelope.message.publish_time.timestamp() - time.time()) < TIMEOUT_SECONDS
+    assert [request.body for request in raw] == [value or b"" for value in values]
+    assert raw[0].headers["content-type"] == "text/plain" and "authorization" not in raw[0].headers
+    assert raw[0].headers["x-goog-pubsub-message-id"] == envelope.message.message_id
+    assert all(request.verifies(secret) and not request.verifies(raw_secret) for request in wrapped)
+    assert all(request.verifies(raw_secret) for request in raw)
+    assert not dataclasses.replace(raw[0], body=b"changed").verifies(raw_secret)
+    assert len({request.client_port for request in wrapped}) == 1, "the connection is not reused"
+
+    new, file = "whsec_" + base64.b64encode(os.urandom(32)).decode(), world.directory / "secrets"
+    file.write_text(f"{new}\n{secret}\n")
+    queue(node, "push", "secret", "wrapped", "--secret-file", file)
+
+    def is_signed_with_both() -> bool:
+        produce(node.bootstrap, "orders", numbered(range(1)))
+        return all(map(target.at("/hooks/a?token=1")[-1].verifies, [secret, new]))
+
+    expect("during a rotation both secrets verify", is_signed_with_both, True)
+    page = HTTP.open(f"{metrics}/metrics").read().decode()
+    assert 'ottla_push_failing{group="raw"} 0' in page and 'ottla_push_requests_total{group="raw",result="ack"}' in page
+    described = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--describe", "--group", "wrapped")
+    assert all(secret[6:] not in text for text in [described, queue(node, "show", "wrapped"), node.log.read_text()])
+
+
+def targets(world: World) -> None:
+    authority, target = certificates.Authority(world.directory / "ca"), world.target
+    trusted = world.add_target(authority.sign("trusted"))
+    misnamed = world.add_target(authority.sign("misnamed", host="other.example"))
+    allowed = f"{target.url}/hooks,{trusted.url},{misnamed.url}"
+    node = world.node(push_allowed_urls=allowed, push_ssl_truststore_location=authority.certificate)
+    node.start().wait_ready()
+    for path, text in [("/private", "push.allowed.urls"), ("/hooks/../private", ".. segment")]:
+        rejects(f"{path} is rejected", text, partial(queue, node, "create", "q", "--push", target.url + path))
+    ottla("topic", "create", "t", "--server", node.bootstrap)
+    urls = {kind: f"{target.url}/hooks/{kind}" for kind in ["redirect", "hang", "flood"]}
+    for name, url in (urls | {"trusted": f"{trusted.url}/a", "misnamed": f"{misnamed.url}/a"}).items():
+        queue(node, "create", name, "--topic", "t", "--push", url, "--timeout", "2s")
+    memory = node.resident_mib()
+    produce(node.bootstrap, "t", numbered(range(200)))
+    expect("a trusted certificate is accepted, while other targets hang", lambda: len(trusted.requests), 200)
+    expect("an endless response counts by its status", lambda: show(node, "flood")["depth"], 0)
+    for name, text in [("redirect", "redirects are not followed"), ("hang", "no response"), ("misnamed", "TLS")]:
+        expect(f"{name} is failing", partial(status, node, name, "state"), "failing")
+        assert text in status(node, name, "error")
+    assert not misnamed.requests and not target.at("/private") and len(target.at("/hooks/flood")) == 200
+    assert show(node, "hang")["in_flight"] <= 8 and node.resident_mib() - memory < 64
+
+
+def permissions(world: World) -> None:
+    node, target, address = world.node(), world.target, f"127.0.0.1:{nodes.free_port()}"
+    controller = f"CONTROLLER://127.0.0.1:{node.controller_port}"
+    node.settings |= {
+        "listeners": f"PLAINTEXT://{node.bootstrap},{controller},SASL_PLAINTEXT://{address}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+        "super.users": "User:ANONYMOUS",
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    }
+    node.start().wait_ready()
+    login, url = world.directory / "ann.properties", f"{target.url}/hooks/a"
+    login.write_text(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config="
+        'org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="secret";\n'
+    )
+
+    def tool(name: str, words: str) -> None:
+        ottla(name, "--bootstrap-server", node.bootstrap, *words.split())
+
+    def ann(words: str) -> str:
+        return ottla(*words.split(), "--server", address, "--config", login)
+
+    tool("kafka-configs", "--alter --user ann --add-config SCRAM-SHA-512=[password=secret]")
+    own = "--topic ann. --topic dlq.ann. --group ann. --resource-pattern-type prefixed"
+    tool("kafka-acls", f"--add --allow-principal User:ann --operation All {own}")
+    tool("kafka-acls", "--add --allow-principal User:ann --operation Describe --topic salaries")
+    ottla("topic", "create", "salaries", "--server", node.bootstrap)
+    queue(node, "create", "ann.pay", "--topic", "salaries", "--push", f"{target.url}/hooks/payroll")
+    queue(node, "create", "hidden")
+    ann(f"queue create ann.jobs --push {url}")
+    assert show(node, "ann.jobs")["push"]["principal"] == "User:ann"
+    assert [it["name"] for it in json.loads(ann("queue list --format json"))] == ["ann.jobs", "ann.pay"]
+    aim = f"config set group ann.jobs push.url={url}"
+    for what, text, words in [
+        ("a topic that she may not read", "Read on topic", f"{aim} push.topic=salaries"),
+        ("her target in the administrator's subscription", "Read on topic", f"queue push set ann.pay {url}"),
+        ("the target alone", "together", f"config set group ann.pay push.url={url}"),
+        ("the topic alone", "together", "config set group ann.jobs push.topic=salaries"),
+        ("another principal", "Alter on the cluster", f"{aim} push.topic=ann.jobs push.principal=User:ANONYMOUS"),
+    ]:
+        rejects(f"ann cannot set {what}", text, partial(ann, words))
+    sasl = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "ann"}
+    admin = AdminClient({"bootstrap.servers": address, **sasl, "sasl.password": "secret"})
+    replaced = ConfigResource("group", "ann.jobs", {"push.url": url, "push.topic": "salaries"})
+    assert "Read on topic" in str(admin.alter_configs([replaced])[replaced].exception()), "the older AlterConfigs"
+
+    produce(node.bootstrap, "ann.jobs", numbered(range(3)))
+    expect("her own records are pushed", lambda: len(target.at("/hooks/a")), 3)
+    denial = "--deny-principal User:ann --operation Read --topic ann.jobs"
+    tool("kafka-acls", f"--add {denial}")
+    expect("an ACL blocks it", lambda: status(node, "ann.jobs", "error"), "User:ann is denied Read on topic ann.jobs")
+    produce(node.bootstrap, "ann.jobs", numbered(range(3)))
+    produce(node.bootstrap, "salaries", numbered(range(3)))
+    expect("the administrator's subscription is unchanged", lambda: len(target.at("/hooks/payroll")), 3)
+    assert len(target.at("/hooks/a")) == 3
+    tool("kafka-acls", f"--remove --force {denial}")
+    expect("it continues without that ACL", lambda: len(target.at("/hooks/a")), 6)
+
+
+def kills(world: World) -> None:
+    target, records, keys = world.target, 600, 20
+    factors = ["default", "offsets.topic", "share.coordinator.state.topic"]
+    cluster = [world.node(f"node{number}", node_id=number) for number in (1, 2, 3)]
+    voters = ",".join(f"{node.settings['node.id']}@127.0.0.1:{node.controller_port}" for node in cluster)
+    for node in cluster:
+        node.settings |= {f"{name}.replication.factor": 3 for name in factors}
+        node.settings |= {"controller.quorum.voters": voters, "min.insync.replicas": 2}
+        node.start()
+
+    def is_in_sync() -> bool:
+        words = ["--bootstrap-server", cluster[0].bootstrap, "--describe", "--under-replicated-partitions"]
+        return not ottla("kafka-topics", *words).strip()
+
+    def received() -> list[int]:
+        return [int(request.body) for request in target.requests]
+
+    servers = ",".join(node.wait_ready().bootstrap for node in cluster)
+    expect("the queue is created", lambda: queue(cluster[0], "create", "jobs", "--partitions", 3, "--order", "key"), "")
+    queue(cluster[0], "push", "set", "jobs", f"{target.url}/hooks/slow", "--payload", "raw", "--max-in-flight", 8)
+    for turn, node in enumerate(cluster, 1):
+        expect("all replicas are in sync", is_in_sync, True)
+        produce(servers, "jobs", numbered(range((turn - 1) * records, turn * records), keys))
+        pusher, before = status(node, "jobs", "broker"), len(set(received()))
+        assert before < turn * records, "the kill comes too late to prove anything"
+        node.stop(kill=True)
+        began = time.monotonic()
+        what = f"all arrive after a kill of node {turn}, while node {pusher} pushes"
+        expect(what, lambda: sorted(set(received())), list(range(turn * records)))
+        print(f"    within {time.monotonic() - began:.0f} s", flush=True)
+        node.start().wait_ready()
+    expect("the queue is empty", lambda: [show(cluster[0], "jobs")[it] for it in ("depth", "dead_letters")], [0, 0])
+    for key in range(keys):
+        numbers = [number for number in received() if number % keys == key]
+        assert numbers == sorted(numbers), f"key {key} is out of order: {numbers}"
+    print(f"  {len(received()) - 3 * records} of {3 * records} records came twice, and none out of order")
+
+
+CASES = {case.__name__: case for case in [formats, targets, permissions, kills]}
+
+
+def main() -> None:
+    for name in sys.argv[1:] or CASES:
+        print(name, flush=True)
+        directory = pathlib.Path(tempfile.mkdtemp(prefix=f"ottla-queues-{name}-"))
+        with contextlib.ExitStack() as stack:
+            try:
+                CASES[name](World(directory, stack))
+            except BaseException:
+                print(f"the logs are in {directory}", file=sys.stderr)
+                raise
+        shutil.rmtree(directory)
+
+
+if __name__ == "__main__":
+    main()
