@@ -6,7 +6,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use log::{MetaProperties, checkpoint, clean_shutdown, partition_metadata, producer_snapshot};
-use log::{TopicPartition, txn_index};
+use log::{TopicPartition, encryption_metadata, txn_index};
 use records::crc32c;
 
 // The first byte chooses the kind of file; the rest is its content.
@@ -22,6 +22,12 @@ fuzz_target!(|data: &[u8]| {
             }
         }
         3 => {
+            if let Ok(key) = encryption_metadata::decode(file) {
+                assert_eq!(
+                    encryption_metadata::decode(&encryption_metadata::encode(&key)),
+                    Ok(key)
+                );
+            }
             if let Ok(Some(id)) = partition_metadata::decode(file) {
                 assert_eq!(
                     partition_metadata::decode(&partition_metadata::encode(id)),

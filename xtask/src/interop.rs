@@ -16,6 +16,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--amqp", "interop/amqp_suite.py"),
     ("--answers", "interop/answers.py"),
     ("--backup", "interop/backup.py"),
+    ("--encryption", "interop/encryption.py"),
     ("--mirror", "interop/mirror.py"),
     ("--cdc", "interop/cdc.py"),
     ("--binlog", "interop/cdc/binlog.py"),

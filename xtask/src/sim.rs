@@ -1,7 +1,8 @@
 //! `sim [--cluster] [--seeds N] [--from S] [--seed S] [--twice] [--log FILTER] [--events TEXT]
 //! [--dev]`: runs N seeds of the simulation (1,000 by default) on all cores, starting with S; with
 //! `--cluster` those of three nodes that replicate, with `--disks` those in which they start with
-//! the wrong directories, with `--tiered` those with an object store, with `--queues` a queue.
+//! the wrong directories, with `--tiered` those with an object store, with `--queues` a queue,
+//! with `--encrypted` those with encryption at rest.
 //!
 //! `sim --mirror [--seeds N] [--from S]`: runs the tests of mirror links, with N seeds of two clusters.
 //!
@@ -55,7 +56,7 @@ impl Arguments {
                 "--canaries" => parsed.canaries = true,
                 "--mirror" => parsed.mirror = true,
                 "--dev" => parsed.dev = true,
-                "--twice" | "--cluster" | "--disks" | "--queues" | "--tiered" => {
+                "--twice" | "--cluster" | "--disks" | "--queues" | "--tiered" | "--encrypted" => {
                     parsed.rest.push(argument.clone())
                 }
                 "--log" | "--events" => parsed.rest.extend([argument.clone(), value()?.clone()]),

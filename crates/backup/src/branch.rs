@@ -18,6 +18,7 @@ use crate::fetch::{Cursor, Event, Reader};
 use crate::import::Importer;
 use crate::metadata::TopicSettings;
 use crate::repository::try_all;
+use crate::topic_keys::ENCRYPTION_KEY;
 use crate::{Error, Progress, gate, topics};
 
 /// How long a replica gets to learn that the branch point is committed.
@@ -104,7 +105,8 @@ impl Branch<'_> {
         )
         .await?;
         let is_compacted = settings.get("cleanup.policy").contains("compact");
-        let result = self.complete(staged, is_compacted.then_some(hold), progress).await;
+        let (hold, key) = (is_compacted.then_some(hold), settings.get(ENCRYPTION_KEY));
+        let result = self.complete(staged, key, hold, progress).await;
         match result {
             Ok(_) => gate::configure(cluster, &[(self.name.clone(), settings.own(false))]).await?,
             Err(_) => _ = Admin::new(cluster).delete_topics(std::slice::from_ref(&self.name)).await,
@@ -221,6 +223,7 @@ impl Branch<'_> {
     async fn complete(
         &self,
         staged: Option<Vec<StageBranchResponse>>,
+        parent_key: &str,
         hold: Option<&mut Hold>,
         progress: &Progress,
     ) -> Result<Branched, Error> {
@@ -228,6 +231,12 @@ impl Branch<'_> {
         let layout =
             retrying(self.cluster.env(), &|| Box::pin(Layout::with_all(self.cluster, names)))
                 .await?;
+        // The controller may have given it a key that the parent's segments do not have.
+        let settings =
+            retrying(self.cluster.env(), &|| Box::pin(TopicSettings::of(self.cluster, names)))
+                .await?;
+        let staged =
+            staged.filter(|_| settings.values().all(|it| it.get(ENCRYPTION_KEY) == parent_key));
         let mut branched = Branched { partitions: self.ends.len(), ..Branched::default() };
         let ends = match &staged {
             Some(staged) => {

@@ -26,6 +26,7 @@ mod repository;
 mod restore;
 mod schedule;
 mod secrets;
+mod topic_keys;
 mod topics;
 mod verify;
 

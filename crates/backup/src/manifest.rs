@@ -1,4 +1,4 @@
-//! The stored format of a backup, version 1.
+//! The stored format of a backup: version 1, or 2 if it has topics that are encrypted at rest.
 //!
 //! A manifest is two lines, each a CRC-32C in hexadecimal, a space and JSON: the [`Summary`], which
 //! a listing reads alone, and the [`Contents`]. It names *chunks*: runs of record batches, exactly
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// Raised by any change that an older reader must not ignore.
 const FORMAT: u32 = 1;
+const FORMAT_WITH_DATA_KEYS: u32 = 2;
 /// No summary line is longer.
 pub(crate) const SUMMARY_BYTES_MAX: u64 = 4_096;
 /// About eight million chunks.
@@ -65,8 +66,11 @@ pub(crate) struct Topic {
     /// After which records are deleted; negative for never.
     pub(crate) retention_ms: i64,
     pub(crate) delete_retention_ms: i64,
-    /// Whether its chunks are encrypted.
+    /// Whether its chunks are encrypted with the passphrase.
     pub(crate) is_secret: bool,
+    /// Encrypts its chunks, after the passphrase has. Wrapped by the key that `configs` names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) data_key: Option<String>,
     pub(crate) partitions: Vec<Partition>,
 }
 
@@ -167,7 +171,8 @@ impl Manifest {
     /// Fills in what of the summary follows from the contents, and returns the stored bytes.
     pub(crate) fn encode(&mut self) -> Bytes {
         let Manifest { summary, contents } = self;
-        summary.format = FORMAT;
+        let has_data_keys = contents.topics.iter().any(|topic| topic.data_key.is_some());
+        summary.format = if has_data_keys { FORMAT_WITH_DATA_KEYS } else { FORMAT };
         summary.topics = contents.topics.len();
         summary.partitions = contents.topics.iter().map(|topic| topic.partitions.len()).sum();
         summary.bytes = contents.chunks().map(|chunk| u64::from(chunk.size)).sum();
@@ -205,7 +210,7 @@ impl Summary {
         }
         let json = line(bytes, 0)?;
         match parse::<Version>(json)?.format {
-            FORMAT => parse(json),
+            FORMAT | FORMAT_WITH_DATA_KEYS => parse(json),
             other => Err(DecodeError::Version(other)),
         }
     }

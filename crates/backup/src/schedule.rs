@@ -28,6 +28,7 @@ pub struct ScheduleOptions {
     /// `None` keeps all backups.
     pub retention: Option<Duration>,
     pub passphrase: Option<Passphrase>,
+    pub key_store: Option<encryption::KeyStore>,
 }
 
 /// What a broker knows of its cluster's backups.
@@ -121,6 +122,7 @@ impl Schedule {
         self.lock().is_running = true;
         let options = CreateOptions {
             passphrase: self.options.passphrase.clone(),
+            key_store: self.options.key_store.clone(),
             ..CreateOptions::default()
         };
         let created =

@@ -1,4 +1,5 @@
-//! Encrypts the secrets of a backup with AES-256-GCM, under a key from PBKDF2-HMAC-SHA256.
+//! Encrypts the secrets of a backup with AES-256-GCM, under a key from PBKDF2-HMAC-SHA256, and
+//! the records of encrypted topics under their data keys.
 
 use std::num::NonZeroU32;
 
@@ -7,6 +8,7 @@ use aws_lc_rs::pbkdf2;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+use encryption::DataKey;
 use env::Env;
 
 use crate::Error;
@@ -37,6 +39,13 @@ impl Key {
     pub(crate) async fn new(env: &Env, passphrase: &Passphrase) -> Result<Self, Error> {
         let salt = BASE64_STANDARD.encode(env.random().uuid());
         Key::derive(env, passphrase, salt, ITERATIONS).await.ok_or_else(cannot_encrypt)
+    }
+
+    /// The key of the chunks of an encrypted topic. No passphrase leads to it.
+    pub(crate) fn of_topic(key: &DataKey) -> Result<Self, Error> {
+        let key = UnboundKey::new(&AES_256_GCM, &key.secret().derive("backup", &[]));
+        let key = LessSafeKey::new(key.map_err(|_| cannot_encrypt())?);
+        Ok(Key { key, salt: String::new(), iterations: 0 })
     }
 
     /// Returns the key of a backup and its credentials, or `None` if the passphrase is wrong.

@@ -1,6 +1,7 @@
 //! Backups, restores and branches of simulated clusters, as one test binary.
 
 mod branches;
+mod encrypted;
 mod faults;
 mod restores;
 mod support;

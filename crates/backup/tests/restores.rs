@@ -297,6 +297,7 @@ fn one_broker_takes_the_scheduled_backups_and_another_takes_over() {
                 interval: SECOND * 10,
                 retention: Some(SECOND * 35),
                 passphrase: None,
+                key_store: None,
             };
             Schedule::new(world.store.clone(), options)
         });

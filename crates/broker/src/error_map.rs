@@ -126,6 +126,7 @@ pub(crate) fn log(error: &log::Error) -> ErrorCode {
         log::Error::Io { .. }
         | log::Error::LowSpace { .. }
         | log::Error::NoSpace { .. }
+        | log::Error::NoKey { .. }
         | log::Error::Offline { .. }
         | log::Error::Malformed { .. }
         | log::Error::Locked(_)

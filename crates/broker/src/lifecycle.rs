@@ -288,7 +288,7 @@ fn registration(
     dirs: &LogDirs,
     introduction: Introduction,
 ) -> BrokerRegistrationRequest {
-    let supported = features::supported().map(|(name, range)| Feature {
+    let supported = features::of_broker().map(|(name, range)| Feature {
         name: Str::copy_from(name),
         min_supported_version: range.min,
         max_supported_version: range.max,

@@ -191,6 +191,7 @@ fn log_error(error: &log::Error) -> LogError {
         log::Error::Io { .. }
         | log::Error::LowSpace { .. }
         | log::Error::NoSpace { .. }
+        | log::Error::NoKey { .. }
         | log::Error::Offline { .. }
         | log::Error::Malformed { .. }
         | log::Error::Locked(_)

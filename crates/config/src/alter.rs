@@ -164,6 +164,7 @@ impl ServerConfig {
     }
 
     fn check_outcome(&self, name: &str, settings: DynamicSettings) -> Result<(), RequestError> {
+        self.check_placeholders(name.is_empty(), &settings)?;
         check_names(name.is_empty(), &settings)?;
         let outcome = if name.is_empty() {
             self.with_dynamic_strictly(settings, self.broker_settings().clone())?
@@ -173,6 +174,28 @@ impl ServerConfig {
         self.check_steps(&outcome)?;
         check_local_retention(&outcome)?;
         Ok(self.check_listeners(&outcome)?)
+    }
+
+    /// Config providers are resolved only at startup, so a new placeholder would be taken literally.
+    fn check_placeholders(&self, of_cluster: bool, next: &DynamicSettings) -> Result<(), Error> {
+        const PROVIDERS: &str = "config.providers";
+        let current = if of_cluster { self.cluster_settings() } else { self.broker_settings() };
+        let dynamic = [next, self.cluster_settings(), self.broker_settings()];
+        let lists = dynamic.into_iter().filter_map(|it| it.get(PROVIDERS)).map(String::as_str);
+        let lists = lists.chain(self.static_config().get(PROVIDERS));
+        let providers: HashSet<&str> = lists.flat_map(|it| it.split(',')).map(str::trim).collect();
+        let has_placeholder = |value: &str| {
+            let mut starts = value.split("${").skip(1).filter_map(|rest| rest.split_once(':'));
+            starts.any(|(provider, _)| providers.contains(provider))
+        };
+        let mut changed = next.iter().filter(|(name, value)| current.get(*name) != Some(value));
+        match changed.find(|(_, value)| has_placeholder(value)) {
+            Some((name, _)) => Err(Error::rejected(format!(
+                "Config providers are not resolved in dynamic settings; set {name} in the \
+                 configuration file"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Listeners cannot come, go or change while the broker runs.

@@ -103,6 +103,8 @@ struct Draft<'a> {
     name: &'a str,
     value: Option<String>,
     kind: Option<Kind>,
+    /// Whether the value came from a config provider.
+    is_provided: bool,
     read_only: bool,
     synonyms: Vec<EntrySynonym>,
     documentation: Option<&'static str>,
@@ -110,7 +112,7 @@ struct Draft<'a> {
 
 impl Draft<'_> {
     fn finish(self, query: &Query<'_>) -> Entry {
-        let sensitive = is_sensitive(self.kind);
+        let sensitive = self.is_provided || is_sensitive(self.kind);
         Entry {
             name: self.name.to_owned(),
             value: self.value.filter(|_| !sensitive),
@@ -177,14 +179,22 @@ impl ServerConfig {
     fn broker_draft<'a>(&self, name: &'a str, value: Option<String>) -> Draft<'a> {
         let row = names::broker_row(name);
         let kind = broker_kind(name);
+        let synonyms = self.broker_synonyms(name, is_sensitive(kind));
+        let is_provided = synonyms.first().is_some_and(|first| self.is_provided(first));
         Draft {
             name,
             value,
             kind,
+            is_provided,
             read_only: row.is_none_or(|row| row.mode == Mode::ReadOnly),
-            synonyms: self.broker_synonyms(name, is_sensitive(kind)),
+            synonyms,
             documentation: row.map(|row| row.doc),
         }
+    }
+
+    fn is_provided(&self, synonym: &EntrySynonym) -> bool {
+        synonym.source == ConfigSource::StaticBroker
+            && self.static_config().is_provided(&synonym.name)
     }
 
     /// What is set for a broker setting at each level, from its own name on.
@@ -212,8 +222,10 @@ impl ServerConfig {
         for source in levels {
             for name in &names {
                 if let Some(value) = level(source, name) {
-                    let value = (!sensitive).then_some(value);
-                    synonyms.push(EntrySynonym { name: (*name).to_owned(), value, source });
+                    let mut synonym =
+                        EntrySynonym { name: (*name).to_owned(), value: None, source };
+                    synonym.value = (!sensitive && !self.is_provided(&synonym)).then_some(value);
+                    synonyms.push(synonym);
                 }
             }
         }
@@ -336,7 +348,9 @@ impl Level<'_> {
                     synonyms.insert(0, EntrySynonym { name, value, source: self.source });
                 }
                 let documentation = row.map(|row| row.doc);
-                Draft { name, value, kind, read_only: false, synonyms, documentation }.finish(query)
+                let (is_provided, read_only) = (false, false);
+                Draft { name, value, kind, is_provided, read_only, synonyms, documentation }
+                    .finish(query)
             })
             .collect()
     }

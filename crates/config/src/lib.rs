@@ -4,6 +4,7 @@ mod alone;
 mod alter;
 mod client_metrics;
 mod describe;
+mod encryption;
 pub mod endpoint;
 pub mod environment;
 mod error;
@@ -27,6 +28,7 @@ pub use client_metrics::{ClientMatch, ClientMetricsConfig};
 pub use describe::{
     ConfigSource, Entry, EntrySynonym, Query, describe_broker_loggers, describe_client_metrics,
 };
+pub use encryption::{ENCRYPTION_KEY, EncryptionConfig, check_key_name};
 pub use environment::{Mapping, data_dir};
 pub use error::Error;
 pub use log_config::{

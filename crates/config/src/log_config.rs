@@ -15,6 +15,8 @@ typed! {
         compression_type: CompressionType = "compression.type",
         compression_zstd_level: i32 = "compression.zstd.level",
         delete_retention_ms: i64 = "delete.retention.ms",
+        /// Empty unless the topic is encrypted at rest.
+        encryption_key: String = "encryption.key",
         file_delete_delay_ms: i64 = "file.delete.delay.ms",
         /// Flush after this many records.
         flush_messages: i64 = "flush.messages",

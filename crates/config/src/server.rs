@@ -20,6 +20,7 @@ pub use areas::{
 };
 pub use listeners::{ListenerLimits, Listeners};
 
+use crate::encryption::EncryptionConfig;
 use crate::error::Error;
 use crate::log_config::TopicDefaults;
 use crate::names;
@@ -55,6 +56,7 @@ pub struct ServerConfig {
     pub topic_defaults: TopicDefaults,
     /// Replicas and leadership.
     pub replication: ReplicationConfig,
+    pub encryption: EncryptionConfig,
     /// Tiered storage.
     pub remote_log: RemoteLogConfig,
     /// Limits for the bandwidth of replication.
@@ -81,7 +83,8 @@ impl ServerConfig {
     /// For a value of the wrong type or out of bounds, a required setting that is missing, or
     /// settings that contradict each other (kafka-configs §1 item 10).
     pub fn new(statics: StaticConfig) -> Result<ServerConfig, Error> {
-        Self::build(statics, DynamicSettings::new(), DynamicSettings::new())
+        let config = Self::build(statics.clone(), DynamicSettings::new(), DynamicSettings::new());
+        config.map_err(|error| statics.conceal(error))
     }
 
     /// This configuration with other dynamic settings: those of the whole cluster, and those of
@@ -106,7 +109,7 @@ impl ServerConfig {
         cluster: DynamicSettings,
         broker: DynamicSettings,
     ) -> Result<ServerConfig, Error> {
-        Self::build(self.statics.clone(), cluster, broker)
+        Self::build(self.statics.clone(), cluster, broker).map_err(|it| self.statics.conceal(it))
     }
 
     fn build(
@@ -127,6 +130,7 @@ impl ServerConfig {
             log_manager: LogManagerConfig::read(&values)?,
             topic_defaults: TopicDefaults::of_broker(&values),
             replication: ReplicationConfig::read(&values)?,
+            encryption: EncryptionConfig::read(&values)?,
             remote_log: RemoteLogConfig::read(&values)?,
             throttle: ThrottleConfig::read(&values)?,
             quota: QuotaConfig::read(&values)?,

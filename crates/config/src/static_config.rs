@@ -45,6 +45,8 @@ pub struct StaticConfig {
 struct Entry {
     value: String,
     origin: Origin,
+    /// Whether a config provider supplied the value, or a part of it.
+    is_provided: bool,
 }
 
 impl fmt::Debug for Entry {
@@ -116,6 +118,17 @@ impl StaticConfig {
     /// # Errors
     /// [`Error::Syntax`] for the first source that cannot be read.
     pub fn from_sources(sources: Sources<'_>) -> Result<Self, Error> {
+        Self::from_sources_with(sources, &|_| Ok(()))
+    }
+
+    /// The same, with a step that [provides](Self::provide) values before others follow from them.
+    ///
+    /// # Errors
+    /// Also those of `resolve`.
+    pub fn from_sources_with(
+        sources: Sources<'_>,
+        resolve: &dyn Fn(&mut Self) -> Result<(), Error>,
+    ) -> Result<Self, Error> {
         let mut of_environment = Self::new();
         of_environment.set_environment(sources.environment, sources.mapping);
         let mut config = match sources.file {
@@ -135,6 +148,7 @@ impl StaticConfig {
         for argument in sources.overrides {
             config.set_argument(argument)?;
         }
+        resolve(&mut config)?;
         config.follow_voters();
         Ok(config)
     }
@@ -166,7 +180,42 @@ impl StaticConfig {
 
     /// Sets a value, and replaces an earlier one.
     pub fn set(&mut self, name: impl Into<String>, value: impl Into<String>, origin: Origin) {
-        self.entries.insert(name.into(), Entry { value: value.into(), origin });
+        self.entries.insert(name.into(), Entry { value: value.into(), origin, is_provided: false });
+    }
+
+    /// Replaces the value of a setting by what config providers made of it. From then on
+    /// `DescribeConfigs` and errors treat it as a secret.
+    pub fn provide(&mut self, name: &str, value: String) {
+        if let Some(entry) = self.entries.get_mut(name) {
+            (entry.value, entry.is_provided) = (value, true);
+        }
+    }
+
+    /// Whether the value that counts for `name` came from a config provider.
+    pub(crate) fn is_provided(&self, name: &str) -> bool {
+        self.entry_or_synonym(name).is_some_and(|entry| entry.is_provided)
+    }
+
+    /// Removes the values of config providers from an error.
+    pub(crate) fn conceal(&self, error: Error) -> Error {
+        const HIDDEN: &str = "[hidden]";
+        // Shorter ones would match parts of ordinary words and numbers.
+        const BYTES_MIN: usize = 4;
+        let conceal = |text: String| {
+            let provided = self.entries.values().filter(|entry| entry.is_provided);
+            let parts = provided.flat_map(|entry| entry.value.split(',')).map(str::trim);
+            parts
+                .filter(|part| part.len() >= BYTES_MIN)
+                .fold(text, |text, part| text.replace(part, HIDDEN))
+        };
+        match error {
+            Error::Invalid { name, value, reason } => {
+                let value = if self.is_provided(&name) { HIDDEN.to_owned() } else { value };
+                Error::Invalid { name, value, reason: conceal(reason) }
+            }
+            Error::Rejected(text) => Error::Rejected(conceal(text)),
+            other => other,
+        }
     }
 
     /// Sets the values of a properties file. If it has a name twice, the last value counts.
@@ -337,12 +386,16 @@ impl StaticConfig {
 
     /// Returns the value of `name`. `broker.id` and `node.id` stand for each other.
     pub(crate) fn value_or_synonym(&self, name: &str) -> Option<&str> {
+        self.entry_or_synonym(name).map(|entry| entry.value.as_str())
+    }
+
+    fn entry_or_synonym(&self, name: &str) -> Option<&Entry> {
         let synonym = match name {
             "node.id" => "broker.id",
             "broker.id" => "node.id",
-            other => return self.get(other),
+            other => return self.entries.get(other),
         };
-        self.get(name).or_else(|| self.get(synonym))
+        self.entries.get(name).or_else(|| self.entries.get(synonym))
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod broker;
 mod client_metrics;
+pub(crate) mod encryption;
 mod group;
 mod group_dynamic;
 mod http;
@@ -50,6 +51,7 @@ pub const BROKER: &[Area] = &[
     Area { title: "Quotas", rows: quota::ROWS },
     Area { title: "Security and TLS", rows: security::ROWS },
     Area { title: "SASL", rows: sasl::ROWS },
+    Area { title: "Encryption at rest", rows: encryption::ROWS },
     Area { title: "Tiered storage", rows: remote::ROWS },
     Area { title: "Metrics and health", rows: metrics::ROWS },
     Area { title: "Schema Registry, REST Proxy, Kafka Connect and console", rows: products::ROWS },

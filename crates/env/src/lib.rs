@@ -33,8 +33,8 @@ pub use backoff::Backoff;
 pub use clock::{Clock, Instant};
 pub use env::{Env, Executor, OsOptions, Worker};
 pub use files::{
-    DirEntry, DiskFault, DiskOperation, File, FileLock, Files, LockError, Metadata, OpenOptions,
-    SimDisk, Space, TempDir,
+    DirEntry, DiskFault, DiskOperation, File, FileLayer, FileLock, Files, LockError, Metadata,
+    OpenOptions, SimDisk, SimWrite, Space, TempDir, WriteObserver,
 };
 pub use network::{
     Datagrams, DetachedSocket, Layer, ListenError, ListenOptions, Listener, Network, Port,

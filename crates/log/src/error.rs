@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use encryption::Wanted;
 use env::LockError;
 
 use crate::Malformed;
@@ -62,6 +63,16 @@ pub enum Error {
         /// Where in the file.
         position: u64,
         /// What does not fit.
+        reason: String,
+    },
+    /// The log is encrypted, or is to be, and its key is not available. Its files stay as they are.
+    #[error("{}: {reason}", path.display())]
+    NoKey {
+        /// The replica directory, or a file in it.
+        path: PathBuf,
+        /// The data key that would help, if one would.
+        wanted: Option<Box<Wanted>>,
+        /// Why it is not available.
         reason: String,
     },
     /// A text file of a log directory cannot be understood.
@@ -167,6 +178,11 @@ impl Error {
 
     pub(crate) fn corrupt(path: impl Into<PathBuf>, position: u64, reason: impl ToString) -> Self {
         Self::Corrupt { path: path.into(), position, reason: reason.to_string() }
+    }
+
+    /// No key of the key store would help.
+    pub(crate) fn undecryptable(path: impl Into<PathBuf>, reason: impl ToString) -> Self {
+        Self::NoKey { path: path.into(), wanted: None, reason: reason.to_string() }
     }
 
     pub(crate) fn malformed(path: impl Into<PathBuf>) -> impl FnOnce(Malformed) -> Self {

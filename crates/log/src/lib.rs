@@ -1,7 +1,8 @@
 //! Kafka's log directory: segments, indexes, checkpoints, recovery.
 //!
 //! Everything on the disk is in Kafka's formats (kafka-storage §1 to §4), so that Apache Kafka and
-//! its tools read what is written here, and the other way round.
+//! its tools read what is written here, and the other way round. The exception are the segments of
+//! an encrypted log.
 //!
 //! - [`LogDirs`]: the directories of a node; their locks and identity; loading, making and
 //!   removing logs. [`LogDir`]: one of them, with its checkpoints.
@@ -37,12 +38,15 @@ pub use compaction::{
 pub use dir::LogDir;
 pub use dirs::branch::{BranchPoint, StagedBranch};
 pub use dirs::identity::check_identity;
+pub use dirs::locked::LockedLog;
 pub use dirs::stray::Stray;
 pub use dirs::{FailedReplica, Loaded, LoadedLog, LogDirs, LogDirsOptions, SettingsOf};
 pub use error::Error;
 pub use format::checkpoint::{Malformed, OffsetCheckpoint};
 pub use format::meta_properties::MetaProperties;
-pub use format::{checkpoint, clean_shutdown, meta_properties, partition_metadata};
+pub use format::{
+    checkpoint, clean_shutdown, encryption_metadata, meta_properties, partition_metadata,
+};
 pub use log::Log;
 pub use log::append::AppendInfo;
 pub use log::export::SegmentExport;

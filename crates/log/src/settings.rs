@@ -21,6 +21,8 @@ pub struct LogSettings {
     pub compact: bool,
     /// `remote.storage.enable`: the log may start below its first segment.
     pub tiered: bool,
+    /// `encryption.key`: the key of a log that is new. An existing log keeps the one it has.
+    pub encryption_key: Option<String>,
     /// `flush.messages`: this many unflushed records make a flush due.
     pub flush_messages: i64,
     /// `flush.ms`: after this time unflushed records make a flush due.
@@ -46,6 +48,7 @@ impl Default for LogSettings {
             index_interval_bytes: 4096,
             compact: false,
             tiered: false,
+            encryption_key: None,
             flush_messages: i64::MAX,
             flush_ms: i64::MAX,
             sync_appends: false,

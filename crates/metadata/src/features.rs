@@ -15,6 +15,9 @@ pub const GROUP_VERSION: &str = "group.version";
 pub const ELIGIBLE_LEADER_REPLICAS_VERSION: &str = "eligible.leader.replicas.version";
 /// Share groups (KIP-932).
 pub const SHARE_VERSION: &str = "share.version";
+/// Only in the registration of a broker, where it says that the broker obeys `encryption.key`. It is
+/// never finalized, and clients are not told of it.
+pub const ENCRYPTION: &str = "ottla.encryption";
 /// Streams groups (KIP-1071).
 pub const STREAMS_VERSION: &str = "streams.version";
 
@@ -78,6 +81,11 @@ pub fn supported() -> impl Iterator<Item = (&'static str, LevelRange)> {
         (feature.name, LevelRange { min: 0, max })
     });
     std::iter::once((MetadataVersion::FEATURE_NAME, metadata_version)).chain(others)
+}
+
+/// Returns the features with which a broker registers.
+pub fn of_broker() -> impl Iterator<Item = (&'static str, LevelRange)> {
+    supported().chain([(ENCRYPTION, LevelRange { min: 0, max: 1 })])
 }
 
 /// Returns the feature levels of a new cluster at `version`, sorted by name as Kafka writes them.

@@ -8,6 +8,7 @@ pub mod backup;
 pub mod cluster;
 pub mod connect;
 pub mod console;
+pub mod encryption;
 pub mod groups;
 pub mod logs;
 pub mod mirror;
@@ -47,6 +48,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Tiered storage", rows: tiered::ROWS },
     Area { title: "Brokers and controller", rows: cluster::ROWS },
     Area { title: "Metadata quorum", rows: quorum::ROWS },
+    Area { title: "Encryption at rest", rows: encryption::ROWS },
     Area { title: "Backups", rows: backup::ROWS },
     Area { title: "Mirror links", rows: mirror::ROWS },
     Area { title: "Process", rows: process::ROWS },

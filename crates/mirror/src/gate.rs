@@ -99,6 +99,8 @@ impl Settings {
         let surplus = self.0.iter().filter(|entry| {
             entry.config_source == SET_FOR_TOPIC
                 && is_copied(&entry.name)
+                // This cluster may have given it to the mirror, and it cannot change.
+                && *entry.name != *config::ENCRYPTION_KEY
                 && wanted.iter().all(|(name, _)| *name != entry.name)
         });
         set.chain(surplus.map(|entry| (entry.name.clone(), ConfigChange::Delete))).collect()

@@ -221,7 +221,7 @@ async fn claim_id(
 }
 
 fn claim(env: &Env, cluster_id: &str, broker_id: i32, mark: &Str) -> BrokerRegistrationRequest {
-    let supported = features::supported().map(|(name, range)| Feature {
+    let supported = features::of_broker().map(|(name, range)| Feature {
         name: Str::copy_from(name),
         min_supported_version: range.min,
         max_supported_version: range.max,

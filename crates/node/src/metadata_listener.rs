@@ -41,6 +41,10 @@ impl MetadataListener {
             let update = tokio::select! {
                 biased;
                 update = backlog.next() => update,
+                () = self.replicas.keys_changed() => {
+                    self.make_waiting().await;
+                    continue;
+                }
                 () = self.env.sleep_until(room_due) => {
                     self.make_waiting().await;
                     room_due = self.env.now() + ROOM_PAUSE;
@@ -89,11 +93,14 @@ impl MetadataListener {
         }
     }
 
-    /// Has logs made that found no room, and coordinators take up those that are theirs.
+    /// Has logs made that found no room or no key, and coordinators take up those that are theirs.
     async fn make_waiting(&self) {
         let replicas = Arc::clone(&self.replicas);
         if self.env.blocking(move || replicas.make_waiting()).await {
             self.broker.place_coordinators(&self.broker.image());
+            if !self.replicas.log_reports().is_empty() {
+                self.broker.tell_controller();
+            }
         }
     }
 }

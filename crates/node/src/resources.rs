@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use config::ServerConfig;
 use config::endpoint::{Endpoint, is_loopback};
+use encryption::{KeyStore, Keyring};
 use env::{Env, Executor};
 use log::LogDirs;
 use net::{BoundServer, Server};
@@ -64,8 +65,9 @@ impl Resources {
             (with_ports(&controllers, &bound), with_ports(&advertised, &bound));
 
         let options = settings::log_dirs(env, config, cluster_id);
-        let opening = env.clone();
-        let dirs = Arc::new(env.blocking(move || LogDirs::open(&opening, options)).await?);
+        let (opening, keyring) = (env.clone(), keyring(env, config)?);
+        let open = move || LogDirs::open_with_keys(&opening, options, keyring);
+        let dirs = Arc::new(env.blocking(open).await?);
         let metadata_dir = settings::metadata_dir(config);
         let directory_id = match dirs.dirs().iter().find(|dir| dir.path() == metadata_dir) {
             Some(dir) => dir.check_online().map(|()| dir.id())?,
@@ -82,6 +84,15 @@ impl Resources {
         format(env, config, &dirs, directory_id, voters, has_peers).await?;
         Ok(Self { dirs, directory_id, client_server, controller_server, advertised, controllers })
     }
+}
+
+/// Only brokers use keys, so a controller needs no token for the key store.
+fn keyring(env: &Env, config: &ServerConfig) -> Result<Keyring, StartError> {
+    let store = match config.node.process_roles.broker {
+        true => KeyStore::open(env, &config.encryption).map_err(StartError::Unsupported)?,
+        false => None,
+    };
+    Ok(Keyring::new(env, store))
 }
 
 /// Writes what a new cluster begins with into directories that are new.

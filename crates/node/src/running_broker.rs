@@ -174,9 +174,10 @@ impl RunningBroker {
 }
 
 /// What is done for the replicas from time to time.
-fn keep_replicas_up(env: &Env, replicas: &Arc<Replicas>, config: &ServerConfig) -> [Task<()>; 4] {
+fn keep_replicas_up(env: &Env, replicas: &Arc<Replicas>, config: &ServerConfig) -> [Task<()>; 5] {
     let replicas = || Arc::clone(replicas);
     [
+        env.spawn("keys", replicas().keep_keys(settings::ms(config.encryption.check_interval_ms))),
         env.spawn("retention", replicas().expire(settings::expiry(config))),
         env.spawn("upkeep", replicas().upkeep(settings::upkeep(config))),
         env.spawn("index repair", replicas().mend_indexes()),

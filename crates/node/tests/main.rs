@@ -9,6 +9,7 @@ mod cleanup;
 mod client;
 mod connection_limits;
 mod coordinators;
+mod encryption;
 mod full_disk;
 mod groups;
 mod log_dirs;

@@ -49,7 +49,9 @@ pub use partition::{
     ReadOutcome, RemoteState, ReplicaFetch, Subscription, TrafficCounts, TrafficSums,
     TransactionalBatch, Visibility,
 };
-pub use replicas::{DirectorySettingsOf, Replicas, ReplicasOptions, Staged, TopicSettingsOf};
+pub use replicas::{
+    DirectorySettingsOf, KeyFigures, Replicas, ReplicasOptions, Staged, TopicSettingsOf,
+};
 pub use retention::ExpiryIntervals;
 pub use scrubber::{ScrubFigures, Scrubber};
 pub use settings::{BrokerDefaults, TieredSettings, TopicSettings};

@@ -117,6 +117,7 @@ fn log_settings(config: &LogConfig, broker: BrokerDefaults) -> LogSettings {
         producer_id_expiration_ms: broker.producer_id_expiration_ms,
         compact: config.cleanup_policy.compact,
         tiered: config.remote_storage_enable,
+        encryption_key: Some(config.encryption_key.clone()).filter(|name| !name.is_empty()),
     }
 }
 

@@ -13,6 +13,7 @@
 
 mod audit;
 mod cluster;
+mod encrypted;
 mod faults;
 pub mod history;
 mod host;
@@ -30,6 +31,7 @@ mod workload;
 
 pub use audit::StoredPartition;
 pub use cluster::{DiskPlan, NodeFault, run_cluster, run_disks};
+pub use encrypted::run_encrypted;
 pub use faults::Fault;
 pub use plan::{Cleanup, ClientPlan, GroupProtocol, Plan, TopicPlan};
 pub use queues::{Place, QueueEvent, QueuePlan, run_queues};

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use env::{Random, SimDisk};
 use records::batches;
 
+use crate::encrypted::read_segment;
 use crate::history::Partition;
 use crate::logs;
 use crate::plan::Plan;
@@ -44,9 +45,8 @@ pub(crate) fn strike(disk: &SimDisk, plan: &Plan, random: &Random) -> Option<Rot
     let nth = random.below(segments.len() as u64) as usize;
     let (segment, file) = segments[nth].clone();
     let segment_end = segments.get(nth + 1).map_or(i64::MAX, |next| next.0 - 1);
-    let bytes = disk.files().read(&file).ok()?;
+    let (bytes, mut position) = read_segment(&disk.files(), &file)?;
     let mut found = Vec::new();
-    let mut position = 0;
     for batch in batches(&bytes) {
         let Ok(batch) = batch else { break };
         found.push((position, batch.size() as u64, batch.base_offset(), batch.last_offset()));

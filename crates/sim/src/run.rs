@@ -10,6 +10,7 @@ use env::{Random, Sim, SimNode, Task, watch};
 use wire::{ErrorCode, Str};
 
 use crate::audit::{self, StoredPartition};
+use crate::encrypted::{self, Writes};
 use crate::faults::{Fault, FaultTargets};
 use crate::history::{Entry, Event, History, Recorded};
 use crate::host::Host;
@@ -66,6 +67,7 @@ pub(crate) fn run_plan(plan: Plan) -> Outcome {
     sim.network().set_latency(Duration::ZERO..=Duration::from_millis(1));
     broker.set_blocking_delay(Duration::ZERO..=Duration::from_millis(plan.disk_ms));
     let history = History::new(sim.clock());
+    let writes = Writes::observe(&plan, std::slice::from_ref(&broker));
     let stage = Stage { plan: &plan, sim: &sim, broker: &broker, hosts: &hosts };
     let mut kept = sim.block_on(async {
         let host = Host::alone(&broker, &plan, &history);
@@ -81,6 +83,7 @@ pub(crate) fn run_plan(plan: Plan) -> Outcome {
             () = host.keep() => Vec::new(),
         }
     });
+    writes.report(&plan, &history);
     let history = history.take();
     for Entry { event, .. } in &history.entries {
         if let Event::BitRot(rotten) = event {
@@ -116,7 +119,8 @@ impl Stage<'_> {
         let (phase, phases) = watch::channel(Phase::Faults);
         let clients = start_clients(self.plan, self.hosts, history, &phases);
         history.add(None, Event::Phase("faults"));
-        tokio::join!(biased; self.do_harm(host, history), tiered::disturb(self.plan, history));
+        let keys = encrypted::disturb(self.plan, std::slice::from_ref(self.broker), history);
+        tokio::join!(biased; self.do_harm(host, history), tiered::disturb(self.plan, history), keys);
         calm_down(self.plan, history, &phase, QUIET_MAX).await;
         let ended = async {
             for client in clients {

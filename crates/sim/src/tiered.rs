@@ -47,7 +47,7 @@ pub fn run_tiered(seed: u64) -> Outcome {
     }
 }
 
-fn with_store(mut plan: Plan) -> Plan {
+pub(crate) fn with_store(mut plan: Plan) -> Plan {
     let random = Random::seeded(plan.seed ^ 0x7_1e4ed);
     let replicas = if plan.is_cluster() { "3" } else { "1" };
     let settings = [

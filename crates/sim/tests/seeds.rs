@@ -13,6 +13,8 @@ const DISK_SEEDS: u64 = 30;
 const TIERED_SEEDS: u64 = 12;
 /// The number of seeds with a queue.
 const QUEUE_SEEDS: u64 = 4;
+/// The number of seeds with encryption at rest.
+const ENCRYPTED_SEEDS: u64 = 8;
 
 fn sim(arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
@@ -57,6 +59,11 @@ fn no_seed_with_tiered_storage_breaks_an_invariant() {
 #[test]
 fn no_seed_with_a_queue_breaks_an_invariant() {
     no_seed_fails(QUEUE_SEEDS, &["--queues"]);
+}
+
+#[test]
+fn no_seed_with_encryption_breaks_an_invariant() {
+    no_seed_fails(ENCRYPTED_SEEDS, &["--encrypted"]);
 }
 
 #[test]

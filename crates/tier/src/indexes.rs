@@ -25,6 +25,18 @@ pub struct Indexes {
     pub transactions: Bytes,
     /// Only in segments that Ottla wrote in Aiven's layout.
     pub checksums: Option<ChunkChecksums>,
+    /// Of the batches. Only Aiven's layout has a place for it.
+    pub encryption: Option<ObjectEncryption>,
+}
+
+/// What is needed to decrypt a `.log` object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ObjectEncryption {
+    /// The name of a key in the key store.
+    pub key: String,
+    /// Wrapped by that key.
+    pub data_key: String,
+    pub salt: [u8; 32],
 }
 
 /// For each chunk, a checksum over the batch fields that have none.

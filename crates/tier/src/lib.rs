@@ -28,7 +28,7 @@ mod tests;
 pub use catalog::{Catalog, Position, Segments};
 pub use chunks::{BatchTable, ChunkIndex};
 pub use event::{Event, METADATA_TOPIC, Update, metadata_partition};
-pub use indexes::{ChunkChecksums, IndexWriter, Indexes};
+pub use indexes::{ChunkChecksums, IndexWriter, Indexes, ObjectEncryption};
 pub use layout::{Layout, ObjectKind};
 pub use manifest::{CompressedChunks, Manifest};
 pub use remote_log::{Piece, RemoteLog, epochs_between, restore_epochs};

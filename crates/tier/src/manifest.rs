@@ -13,11 +13,14 @@ use records::crc32c;
 use serde_json::{Map, Value, json};
 
 use crate::indexes::ChunkChecksums;
-use crate::{Error, Indexes, RemoteSegment};
+use crate::{Error, Indexes, ObjectEncryption, RemoteSegment};
 
 /// The indexes in the order of the object.
 const SECTIONS: [&str; 5] =
     ["offset", "timestamp", "producerSnapshot", "leaderEpoch", "transaction"];
+/// Tells Ottla's encryption from that of Aiven's plugin, which has the same field of the manifest.
+/// So the plugin and older releases reject the segment instead of serving ciphertext.
+const ENCRYPTION_FORMAT: &str = "ottla-1";
 /// The limit of Aiven's plugin for the list of chunk sizes.
 const CHUNK_LIST_BYTES_MAX: usize = 10 << 20;
 
@@ -25,6 +28,7 @@ const CHUNK_LIST_BYTES_MAX: usize = 10 << 20;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
     sections: [Range<usize>; 5],
+    encryption: Option<ObjectEncryption>,
     /// `None` if the `.log` object is the segment file.
     pub compressed: Option<CompressedChunks>,
 }
@@ -53,7 +57,7 @@ impl Manifest {
         let epochs = segment.epochs.iter();
         let epochs: Map<_, _> =
             epochs.map(|it| (it.epoch.to_string(), it.start_offset.into())).collect();
-        let manifest = json!({
+        let mut manifest = json!({
             "version": "1",
             "chunkIndex": {
                 "type": "fixed",
@@ -80,6 +84,14 @@ impl Manifest {
                 "segmentLeaderEpochs": epochs,
             },
         });
+        if let Some(ObjectEncryption { key, data_key, salt }) = &indexes.encryption {
+            manifest["encryption"] = json!({
+                "format": ENCRYPTION_FORMAT,
+                "key": key,
+                "wrappedDataKey": data_key,
+                "salt": STANDARD.encode(salt),
+            });
+        }
         (manifest.to_string().into(), object.into())
     }
 
@@ -88,9 +100,7 @@ impl Manifest {
         if manifest["version"] != "1" {
             return Err(Error::Unsupported(format!("manifest version {}", manifest["version"])));
         }
-        if !manifest["encryption"].is_null() {
-            return Err(Error::Unsupported("a segment written with encryption.enabled".to_owned()));
-        }
+        let encryption = encryption_of(&manifest["encryption"])?;
         let mut sections: [Range<usize>; 5] = Default::default();
         let mut end = 0;
         for (name, range) in SECTIONS.into_iter().zip(&mut sections) {
@@ -110,7 +120,7 @@ impl Manifest {
             Some(false) => None,
             None => return Err(invalid("compression")),
         };
-        Ok(Self { sections, compressed })
+        Ok(Self { sections, encryption, compressed })
     }
 
     /// Splits and verifies the `.indexes` object.
@@ -129,8 +139,30 @@ impl Manifest {
         };
         let [offsets, times, producer_snapshot, leader_epochs, transactions] =
             self.sections.clone().map(|range| object.slice(range));
-        Ok(Indexes { offsets, times, producer_snapshot, leader_epochs, transactions, checksums })
+        let encryption = self.encryption.clone();
+        Ok(Indexes {
+            offsets,
+            times,
+            producer_snapshot,
+            leader_epochs,
+            transactions,
+            checksums,
+            encryption,
+        })
     }
+}
+
+fn encryption_of(field: &Value) -> Result<Option<ObjectEncryption>, Error> {
+    if field.is_null() {
+        return Ok(None);
+    }
+    if field["format"] != ENCRYPTION_FORMAT {
+        return Err(Error::Unsupported("a segment written with encryption.enabled".to_owned()));
+    }
+    let text = |name| field[name].as_str().map(str::to_owned).ok_or_else(|| invalid(name));
+    let salt = STANDARD.decode(text("salt")?).ok().and_then(|salt| salt.try_into().ok());
+    let salt = salt.ok_or_else(|| invalid("salt"))?;
+    Ok(Some(ObjectEncryption { key: text("key")?, data_key: text("wrappedDataKey")?, salt }))
 }
 
 fn invalid(field: &str) -> Error {

@@ -6,6 +6,7 @@ mod upload;
 use std::collections::BTreeMap;
 
 use client::{BoxFuture, Cluster, Partitions};
+use encryption::KeyStore;
 use object_storage::Store;
 use wire::Str;
 
@@ -17,7 +18,7 @@ use crate::lock::{Lock, Purpose};
 use crate::manifest::{Contents, Manifest, Partition, Summary, Topic, format_time};
 use crate::metadata::{self, TopicSettings};
 use crate::secrets::{Key, Passphrase};
-use crate::{Error, Progress, gate, groups, topics};
+use crate::{Error, Progress, gate, groups, topic_keys, topics};
 
 /// Each attempt takes a new cut, and keeps what the one before has uploaded.
 const ATTEMPTS: usize = 4;
@@ -30,6 +31,8 @@ pub struct CreateOptions {
     pub secret_topics: Vec<String>,
     /// Uploads everything again, so that the backup shares no data with earlier ones.
     pub full: bool,
+    /// Needed if a topic is encrypted at rest.
+    pub key_store: Option<KeyStore>,
 }
 
 #[derive(Clone, Debug)]
@@ -97,7 +100,7 @@ async fn attempt(
         None => None,
     };
     let mut retry = brokers::Retry::new(env, brokers::RETRY_FOR);
-    let (manifest, cut, starts) = loop {
+    let (mut manifest, cut, starts) = loop {
         uploader.lock.keep().await?;
         match describe(cluster, &mut uploader.hold, options, key.as_ref()).await {
             Ok(described) => break described,
@@ -108,6 +111,9 @@ async fn attempt(
             })?,
         }
     };
+    let choosing =
+        topic_keys::choose(options.key_store.as_ref(), &mut manifest.contents, &mut base);
+    uploader.topic_keys = Box::pin(choosing).await?;
     (uploader.manifest, uploader.key) = (manifest, key);
     let [compacted, others] = continue_from(base, &mut uploader.manifest, &cut, &starts);
     let offsets = compacted.values().chain(others.values()).map(|it| (it.end - it.offset) as u64);
@@ -176,6 +182,7 @@ async fn describe(
                 },
                 delete_retention_ms: settings.number("delete.retention.ms"),
                 is_secret,
+                data_key: None,
                 partitions: vec![Partition::default(); layout.partitions.len()],
             });
         }
@@ -207,8 +214,12 @@ fn continue_from(
     let mut cursors = [BTreeMap::new(), BTreeMap::new()];
     for (nth, topic) in manifest.contents.topics.iter_mut().enumerate() {
         let name = Str::copy_from(&topic.name);
-        let mut before =
-            base.remove(&topic.id).filter(|it| it.is_secret == topic.is_secret).unwrap_or_default();
+        let mut before = base
+            .remove(&topic.id)
+            .filter(|it| {
+                it.is_secret == topic.is_secret && it.data_key.is_some() == topic.data_key.is_some()
+            })
+            .unwrap_or_default();
         let mut earlier = std::mem::take(&mut before.partitions).into_iter();
         for index in 0..topic.partitions.len() {
             let key = (name.clone(), index as i32);

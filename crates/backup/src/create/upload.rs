@@ -15,6 +15,7 @@ use crate::lock::Lock;
 use crate::manifest::{Chunk, MANIFEST_BYTES_MAX, Manifest, Partition};
 use crate::repository::{BACKUPS, PROGRESS, pack_key, try_all};
 use crate::secrets::Key;
+use crate::topic_keys::TopicKeys;
 use crate::{Error, Progress};
 
 const PACK_BYTES: usize = 16 << 20;
@@ -28,6 +29,7 @@ pub(super) struct Uploader<'a> {
     pub(super) lock: Lock,
     pub(super) hold: Hold,
     pub(super) key: Option<Key>,
+    pub(super) topic_keys: TopicKeys,
     /// It may name chunks that are still in `packs`.
     pub(super) manifest: Manifest,
     pub(super) has_saved: bool,
@@ -50,6 +52,7 @@ impl<'a> Uploader<'a> {
             lock,
             hold: Hold::new(cluster),
             key: None,
+            topic_keys: TopicKeys::new(),
             manifest: Manifest::default(),
             has_saved: false,
             packs: Vec::new(),
@@ -122,9 +125,7 @@ impl<'a> Uploader<'a> {
             }
             Event::Batches(run) => {
                 self.progress.add((run.end - partition.end) as u64, run.bytes.len() as u64);
-                partition
-                    .chunks
-                    .push(self.pack(&run, self.manifest.contents.topics[place.0].is_secret)?);
+                partition.chunks.push(self.pack(&run, place)?);
                 partition.end = run.end;
                 partition.last_epoch = Some(run.last_epoch).filter(|epoch| *epoch >= 0);
             }
@@ -142,12 +143,13 @@ impl<'a> Uploader<'a> {
         Ok(())
     }
 
-    fn pack(&mut self, run: &Run, is_secret: bool) -> Result<Chunk, Error> {
-        let env = self.cluster.env();
-        let bytes = match self.key.as_ref().filter(|_| is_secret) {
-            Some(key) => key.encrypt(env, &run.bytes)?,
-            None => run.bytes.clone(),
-        };
+    fn pack(&mut self, run: &Run, (topic, _): Place) -> Result<Chunk, Error> {
+        let (env, topic) = (self.cluster.env(), &self.manifest.contents.topics[topic]);
+        let mut bytes = run.bytes.clone();
+        for key in self.key.iter().filter(|_| topic.is_secret).chain(self.topic_keys.get(&topic.id))
+        {
+            bytes = key.encrypt(env, &bytes)?;
+        }
         let open = self.packs.pop_if(|(_, pack)| pack.len() + bytes.len() <= PACK_BYTES);
         let (id, mut pack) = open.unwrap_or_else(|| (env.random().u64(), Vec::new()));
         let chunk = Chunk {

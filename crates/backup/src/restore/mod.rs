@@ -11,6 +11,7 @@ mod time;
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{BoxFuture, Cluster};
+use encryption::KeyStore;
 use object_storage::Store;
 use wire::Str;
 use wire::extensions::ExportCredentialsResponse;
@@ -20,6 +21,7 @@ use crate::brokers::{Layout, retrying};
 use crate::gate::Settings;
 use crate::manifest::{Group, Manifest, Summary, Topic, format_time};
 use crate::secrets::{Key, Passphrase};
+use crate::topic_keys::{self, TopicKeys};
 use crate::{Error, metadata};
 
 #[derive(Clone, Debug, Default)]
@@ -39,6 +41,8 @@ pub struct RestoreOptions {
     pub passphrase: Option<Passphrase>,
     /// Leaves out what is encrypted, instead of asking for the passphrase.
     pub without_secrets: bool,
+    /// Needed if a topic was encrypted at rest.
+    pub key_store: Option<KeyStore>,
 }
 
 /// What a restore will do.
@@ -54,6 +58,7 @@ pub struct Plan {
     is_whole: bool,
     groups: Vec<Group>,
     key: Option<Key>,
+    topic_keys: TopicKeys,
     credentials: ExportCredentialsResponse,
     /// The commit markers that become abort markers, by producer ID and epoch.
     aborted: BTreeSet<(i64, i16)>,
@@ -96,6 +101,7 @@ impl Plan {
                 is_whole: options.topics.is_empty(),
                 groups: Vec::new(),
                 key: None,
+                topic_keys: TopicKeys::new(),
                 credentials: ExportCredentialsResponse::default(),
                 aborted: BTreeSet::new(),
             };
@@ -173,6 +179,9 @@ impl Plan {
     }
 
     async fn unlock(&mut self, options: &RestoreOptions) -> Result<(), Error> {
+        let sources: Vec<&Topic> = self.topics.iter().map(|topic| self.source(topic)).collect();
+        self.topic_keys =
+            Box::pin(topic_keys::unlock(options.key_store.as_ref(), &sources)).await?;
         let is_needed =
             self.is_whole || self.topics.iter().any(|topic| self.source(topic).is_secret);
         let secrets = self.manifest.contents.secrets.as_ref();

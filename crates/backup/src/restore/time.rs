@@ -187,10 +187,9 @@ impl Plan {
     /// Returns the batches of a chunk.
     pub(super) async fn read(&self, topic: &Topic, chunk: &Chunk) -> Result<Bytes, Error> {
         let stored = chunk.read(&self.store).await?;
-        if !topic.is_secret {
-            return Ok(stored);
-        }
-        let plain = self.key.as_ref().and_then(|key| key.decrypt(&stored));
+        let of_topic = topic.data_key.as_ref().map(|_| self.topic_keys.get(&topic.id));
+        let mut keys = of_topic.into_iter().chain(topic.is_secret.then_some(self.key.as_ref()));
+        let plain = keys.try_fold(stored, |stored, key| key?.decrypt(&stored));
         plain.ok_or_else(|| damaged(&self.store, &pack_key(chunk.pack), "it cannot be decrypted"))
     }
 }

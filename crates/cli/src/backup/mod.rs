@@ -2,11 +2,14 @@
 
 mod restore;
 
+use std::ffi::OsString;
 use std::time::Duration;
 
 use backup::{CreateOptions, Passphrase, Progress, Retention, Summary, format_time};
 use clap::{Args, Subcommand};
 use client::{ClientConfig, Cluster};
+use config::{EncryptionConfig, Origin, StaticConfig};
+use encryption::KeyStore;
 use env::Env;
 use kafka_tools::error::Error;
 use object_storage::{Store, process_variables};
@@ -85,6 +88,10 @@ pub struct Secrets {
     /// A file with the passphrase that encrypts users and connectors (or OTTLA_BACKUP_PASSPHRASE).
     #[arg(long, value_name = "FILE")]
     passphrase_file: Option<String>,
+    /// A properties file with the encryption.* settings of the key store, such as a broker's. It is
+    /// needed for topics that are encrypted at rest.
+    #[arg(long, value_name = "FILE")]
+    key_store: Option<String>,
 }
 
 /// A time of the command line.
@@ -132,6 +139,29 @@ impl Location {
 }
 
 impl Secrets {
+    fn key_store(&self, env: &Env) -> Result<Option<KeyStore>, Error> {
+        let Some(path) = &self.key_store else { return Ok(None) };
+        let wrong = |reason: String| Error::Refused(format!("{path} (--key-store): {reason}"));
+        let content = env.files().read(path).map_err(|error| wrong(error.to_string()))?;
+        // Only these: the secrets of a broker's other settings may not be readable here.
+        let mut settings = StaticConfig::new();
+        for it in config::properties::parse(&content).map_err(|error| wrong(error.to_string()))? {
+            if it.name.starts_with("encryption.") || it.name.starts_with("config.providers") {
+                settings.set(it.name, it.value, Origin::CommandLine);
+            }
+        }
+        let text = |(name, value): (OsString, OsString)| {
+            name.into_string().ok().zip(value.into_string().ok())
+        };
+        let environment: Vec<_> = std::env::vars_os().filter_map(text).collect();
+        let config = config_providers::resolve(env.files(), &environment, &mut settings)
+            .and_then(|()| EncryptionConfig::of(&settings))
+            .map_err(|error| wrong(error.to_string()))?;
+        let lacks =
+            || wrong("it sets neither encryption.key.file nor encryption.vault.url".to_owned());
+        KeyStore::open(env, &config).map_err(wrong)?.ok_or_else(lacks).map(Some)
+    }
+
     fn passphrase(&self, env: &Env) -> Result<Option<Passphrase>, Error> {
         let Some(path) = &self.passphrase_file else {
             return Ok(process_variables(env)(PASSPHRASE).map(Passphrase));
@@ -153,8 +183,8 @@ pub(super) async fn run(command: BackupCommand, context: &mut Context<'_>) -> Re
     let env = context.env.clone();
     match command {
         BackupCommand::Create { location, secrets, secret_topics, full } => {
-            let options =
-                CreateOptions { passphrase: secrets.passphrase(&env)?, secret_topics, full };
+            let (passphrase, key_store) = (secrets.passphrase(&env)?, secrets.key_store(&env)?);
+            let options = CreateOptions { passphrase, secret_topics, full, key_store };
             create(context, &location.open(&env)?, &options).await
         }
         BackupCommand::List { location } => list(context, &location.open(&env)?).await,

@@ -65,6 +65,7 @@ impl Restore {
             replication_factor: self.replicas,
             settings: settings.collect::<Result<_, _>>()?,
             passphrase: self.secrets.passphrase(&context.env)?,
+            key_store: self.secrets.key_store(&context.env)?,
             without_secrets: self.without_secrets,
         })
     }

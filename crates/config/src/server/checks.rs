@@ -11,6 +11,7 @@ use crate::typed::{Typed, Values};
 pub(super) fn check(config: &ServerConfig) -> Result<(), Error> {
     check_identity(config)?;
     check_logs(config)?;
+    config.encryption.check()?;
     check_replication(config)?;
     check_roles(config)?;
     check_advertised(config)?;

@@ -22,11 +22,9 @@ pub(super) const ROWS: &[Setting] = &[
         "Rack or availability zone of this broker, for rack-aware replica placement and follower \
          fetching.",
     ),
-    list("config.providers", "")
-        .items(Items::ANY)
-        .low()
-        .cluster_wide()
-        .doc("Config providers that resolve `${provider:path:key}` in values."),
+    list("config.providers", "").items(Items::ANY).low().cluster_wide().works().doc(
+        "Config providers that resolve `${provider:path:key}` in static settings, at startup.",
+    ),
     boolean("controlled.shutdown.enable", true)
         .doc("Transfer partition leadership to other brokers before shutting down."),
     class("create.topic.policy.class.name", "")

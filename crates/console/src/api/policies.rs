@@ -1,4 +1,4 @@
-//! Lists the cleanup policy and retention of all topics, which the survey does not need.
+//! Lists the cleanup policy, retention and encryption of all topics, which the survey does not need.
 
 use std::collections::BTreeMap;
 
@@ -14,6 +14,7 @@ use crate::error::Error;
 const TOPIC_RESOURCE: i8 = 2;
 const CLEANUP: &str = "cleanup.policy";
 const RETENTION: &str = "retention.ms";
+const ENCRYPTION_KEY: &str = "encryption.key";
 /// Topics in one request.
 const TOPICS_MAX: usize = 1_000;
 
@@ -25,7 +26,9 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
         let resources = topics.iter().map(|topic| DescribeConfigsResource {
             resource_type: TOPIC_RESOURCE,
             resource_name: topic.name.clone(),
-            configuration_keys: Some([CLEANUP, RETENTION].map(Str::from_static).into()),
+            configuration_keys: Some(
+                [CLEANUP, RETENTION, ENCRYPTION_KEY].map(Str::from_static).into(),
+            ),
             ..DescribeConfigsResource::default()
         });
         let request =
@@ -34,7 +37,10 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
             let value =
                 |name: &str| result.configs.iter().find(|it| it.name == name)?.value.as_deref();
             if let (Some(cleanup), Some(retention)) = (value(CLEANUP), value(RETENTION)) {
-                let policy = json!({"cleanup": cleanup, "retention_ms": retention});
+                let mut policy = json!({"cleanup": cleanup, "retention_ms": retention});
+                if let Some(key) = value(ENCRYPTION_KEY).filter(|key| !key.is_empty()) {
+                    policy["encryption_key"] = key.into();
+                }
                 policies.insert(result.resource_name.to_string(), policy);
             }
         }

@@ -20,6 +20,34 @@ pub struct File(Kind);
 enum Kind {
     Os(Arc<OsFile>),
     Sim(Arc<SimFile>),
+    Layered(Arc<Layered>),
+}
+
+/// Changes content on its way to and from a file, as encryption does. Each method does what the one
+/// of [`File`] with the same name does, on the file `below`.
+pub trait FileLayer: std::fmt::Debug + Send + Sync {
+    /// The bytes that the file below has before the content.
+    fn header_len(&self) -> u64;
+    fn read_at(&self, below: &File, buf: &mut [u8], offset: u64) -> io::Result<usize>;
+    fn write_vectored_at(
+        &self,
+        below: &File,
+        pieces: &[IoSlice<'_>],
+        offset: u64,
+    ) -> io::Result<()>;
+    fn set_len(&self, below: &File, len: u64) -> io::Result<()>;
+}
+
+#[derive(Debug)]
+struct Layered {
+    below: File,
+    layer: Arc<dyn FileLayer>,
+}
+
+impl Layered {
+    fn stored(&self, offset: u64) -> u64 {
+        offset.saturating_add(self.layer.header_len())
+    }
 }
 
 /// A real file that can be a part of a network frame.
@@ -35,6 +63,12 @@ impl File {
         Self(Kind::Sim(Arc::new(file)))
     }
 
+    /// Returns this file as seen through a layer. Its ranges are copied to sockets.
+    #[must_use]
+    pub fn layered(self, layer: Arc<dyn FileLayer>) -> Self {
+        Self(Kind::Layered(Arc::new(Layered { below: self, layer })))
+    }
+
     /// Returns a range of this file as a part of a message. A socket sends it without a copy if it
     /// can.
     #[must_use]
@@ -42,6 +76,7 @@ impl File {
         let source: Arc<dyn RangeSource> = match &self.0 {
             Kind::Os(file) => Arc::<OsFile>::clone(file),
             Kind::Sim(file) => Arc::<SimFile>::clone(file),
+            Kind::Layered(file) => Arc::<Layered>::clone(file),
         };
         FileRange { source, offset, len }
     }
@@ -54,6 +89,7 @@ impl File {
         match &self.0 {
             Kind::Os(file) => file.read_at(buf, offset),
             Kind::Sim(file) => file.read_at(buf, offset),
+            Kind::Layered(file) => file.layer.read_at(&file.below, buf, offset),
         }
     }
 
@@ -75,6 +111,9 @@ impl File {
         match &self.0 {
             Kind::Os(file) => file.0.write_all_at(buf, offset),
             Kind::Sim(file) => file.write_all_at(buf, offset),
+            Kind::Layered(file) => {
+                file.layer.write_vectored_at(&file.below, &[IoSlice::new(buf)], offset)
+            }
         }
     }
 
@@ -86,6 +125,7 @@ impl File {
     pub fn write_vectored_at(&self, pieces: &mut [IoSlice<'_>], offset: u64) -> io::Result<()> {
         match &self.0 {
             Kind::Os(file) => os::write_vectored_at(&file.0, pieces, offset),
+            Kind::Layered(file) => file.layer.write_vectored_at(&file.below, pieces, offset),
             Kind::Sim(file) => {
                 let joined: Vec<u8> =
                     pieces.iter().flat_map(|piece| piece.iter().copied()).collect();
@@ -101,6 +141,7 @@ impl File {
     pub fn begin_writeback(&self, offset: u64, len: u64) {
         match &self.0 {
             Kind::Os(file) => os::begin_writeback(&file.0, offset, len),
+            Kind::Layered(file) => file.below.begin_writeback(file.stored(offset), len),
             // On a simulated disk, data that is not synced may be lost or kept at any time, so
             // there is nothing to do.
             Kind::Sim(_) => {}
@@ -112,6 +153,7 @@ impl File {
     pub fn reserve(&self, offset: u64, len: u64) {
         match &self.0 {
             Kind::Os(file) => os::reserve(&file.0, offset, len),
+            Kind::Layered(file) => file.below.reserve(file.stored(offset), len),
             Kind::Sim(_) => {}
         }
     }
@@ -124,6 +166,7 @@ impl File {
     pub fn sync_data(&self) -> io::Result<()> {
         match &self.0 {
             Kind::Os(file) => file.0.sync_data(),
+            Kind::Layered(file) => file.below.sync_data(),
             Kind::Sim(file) => file.sync(),
         }
     }
@@ -135,6 +178,7 @@ impl File {
     pub fn sync_all(&self) -> io::Result<()> {
         match &self.0 {
             Kind::Os(file) => file.0.sync_all(),
+            Kind::Layered(file) => file.below.sync_all(),
             Kind::Sim(file) => file.sync(),
         }
     }
@@ -151,6 +195,7 @@ impl File {
         match &self.0 {
             Kind::Os(file) => file.0.metadata().map(|metadata| metadata.len()),
             Kind::Sim(file) => file.len(),
+            Kind::Layered(file) => Ok(file.below.len()?.saturating_sub(file.layer.header_len())),
         }
     }
 
@@ -166,6 +211,7 @@ impl File {
                 file.0.set_modified(SystemTime::UNIX_EPOCH + since)
             }
             Kind::Sim(file) => file.set_modified_ms(modified_ms.max(0)),
+            Kind::Layered(file) => file.below.set_modified_ms(modified_ms),
         }
     }
 
@@ -177,6 +223,7 @@ impl File {
         match &self.0 {
             Kind::Os(file) => file.0.set_len(len),
             Kind::Sim(file) => file.set_len(len),
+            Kind::Layered(file) => file.layer.set_len(&file.below, len),
         }
     }
 }
@@ -199,13 +246,19 @@ impl RangeSource for SimFile {
     }
 }
 
+impl RangeSource for Layered {
+    fn read_range(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        read_exact(buffer, offset, |buf, offset| self.layer.read_at(&self.below, buf, offset))
+    }
+}
+
 impl OsFile {
     /// Returns the real file behind a part of a frame, if it is one.
     pub(crate) fn of(source: &dyn RangeSource) -> Option<&std::fs::File> {
         let source: &dyn Any = source;
         match source.downcast_ref::<File>() {
             Some(File(Kind::Os(file))) => Some(&file.0),
-            Some(File(Kind::Sim(_))) => None,
+            Some(File(Kind::Sim(_) | Kind::Layered(_))) => None,
             None => source.downcast_ref::<Self>().map(|file| &file.0),
         }
     }

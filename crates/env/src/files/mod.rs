@@ -14,11 +14,11 @@ mod temp_dir;
 use std::io;
 use std::path::{Path, PathBuf};
 
-pub use file::File;
 pub(crate) use file::OsFile;
+pub use file::{File, FileLayer};
 pub use lock::{FileLock, LockError};
 pub use options::OpenOptions;
-pub use sim::{DiskFault, DiskOperation, SimDisk};
+pub use sim::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};
 pub use temp_dir::TempDir;
 
 /// Opens, lists, renames and removes files. Cheap to clone.

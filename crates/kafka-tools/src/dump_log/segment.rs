@@ -38,6 +38,10 @@ impl Batches {
     ) -> Result<Self, Error> {
         let failed = cannot_read(path);
         let file = files.open(path, OpenOptions::read()).map_err(&failed)?;
+        if encryption::is_encrypted(&file).map_err(&failed)? {
+            let reason = "the segment is encrypted (encryption.key); read it with a consumer";
+            return Err(unreadable(path, reason));
+        }
         let end = file.len().map_err(&failed)?.min(max_bytes);
         Ok(Self { file, path: path.to_owned(), buffer: Vec::new(), position, end, taken: 0 })
     }

@@ -3,7 +3,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use arc_swap::ArcSwapOption;
+use encryption::{DataKey, FileCipher, HEADER_BYTES, Undecryptable};
 
 use crate::dir::LogDir;
 use crate::{Error, SegmentFile};
@@ -17,6 +20,8 @@ pub(crate) struct Home {
     /// Whether the log directory counts this replica.
     counted: AtomicBool,
     written: Mutex<Written>,
+    /// The data key of an encrypted log, as its file has it. Set before any segment is opened.
+    pub(crate) key: ArcSwapOption<DataKey>,
 }
 
 /// What was written of the files that a flush replaces as a whole: the lock orders flushes, which
@@ -37,6 +42,7 @@ impl Home {
             closed: AtomicBool::new(false),
             counted: AtomicBool::new(false),
             written: Mutex::default(),
+            key: ArcSwapOption::empty(),
         }
     }
 
@@ -47,6 +53,17 @@ impl Home {
 
     pub(crate) fn segment_file(&self, file: SegmentFile, base_offset: i64) -> PathBuf {
         self.path().join(file.name(base_offset))
+    }
+
+    /// The encryption of another segment file; `None` if the log is not encrypted.
+    pub(crate) fn new_cipher(&self) -> Option<Arc<FileCipher>> {
+        let secret = self.key.load().as_ref()?.secret().clone();
+        Some(FileCipher::new(secret, &self.dir.encryption().random))
+    }
+
+    /// The bytes that a segment file has before its batches, if it has any.
+    pub(crate) fn header_bytes(&self) -> u64 {
+        if self.key.load().is_some() { HEADER_BYTES } else { 0 }
     }
 
     /// Lets the log directory count this replica, or not any more.
@@ -61,6 +78,15 @@ impl Home {
 
     pub(crate) fn written(&self) -> MutexGuard<'_, Written> {
         self.written.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Replaces a file in the directory, which is not renamed meanwhile. Waits for the disk.
+    pub(crate) fn write_atomically(&self, file: &str, bytes: &[u8]) -> Result<(), Error> {
+        let name = self.name.lock().unwrap_or_else(PoisonError::into_inner);
+        let path = self.dir.path().join(&**name).join(file);
+        let written = self.dir.files().write_atomically(&path, bytes);
+        drop(name);
+        self.written_to(&path, written)
     }
 
     /// Renames the directory.
@@ -87,7 +113,11 @@ impl Home {
 
     /// As [`LogDir::written`].
     pub(crate) fn written_to<T>(&self, path: &Path, result: io::Result<T>) -> Result<T, Error> {
-        self.dir.written(path, self.unless_gone(result)?)
+        match result.map_err(io::Error::downcast::<Undecryptable>) {
+            Ok(value) => Ok(value),
+            Err(Ok(reason)) => Err(Error::undecryptable(path, reason)),
+            Err(Err(error)) => self.dir.written(path, self.unless_gone(Err(error))?),
+        }
     }
 
     /// Takes the result of an I/O operation; an error takes the log directory offline.

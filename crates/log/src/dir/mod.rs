@@ -1,5 +1,6 @@
 //! One entry of `log.dirs`.
 
+pub(crate) mod encryption;
 pub(crate) mod home;
 pub(crate) mod open_files;
 pub(crate) mod space;
@@ -14,6 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use env::{FileLock, Files};
 use wire::Uuid;
 
+use crate::dir::encryption::Encryption;
 use crate::dir::open_files::OpenFiles;
 use crate::dir::space::Room;
 use crate::format::checkpoint::{OffsetCheckpoint, decode_offsets, encode_offsets};
@@ -29,6 +31,7 @@ pub(crate) struct FoundDir {
     pub(crate) id: Uuid,
     /// Its lock, or why it cannot be used.
     pub(crate) lock: Result<FileLock, Error>,
+    pub(crate) has_encrypted_logs: bool,
 }
 
 /// A log directory. Clones are the same directory.
@@ -56,6 +59,7 @@ struct State {
     kept_starts: Mutex<HashMap<TopicPartition, i64>>,
     /// Starts of logs that are here and nobody serves.
     unserved_starts: Mutex<HashMap<TopicPartition, i64>>,
+    encryption: Encryption,
     _lock: Option<FileLock>,
 }
 
@@ -84,6 +88,7 @@ impl LogDir {
         files: Files,
         open_files: Arc<OpenFiles>,
         min_free_bytes: Option<u64>,
+        encryption: Encryption,
     ) -> Self {
         let total = files.space(&found.path).ok().map(|space| space.total);
         let offline = OnceLock::new();
@@ -106,6 +111,7 @@ impl LogDir {
             cut: Mutex::default(),
             kept_starts: Mutex::default(),
             unserved_starts: Mutex::default(),
+            encryption,
             _lock: lock.ok(),
         }))
     }
@@ -180,6 +186,10 @@ impl LogDir {
 
     pub(crate) fn files(&self) -> &Files {
         &self.0.files
+    }
+
+    pub(crate) fn encryption(&self) -> &Encryption {
+        &self.0.encryption
     }
 
     pub(crate) fn open_files(&self) -> &OpenFiles {
@@ -267,6 +277,10 @@ impl LogDir {
         offsets: impl ExactSizeIterator<Item = (&'a TopicPartition, i64)>,
     ) -> Result<(), Error> {
         self.check_online()?;
+        let mut locked = self.encryption().locked().clone();
+        let mut offsets: Vec<_> = offsets.inspect(|(name, _)| _ = locked.remove(name)).collect();
+        offsets.extend(locked.iter().filter_map(|(name, it)| Some((name, it.offset(checkpoint)?))));
+        let offsets = offsets.into_iter();
         let mut cut = self.0.cut.lock().unwrap_or_else(PoisonError::into_inner);
         if checkpoint == OffsetCheckpoint::LogStartOffset {
             return self.write_log_starts(offsets);
@@ -442,12 +456,16 @@ impl LogDir {
     /// The file cannot be written; then the stop does not count as clean.
     pub fn mark_clean(&self, broker_epoch: i64) -> Result<(), Error> {
         self.check_online()?;
+        // A log that has waited for its key since a crash is yet to be recovered.
+        if self.encryption().locked().values().any(|locked| !locked.is_clean) {
+            return Ok(());
+        }
         let path = self.path().join(CLEAN_SHUTDOWN_FILE);
         let bytes = clean_shutdown::encode(broker_epoch);
         self.written(&path, self.files().write_atomically(&path, &bytes))?;
         // From here on that file alone vouches for the directory, as in Apache Kafka.
         _ = self.files().remove_file(self.path().join(RUNNING_FILE));
-        Ok(())
+        self.unmark_if_plain()
     }
 
     /// Notes that the broker of this epoch uses the directory, so that the next process knows what

@@ -15,6 +15,7 @@ use wire::Uuid;
 use crate::dir::home::Home;
 use crate::dirs::LogDirs;
 use crate::format::checkpoint::{LEADER_EPOCH_CHECKPOINT, encode_leader_epochs};
+use crate::format::encryption_metadata::{self, ENCRYPTION_METADATA_FILE};
 use crate::format::partition_metadata::{self, PARTITION_METADATA_FILE};
 use crate::log::recovery::Known;
 use crate::log::{Log, cleaned_up_to, load};
@@ -146,6 +147,11 @@ impl BranchPoint {
     /// Returns the bytes of records that were linked.
     fn write_files(&self, files: &Files, path: &Path, tail: u32) -> io::Result<u64> {
         files.create_dir_all(path)?;
+        // The segments are shared as they are, so the data key is too.
+        if let Some(key) = self.last.home.key.load_full() {
+            let bytes = encryption_metadata::encode(key.newest().wrapped());
+            files.write_atomically(path.join(ENCRYPTION_METADATA_FILE), &bytes)?;
+        }
         // Without hard links in the file system, a copy does.
         let share = |segment: &Segment, file: SegmentFile| -> io::Result<bool> {
             let (from, to) = (segment.path(file), path.join(file.name(segment.base_offset)));
@@ -180,7 +186,10 @@ impl BranchPoint {
         let to = path.join(SegmentFile::Log.name(self.last.base_offset));
         match tail {
             0 => files.open(to, OpenOptions::create())?,
-            _ => copy(files, &self.last.open_to_read(SegmentFile::Log)?, tail.into(), &to)?,
+            _ => {
+                let len = self.last.home.header_bytes() + u64::from(tail);
+                copy(files, &self.last.open_to_read(SegmentFile::Log)?, len, &to)?
+            }
         };
         let epochs = self.epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset));
         // This also makes the links durable.
@@ -200,9 +209,10 @@ impl StagedBranch {
     /// for the disk.
     ///
     /// # Errors
-    /// Files cannot be written.
+    /// Files cannot be written, or the topic has another `encryption.key` than its parent.
     pub fn adopt(mut self, topic_id: Uuid, settings: Arc<LogSettings>) -> Result<Log, Error> {
         if let Some(log) = &mut self.log {
+            log.check_key(&settings)?;
             let (dir, name) = (log.dir().clone(), log.topic_partition().clone());
             let path = log.path().join(PARTITION_METADATA_FILE);
             let id = partition_metadata::encode(topic_id);

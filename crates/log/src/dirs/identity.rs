@@ -56,20 +56,27 @@ pub(crate) fn establish(env: &Env, options: &LogDirsOptions) -> Result<Identity,
     let cluster_id = cluster_id.unwrap_or_else(|| new_id(env).to_string());
     let mut dirs = Vec::new();
     for (path, lock, meta) in found {
+        let has_encrypted_logs = meta.as_ref().is_some_and(|meta| meta.has_encrypted_logs);
         let id = match meta.and_then(|meta| meta.directory_id) {
             Some(id) => id,
             None => {
                 let id = new_id(env);
                 let meta = MetaProperties::new(&*cluster_id, options.node_id, id);
+                let meta = MetaProperties { has_encrypted_logs, ..meta };
                 let file = path.join(META_PROPERTIES_FILE);
                 files.write_atomically(&file, &meta.encode()).map_err(Error::io(&file))?;
                 id
             }
         };
-        dirs.push(FoundDir { path, id, lock: Ok(lock) });
+        dirs.push(FoundDir { path, id, lock: Ok(lock), has_encrypted_logs });
     }
     let failed = failed.into_iter();
-    dirs.extend(failed.map(|(path, error)| FoundDir { path, id: Uuid::ZERO, lock: Err(error) }));
+    dirs.extend(failed.map(|(path, error)| FoundDir {
+        path,
+        id: Uuid::ZERO,
+        lock: Err(error),
+        has_encrypted_logs: false,
+    }));
     dirs.sort_by_key(|dir| options.dirs.iter().position(|path| *path == dir.path));
     Ok(Identity { cluster_id, is_new, dirs })
 }

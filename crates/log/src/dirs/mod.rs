@@ -2,6 +2,7 @@
 
 pub(crate) mod branch;
 pub(crate) mod identity;
+pub(crate) mod locked;
 pub(crate) mod promote;
 pub(crate) mod stray;
 
@@ -10,18 +11,20 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use encryption::{Keyring, Wanted};
 use env::Env;
 use wire::Uuid;
 
+use crate::dir::encryption::Encryption;
 use crate::dir::home::Home;
 use crate::dir::open_files::OpenFiles;
 use crate::dir::{LogDir, Stop};
 use crate::dirs::identity::Identity;
+use crate::dirs::locked::LockedLog;
 use crate::dirs::stray::Stray;
 use crate::format::checkpoint::OffsetCheckpoint;
-use crate::log::Log;
-use crate::log::load;
 use crate::log::recovery::Known;
+use crate::log::{Log, key, load};
 use crate::{CLUSTER_METADATA, Error, LogSettings, ReplicaDirName, ReplicaKind, TopicPartition};
 
 /// How the log directories are to be opened.
@@ -53,6 +56,7 @@ pub struct LogDirs {
     previous_broker_epoch: Option<i64>,
     recovery_threads_per_dir: usize,
     open_files: Arc<OpenFiles>,
+    keyring: Keyring,
 }
 
 /// Tells the settings of a topic's logs.
@@ -71,6 +75,8 @@ pub struct Loaded {
     pub strays: Vec<Stray>,
     /// Replicas that could not be loaded. Their directories stay as they are.
     pub failed: Vec<FailedReplica>,
+    /// Replicas whose keys are not available, with all other logs of their partitions.
+    pub locked: Vec<LockedLog>,
 }
 
 /// A log and what the checkpoints tell of it.
@@ -103,6 +109,18 @@ impl LogDirs {
     /// be read or written. Where another one tells which cluster this is, such a directory is only
     /// offline.
     pub fn open(env: &Env, options: LogDirsOptions) -> Result<Self, Error> {
+        Self::open_with_keys(env, options, Keyring::new(env, None))
+    }
+
+    /// The same with the keys of encrypted logs.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open).
+    pub fn open_with_keys(
+        env: &Env,
+        options: LogDirsOptions,
+        keyring: Keyring,
+    ) -> Result<Self, Error> {
         let open_files = Arc::new(OpenFiles::new(options.open_files_max));
         let Identity { cluster_id, is_new, dirs } = identity::establish(env, &options)?;
         let mut previous_broker_epoch = None;
@@ -126,7 +144,9 @@ impl LogDirs {
                 (None, None) => Stop::Crash,
             };
             let files = env.files().clone();
-            LogDir::new(found, stop, files, open_files.clone(), options.min_free_bytes)
+            let encryption =
+                Encryption::new(keyring.clone(), env.random().clone(), found.has_encrypted_logs);
+            LogDir::new(found, stop, files, open_files.clone(), options.min_free_bytes, encryption)
         });
         Ok(Self {
             env: env.clone(),
@@ -136,6 +156,7 @@ impl LogDirs {
             previous_broker_epoch,
             recovery_threads_per_dir: options.recovery_threads_per_dir.max(1),
             open_files,
+            keyring,
         })
     }
 
@@ -191,11 +212,10 @@ impl LogDirs {
         for worker in workers {
             loaded.extend(worker.await);
         }
-        let order = |log: &LoadedLog| {
-            (log.log.topic_partition().clone(), Reverse(log.log.log_end_offset()))
-        };
-        loaded.logs.sort_by_cached_key(order);
-        loaded.future.sort_by_cached_key(order);
+        if !loaded.locked.is_empty() {
+            Box::pin(self.load_encrypted(&mut loaded)).await;
+        }
+        loaded.sort();
         loaded
     }
 
@@ -292,7 +312,7 @@ impl LogDirs {
     /// once, in the background.
     ///
     /// # Errors
-    /// [`Error::Exists`], or files cannot be made.
+    /// [`Error::Exists`], [`Error::NoKey`] unless the keyring has its key, or files cannot be made.
     pub fn create(
         &self,
         dir: &LogDir,
@@ -334,8 +354,12 @@ impl LogDirs {
         if dir.checked(&path, dir.files().exists(&path))? {
             return Err(Error::Exists { path });
         }
+        if let Some(name) = &settings.encryption_key {
+            key::in_keyring(dir, &path, Wanted::AnyOf(name.clone()))?;
+        }
         let made = self.fill(dir, name, topic_partition, topic_id, settings);
-        if made.as_ref().is_err_and(Error::is_for_want_of_space) {
+        let passes = |it: &Error| it.is_for_want_of_space() || matches!(it, Error::NoKey { .. });
+        if made.as_ref().is_err_and(passes) {
             // Half a replica would stand in the way of the next try.
             let _ = dir.files().remove_dir_all(&path);
         }
@@ -430,7 +454,7 @@ struct Work {
 }
 
 impl Work {
-    fn next(&mut self) -> Option<(String, ReplicaKind, Known, i64)> {
+    fn next(&mut self) -> Option<Found> {
         let (name, ReplicaDirName { topic_partition, kind }) = self.names.pop_front()?;
         let of = |offsets: &HashMap<TopicPartition, i64>| offsets.get(&topic_partition).copied();
         // The checkpoints of this directory speak of the log in use, or else of the future one.
@@ -453,56 +477,72 @@ impl Work {
             clean: self.dir.was_clean(),
             now_ms: self.now_ms,
         };
-        Some((name, kind, known, high_watermark))
+        Some(Found { dir: self.dir.clone(), name, kind, known, high_watermark })
     }
 }
 
 /// Loads until nothing is left to do.
 fn load_all(work: &Mutex<Work>) -> Loaded {
     let mut loaded = Loaded::default();
-    loop {
-        let (dir, next) = {
-            let mut work = work.lock().unwrap_or_else(PoisonError::into_inner);
-            (work.dir.clone(), work.next())
+    let next = || work.lock().unwrap_or_else(PoisonError::into_inner).next();
+    std::iter::from_fn(next).for_each(|found| found.load(&mut loaded));
+    loaded
+}
+
+/// A replica directory, and what the checkpoints tell of it.
+#[derive(Clone, Debug)]
+struct Found {
+    dir: LogDir,
+    name: String,
+    kind: ReplicaKind,
+    known: Known,
+    high_watermark: i64,
+}
+
+impl Found {
+    fn load(self, loaded: &mut Loaded) {
+        let Self { dir, name, known, .. } = &self;
+        let path = dir.path().join(name);
+        let into = match self.kind {
+            ReplicaKind::Delete => return dir.remove_later(path, i64::MIN),
+            ReplicaKind::Stray => return loaded.strays.push(Stray::new(self.dir, self.name)),
+            ReplicaKind::Current => &mut loaded.logs,
+            ReplicaKind::Future => &mut loaded.future,
         };
-        let Some((name, kind, known, high_watermark)) = next else { return loaded };
-        let path = dir.path().join(&name);
-        let topic_partition = known.topic_partition.clone();
-        match kind {
-            ReplicaKind::Delete => dir.remove_later(path, i64::MIN),
-            ReplicaKind::Stray => loaded.strays.push(Stray::new(dir, name)),
-            ReplicaKind::Current | ReplicaKind::Future => {
-                let log_start_offset = known.log_start_offset;
-                let result = match dir.check_online() {
-                    Ok(()) => load::load(Arc::new(Home::new(dir.clone(), name)), known),
-                    Err(error) => Err(error),
-                };
-                match result {
-                    Ok(log) => {
-                        let range = log.log_start_offset()..=log.log_end_offset();
-                        let high_watermark = high_watermark.clamp(*range.start(), *range.end());
-                        let into = match kind {
-                            ReplicaKind::Future => &mut loaded.future,
-                            _ => &mut loaded.logs,
-                        };
-                        into.push(LoadedLog { log, high_watermark });
-                    }
-                    Err(error) => {
-                        tracing::error!("cannot load the log of {topic_partition}: {error}");
-                        dir.keep_start_of_unserved(&topic_partition, log_start_offset);
-                        loaded.failed.push(FailedReplica { topic_partition, path, error });
-                    }
-                }
+        let home = Arc::new(Home::new(dir.clone(), name.as_str()));
+        match dir.check_online().and_then(|()| load::load(home, known.clone())) {
+            Ok(log) => {
+                let high_watermark =
+                    self.high_watermark.clamp(log.log_start_offset(), log.log_end_offset());
+                into.push(LoadedLog { log, high_watermark });
+            }
+            Err(Error::NoKey { wanted, reason, .. }) => {
+                loaded.locked.push(LockedLog::new(self, wanted.map(|wanted| *wanted), reason));
+            }
+            Err(error) => {
+                let topic_partition = known.topic_partition.clone();
+                tracing::error!("cannot load the log of {topic_partition}: {error}");
+                dir.keep_start_of_unserved(&topic_partition, known.log_start_offset);
+                loaded.failed.push(FailedReplica { topic_partition, path, error });
             }
         }
     }
 }
 
 impl Loaded {
+    fn sort(&mut self) {
+        let order = |log: &LoadedLog| {
+            (log.log.topic_partition().clone(), Reverse(log.log.log_end_offset()))
+        };
+        self.logs.sort_by_cached_key(order);
+        self.future.sort_by_cached_key(order);
+    }
+
     fn extend(&mut self, other: Self) {
         self.logs.extend(other.logs);
         self.future.extend(other.future);
         self.strays.extend(other.strays);
         self.failed.extend(other.failed);
+        self.locked.extend(other.locked);
     }
 }

@@ -11,6 +11,9 @@ use crate::format::checkpoint::{Malformed, text_of};
 pub const META_PROPERTIES_FILE: &str = "meta.properties";
 
 const VERSION: &str = "version";
+/// Version 1 with encrypted logs. Apache Kafka and older releases would truncate those as corrupt;
+/// they refuse the directory because this is not a number.
+const VERSION_ENCRYPTED: &str = "ottla-encrypted-1";
 const CLUSTER_ID: &str = "cluster.id";
 const NODE_ID: &str = "node.id";
 const BROKER_ID: &str = "broker.id";
@@ -30,6 +33,8 @@ pub struct MetaProperties {
     pub node_id: Option<i32>,
     /// The directory itself, unique in the cluster; absent in files of old releases.
     pub directory_id: Option<Uuid>,
+    /// Whether the directory may have encrypted logs.
+    pub has_encrypted_logs: bool,
 }
 
 impl MetaProperties {
@@ -40,6 +45,7 @@ impl MetaProperties {
             cluster_id: Some(cluster_id.into()),
             node_id: Some(node_id),
             directory_id: Some(directory_id),
+            has_encrypted_logs: false,
         }
     }
 
@@ -53,7 +59,9 @@ impl MetaProperties {
         if properties.0.is_empty() {
             return Err(Malformed::new(1, "the file is empty; restore it from a backup"));
         }
-        let version = properties.number(VERSION)?.unwrap_or(0);
+        let has_encrypted_logs =
+            properties.0.get(VERSION).is_some_and(|(_, text)| text.trim() == VERSION_ENCRYPTED);
+        let version = if has_encrypted_logs { 1 } else { properties.number(VERSION)?.unwrap_or(0) };
         if !(0..=1).contains(&version) {
             let (line, _) = properties.0[VERSION];
             return Err(Malformed::new(line, format!("unknown version {version}, expected 1")));
@@ -67,6 +75,7 @@ impl MetaProperties {
             cluster_id: properties.0.get(CLUSTER_ID).map(|(_, text)| text.clone()),
             node_id: properties.number(id)?,
             directory_id: directory_id.transpose()?,
+            has_encrypted_logs,
         };
         if version == 1 {
             let missing =
@@ -93,7 +102,10 @@ impl MetaProperties {
         if let Some(node_id) = &self.node_id {
             let _ = writeln!(text, "{id}={node_id}");
         }
-        let _ = writeln!(text, "{VERSION}={}", self.version);
+        let _ = match self.has_encrypted_logs {
+            true => writeln!(text, "{VERSION}={VERSION_ENCRYPTED}"),
+            false => writeln!(text, "{VERSION}={}", self.version),
+        };
         text.into_bytes()
     }
 }

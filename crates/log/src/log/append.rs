@@ -119,6 +119,10 @@ impl Log {
     ) -> Result<(), Error> {
         if matches!(written, Err(Error::NoSpace { .. })) {
             segment.log().set_len(position.into())?;
+            // The next segment will have these offsets, so a power loss must not bring them back.
+            if !segment.can_append() {
+                segment.log().sync()?;
+            }
         }
         written
     }

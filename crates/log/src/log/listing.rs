@@ -124,9 +124,9 @@ fn end_of_swap(home: &std::sync::Arc<Home>, base_offset: i64) -> Result<i64, Err
     let mut swap = path.into_os_string();
     swap.push(SegmentFileStage::Swap.suffix());
     let opened = home.dir.files().open(&swap, env::OpenOptions::write());
-    let file = home.checked(swap.as_ref(), opened)?;
-    let size = home.checked(swap.as_ref(), file.len())?;
     let segment = std::sync::Arc::new(Segment::new(home.clone(), base_offset));
+    let file = segment.content_of(home.checked(swap.as_ref(), opened)?);
+    let size = home.checked(swap.as_ref(), file.len())?;
     if let Some(handle) = segment.handle(SegmentFile::Log) {
         handle.put(std::sync::Arc::new(file));
     }

@@ -14,13 +14,14 @@ use crate::log::listing::{self, Listing};
 use crate::log::producer_snapshot::Snapshots;
 use crate::log::recovery::{End, Known, Recovery};
 use crate::log::repair::rebuild_indexes;
-use crate::log::{Log, Parts};
+use crate::log::{Log, Parts, key};
 use crate::segment::Segment;
 use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
 use crate::{Error, SegmentFile};
 
 /// Loads the log in an existing replica directory.
 pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
+    key::attach(&home, &known.settings)?;
     let listing = Listing::read(&home)?;
     let topic_id = if listing.has_metadata { read_topic_id(&home, &known)? } else { None };
     let mut segments = open_segments(&home, &listing, &known)?;
@@ -142,6 +143,7 @@ fn open_segments(
     for (&base_offset, files) in &listing.segments {
         let path = home.segment_file(SegmentFile::Log, base_offset);
         let size = home.checked(&path, home.dir.files().metadata(&path))?.len;
+        let size = size.saturating_sub(home.header_bytes());
         let size = u32::try_from(size).ok().filter(|size| *size <= i32::MAX as u32);
         let Some(size) = size else {
             return Err(Error::corrupt(path, 0, "the segment is larger than 2^31 bytes"));

@@ -26,8 +26,13 @@ impl Log {
         if !fits {
             return Ok(false);
         }
-        segment.log().write_all_at(batches, rotten.position)?;
-        segment.log().begin_writeback(rotten.position, batches.len() as u64)?;
+        match segment.home.new_cipher() {
+            Some(cipher) => segment.rewrite_with(&cipher, rotten.position, batches)?,
+            None => {
+                segment.log().write_all_at(batches, rotten.position)?;
+                segment.log().begin_writeback(rotten.position, batches.len() as u64)?;
+            }
+        }
         segment.rot.remove(stretch);
         Ok(true)
     }

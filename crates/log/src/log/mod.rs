@@ -4,6 +4,7 @@ pub(crate) mod append;
 pub(crate) mod cleaned_up_to;
 pub(crate) mod export;
 pub(crate) mod flush;
+pub(crate) mod key;
 pub(crate) mod listing;
 pub(crate) mod load;
 mod mend;
@@ -204,8 +205,11 @@ impl Log {
     }
 
     /// Puts other settings in force, from the next append on. A log that is no longer tiered starts
-    /// at its first segment.
-    pub fn set_settings(&mut self, settings: Arc<LogSettings>) {
+    /// at its first segment. Its `encryption_key` stays.
+    pub fn set_settings(&mut self, mut settings: Arc<LogSettings>) {
+        if settings.encryption_key != self.settings.encryption_key {
+            Arc::make_mut(&mut settings).encryption_key.clone_from(&self.settings.encryption_key);
+        }
         if self.settings.tiered && !settings.tiered {
             self.raise_log_start_offset(self.local_log_start_offset());
         }

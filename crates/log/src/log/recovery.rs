@@ -25,6 +25,7 @@ use crate::segment::txn_index;
 use crate::{Error, LogSettings, SegmentFile, TopicPartition};
 
 /// What is known of a log before its files are looked at.
+#[derive(Clone, Debug)]
 pub(crate) struct Known {
     pub(crate) topic_partition: TopicPartition,
     pub(crate) settings: Arc<LogSettings>,

@@ -58,6 +58,9 @@ impl Log {
         if size == 0 {
             return Ok(false);
         }
+        if !segment.can_append() {
+            return Ok(true);
+        }
         let (settings, active) = (&self.settings, &mut self.active);
         let entries_max = |size: usize| settings.segment_index_bytes as usize / size;
         // The time index keeps room for the entry that closing the segment adds.

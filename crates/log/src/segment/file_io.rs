@@ -40,9 +40,8 @@ impl SegmentIo<'_> {
     fn open(&self, options: OpenOptions) -> Result<Arc<File>, Error> {
         let home = &self.segment.home;
         let opened = self.segment.open(self.file, options);
-        let file = Arc::new(self.checked(opened)?);
-        if let Some(handle) = self.segment.handle(self.file) {
-            handle.put(file.clone());
+        let file = self.checked(opened)?;
+        if self.segment.handle(self.file).is_some() {
             let owner: Weak<Segment> = Arc::downgrade(self.segment);
             home.dir.open_files().opened(owner, self.file);
         }

@@ -1,6 +1,7 @@
 //! One segment: a file of batches and its indexes.
 
 pub(crate) mod active;
+mod encrypted;
 pub(crate) mod file_io;
 pub(crate) mod index;
 pub(crate) mod largest;
@@ -18,6 +19,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::{fmt, io};
 
+use arc_swap::ArcSwapOption;
+use encryption::FileCipher;
 use env::{File, OpenOptions};
 
 use crate::dir::home::Home;
@@ -48,6 +51,8 @@ pub(crate) struct Segment {
     /// Offsets in this segment are at or above this.
     pub(crate) base_offset: i64,
     log: Handle,
+    /// Of the batches, if the log is encrypted.
+    cipher: ArcSwapOption<FileCipher>,
     /// End offset (relative) and size in one word, so that the two always belong together.
     end: AtomicU64,
     pub(crate) offsets: Index<OffsetEntry>,
@@ -139,6 +144,7 @@ impl Segment {
         times: Index<TimeEntry>,
     ) -> Self {
         Self {
+            cipher: ArcSwapOption::new(home.new_cipher()),
             home,
             base_offset,
             log: Handle::default(),
@@ -433,17 +439,34 @@ impl Segment {
         path.into()
     }
 
-    /// Opens a file unless it was taken out of use.
-    pub(crate) fn open(&self, file: SegmentFile, options: OpenOptions) -> io::Result<File> {
+    /// Opens a file unless it was taken out of use, and keeps it if it has a handle.
+    pub(crate) fn open(&self, file: SegmentFile, options: OpenOptions) -> io::Result<Arc<File>> {
+        // Held until the handle is set, so that none is left of a file that was replaced.
         let stage = self.stage();
-        match (*stage, &self.before) {
+        let stored = self.open_in(*stage, file, options)?;
+        let opened =
+            Arc::new(if file == SegmentFile::Log { self.content_of(stored) } else { stored });
+        if let Some(handle) = self.handle(file) {
+            handle.put(opened.clone());
+        }
+        Ok(opened)
+    }
+
+    fn open_in(
+        &self,
+        stage: SegmentFileStage,
+        file: SegmentFile,
+        options: OpenOptions,
+    ) -> io::Result<File> {
+        match (stage, &self.before) {
             (SegmentFileStage::Deleted, _) => Err(io::ErrorKind::NotFound.into()),
-            (_, Some(before)) => before.open(file, options),
+            (_, Some(before)) => before.open_in(*before.stage(), file, options),
             (stage, None) => self.home.dir.files().open(self.path_in(file, stage), options),
         }
     }
 
     /// Opens a file for reading, also of a segment taken out of use whose files are still there.
+    /// Nothing is decrypted.
     pub(crate) fn open_to_read(&self, file: SegmentFile) -> io::Result<File> {
         let stage = self.stage();
         self.home.dir.files().open(self.path_in(file, *stage), OpenOptions::read())
@@ -468,7 +491,8 @@ impl Segment {
     pub(crate) fn reindexed(self: &Arc<Self>) -> Self {
         let (home, base_offset) = (self.home.clone(), self.base_offset);
         let reindexed = Self::build(home, base_offset, Index::in_memory(), Index::in_memory());
-        Self { before: Some(self.clone()), rot: self.rot.clone(), ..reindexed }
+        let cipher = ArcSwapOption::new(self.cipher.load_full());
+        Self { before: Some(self.clone()), rot: self.rot.clone(), cipher, ..reindexed }
     }
 
     /// Makes the files of a segment as far as they are not there.

@@ -10,6 +10,7 @@ mod compaction_crash;
 mod concurrency;
 mod damage;
 mod dirs;
+mod encrypted;
 mod identity;
 mod idle;
 mod model;

@@ -122,6 +122,7 @@ impl Controller {
         self.check_new_name(&topic.name)?;
         let mut configs = values(topic)?;
         let leader_epoch = take_initial_leader_epoch(&mut configs)?;
+        self.choose_encryption_key(&topic.name, &mut configs)?;
         let resource = ConfigResource::topic(topic.name.clone());
         let config_records = match configs.is_empty() {
             true => Vec::new(),

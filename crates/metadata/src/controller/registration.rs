@@ -79,6 +79,7 @@ impl Controller {
         if self.metadata_version().is_directory_assignment_supported() {
             self.check_log_dirs(request)?;
         }
+        self.check_joins_encrypted_topics(&request.features)?;
         self.check_features(request, quorum.kraft_version)?;
         let amended = existing.as_ref().filter(|old| old.incarnation_id == request.incarnation_id);
         let mut records = Vec::new();

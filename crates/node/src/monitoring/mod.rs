@@ -6,6 +6,7 @@
 mod backup;
 mod bind;
 mod cluster;
+mod encryption;
 mod groups;
 mod health;
 mod logs;

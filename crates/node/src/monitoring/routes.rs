@@ -70,6 +70,7 @@ async fn write(
         requests::write(&sources, &mut page).await;
         quotas::write(&sources, &mut page).await;
         logs::write(&sources, &mut page.text).await;
+        super::encryption::write(&sources, &mut page.text).await;
         tiered::write(&sources, &mut page).await;
         quorum::write(&sources, &mut page.text);
         backup::write(&sources, &mut page.text);

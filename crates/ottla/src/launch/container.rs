@@ -78,15 +78,19 @@ pub(crate) fn begin(
         _ if says_all => None,
         _ => Some(("the image default", DEFAULT.as_bytes())),
     };
-    let mut settings = StaticConfig::from_sources(Sources {
-        log_dir: "",
-        file,
-        secure: false,
-        environment: environment.clone(),
-        mapping,
-        listen: None,
-        overrides: Vec::new(),
-    })?;
+    let resolve = |it: &mut _| config_providers::resolve(&env::Files::os(), &environment, it);
+    let mut settings = StaticConfig::from_sources_with(
+        Sources {
+            log_dir: "",
+            file,
+            secure: false,
+            environment: environment.clone(),
+            mapping,
+            listen: None,
+            overrides: Vec::new(),
+        },
+        &resolve,
+    )?;
     let is_set = |name| settings.get(name).is_some_and(|value| !value.trim().is_empty());
     if !is_set("log.dirs") && !is_set("log.dir") {
         let is_of_bitnami = environment.iter().any(|(name, _)| is_for_bitnami(name))

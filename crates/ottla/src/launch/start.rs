@@ -279,15 +279,19 @@ pub(crate) fn begin(arguments: &StartArguments) -> Result<Beginning, StartError>
     let content = path.map(read).transpose()?.unwrap_or_default();
     let path = path.map(Path::to_string_lossy);
     let settings = |secure| {
-        StaticConfig::from_sources(Sources {
-            log_dir: &log_dir.to_string_lossy(),
-            file: path.as_deref().map(|path| (path, content.as_slice())),
-            secure,
-            environment: environment.clone(),
-            mapping: Mapping::Apache,
-            listen: arguments.listen.as_deref(),
-            overrides: arguments.overrides.iter().map(String::as_str).collect(),
-        })
+        let resolve = |it: &mut _| config_providers::resolve(&Files::os(), &environment, it);
+        StaticConfig::from_sources_with(
+            Sources {
+                log_dir: &log_dir.to_string_lossy(),
+                file: path.as_deref().map(|path| (path, content.as_slice())),
+                secure,
+                environment: environment.clone(),
+                mapping: Mapping::Apache,
+                listen: arguments.listen.as_deref(),
+                overrides: arguments.overrides.iter().map(String::as_str).collect(),
+            },
+            &resolve,
+        )
     };
     let mut join = arguments.join.clone();
     let plain = settings(false)?;

@@ -8,6 +8,7 @@ use backup::{Passphrase, Schedule, ScheduleOptions, Status};
 use broker::{BackupFigure, BackupFigures};
 use client::Cluster;
 use config::ServerConfig;
+use encryption::KeyStore;
 use env::{Env, Task};
 use node::{Node, StartError};
 use object_storage::{Store, process_variables};
@@ -51,6 +52,7 @@ impl Backups {
             (&config.products, |ms: i64| ms.try_into().ok().map(Duration::from_millis));
         let options = ScheduleOptions {
             node_id: config.node.node_id,
+            key_store: KeyStore::open(&own, &config.encryption).map_err(StartError::Unsupported)?,
             interval: duration(products.backup_interval_ms).unwrap_or_default(),
             retention: duration(products.backup_retention_ms),
             passphrase: (products.backup_passphrase.as_ref().map(config::Password::reveal))

@@ -128,7 +128,7 @@ impl Replicas {
             }
             None => {
                 let name = TopicPartition::new(&**partition.topic(), partition.index());
-                let settings = partition.settings().log.clone();
+                let settings = Arc::clone(partition.lock().log.settings());
                 self.forget_checkpoints(&dir, &name);
                 let log = self.dirs().create_future(&dir, &name, topic_id, settings)?;
                 tracing::info!(

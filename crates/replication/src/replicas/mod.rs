@@ -2,6 +2,7 @@
 
 mod branches;
 mod duplicates;
+mod keys;
 mod leaderless;
 mod placement;
 mod start;
@@ -13,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, Rw
 
 use arc_swap::ArcSwap;
 use env::{Env, Instant, watch};
-use log::{Loaded, Log, LogDirs};
+use log::{Loaded, Log, LogDirs, TopicPartition};
 use metadata::{Image, LocalReplica, ResourceType, Topic, Update};
 use replica::{Assignment, LogOffsets, ReplicaState, ReplicationRules};
 use tokio::sync::mpsc;
@@ -31,6 +32,8 @@ use crate::throttles::{ThrottleSettingsOf, Throttles};
 
 use branches::Branches;
 pub use branches::Staged;
+pub use keys::KeyFigures;
+use keys::Keys;
 use leaderless::Leaderless;
 use placement::Placement;
 
@@ -87,6 +90,7 @@ pub struct Replicas {
     pub(crate) placement: Placement,
     leaderless: Leaderless,
     branches: Branches,
+    keys: Keys,
     /// Held by whoever makes, removes or moves replicas.
     change: Mutex<()>,
     pub(crate) written: Mutex<Written>,
@@ -151,6 +155,7 @@ impl Replicas {
             placement: Placement::default(),
             leaderless: Leaderless::default(),
             branches: Branches::default(),
+            keys: Keys::default(),
             change: Mutex::default(),
             written: Mutex::default(),
             losses: Arc::default(),
@@ -315,6 +320,9 @@ impl Replicas {
         high_watermark: i64,
     ) {
         let settings = self.settings_of(image, &topic.name);
+        if let Err(error) = log.check_key(&settings.log) {
+            return self.reject_log(log, high_watermark, &error);
+        }
         self.note_cleanup(&topic.name, &settings);
         let rules = self.rules(&settings);
         let offsets = LogOffsets {
@@ -392,6 +400,7 @@ impl Replicas {
                 Some(dir)
             }
             Slot::Offline => {
+                self.delete_locked(&TopicPartition::new(&*gone.topic.name, gone.index));
                 self.set(&gone.topic.name, gone.index, Slot::Elsewhere);
                 None
             }

@@ -14,12 +14,14 @@ use wire::{Str, Uuid};
 use super::{Replicas, Slot};
 
 /// Why a replica has no log yet. It is offline meanwhile.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 enum Unmade {
     /// The disk is full.
     NoRoom,
     /// Its log is in a directory that is not there.
     DirectoryMissing,
+    /// The key with this name has not arrived from the key store.
+    NoKey(String),
 }
 
 /// What is known of replicas that have no log here.
@@ -40,6 +42,19 @@ impl Placement {
 
     fn unmade(&self) -> MutexGuard<'_, HashMap<(Str, i32), Unmade>> {
         self.unmade.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The name of the key of each replica that waits for one.
+    pub(super) fn without_key(&self) -> Vec<String> {
+        let name = |why: &Unmade| match why {
+            Unmade::NoKey(name) => Some(name.clone()),
+            Unmade::NoRoom | Unmade::DirectoryMissing => None,
+        };
+        self.unmade().values().filter_map(name).collect()
+    }
+
+    pub(super) fn stop_waiting(&self, name: &TopicPartition) {
+        self.unmade().remove(&(Str::copy_from(&name.topic), name.partition));
     }
 
     fn missing(&self) -> MutexGuard<'_, BTreeSet<Uuid>> {
@@ -75,6 +90,17 @@ impl Replicas {
                 self.admit(image, topic, index, log, 0);
                 if let Slot::Online(partition) = self.slot(&topic.name, index) {
                     self.context.new_logs().push(Arc::downgrade(&partition));
+                }
+            }
+            Err(log::Error::NoKey { wanted: Some(wanted), reason, .. }) => {
+                self.set(&topic.name, index, Slot::Offline);
+                let why = Unmade::NoKey(wanted.name().to_owned());
+                if self.placement.unmade().insert((topic.name.clone(), index), why).is_none() {
+                    self.keys.is_wanted.notify_one();
+                    // Otherwise the keyring warns if the store does not give it.
+                    if !self.dirs().keyring().has_store() {
+                        tracing::error!("{name} is encrypted, and is offline: {reason}");
+                    }
                 }
             }
             Err(error) => {
@@ -113,19 +139,18 @@ impl Replicas {
         }
     }
 
-    /// Makes the logs that had to wait, where there is a place for them by now; whether one was
-    /// made. Waits for the disk.
+    /// Makes the logs that had to wait, where there is a place and a key for them by now, and follows
+    /// the keys of existing ones; whether a replica came or went. Waits for the disk.
     pub fn make_waiting(&self) -> bool {
-        if self.placement.unmade().is_empty() {
-            return false;
-        }
-        let _one_at_a_time = self.change();
-        self.make_unmade(&self.image())
+        let (_one_at_a_time, image) = (self.change(), self.image());
+        self.follow_keys(&image) | self.make_unmade(&image)
     }
 
     /// As [`make_waiting`](Self::make_waiting), while nobody else makes or removes replicas.
     pub(crate) fn make_unmade(&self, image: &Image) -> bool {
-        let waiting: Vec<(Str, i32)> = self.placement.unmade().keys().cloned().collect();
+        let mut waiting: Vec<(Str, i32)> = self.placement.unmade().keys().cloned().collect();
+        // Otherwise no simulation could be repeated.
+        waiting.sort_unstable();
         let mut made_one = false;
         for (name, index) in waiting {
             let topic = image.topics.by_name(&name);

@@ -19,6 +19,7 @@ impl Replicas {
             let TopicPartition { topic, partition } = failed.topic_partition;
             self.set(&Str::copy_from(&topic), partition, Slot::Offline);
         }
+        loaded.locked.into_iter().for_each(|locked| self.take_in_locked(image, locked));
         let placed = |logs: Vec<LoadedLog>| -> Vec<LoadedLog> {
             logs.into_iter().filter_map(|loaded| self.check_placed(image, loaded)).collect()
         };

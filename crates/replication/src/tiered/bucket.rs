@@ -105,6 +105,7 @@ impl Bucket {
             leader_epochs: get(ObjectKind::LeaderEpochs).await?,
             transactions,
             checksums: None,
+            encryption: None,
         };
         Ok((indexes, None))
     }

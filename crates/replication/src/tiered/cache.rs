@@ -17,6 +17,7 @@ use tokio::sync::OnceCell;
 use wire::Uuid;
 
 use super::aborted::Decided;
+use super::cipher::{ObjectCipher, ephemeral};
 use super::{Failure, Tiering, locked};
 
 /// The name that each temporary file has for a moment.
@@ -37,6 +38,7 @@ const QUEUE_GRACE: Duration = Duration::from_secs(1);
 pub(super) struct SegmentIndex {
     pub(super) chunks: ChunkIndex,
     compressed: Option<CompressedChunks>,
+    cipher: Option<ObjectCipher>,
     pub(super) aborted: Vec<AbortedTransaction>,
     /// The first offset of the transactions that are open at the end of the segment.
     pub(super) first_open_offset: Option<i64>,
@@ -136,6 +138,18 @@ impl Cache {
         locked(&self.chunks).retain(|(id, _), _| *id != segment);
     }
 
+    /// Drops all that is known of segments whose keys were destroyed.
+    pub(super) fn forget_destroyed(&self) {
+        let is_destroyed = |index: &Shared<SegmentIndex>| {
+            index.get().and_then(|it| it.cipher.as_ref()).is_some_and(|it| it.key.is_destroyed())
+        };
+        let mut indexes = locked(&self.indexes);
+        let gone = indexes.extract_if(.., |_, (index, _)| is_destroyed(index));
+        let gone: Vec<Uuid> = gone.map(|(id, _)| id).collect();
+        drop(indexes);
+        gone.into_iter().for_each(|id| self.forget(id));
+    }
+
     /// Returns the slot of a chunk, for which it evicts the least recently used ones. A read-ahead
     /// (`depth` above 1) leaves half of the cache to readers that wait.
     ///
@@ -209,6 +223,10 @@ impl Cache {
 }
 
 impl Tiering {
+    pub(crate) fn forget_destroyed_keys(&self) {
+        self.cache.forget_destroyed();
+    }
+
     /// The index of a segment, downloaded once however many ask for it.
     pub(super) async fn segment_index(
         &self,
@@ -243,12 +261,17 @@ impl Tiering {
             .map_err(|at| corrupt(format!("its transaction index is corrupt at byte {at}")))?;
         let producers = producer_snapshot::decode(&indexes.producer_snapshot)
             .map_err(|reason| corrupt(format!("its producer snapshot is corrupt: {reason}")))?;
+        let cipher = match indexes.encryption {
+            Some(encryption) => Some(Box::pin(self.decrypt_object(encryption)).await?),
+            None => None,
+        };
         let open = producers.iter().map(|producer| producer.current_txn_first_offset);
         Ok(Arc::new(SegmentIndex {
             ends: (0..chunks.count()).map(|_| AtomicI64::new(i64::MAX)).collect(),
             first_open_offset: open.filter(|offset| *offset >= 0).min(),
             chunks,
             compressed,
+            cipher,
             aborted,
         }))
     }
@@ -273,9 +296,15 @@ impl Tiering {
             let stored = self.bucket.store.get_range(&key, range).await?;
             let (index, bytes) = (Arc::clone(index), bytes.clone());
             let verify = move || {
-                let batches = match index.compressed.as_ref().filter(|_| !bytes.is_empty()) {
-                    Some(compressed) => compressed.extract(&bytes, &stored)?,
-                    None => stored,
+                let compressed = index.compressed.as_ref().filter(|_| !bytes.is_empty());
+                let batches = match (&index.cipher, compressed) {
+                    (Some(cipher), _) => {
+                        let mut batches = Vec::from(stored);
+                        cipher.stream.apply(bytes.start.into(), &mut batches);
+                        batches.into()
+                    }
+                    (None, Some(compressed)) => compressed.extract(&bytes, &stored)?,
+                    (None, None) => stored,
                 };
                 let table = index.chunks.verify(number, &batches)?;
                 index.ends[number].store(table.next_offset(), Ordering::Relaxed);
@@ -323,7 +352,8 @@ impl Tiering {
         let fill = async || {
             let _permit = self.loads.downloads.acquire().await;
             let (bytes, batches) = self.download(segment, &index, number).await?;
-            let (create, env) = (self.temporary_file(bytes.len())?, self.env.clone());
+            let create = self.temporary_file(bytes.len(), index.cipher.is_some())?;
+            let env = self.env.clone();
             let store = move || -> Result<File, Failure> {
                 let file = create()?;
                 for (nth, piece) in bytes.chunks(WRITE_BYTES).enumerate() {
@@ -351,9 +381,11 @@ impl Tiering {
     pub(super) fn temporary_file(
         &self,
         bytes: usize,
+        is_encrypted: bool,
     ) -> Result<impl FnOnce() -> Result<File, Failure> + Send + use<>, Failure> {
         let (dir, files, naming) =
             (self.dir()?.clone(), self.env.files().clone(), Arc::clone(&self.cache.naming));
+        let random = self.env.random().clone();
         Ok(move || {
             dir.admit(bytes)?;
             let (path, _one_at_a_time) = (dir.path().join(TEMPORARY_FILE), locked(&naming));
@@ -361,7 +393,7 @@ impl Tiering {
             _ = files.remove_file(&path);
             let file = files.open(&path, OpenOptions::create_new())?;
             files.remove_file(&path)?;
-            Ok(file)
+            Ok(if is_encrypted { ephemeral(file, &random) } else { file })
         })
     }
 }

@@ -143,7 +143,9 @@ impl Tiering {
         let (group, last) = (input.pieces, &input.pieces[input.pieces.len() - 1]);
         let offsets = group[0].offsets.start..last.offsets.end;
         let size: u64 = group.iter().map(Piece::size).sum();
-        let file = Arc::new(self.env.blocking(self.temporary_file(size as usize)?).await?);
+        let is_encrypted = input.partition.lock().log.data_key().is_some();
+        let create = self.temporary_file(size as usize, is_encrypted)?;
+        let file = Arc::new(self.env.blocking(create).await?);
         let (mut len, mut retained) = (0, Vec::new());
         while let Some((bytes, aborted)) = input.next().await? {
             let end = offsets.end;

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use encryption::KeyStream;
 use log::{checkpoint, producer_snapshot, txn_index};
 use object_storage::Upload;
 use records::{BatchHeader, batches};
@@ -84,13 +85,15 @@ impl Tiering {
     ) -> Result<(), Failure> {
         let history = term.lock(partition)?.log.leader_epochs().entries().to_vec();
         let segment = self.describe(partition, &source, &history)?;
+        let key = term.lock(partition)?.log.data_key();
+        let (encryption, stream) = key.map(|key| self.encrypt_object(&key)).transpose()?.unzip();
         let id = segment.partition;
         let segments = self.append(id, &[Event::Add(segment.clone())]).await?;
         if segments.get(segment.id).is_none_or(|it| it.state != SegmentState::CopyStarted) {
             return Err(Failure::Superseded);
         }
         let mut upload = self.bucket.store.upload(&self.bucket.key(&segment, ObjectKind::Log));
-        let writer = match self.send_batches(partition, term, &source, &mut upload).await {
+        let writer = match self.send_batches(partition, term, &source, stream, &mut upload).await {
             Ok(writer) => writer,
             Err(failure) => {
                 upload.abort().await;
@@ -104,6 +107,7 @@ impl Tiering {
             producer_snapshot: source.producer_snapshot,
             leader_epochs: checkpoint::encode_leader_epochs(epochs).into(),
             transactions: source.aborted.iter().flat_map(txn_index::encode).collect(),
+            encryption,
             ..Indexes::default()
         });
         self.bucket.put_indexes(&segment, indexes).await?;
@@ -164,12 +168,14 @@ impl Tiering {
         partition: &Partition,
         term: Term,
         source: &Source,
+        stream: Option<KeyStream>,
         upload: &mut Upload,
     ) -> Result<IndexWriter, Failure> {
         let writer = IndexWriter::new(source.offsets.clone(), self.bucket.chunk_bytes);
         let name =
             Arc::from(format!("the segment of {partition:?} at offset {}", source.offsets.start));
-        let mut reader = Reader { rest: source.batches.clone(), buffer: Vec::new(), writer, name };
+        let rest = source.batches.clone();
+        let mut reader = Reader { rest, buffer: Vec::new(), writer, stream, position: 0, name };
         while reader.rest.len > 0 {
             drop(term.lock(partition)?);
             reader = self.env.blocking(move || reader.read().map(|()| reader)).await?;
@@ -180,11 +186,14 @@ impl Tiering {
     }
 }
 
-/// Reads, verifies and indexes the batches of a file.
+/// Reads, verifies, indexes and encrypts the batches of a file.
 struct Reader {
     rest: FileRange,
     buffer: Vec<u8>,
     writer: IndexWriter,
+    stream: Option<KeyStream>,
+    /// In the object.
+    position: u64,
     name: Arc<str>,
 }
 
@@ -205,6 +214,10 @@ impl Reader {
             return Err(Failure::corrupt(&*self.name, "a batch extends past its end"));
         }
         self.buffer.truncate(len);
+        if let Some(stream) = &self.stream {
+            stream.apply(self.position, &mut self.buffer);
+        }
+        self.position += len as u64;
         self.rest.offset += len as u64;
         self.rest.len -= len as u64;
         Ok(())

@@ -48,6 +48,8 @@ pub(super) enum Failure {
     #[error("the partition has changed")]
     Superseded,
     #[error(transparent)]
+    Key(#[from] encryption::KeyError),
+    #[error(transparent)]
     Log(#[from] log::Error),
     #[error(transparent)]
     Io(#[from] std::io::Error),
@@ -89,7 +91,7 @@ impl Failure {
     pub(super) fn is_transient(&self) -> bool {
         match self {
             Self::Store(error) => error.is_transient(),
-            Self::Metadata(_) => true,
+            Self::Metadata(_) | Self::Key(encryption::KeyError::Unreachable(_)) => true,
             other => other.is_expected(),
         }
     }

@@ -20,6 +20,7 @@
 mod aborted;
 mod bucket;
 mod cache;
+mod cipher;
 mod clean;
 mod copied_dirs;
 mod copy;
@@ -71,6 +72,7 @@ pub struct Tiering {
     config: Arc<ArcSwap<ServerConfig>>,
     image: Arc<ArcSwap<Image>>,
     dirs: Vec<LogDir>,
+    keyring: encryption::Keyring,
     bucket: Bucket,
     brokers: Arc<dyn ToLeaders>,
     metadata: MetadataTopic,
@@ -130,6 +132,7 @@ impl Replicas {
             due: Notify::new(),
             stopped: watch::Sender::new(false),
             node_id: self.node_id,
+            keyring: self.dirs().keyring().clone(),
             env,
             config,
             image,

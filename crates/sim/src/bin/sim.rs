@@ -2,6 +2,7 @@
 //! With `--seed S` it runs only that seed, and `--events TEXT` lists its events that contain the
 //! text. With `--cluster` each run has three nodes; with `--disks` they also start with the
 //! wrong directories. With `--tiered` there is an object store with faults, with `--queues` a queue.
+//! With `--encrypted` all topics are encrypted at rest.
 //! `--size NODES,PARTITIONS,REPLICAS` runs no
 //! seed, but tells what a cluster of that size costs. `cargo xtask sim` builds this program and runs it
 //! on all cores.
@@ -50,7 +51,7 @@ fn parse() -> Result<Arguments, String> {
             "--seed" => (parsed.from, parsed.seeds) = (number(value()?)?, 1),
             "--twice" => parsed.twice = true,
             "--until-failed" => parsed.until_failed = true,
-            flag @ ("--cluster" | "--disks" | "--queues" | "--tiered") => {
+            flag @ ("--cluster" | "--disks" | "--queues" | "--tiered" | "--encrypted") => {
                 parsed.kind = Some(flag.to_owned())
             }
             "--events" => parsed.events = Some(value()?),
@@ -156,6 +157,7 @@ fn simulate(seed: u64, kind: Option<&str>) -> sim::Outcome {
     match kind {
         Some("--disks") => sim::run_disks(seed),
         Some("--queues") => sim::run_queues(seed),
+        Some("--encrypted") => sim::run_encrypted(seed),
         Some("--tiered") => sim::run_tiered(seed),
         Some(_) => sim::run_cluster(seed),
         None => sim::run(seed),

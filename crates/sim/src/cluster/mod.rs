@@ -23,6 +23,7 @@ use self::faults::Harm;
 pub use self::faults::NodeFault;
 use self::replicas::Replicas;
 use crate::audit;
+use crate::encrypted::{self, Writes};
 use crate::history::{Event, History};
 use crate::host::{self, FirstCluster, Host};
 use crate::invariants;
@@ -92,6 +93,7 @@ pub(crate) fn run_plan(plan: Plan) -> Outcome {
     }
     let history = History::new(sim.clock());
     let replicas = Replicas::new(&plan, &nodes, &hosts, &history);
+    let writes = Writes::observe(&plan, &nodes);
     let kept = sim.block_on(async {
         let host = |(nth, node)| {
             let command = disks::command(&plan, formation, nth).with_store_of(&plan);
@@ -111,6 +113,7 @@ pub(crate) fn run_plan(plan: Plan) -> Outcome {
             () = all(processes.iter().map(|process| boxed(process.keep()))) => Vec::new(),
         }
     });
+    writes.report(&plan, &history);
     let history = history.take();
     let violations = invariants::check(&plan, &history, &kept);
     let digest = history.digest();
@@ -170,6 +173,7 @@ impl Stage<'_> {
         let harm = Harm::new(self.plan, self.sim, self.nodes, &cluster, history, replicas);
         let harm = &harm;
         let lives = (0..).zip(processes).map(|(nth, process)| boxed(harm.life(nth, process)));
+        let lives = lives.chain([boxed(encrypted::disturb(self.plan, self.nodes, history))]);
         all(lives.chain([boxed(tiered::disturb(self.plan, history))])).await;
         harm.heal();
         if let Some(disks) = &self.plan.disks {

@@ -12,6 +12,7 @@ use records::batches;
 use wire::messages::MetadataRequest;
 
 use crate::audit::StoredPartition;
+use crate::encrypted::read_segment;
 use crate::history::{Event, History, Partition};
 use crate::logs;
 use crate::plan::Plan;
@@ -132,7 +133,7 @@ impl<'a> Replicas<'a> {
         for (partition, segments) in logs::of(disk, self.plan, |_| true) {
             let mut log = Log::new();
             for (_, path) in segments {
-                let bytes = disk.files().read(&path).unwrap_or_default();
+                let (bytes, _) = read_segment(&disk.files(), &path).unwrap_or_default();
                 // A batch may be written at this moment, or be left half after a power loss.
                 let whole = batches(&bytes).map_while(Result::ok);
                 for batch in whole.take_while(|batch| batch.verify_crc().is_ok()) {

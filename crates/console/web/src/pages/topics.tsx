@@ -6,7 +6,7 @@ import { Lag } from "./lag";
 import { ConfigureTopics, CreateTopic, DestroyTopics } from "./topic-dialogs";
 import { RecordCount, RECORDS_HINT, TopicBadges, type TopicRow } from "./topic-row";
 
-type Policies = Record<string, { cleanup: string; retention_ms: string } | undefined>;
+type Policies = Record<string, { cleanup: string; retention_ms: string; encryption_key?: string } | undefined>;
 type Ask = { action: "configure" | "purge" | "delete"; topics: TopicRow[]; clear?: () => void };
 
 const GROUPS_SHOWN = 2;
@@ -35,9 +35,13 @@ function columns(policies: Policies, trends: Metrics | undefined, ask: (ask: Ask
     const time = meaning("retention.ms", known.retention_ms) ?? `${known.retention_ms} ms`;
     return <>{known.cleanup.includes("delete") && `${time} `}{known.cleanup.includes("compact") && <Tag>compact</Tag>}</>;
   };
+  const showEncryption = ({ name }: TopicRow) => {
+    const key = policy(name)?.encryption_key;
+    return key && <span title={`Encrypted at rest with the key ${key}`}> <Tag>encrypted</Tag></span>;
+  };
   const trend = (name: string) => (trends && Object.hasOwn(trends.series, name) ? trends.series[name] : undefined);
   return [
-    { id: "name", title: "Topic", main: true, by: ({ name }) => name.toLowerCase(), show: (topic) => <><a href={to("topics", topic.name)} class="name" title={topic.name}>{topic.name}</a> <TopicBadges topic={topic} /></> },
+    { id: "name", title: "Topic", main: true, by: ({ name }) => name.toLowerCase(), show: (topic) => <><a href={to("topics", topic.name)} class="name" title={topic.name}>{topic.name}</a> <TopicBadges topic={topic} />{showEncryption(topic)}</> },
     { id: "partitions", title: "Partitions", number: true, wide: true, by: ({ partitions }) => partitions, show: ({ partitions }) => count(partitions) },
     { id: "replicas", title: "RF", hint: "Replication factor", number: true, wide: true, by: ({ replicas }) => replicas, show: ({ replicas }) => replicas },
     { id: "retention", title: "Retention", wide: true, by: retention, show: showRetention },

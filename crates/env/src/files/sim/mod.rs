@@ -35,6 +35,24 @@ struct State {
     changes: u64,
     /// The process crashes when `changes` would reach this number.
     crash_at: Option<u64>,
+    observer: Option<Arc<dyn WriteObserver>>,
+}
+
+/// Sees all bytes that reach a simulated disk, also those that are lost or overwritten later.
+pub trait WriteObserver: std::fmt::Debug + Send + Sync {
+    /// Must not use the disk.
+    fn written(&self, write: &SimWrite<'_>);
+}
+
+/// A write to a simulated disk.
+#[derive(Debug)]
+pub struct SimWrite<'a> {
+    /// The name by which the file was opened.
+    pub path: &'a Path,
+    pub offset: u64,
+    pub bytes: &'a [u8],
+    /// The first 512 bytes of the file after the write, or all that it has.
+    pub head: &'a [u8],
 }
 
 /// The process id of all simulated nodes.
@@ -59,6 +77,7 @@ impl SimDisk {
             capacity: u64::MAX,
             changes: 0,
             crash_at: None,
+            observer: None,
         })))
     }
 
@@ -111,6 +130,11 @@ impl SimDisk {
     /// Adds a fault. If several affect an operation, the first one counts.
     pub fn inject(&self, fault: DiskFault) {
         self.state().faults.push(fault);
+    }
+
+    /// Shows all later writes to an observer.
+    pub fn observe(&self, observer: Arc<dyn WriteObserver>) {
+        self.state().observer = Some(observer);
     }
 
     /// Removes all faults.
@@ -417,21 +441,32 @@ impl SimFile {
                 if (buf.len() as u64) > state.free() {
                     return Err(rustix::io::Errno::NOSPC.into());
                 }
-                self.put(buf, offset);
+                self.put(&state, buf, offset);
                 Ok(())
             }
             Err(error) => {
-                if self.files.disk.state().incarnation == self.files.incarnation {
-                    self.put(&buf[..buf.len() / 2], offset);
+                let state = self.files.disk.state();
+                if state.incarnation == self.files.incarnation {
+                    self.put(&state, &buf[..buf.len() / 2], offset);
                 }
                 Err(error)
             }
         }
     }
 
-    fn put(&self, buf: &[u8], offset: u64) {
+    fn put(&self, state: &State, buf: &[u8], offset: u64) {
         let mut content = self.content.lock();
         content.write(buf, offset);
+        if let Some(observer) = &state.observer {
+            let mut head = [0; 512];
+            let len = content.read(&mut head, 0);
+            observer.written(&SimWrite {
+                path: &self.path,
+                offset,
+                bytes: buf,
+                head: &head[..len],
+            });
+        }
         content.modified_ms = self.files.now_ms();
     }
 

@@ -194,6 +194,8 @@ impl Controller {
         let deleted: Vec<ConfigRecord> = current
             .keys()
             .filter(|name| !wanted.contains_key(name))
+            // It cannot change, and the caller may not know that the controller has set it.
+            .filter(|name| **name != *config::ENCRYPTION_KEY)
             .map(|name| config_record(target.resource, name, None))
             .collect();
         self.check_change(target, &altered, &deleted)?;
@@ -214,6 +216,7 @@ impl Controller {
             self.check_min_isr_change(record)?;
             if !target.is_new && existing.get(&record.name) != record.value.as_ref() {
                 self.check_remote_metadata_change(target.resource, record)?;
+                self.check_encryption_change(target.resource, record, existing.get(&record.name))?;
             }
             self.check_cordoned_log_dirs(target, record, existing)?;
             match &record.value {

@@ -2,6 +2,7 @@
 
 mod alter;
 mod effective;
+mod encryption;
 mod min_isr;
 mod remote_metadata;
 mod remote_storage;

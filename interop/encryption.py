@@ -1,0 +1,304 @@
+"""Encryption at rest against Vault, MinIO and Apache Kafka, on loopback.
+
+encryption.py [SCENARIO ...]
+
+vault    Vault over TLS, with a token from a config provider: down, sealed, a rotated and a destroyed key
+stores   no marker text on the disk, in tiered storage or in a backup, both on MinIO
+refusal  Apache Kafka, and the older Ottla that OTTLA_OLD names, refuse the directory and change nothing
+cost     prints the broker's CPU time for plain and encrypted records; runs only if it is named
+
+The variable OTTLA names the binary. After a failure, the directory with the logs is kept.
+"""
+
+import base64
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import ssl
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from typing import Any
+
+import nodes
+from round_trip import HTTP, NO_HTTP, CommandFailed, Minio, expect, ottla, run, servers
+from tiered import FAST, TIERED, Settings, create_topic, offset, use_minio_keys
+
+VAULT = "vault=2.0.1"
+MARKER = "marker-of-a-secret"
+POLICY = "".join(f'path "transit/{operation}/*" {{ capabilities = ["update"] }}\n'
+                 for operation in ("datakey/plaintext", "decrypt", "rewrap"))
+EARLIEST_LOCAL = -4
+
+
+class Vault(servers.Server):
+    """With file storage, so that it keeps its keys when it is killed."""
+
+    def prepare(self) -> None:
+        prefix = nodes.CACHE / VAULT.replace("=", "-")
+        self.binary, self.certificate = prefix / "bin" / "vault", self.folder / "certificate.pem"
+        if not self.binary.exists():
+            install = ("micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", VAULT)
+            expect("Vault is installed", lambda: run(*install) is not None, True)
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=vault", "-days", 1,
+            "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE",
+            "-keyout", self.folder / "key.pem", "-out", self.certificate)
+        listener = {"address": f"127.0.0.1:{self.port}", "cluster_address": f"127.0.0.1:{nodes.free_port()}",
+                    "tls_cert_file": str(self.certificate), "tls_key_file": str(self.folder / "key.pem")}
+        (self.folder / "vault.json").write_text(json.dumps({
+            "storage": {"file": {"path": str(self.folder / "data")}}, "listener": {"tcp": listener},
+            "disable_mlock": True, "api_addr": self.url}))
+        self.root_token = self.unseal_key = ""
+
+    @property
+    def url(self) -> str:
+        return f"https://127.0.0.1:{self.port}"
+
+    def command(self) -> list[object]:
+        return [self.binary, "server", "-config", self.folder / "vault.json"]
+
+    def call(self, path: str, body: dict[str, Any] | None = None, method: str = "POST") -> Any:
+        tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.certificate))
+        request = urllib.request.Request(f"{self.url}/v1/{path}", json.dumps(body or {}).encode(),
+                                         {"X-Vault-Token": self.root_token}, method=method)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({}), tls).open(request) as response:
+            return json.loads(response.read() or "{}")
+
+    def unseal(self) -> None:
+        if not self.unseal_key:
+            made = self.call("sys/init", {"secret_shares": 1, "secret_threshold": 1})
+            self.root_token, self.unseal_key = made["root_token"], made["keys"][0]
+        self.call("sys/unseal", {"key": self.unseal_key})
+
+
+class Node(nodes.Ottla):
+    def __init__(self, directory: pathlib.Path, stack: contextlib.ExitStack, settings: Settings) -> None:
+        self.metrics_port = nodes.free_port()
+        super().__init__(directory / "node", {
+            **NO_HTTP, "metrics.listeners": f"http://127.0.0.1:{self.metrics_port}",
+            "encryption.key.check.interval.ms": 500, **settings})
+        stack.callback(self.stop)
+        self.start().wait_ready(180)
+
+    def restart(self, kill: bool = False) -> None:
+        self.stop(kill)
+        self.start().wait_ready(180)
+
+    def metric(self, name: str) -> float:
+        with HTTP.open(f"http://127.0.0.1:{self.metrics_port}/metrics") as response:
+            found = re.search(rf"^ottla_encryption_{re.escape(name)} (\S+)$", response.read().decode(), re.MULTILINE)
+        return float(found[1]) if found else -1
+
+    def write(self, topic: str, lines: list[str]) -> None:
+        ottla("kafka-console-producer", "--bootstrap-server", self.bootstrap, "--topic", topic,
+              stdin="".join(f"{line}\n" for line in lines))
+
+    def read(self, topic: str, count: int) -> list[str]:
+        text: str = ottla("kafka-console-consumer", "--bootstrap-server", self.bootstrap, "--topic", topic,
+                          "--partition", 0, "--offset", "earliest", "--max-messages", count)
+        return text.splitlines()
+
+
+def key_file(directory: pathlib.Path) -> Settings:
+    (directory / "keys").write_text(f"k:1={base64.b64encode(os.urandom(32)).decode()}\n")
+    return {"encryption.key.file": directory / "keys"}
+
+
+def records(count: int, marker: str = MARKER) -> list[str]:
+    return [f"{number} {marker} {'.' * 1000}" for number in range(count)]
+
+
+def segments(directory: pathlib.Path) -> dict[pathlib.Path, bytes]:
+    return {path: path.read_bytes() for path in directory.glob("data/secret-0/*.log")}
+
+
+def holders(text: str, *folders: pathlib.Path) -> list[pathlib.Path]:
+    """The files that contain a text."""
+    found = []
+    for path in (path for folder in folders for path in folder.rglob("*")):
+        with contextlib.suppress(OSError):
+            if path.is_file() and text.encode() in path.read_bytes():
+                found.append(path)
+    return found
+
+
+def failure(*words: object) -> str:
+    try:
+        ottla(*words)
+    except CommandFailed as error:
+        return str(error)
+    raise AssertionError(f"{words} succeeds")
+
+
+def vault(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    server = Vault(directory / "vault")
+    stack.callback(server.stop)
+    server.start().unseal()
+    expect("transit is mounted", lambda: server.call("sys/mounts/transit", {"type": "transit"}), {})
+    server.call("transit/keys/k")
+    server.call("sys/policies/acl/ottla", {"policy": POLICY})
+    token = server.call("auth/token/create", {"policies": ["ottla"]})["auth"]["client_token"]
+    (directory / "secrets").write_text(f"token={token}\nrack={MARKER}\n")
+    node = Node(directory, stack, {
+        "config.providers": "file", "config.providers.file.param.allowed.paths": directory,
+        "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
+        "encryption.vault.token": f"${{file:{directory}/secrets:token}}",
+        "console.cluster.name": f"${{file:{directory}/secrets:rack}}",
+        "encryption.vault.url": server.url, "encryption.vault.ssl.truststore.location": server.certificate})
+    described = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--describe", "--all", "--broker", 1)
+    assert "console.cluster.name=null sensitive=true" in described and token not in described
+    create_topic(node.bootstrap, "1", "encryption.key=k", topic="secret")
+    create_topic(node.bootstrap, "1", "retention.ms=-1", topic="plain")
+    lines = records(100)
+    node.write("secret", lines[:50])
+
+    def stays_online(why: str) -> None:
+        errors = node.metric("key_store_errors_total")
+        expect(why, lambda: node.metric("key_store_errors_total") > errors + 2, True)
+        assert node.metric("replicas") == 1
+
+    server.kill()
+    stays_online("an open partition outlives Vault")
+    node.write("secret", lines[50:])
+    before = segments(node.folder)
+    node.restart(kill=True)
+    assert node.metric("replicas_without_key") == 1
+    node.write("plain", ["x"])
+    server.start()
+    expect("a sealed Vault is noticed", lambda: "Vault is sealed" in node.log.read_text(), True)
+    assert node.metric("replicas_without_key") == 1 and segments(node.folder) == before
+    server.unseal()
+    expect("the partition returns with Vault", lambda: node.metric("replicas"), 1)
+    assert node.read("secret", 100) == lines
+
+    server.call("sys/policies/acl/ottla", {"policy": "# nothing"})
+    stays_online("a rejected token destroys no key")
+    server.call("sys/policies/acl/ottla", {"policy": POLICY})
+    server.call("transit/keys/k/rotate")
+    expect("the data key is rewrapped", lambda: node.metric('oldest_key_version{key="k"}'), 2)
+    server.call("transit/keys/k/config", {"min_decryption_version": 2, "deletion_allowed": True})
+    node.restart()
+    assert node.read("secret", 100) == lines and segments(node.folder) == before
+
+    server.call("transit/keys/k", method="DELETE")
+    expect("a destroyed key takes the partition offline", lambda: node.metric("replicas_without_key"), 1)
+    server.call("transit/keys/k")
+    node.restart(kill=True)
+    assert node.metric("replicas_without_key") == 1 and segments(node.folder) == before
+    assert not holders(MARKER, node.folder) and not holders(token, node.folder)
+    assert "corrupt" not in node.log.read_text()
+
+
+def stores(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    use_minio_keys()
+    store = Minio(directory / "minio")
+    stack.callback(store.stop)
+    store.start()
+    expect("the bucket is created", lambda: store.request("PUT", "lake"), "")
+    os.environ["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{store.port}"
+    node = Node(directory, stack, {
+        **FAST, **key_file(directory), "remote.log.storage.url": "s3://lake/tier", "rsm.config.chunk.size": 300_000,
+        "rlmm.config.remote.log.metadata.topic.replication.factor": 1,
+        "rlmm.config.remote.log.metadata.topic.min.isr": 1})
+    written = {"secret": records(4000), "plain": records(4000, "marker-in-clear")}
+    for topic, lines in written.items():
+        create_topic(node.bootstrap, "1", *TIERED, *(["encryption.key=k"] if topic == "secret" else []), topic=topic)
+        node.write(topic, lines)
+    expect("both are tiered", lambda: min(offset(node.bootstrap, EARLIEST_LOCAL, it) for it in written) > 2500, True)
+    node.restart(kill=True)
+    assert all(node.read(topic, 4000) == lines for topic, lines in written.items())
+    # The cache consists of unlinked files, which only the descriptors reach.
+    places = {"disk": node.folder, "cache": pathlib.Path(f"/proc/{node.process.pid}/fd"),
+              "tier": store.folder / "data/lake/tier", "backup": store.folder / "data/lake/backup"}
+    common = ("s3://lake/backup", "--server", node.bootstrap)
+    assert "is encrypted at rest" in failure("backup", "create", *common)
+    ottla("backup", "create", *common, "--key-store", node.file)
+    for name, folder in places.items():
+        assert holders("marker-in-clear", folder) and not holders(MARKER, folder), name
+        print(f"  the {name} has only the plain topic in clear")
+    ottla("backup", "restore", *common, "--key-store", node.file, "--topic", "secret=copy", "--execute")
+    assert node.read("copy", 4000) == written["secret"] and not holders(MARKER, *places.values())
+    assert "is encrypted" in failure("kafka-dump-log", "--files", max(segments(node.folder)))
+    (directory / "keys").write_text("")
+    expect("a destroyed key takes both topics offline", lambda: node.metric("replicas_without_key"), 2)
+    restore = ("backup", "restore", *common, "--key-store", node.file, "--topic", "secret=other", "--execute")
+    assert "is not in the key store" in failure(*restore)
+
+
+def refusal(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    node = Node(directory, stack, key_file(directory))
+    create_topic(node.bootstrap, "1", "encryption.key=k", topic="secret")
+    node.write("secret", records(100))
+    # After a crash, recovery would cut the segment at its first byte.
+    node.stop(kill=True)
+    before, apache = segments(node.folder), nodes.Apache(node.folder)
+    others = {"Apache Kafka": nodes.java("kafka.Kafka", str(node.file), heap="-Xmx512m -XX:TieredStopAtLevel=1")}
+    if old := os.environ.get("OTTLA_OLD"):
+        others["the older Ottla"] = [old, "start", str(node.file)]
+    for name, command in others.items():
+        ended = subprocess.run(command, capture_output=True, encoding="utf-8", timeout=300)
+        assert ended.returncode != 0 and "ottla-encrypted-1" in ended.stdout + ended.stderr, ended
+        assert segments(node.folder) == before
+        print(f"  {name} refuses the directory")
+    node.restart()
+    assert node.read("secret", 100) == records(100)
+    keeps_out(node, directory, stack)
+    ottla("kafka-topics", "--bootstrap-server", node.bootstrap, "--delete", "--topic", "secret")
+    expect("the replica is deleted", lambda: segments(node.folder), {})
+    node.stop()
+    stack.callback(apache.start().stop, kill=True)
+    apache.wait_ready(300)
+    print("  Apache Kafka starts on it once the topic is deleted")
+
+
+def keeps_out(node: Node, directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    broker = nodes.Apache(directory / "broker", {
+        "node.id": 2, "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:{port}",
+        "controller.quorum.voters": f"1@127.0.0.1:{node.controller_port}"})
+    stack.callback(broker.start().stop, kill=True)
+    expect("Apache Kafka cannot join", lambda: "UNSUPPORTED_VERSION" in broker.log.read_text(), True)
+    broker.stop(kill=True)
+
+
+def cost(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    node, count = Node(directory, stack, {**key_file(directory), "file.delete.delay.ms": 0}), 200_000
+    spent: dict[tuple[str, str], list[float]] = {}
+    for turn in range(3):
+        for kind, key in (("plain", ""), ("encrypted", "k")):
+            topic = ("--bootstrap-server", node.bootstrap, "--topic", f"{kind}{turn}")
+            ottla("kafka-topics", *topic, "--create", "--config", f"encryption.key={key}")
+            time.sleep(0.5)
+            for step, words in {
+                "produce": ("kafka-producer-perf-test", *topic, "--record-size", 1024, "--throughput", -1,
+                            "--command-property", "batch.size=131072"),
+                "consume": ("kafka-consumer-perf-test", *topic),
+            }.items():
+                began = node.cpu_seconds()
+                ottla(*words, "--num-records", count)
+                spent.setdefault((step, kind), []).append((node.cpu_seconds() - began) / count * 1e6)
+            ottla("kafka-topics", *topic, "--delete")
+    for (step, kind), times in sorted(spent.items()):
+        print(f"  {step} 1 KB, {kind}: {statistics.median(times):.2f} µs ({min(times):.2f} to {max(times):.2f})")
+
+
+def main() -> None:
+    scenarios = {"vault": vault, "stores": stores, "refusal": refusal, "cost": cost}
+    names = sys.argv[1:] or [name for name in scenarios if name != "cost"]
+    if unknown := [name for name in names if name not in scenarios]:
+        sys.exit(f"unknown scenario {', '.join(unknown)}; choose from {', '.join(scenarios)}")
+    for name in names:
+        directory = pathlib.Path(tempfile.mkdtemp(prefix="ottla-"))
+        print(f"{name}: logs in {directory}", flush=True)
+        with contextlib.ExitStack() as stack:
+            scenarios[name](directory, stack)
+        shutil.rmtree(directory, ignore_errors=True)
+
+
+if __name__ == "__main__":
+    main()
