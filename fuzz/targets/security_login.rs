@@ -5,7 +5,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use security::{
-    BadToken, KerberosContext, LoginModule, Mechanism, NotValid, Proven, SaslServer,
+    BadToken, Claims, KerberosContext, LoginModule, Mechanism, NotValid, Proven, SaslServer,
     ScramCredential, ScramHash, TokenKeys, TokenRules, UnsecuredRules, Users,
 };
 
@@ -22,7 +22,8 @@ impl Users for Known {
     }
 
     fn delegation_token(&self, hash: ScramHash, id: &str) -> Option<(ScramCredential, Proven)> {
-        let proven = Proven { name: "ada".to_owned(), expires_ms: Some(1), is_by_token: true };
+        let proven =
+            Proven { expires_ms: Some(1), is_by_token: true, ..Proven::user("ada".to_owned()) };
         Some((self.scram(hash, id)?, proven))
     }
 
@@ -54,6 +55,9 @@ fuzz_target!(|data: &[u8]| {
             };
             let keys = TokenKeys::parse(first).unwrap_or_default();
             let token = String::from_utf8_lossy(second);
+            if let Ok(claims) = Claims::unverified(&token) {
+                let _ = (claims.groups("realm.groups"), claims.grant());
+            }
             // Nobody can have signed it.
             match rules.check(&token, &keys, 1_000_000) {
                 Err(NotValid::Bad(_) | NotValid::UnknownKey(_)) => return,

@@ -24,6 +24,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--connect", "interop/connect.py"),
     ("--console", "interop/console.py"),
     ("--differential", "interop/differential.py"),
+    ("--identity", "interop/identity/run.py"),
     ("--pipeline", "interop/pipeline.py"),
     ("--prometheus", "interop/prometheus.py"),
     ("--queues", "interop/queues.py"),

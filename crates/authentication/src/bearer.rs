@@ -1,11 +1,13 @@
 //! OAUTHBEARER: a client shows a token of an identity provider (RFC 7628).
 
+mod claims;
 mod jwt;
 mod keys;
 mod message;
 mod rules;
 mod unsecured;
 
+pub use claims::{ClaimedGroups, Claims};
 pub use keys::{InvalidKeys, TokenKeys};
 pub use rules::{NotValid, TokenRules};
 pub use unsecured::{UnsecuredLogin, UnsecuredRules};

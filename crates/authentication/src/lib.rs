@@ -12,12 +12,13 @@ mod sasl;
 mod scram;
 
 pub use bearer::{
-    BadToken, InvalidKeys, NotValid, TokenKeys, TokenRules, UnsecuredLogin, UnsecuredRules,
-    is_token_extension, token_expiry_ms,
+    BadToken, ClaimedGroups, Claims, InvalidKeys, NotValid, TokenKeys, TokenRules, UnsecuredLogin,
+    UnsecuredRules, is_token_extension, token_expiry_ms,
 };
 pub use jaas::{JaasError, LoginModule};
 pub use kerberos::{Accepted, KerberosContext};
 pub use kerberos_names::{InvalidRule, KerberosNames};
+pub use plain::PlainMessage;
 pub use replacement::Replacement;
 pub use sasl::{
     Login, Mechanism, Proven, SaslAnswer, SaslClient, SaslError, SaslServer, UnknownMechanism,

@@ -8,37 +8,65 @@ use crate::sasl::SaslError;
 /// The prefix of the options that name users with their passwords.
 const USER: &str = "user_";
 
-/// Checks the message of a client; returns the user.
-///
-/// # Errors
-/// The client is told why, in the words of Apache Kafka.
+/// What a client sends. `Debug` would print the password, so there is none.
+pub struct PlainMessage {
+    /// Whom the client asks to be; empty if it does not say.
+    asked_for: String,
+    pub user: String,
+    pub password: String,
+}
+
+impl PlainMessage {
+    /// Reads a message. Neither the user nor the password is empty.
+    ///
+    /// # Errors
+    /// The client is told why, in the words of Apache Kafka.
+    pub fn parse(message: &[u8]) -> Result<Self, SaslError> {
+        let message = String::from_utf8_lossy(message);
+        let parts: Vec<&str> = message.splitn(5, '\0').take(4).collect();
+        let [asked_for, user, password] = parts[..] else {
+            let count = parts.len();
+            let text = format!("Invalid SASL/PLAIN response: expected 3 tokens, got {count}");
+            return Err(SaslError::Told(text));
+        };
+        if user.is_empty() {
+            return Err(told("Authentication failed: username not specified"));
+        }
+        if password.is_empty() {
+            return Err(told("Authentication failed: password not specified"));
+        }
+        Ok(Self { asked_for: asked_for.into(), user: user.into(), password: password.into() })
+    }
+
+    /// The password that a listener's settings have for a user.
+    pub fn password_of<'a>(users: &'a LoginModule, user: &str) -> Option<&'a str> {
+        users.option(&format!("{USER}{user}"))
+    }
+
+    /// Completes the login. `owner` is the user whose password it is, or `None` if it is wrong.
+    ///
+    /// # Errors
+    /// As [`parse`](Self::parse).
+    pub fn conclude(&self, owner: Option<String>) -> Result<String, SaslError> {
+        let owner =
+            owner.ok_or_else(|| told("Authentication failed: Invalid username or password"))?;
+        if !self.asked_for.is_empty() && self.asked_for != self.user {
+            return Err(told(
+                "Authentication failed: Client requested an authorization id that is different \
+                 from username",
+            ));
+        }
+        Ok(owner)
+    }
+}
+
+/// Checks the message of a client against the users of a listener's settings; returns the user.
 pub(crate) fn check(message: &[u8], users: &LoginModule) -> Result<String, SaslError> {
-    let message = String::from_utf8_lossy(message);
-    let parts: Vec<&str> = message.splitn(5, '\0').take(4).collect();
-    let [asked_for, user, password] = parts[..] else {
-        let count = parts.len();
-        let text = format!("Invalid SASL/PLAIN response: expected 3 tokens, got {count}");
-        return Err(SaslError::Told(text));
-    };
-    if user.is_empty() {
-        return Err(told("Authentication failed: username not specified"));
-    }
-    if password.is_empty() {
-        return Err(told("Authentication failed: password not specified"));
-    }
-    let expected = users.option(&format!("{USER}{user}"));
+    let message = PlainMessage::parse(message)?;
+    let (expected, password) = (PlainMessage::password_of(users, &message.user), &message.password);
     // A user that does not exist takes as long as one with a wrong password.
     let is_right = expected.unwrap_or(password).as_bytes().ct_eq(password.as_bytes());
-    if !bool::from(is_right) || expected.is_none() {
-        return Err(told("Authentication failed: Invalid username or password"));
-    }
-    if !asked_for.is_empty() && asked_for != user {
-        return Err(told(
-            "Authentication failed: Client requested an authorization id that is different from \
-             username",
-        ));
-    }
-    Ok(user.to_owned())
+    message.conclude((bool::from(is_right) && expected.is_some()).then(|| message.user.clone()))
 }
 
 /// The message of a client.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use crate::bearer::{self, BadToken};
+use crate::bearer::{self, BadToken, ClaimedGroups};
 use crate::jaas::{JaasError, LoginModule};
 use crate::kerberos::{KerberosContext, KerberosExchange, Next};
 use crate::plain;
@@ -78,18 +78,23 @@ impl SaslError {
 }
 
 /// Who a client has proven to be.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Proven {
     pub name: String,
     /// When the proof ends, in ms since the Unix epoch.
     pub expires_ms: Option<i64>,
     /// Whether a delegation token was the proof.
     pub is_by_token: bool,
+    /// The groups that the proof names.
+    pub groups: ClaimedGroups,
+    /// The tenant that the proof names. The name and the groups are then those inside it.
+    pub tenant: Option<String>,
 }
 
 impl Proven {
-    pub(crate) fn user(name: String) -> Self {
-        Self { name, expires_ms: None, is_by_token: false }
+    /// A user without groups, whose proof does not expire.
+    pub fn user(name: String) -> Self {
+        Self { name, ..Self::default() }
     }
 }
 

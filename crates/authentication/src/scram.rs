@@ -330,7 +330,7 @@ mod tests {
 
         fn delegation_token(&self, _: ScramHash, id: &str) -> Option<(ScramCredential, Proven)> {
             let name = self.0.to_owned();
-            let proven = Proven { name, expires_ms: Some(1), is_by_token: true };
+            let proven = Proven { expires_ms: Some(1), is_by_token: true, ..Proven::user(name) };
             (id == "token").then(|| (self.1.clone(), proven))
         }
 

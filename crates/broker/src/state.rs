@@ -12,7 +12,9 @@ use metadata::Image;
 use metrics::{Level, Tally};
 use peers::Peers;
 use replication::Replicas;
-use requests::{Access, Logins, NoController, QuotaUse, Quotas, RequestContext, ToController};
+use requests::{
+    Access, Identity, Logins, NoController, QuotaUse, Quotas, RequestContext, ToController,
+};
 use tokio::sync::Notify;
 use wire::{ErrorCode, Request, Response, Str};
 
@@ -56,6 +58,8 @@ pub struct BrokerParts {
     pub loggers: Arc<Loggers>,
     /// Who receives the metrics of clients, if anybody does.
     pub telemetry: Option<Receiver>,
+    /// LDAP and the audit topic.
+    pub identity: Identity,
     /// The finalized level of `kraft.version`.
     pub kraft_version: KRaftVersion,
 }
@@ -81,6 +85,8 @@ pub struct Broker {
     pub(crate) access: Access,
     /// How clients log in.
     pub(crate) logins: Logins,
+    /// LDAP and the audit topic.
+    pub identity: Identity,
     /// How much clients may take.
     pub(crate) quotas: Quotas,
     pub(crate) replicas: Arc<Replicas>,
@@ -146,8 +152,14 @@ impl Broker {
             share_states: share::coordinator(&parts.env, &parts.config.load(), me.clone()),
             may_coordinate: AtomicBool::new(false),
             telemetry: Telemetry::new(&parts.env, telemetry_max_bytes, parts.telemetry),
-            access: Access::new(&parts.config.load(), parts.view.cell()),
-            logins: Logins::new(&parts.env, &parts.config.load(), &parts.view.cell()),
+            access: Access::new(&parts.config.load(), parts.view.cell(), &parts.identity.audit),
+            logins: Logins::new(
+                &parts.env,
+                &parts.config.load(),
+                &parts.view.cell(),
+                &parts.identity,
+            ),
+            identity: parts.identity,
             kraft_version: parts.kraft_version,
             quotas: quotas(&parts.env, &parts.config.load()),
             env: parts.env,

@@ -14,6 +14,7 @@ mod queue;
 mod reach;
 mod record;
 mod rights;
+mod role;
 mod show;
 mod top;
 mod topic;
@@ -99,6 +100,17 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
+    /// Lists, grants and revokes the roles of users and groups.
+    ///
+    /// Example: ottla role predefined
+    Role {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<role::RoleCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
     /// Lists the principals that are authorized for an operation, and the ACL that allows it.
     ///
     /// Example: ottla who-can write orders
@@ -176,6 +188,7 @@ impl ClusterCommand {
             | Self::Record { to, .. }
             | Self::Config { to, .. }
             | Self::User { to, .. }
+            | Self::Role { to, .. }
             | Self::WhoCan { to, .. }
             | Self::WhyDenied { to, .. }
             | Self::Top { to, .. }
@@ -306,6 +319,9 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         }
         ClusterCommand::User { command, .. } => {
             user::run(command.unwrap_or(user::UserCommand::List), &mut context).await
+        }
+        ClusterCommand::Role { command, .. } => {
+            role::run(command.unwrap_or(role::RoleCommand::List), &mut context).await
         }
         ClusterCommand::WhoCan { question, .. } => rights::who_can(&question, &mut context).await,
         ClusterCommand::WhyDenied { denied, .. } => denied.run(&mut context).await,

@@ -51,7 +51,7 @@ pub use streams_member::{
     Endpoint, EndpointPartitions, InternalTopic, StreamsAssignment, StreamsMember,
     StreamsMemberConfig, StreamsStatus, StreamsTasks, Subtopology, remove_streams_member,
 };
-pub use users::{LoginError, UserLogins, Users};
+pub use users::{LoginError, UserLogin, UserLogins, Users};
 pub use wire::{ErrorCode, Str, queue};
 
 /// The future of a call to the cluster. An `async fn` is compiled again in every crate that awaits

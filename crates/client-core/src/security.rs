@@ -1,5 +1,6 @@
 //! How a client protects its connections, and who it says it is.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
@@ -7,6 +8,7 @@ use std::{fmt, io};
 use authentication::{JaasError, Login, LoginModule, Mechanism, SaslError, UnknownMechanism};
 use env::{Env, Socket, SocketReader, SocketWriter};
 use tls::Connector;
+use web::BearerToken;
 use web::oauth::NoToken;
 use wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
 use wire::{ErrorCode, Str};
@@ -31,6 +33,8 @@ pub struct Security {
 enum SaslCredentials {
     Password(Arc<Login>),
     Tokens(Tokens),
+    /// A token that somebody else gets and renews.
+    Bearer(BearerToken),
     Kerberos(KerberosLogin),
 }
 
@@ -129,6 +133,13 @@ impl Security {
         Ok(Self { tls, proof: Some(Arc::new(SaslCredentials::new(sasl)?)) })
     }
 
+    /// With OAUTHBEARER and a user's token. `protocol` is one with SASL.
+    pub(crate) fn with_token(protocol: &str, tls: tls::Settings, token: BearerToken) -> Self {
+        let has_tls = !protocol.eq_ignore_ascii_case("SASL_PLAINTEXT");
+        let tls = has_tls.then(|| Arc::new(Connector::new(tls)));
+        Self { tls, proof: Some(Arc::new(SaslCredentials::Bearer(token))) }
+    }
+
     /// The same with what `get` knows of the properties of a client. Whether connections are
     /// encrypted, and whether somebody logs in, stays as it is.
     ///
@@ -175,6 +186,9 @@ impl Security {
                 return by_kerberos(env, connection, login).await;
             }
             Some(SaslCredentials::Password(login)) => Arc::clone(login),
+            Some(SaslCredentials::Bearer(token)) => {
+                Arc::new(Login::bearer(token.text(), BTreeMap::new()))
+            }
             Some(SaslCredentials::Tokens(tokens)) => {
                 tokens.login(env).await.map_err(|error| match error {
                     NoToken::Refused(why) => failed(why),
@@ -222,7 +236,7 @@ impl SaslCredentials {
     fn mechanism(&self) -> Mechanism {
         match self {
             SaslCredentials::Password(login) => login.mechanism(),
-            SaslCredentials::Tokens(_) => Mechanism::OAuthBearer,
+            SaslCredentials::Tokens(_) | SaslCredentials::Bearer(_) => Mechanism::OAuthBearer,
             SaslCredentials::Kerberos(_) => Mechanism::Gssapi,
         }
     }

@@ -5,8 +5,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use authentication::{Claims, token_expiry_ms};
 use env::{Env, Instant};
 use tokio::sync::Semaphore;
+use web::{Authorization, BearerToken, Credentials};
 
 use crate::cluster::{ClientConfig, Cluster};
 use crate::error::Error;
@@ -32,12 +34,22 @@ pub struct UserLogins {
     pub tls: tls::Settings,
     /// `PLAIN` or those of SCRAM; they are tried in this order.
     pub mechanisms: Vec<String>,
+    /// The claim that names the user of a bearer token; `None` if tokens are not accepted.
+    pub subject_claim: Option<String>,
+}
+
+/// A user whom the brokers have accepted.
+#[derive(Clone, Debug)]
+pub struct UserLogin {
+    pub name: String,
+    /// For requests to other services on the user's behalf. A token follows its renewals.
+    pub authorization: Authorization,
 }
 
 /// Why a user is not let in.
 #[derive(Debug, thiserror::Error)]
 pub enum LoginError {
-    /// The brokers do not know the name, or the password is wrong.
+    /// The brokers do not know the name, or the password or token is wrong.
     #[error("invalid user name or password")]
     Refused,
     #[error("too many concurrent users")]
@@ -48,7 +60,7 @@ pub enum LoginError {
 }
 
 /// Makes what a user works with.
-type Make<T> = Box<dyn Fn(&Cluster, &str, &str) -> T + Send + Sync>;
+type Make<T> = Box<dyn Fn(&Cluster, &UserLogin) -> T + Send + Sync>;
 
 /// The users who have logged in, and what each works with.
 pub struct Users<T> {
@@ -56,12 +68,44 @@ pub struct Users<T> {
     config: ClientConfig,
     logins: UserLogins,
     make: Make<T>,
-    /// By name and password. The map's hash has a secret, so its time tells nothing of them.
-    known: Mutex<HashMap<(String, String), User<T>>>,
+    /// The map's hash has a secret, so its time tells nothing of the keys.
+    known: Mutex<HashMap<Key, User<T>>>,
     room: Semaphore,
 }
 
+#[derive(PartialEq, Eq, Hash)]
+enum Key {
+    Password(String, String),
+    Token(String),
+}
+
+impl Key {
+    fn of(authorization: &Authorization) -> Self {
+        match authorization {
+            Authorization::Basic(user) => Self::Password(user.name.clone(), user.password.clone()),
+            Authorization::Bearer(token) => Self::Token(token.text()),
+        }
+    }
+}
+
+/// What a token is for. Tokens that only renew each other share what their user works with.
+struct Grant {
+    claims: String,
+    /// Of this token.
+    expires_ms: i64,
+    /// The one of them that new connections use.
+    newest: BearerToken,
+}
+
+struct Accepted<'a> {
+    cluster: Cluster,
+    login: UserLogin,
+    mechanism: &'a str,
+    grant: Option<Grant>,
+}
+
 struct User<T> {
+    name: String,
     value: T,
     logged_in: Instant,
     last_seen: Instant,
@@ -69,16 +113,23 @@ struct User<T> {
     mechanism: String,
     /// Held while the password is checked again, so that concurrent requests share one check.
     checking: Arc<Semaphore>,
+    /// `None` for a password.
+    grant: Option<Grant>,
+}
+
+impl<T> User<T> {
+    fn is_recent(&self, now: Instant) -> bool {
+        now.saturating_duration_since(self.logged_in) < LOGIN_AGE_MAX
+    }
 }
 
 impl<T: Clone> Users<T> {
-    /// Lets users in to the cluster of `config`; `make` gets the cluster as the user sees it, the
-    /// name and the password.
+    /// Lets users in to the cluster of `config`; `make` gets the cluster as the user sees it.
     pub fn new(
         env: &Env,
         config: ClientConfig,
         logins: UserLogins,
-        make: impl Fn(&Cluster, &str, &str) -> T + Send + Sync + 'static,
+        make: impl Fn(&Cluster, &UserLogin) -> T + Send + Sync + 'static,
     ) -> Self {
         Self {
             env: env.clone(),
@@ -90,14 +141,14 @@ impl<T: Clone> Users<T> {
         }
     }
 
-    /// Returns what a user works with.
+    /// Returns a user's name, and what the user works with.
     ///
     /// # Errors
     /// [`LoginError`].
-    pub async fn log_in(&self, name: &str, password: &str) -> Result<T, LoginError> {
-        let key = (name.to_owned(), password.to_owned());
-        if let Some(value) = self.find(&key) {
-            return Ok(value);
+    pub async fn log_in(&self, authorization: &Authorization) -> Result<(String, T), LoginError> {
+        let key = Key::of(authorization);
+        if let Some(found) = self.find(&key) {
+            return Ok(found);
         }
         // Failed logins of others do not delay a known user.
         let known =
@@ -106,16 +157,22 @@ impl<T: Clone> Users<T> {
         let room = checking.as_deref().unwrap_or(&self.room);
         let _permit = room.acquire().await.map_err(|_| LoginError::TooMany)?;
         // Another request of the same user may have been first.
-        if let Some(value) = self.find(&key) {
-            return Ok(value);
+        if let Some(found) = self.find(&key) {
+            return Ok(found);
         }
         if checking.is_some() && !self.lock().contains_key(&key) {
             return Err(LoginError::Refused);
         }
-        match self.try_mechanisms(name, password, mechanism.as_deref()).await {
-            Ok((cluster, mechanism)) => self.keep(key, &cluster, mechanism),
+        let accepted = match authorization {
+            Authorization::Basic(user) => self.try_password(user, mechanism.as_deref()).await,
+            Authorization::Bearer(token) => self.try_token(token.detach()).await,
+        };
+        match accepted {
+            Ok(accepted) => self.keep(key, accepted),
             Err(error) => {
-                if matches!(error, LoginError::Refused) {
+                // The next token takes over from an expired one, with its consumers and caches.
+                let is_kept = matches!(key, Key::Token(_));
+                if matches!(error, LoginError::Refused) && !is_kept {
                     self.lock().remove(&key);
                 }
                 Err(error)
@@ -123,84 +180,137 @@ impl<T: Clone> Users<T> {
         }
     }
 
-    /// Returns when the brokers no longer accept the password of a user who has logged in.
-    pub async fn revoked(&self, name: &str, password: &str) {
+    /// Returns when the brokers no longer accept the password or token of a user who has logged in.
+    pub async fn revoked(&self, authorization: &Authorization) {
         loop {
             self.env.sleep(REVOCATION_POLL).await;
-            if matches!(self.log_in(name, password).await, Err(LoginError::Refused)) {
+            if matches!(self.log_in(authorization).await, Err(LoginError::Refused)) {
                 return;
             }
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<(String, String), User<T>>> {
+    /// Whether users can log in with bearer tokens.
+    pub fn takes_tokens(&self) -> bool {
+        self.logins.subject_claim.is_some()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Key, User<T>>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn find(&self, key: &(String, String)) -> Option<T> {
+    fn find(&self, key: &Key) -> Option<(String, T)> {
         let now = self.env.now();
         let mut known = self.lock();
         let user = known.get_mut(key)?;
+        let expires_ms = user.grant.as_ref().map_or(i64::MAX, |grant| grant.expires_ms);
+        if expires_ms <= self.env.clock().wall_ms() {
+            return None;
+        }
         user.last_seen = now;
-        let is_new = now.saturating_duration_since(user.logged_in) < LOGIN_AGE_MAX;
-        is_new.then(|| user.value.clone())
+        user.is_recent(now).then(|| (user.name.clone(), user.value.clone()))
     }
 
-    async fn try_mechanisms(
+    async fn try_password(
         &self,
-        name: &str,
-        password: &str,
+        user: &Credentials,
         first: Option<&str>,
-    ) -> Result<(Cluster, &str), LoginError> {
+    ) -> Result<Accepted<'_>, LoginError> {
         let mut mechanisms: Vec<&str> = self.logins.mechanisms.iter().map(String::as_str).collect();
         mechanisms.sort_by_key(|mechanism| Some(*mechanism) != first);
         for mechanism in mechanisms {
-            let line = login_line(mechanism, name, password);
+            let line = login_line(mechanism, &user.name, &user.password);
             let UserLogins { protocol, tls, .. } = &self.logins;
             let security =
                 Security::new(protocol, tls.clone(), mechanism, "the login", Some(&line));
             let Ok(security) = security else { continue };
-            let config = ClientConfig { security, ..self.config.clone() };
-            let cluster = Cluster::new(&self.env, config);
-            match cluster.any().await {
-                Ok(_) => return Ok((cluster, mechanism)),
-                Err(error) if error.is_denial() => {}
-                Err(error) => return Err(error.into()),
+            match self.connect(security).await {
+                Err(LoginError::Refused) => {}
+                connected => {
+                    let (name, authorization) = (user.name.clone(), user.clone().into());
+                    let login = UserLogin { name, authorization };
+                    return Ok(Accepted { cluster: connected?, login, mechanism, grant: None });
+                }
             }
         }
         Err(LoginError::Refused)
     }
 
-    fn keep(
-        &self,
-        key: (String, String),
-        cluster: &Cluster,
-        mechanism: &str,
-    ) -> Result<T, LoginError> {
+    /// The brokers verify the token. What it says is only used once they have.
+    async fn try_token(&self, token: BearerToken) -> Result<Accepted<'_>, LoginError> {
+        let UserLogins { protocol, tls, subject_claim, .. } = &self.logins;
+        let read = || {
+            // Brokers without a JWKS accept unsigned tokens, which anybody can make.
+            let claims = Claims::unverified(&token.text()).ok().filter(Claims::is_signed)?;
+            let name = claims.text(subject_claim.as_ref()?).ok()??.trim().to_owned();
+            let expires_ms = claims.expires_ms().filter(|at| *at > self.env.clock().wall_ms())?;
+            Some((name, Grant { claims: claims.grant(), expires_ms, newest: token.clone() }))
+        };
+        let (name, grant) = read().ok_or(LoginError::Refused)?;
+        let cluster =
+            self.connect(Security::with_token(protocol, tls.clone(), token.clone())).await?;
+        let login = UserLogin { name, authorization: Authorization::Bearer(token) };
+        Ok(Accepted { cluster, login, mechanism: "OAUTHBEARER", grant: Some(grant) })
+    }
+
+    /// Every login passes here.
+    async fn connect(&self, security: Security) -> Result<Cluster, LoginError> {
+        let cluster = Cluster::new(&self.env, ClientConfig { security, ..self.config.clone() });
+        match cluster.any().await {
+            Ok(_) => Ok(cluster),
+            Err(error) if error.is_denial() => Err(LoginError::Refused),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    fn keep(&self, key: Key, accepted: Accepted<'_>) -> Result<(String, T), LoginError> {
+        let Accepted { cluster, login, mechanism, mut grant } = accepted;
         let now = self.env.now();
         let mut known = self.lock();
         if let Some(user) = known.get_mut(&key) {
             user.logged_in = now;
             mechanism.clone_into(&mut user.mechanism);
-            return Ok(user.value.clone());
+            return Ok((login.name, user.value.clone()));
         }
+        let inherited = grant.as_mut().and_then(|grant| take_over(&mut known, grant, now));
         if known.len() >= USERS_MAX {
             known.retain(|_, user| now.saturating_duration_since(user.last_seen) < IDLE_MIN);
         }
         if known.len() >= USERS_MAX {
             return Err(LoginError::TooMany);
         }
-        let value = (self.make)(cluster, &key.0, &key.1);
+        let value = inherited.unwrap_or_else(|| (self.make)(&cluster, &login));
         let user = User {
+            name: login.name.clone(),
             value: value.clone(),
             logged_in: now,
             last_seen: now,
             mechanism: mechanism.to_owned(),
             checking: Arc::new(Semaphore::new(1)),
+            grant,
         };
         known.insert(key, user);
-        Ok(value)
+        Ok((login.name, value))
     }
+}
+
+/// Gives a new token what the earlier tokens of its grant work with, and forgets the unused ones.
+fn take_over<T: Clone>(
+    known: &mut HashMap<Key, User<T>>,
+    new: &mut Grant,
+    now: Instant,
+) -> Option<T> {
+    let is_same = |user: &User<T>| user.grant.as_ref().is_some_and(|it| it.claims == new.claims);
+    let earlier = known.values().find(|user| is_same(user))?;
+    let (value, newest) = (earlier.value.clone(), earlier.grant.as_ref()?.newest.clone());
+    known.retain(|_, user| {
+        !is_same(user) || user.is_recent(now) || Arc::strong_count(&user.checking) > 1
+    });
+    if token_expiry_ms(&newest.text()) <= Some(new.expires_ms) {
+        newest.renew(&new.newest);
+    }
+    new.newest = newest;
+    Some(value)
 }
 
 /// The login of a user as clients have it in `sasl.jaas.config`.

@@ -174,6 +174,24 @@ impl ServerConfig {
     pub fn value(&self, name: &str) -> Option<&Value> {
         self.values.get(name)
     }
+
+    /// The effective value of a string or password; empty if it has none.
+    pub fn text_of(&self, name: &str) -> &str {
+        match self.value(name) {
+            Some(Value::String(text)) => text,
+            Some(Value::Password(password)) => password.reveal(),
+            _ => "",
+        }
+    }
+
+    /// The effective value of an int or long; 0 if it has none or is negative.
+    pub fn number_of(&self, name: &str) -> u64 {
+        match self.value(name) {
+            Some(Value::Int(value)) => u64::try_from(*value).unwrap_or(0),
+            Some(Value::Long(value)) => u64::try_from(*value).unwrap_or(0),
+            _ => 0,
+        }
+    }
 }
 
 /// Drops settings that cannot be dynamic, and adds the reason to `left_out`.

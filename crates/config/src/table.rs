@@ -9,6 +9,7 @@ pub(crate) mod encryption;
 mod group;
 mod group_dynamic;
 mod http;
+mod identity;
 mod log;
 mod metrics;
 mod network;
@@ -51,6 +52,7 @@ pub const BROKER: &[Area] = &[
     Area { title: "Quotas", rows: quota::ROWS },
     Area { title: "Security and TLS", rows: security::ROWS },
     Area { title: "SASL", rows: sasl::ROWS },
+    Area { title: "LDAP, single sign-on and audit log", rows: identity::ROWS },
     Area { title: "Encryption at rest", rows: encryption::ROWS },
     Area { title: "Tiered storage", rows: remote::ROWS },
     Area { title: "Metrics and health", rows: metrics::ROWS },

@@ -10,7 +10,7 @@ use env::Env;
 use schema_client::SchemaRegistry;
 use web::api::{Found, describe, find};
 use web::url::{self, Query};
-use web::{Answering, Credentials, Handler, Request, Response};
+use web::{Answering, Authorization, Handler, Request, Response};
 
 use crate::alerts::Shared;
 use crate::api::other;
@@ -38,7 +38,7 @@ pub struct Settings {
     /// Where the SQL server is, as host and port.
     pub sql: (String, u16),
     /// The login that these two want, if they do. Only a server on this machine gets it.
-    pub connect_login: Option<Credentials>,
+    pub connect_login: Option<Authorization>,
     /// The folder for what outlives the process: alerts, and the metrics of the last day.
     pub folder: Option<PathBuf>,
     /// Whether assistants may change what their users may change.
@@ -104,7 +104,7 @@ impl Console {
     /// The console as another user sees it, who logs in to brokers like `cluster` does. The same
     /// login is for the registry of schemas and Kafka Connect, if these are on this machine.
     #[must_use]
-    pub fn of_user(&self, cluster: &Cluster, login: Credentials) -> Self {
+    pub fn of_user(&self, cluster: &Cluster, login: Authorization) -> Self {
         let mut settings = self.0.settings.clone();
         let known = cluster.config();
         settings.bootstrap_servers.clone_from(&known.bootstrap_servers);

@@ -5,7 +5,7 @@ use web::api::{About, Parameter, Route};
 
 use crate::api::{
     access, alerts, assistants, brokers, flow, groups, history, metrics, mirrors, moves, overview,
-    policies, produce, queues, records, reset, settings, sql, storage, topics,
+    policies, produce, queues, records, reset, roles, settings, sql, storage, topics,
 };
 use crate::call::Action;
 use crate::chat;
@@ -377,6 +377,25 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         "",
     ),
     change(
+        ("POST", "/api/access/roles"),
+        |call| Box::pin(roles::grant(call)),
+        "Grant a role, or add a member to a custom role",
+        Some("RoleAssignment"),
+        "",
+    ),
+    change(
+        ("DELETE", "/api/access/roles"),
+        |call| Box::pin(roles::revoke(call)),
+        "Revoke a role, or remove a member from a custom role",
+        Some("RoleAssignment"),
+        "",
+    ),
+    get(
+        "/api/session",
+        |_| Box::pin(async { roles::session() }),
+        "Show the user of single sign-on",
+    ),
+    change(
         ("PUT", "/api/access/users/{user}"),
         |call| Box::pin(access::set_user(call)),
         "Create a SCRAM user, or change its password",
@@ -489,6 +508,10 @@ pub(crate) fn schemas() -> Value {
                    "name": text, "pattern": text, "host": text}),
         ),
         "Password": object(&["password"], json!({"password": text})),
+        "RoleAssignment": object(
+            &["principal", "role"],
+            json!({"principal": text, "role": text, "scope": {"type": ["string", "null"]}}),
+        ),
         "Quotas": object(&["entity", "values"], json!({
             "entity": {"type": "object"}, "values": {"type": "object"},
         })),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use net::{Call, Connection, Handler, Reply};
-use requests::{Access, ClientConnection, Logins};
+use requests::{Access, ClientConnection, Identity, Logins};
 
 use crate::handle::Handle;
 
@@ -19,13 +19,10 @@ pub struct ControllerHandler {
 
 impl ControllerHandler {
     /// Answers with this controller.
-    pub fn new(controller: Handle) -> Self {
-        let access = Access::new(&controller.settings().server, controller.metadata().cell());
-        let logins = Logins::new(
-            controller.env(),
-            &controller.settings().server,
-            &controller.metadata().cell(),
-        );
+    pub fn new(controller: Handle, identity: &Identity) -> Self {
+        let (config, image) = (&controller.settings().server, controller.metadata().cell());
+        let access = Access::new(config, Arc::clone(&image), &identity.audit);
+        let logins = Logins::new(controller.env(), config, &image, identity);
         Self { controller, access, logins }
     }
 }

@@ -334,6 +334,7 @@ fn kafka_semantics_242_brokers_pass_requests_on_in_envelopes() {
             principal_type: Str::from("User"),
             principal_name: Str::from("ada"),
             is_by_token: false,
+            groups: requests::Groups::NONE,
             client_id: Str::from("admin"),
             address: Ipv4Addr::LOCALHOST.into(),
         };

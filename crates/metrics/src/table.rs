@@ -10,6 +10,7 @@ pub mod connect;
 pub mod console;
 pub mod encryption;
 pub mod groups;
+pub mod identity;
 pub mod logs;
 pub mod mirror;
 pub mod network;
@@ -43,6 +44,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Push subscriptions", rows: push::ROWS },
     Area { title: "Requests", rows: requests::ROWS },
     Area { title: "Quotas", rows: quotas::ROWS },
+    Area { title: "LDAP and audit log", rows: identity::ROWS },
     Area { title: "Connections and threads", rows: network::ROWS },
     Area { title: "Logs", rows: logs::ROWS },
     Area { title: "Tiered storage", rows: tiered::ROWS },

@@ -44,6 +44,7 @@ impl ToController for ActiveController {
                 principal_type: context.principal.kind,
                 principal_name: context.principal.name,
                 is_by_token: context.proof == Proof::DelegationToken,
+                groups: context.groups,
                 client_id: context.client_id,
                 address: context.client_address.ip(),
             };

@@ -73,7 +73,7 @@ impl ClusterMetadata {
             return Ok(Self { quorum, metadata, publisher, controller, server: None, tasks });
         };
         let local = start_controller(env, config, resources, &quorum, &metadata).await?;
-        let door = Arc::new(ControllerHandler::new(local.clone()));
+        let door = Arc::new(ControllerHandler::new(local.clone(), &resources.identity));
         let server = listen(env, config, listeners, door).await?;
         server.accept();
         let controller: Arc<dyn ToController> =

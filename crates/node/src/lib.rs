@@ -4,6 +4,7 @@
 //! products that the binary starts beside it.
 
 mod active_controller;
+mod audit_topic;
 mod auto_join;
 mod backlog;
 mod bootstrap;
@@ -12,6 +13,7 @@ mod cluster_metadata;
 mod data_dirs;
 mod error;
 pub mod http_address;
+mod identity;
 pub mod join;
 mod leader_connections;
 mod log_tasks;

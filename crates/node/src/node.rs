@@ -9,10 +9,13 @@ use arc_swap::ArcSwap;
 use broker::Loggers;
 use config::ServerConfig;
 use env::{Env, Executor, Task};
+use ldap::LdapClient;
 use net::Server;
 use object_storage::Store;
+use requests::Identity;
 use tokio::sync::oneshot;
 
+use crate::audit_topic::AuditTopic;
 use crate::auto_join::Newcomer;
 use crate::cluster_metadata::ClusterMetadata;
 use crate::data_dirs::DataDirs;
@@ -50,6 +53,9 @@ pub struct Node {
     growth: Option<Task<()>>,
     /// Gets an error if the node's identity turns out to be another's.
     conflict: Conflict,
+    audit_topic: Option<AuditTopic>,
+    /// LDAP and the audit log, for services in the same process.
+    pub identity: Identity,
     /// The data threads and that of the quorum.
     pub threads: Vec<Executor>,
 }
@@ -85,6 +91,16 @@ impl Node {
         options: NodeOptions,
         store: Option<Store>,
     ) -> Result<Self, StartError> {
+        Self::start_with(env, options, store, None).await
+    }
+
+    /// Like [`Node::start_with_store`]; `ldap` takes the place of the configured LDAP servers.
+    pub async fn start_with(
+        env: &Env,
+        options: NodeOptions,
+        store: Option<Store>,
+        ldap: Option<Arc<dyn LdapClient>>,
+    ) -> Result<Self, StartError> {
         let NodeOptions { config, cluster_id, data_threads, loggers } = options;
         let remote = RemoteStorage::open(env, &config, store)?;
         let watch = Monitoring::open(env, &config).await?;
@@ -92,8 +108,10 @@ impl Node {
         // The quorum has a thread of its own: no client can cost an election.
         let quorum_thread = env.data_threads(1).map_err(StartError::Thread)?.swap_remove(0);
         let threads = data_threads.iter().chain([&quorum_thread]).cloned().collect();
+        let (identity, audit_queue) = Box::pin(crate::identity::start(env, &config, ldap)).await?;
         let mut resources =
-            Resources::acquire(env, &config, cluster_id, &data_threads, &quorum_thread).await?;
+            Resources::acquire(env, &config, cluster_id, &data_threads, &quorum_thread, identity)
+                .await?;
         let cluster_id = resources.dirs.cluster_id().to_owned();
         let dirs = DataDirs::new(env, &config, &resources.dirs);
         let is_broker = config.node.process_roles.broker;
@@ -119,7 +137,10 @@ impl Node {
             newcomer(env, &config.load(), &resources, &cluster, broker.server.addresses())
         });
         let growth = newcomer.map(|newcomer| env.spawn("become a voter", newcomer.become_voter()));
+        let write = |queue| AuditTopic::start(env, &config.load(), cluster.metadata.cell(), queue);
         Ok(Self {
+            audit_topic: audit_queue.map(write).transpose()?,
+            identity: resources.identity,
             env: env.clone(),
             node_id: config.load().node.node_id,
             cluster_id,
@@ -207,6 +228,9 @@ impl Node {
     pub async fn stop(mut self) {
         if let Some(growth) = &self.growth {
             growth.abort();
+        }
+        if let Some(audit_topic) = self.audit_topic.take() {
+            audit_topic.stop().await;
         }
         if let Some(broker) = &self.broker {
             broker.leave(&self.env, &self.watch).await;

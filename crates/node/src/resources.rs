@@ -12,6 +12,7 @@ use log::LogDirs;
 use net::{BoundServer, Server};
 use quorum_node::bootstrap::{FRESH_FEATURES, feature_records};
 use quorum_node::{FormatOptions, InitialVoters};
+use requests::Identity;
 use wire::Uuid;
 
 use crate::error::StartError;
@@ -30,6 +31,8 @@ pub(crate) struct Resources {
     pub(crate) advertised: Vec<Endpoint>,
     /// Where others reach the controller.
     pub(crate) controllers: Vec<Endpoint>,
+    /// LDAP and the audit topic.
+    pub(crate) identity: Identity,
 }
 
 impl Resources {
@@ -41,6 +44,7 @@ impl Resources {
         cluster_id: Option<String>,
         data_threads: &[Executor],
         quorum_thread: &Executor,
+        identity: Identity,
     ) -> Result<Self, StartError> {
         let roles = config.node.process_roles;
         let clients = settings::listeners(env, config, false).await?;
@@ -82,7 +86,15 @@ impl Resources {
         let mut listed = config.quorum.voters.iter();
         let has_peers = listed.any(|voter| voter.id != config.node.node_id) || !others.is_empty();
         format(env, config, &dirs, directory_id, voters, has_peers).await?;
-        Ok(Self { dirs, directory_id, client_server, controller_server, advertised, controllers })
+        Ok(Self {
+            dirs,
+            directory_id,
+            client_server,
+            controller_server,
+            advertised,
+            controllers,
+            identity,
+        })
     }
 }
 

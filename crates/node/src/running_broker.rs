@@ -21,7 +21,7 @@ use quorum_node::Status;
 use replication::{
     DirectoryAssignment, FetcherThread, Fetchers, LeaderChange, Proposed, Replicas, ReplicasOptions,
 };
-use requests::ToController;
+use requests::{Identity, ToController};
 use tokio::sync::{Notify, mpsc};
 use wire::messages::broker_registration_request::Listener;
 use wire::{Str, Uuid};
@@ -82,7 +82,9 @@ impl RunningBroker {
         let fetching = fetcher_threads(env, &config.load(), &image, &security, &data_threads);
         let others = connections(env, &config.load(), &image, &security, None);
         let remote = tiered::connect(remote, &config.load(), &image, &security)?;
-        let outside = Outside { controller, loggers, telemetry, security, status: status.clone() };
+        let identity = resources.identity.clone();
+        let outside =
+            Outside { controller, loggers, telemetry, security, identity, status: status.clone() };
         watch.enter(State::Recovery);
         let Assembled { broker, assignments, in_sync, loaded } =
             put_broker_together(env, config, &resources.dirs, &metadata, outside).await;
@@ -190,6 +192,7 @@ fn keep_replicas_up(env: &Env, replicas: &Arc<Replicas>, config: &ServerConfig) 
 
 /// What of a broker is made elsewhere.
 struct Outside {
+    identity: Identity,
     controller: Arc<dyn ToController>,
     loggers: Arc<Loggers>,
     telemetry: Option<TelemetryReceiver>,
@@ -304,6 +307,7 @@ async fn put_broker_together(
         peers: Peers::new(env, node_id, outside.security, None, CONNECT_MAX),
         loggers: outside.loggers,
         telemetry: outside.telemetry,
+        identity: outside.identity,
         kraft_version: KRaftVersion(Box::new(move || outside.status.borrow().kraft_version)),
     });
     match schema_checks::checks(env, &config.load()) {

@@ -10,7 +10,7 @@ use config::endpoint::HostPort;
 use env::Env;
 use schema_client::{Expected, Part, RecordChecks, SchemaRegistry, SubjectNames};
 use security::LoginModule;
-use web::Credentials;
+use web::{Authorization, Credentials};
 
 use crate::error::StartError;
 use crate::http_address::any_address;
@@ -121,8 +121,8 @@ pub fn own_connector(config: &ServerConfig, is_own: bool) -> Arc<tls::Connector>
 }
 
 /// The name and the password by which this node logs in to brokers, if it does.
-pub fn own_credentials(config: &ServerConfig) -> Option<Credentials> {
+pub fn own_credentials(config: &ServerConfig) -> Option<Authorization> {
     let module = LoginModule::parse(settings::own_login(config)?).ok()?;
     let name = module.option("username")?.to_owned();
-    Some(Credentials { name, password: module.option("password")?.to_owned() })
+    Some(Credentials { name, password: module.option("password")?.to_owned() }.into())
 }

@@ -12,6 +12,7 @@ mod coordinators;
 mod encryption;
 mod full_disk;
 mod groups;
+mod identity;
 mod log_dirs;
 mod logins;
 mod lost_disks;

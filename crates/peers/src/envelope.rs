@@ -4,10 +4,13 @@
 use std::net::IpAddr;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use security::Groups;
 use wire::header::{RequestHeader, ResponseHeader};
 use wire::messages::{EnvelopeRequest, EnvelopeResponse};
 use wire::principal::DefaultPrincipalData;
 use wire::{ApiKey, DecodeError, EncodeError, ErrorCode, Reader, Request, Response, Str, Writer};
+
+use crate::envelope_groups;
 
 /// The client whose request a broker passes on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +21,8 @@ pub struct Sender {
     pub principal_name: Str,
     /// Whether it has proven it with a delegation token.
     pub is_by_token: bool,
+    /// The groups that it is in.
+    pub groups: Groups,
     /// What it calls itself.
     pub client_id: Str,
     /// Where it connects from.
@@ -60,7 +65,7 @@ pub fn seal(
         r#type: sender.principal_type.clone(),
         name: sender.principal_name.clone(),
         token_authenticated: sender.is_by_token,
-        ..DefaultPrincipalData::default()
+        unknown_tagged_fields: envelope_groups::write(&sender.groups)?,
     };
     let address = match sender.address.to_canonical() {
         IpAddr::V4(address) => Bytes::copy_from_slice(&address.octets()),
@@ -109,6 +114,7 @@ pub fn open(envelope: &EnvelopeRequest) -> Result<Enclosed, ErrorCode> {
             principal_type: principal.r#type,
             principal_name: principal.name,
             is_by_token: principal.token_authenticated,
+            groups: envelope_groups::read(&principal.unknown_tagged_fields)?,
             client_id: header.client_id.unwrap_or_default(),
             address,
         };
@@ -175,6 +181,7 @@ mod tests {
             principal_type: "User".into(),
             principal_name: "ada".into(),
             is_by_token: true,
+            groups: Groups::new(["a".into(), "b".into()], true),
             client_id: "admin".into(),
             address: IpAddr::V4(Ipv4Addr::LOCALHOST),
         };

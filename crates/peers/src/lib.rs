@@ -7,6 +7,7 @@
 mod complaints;
 mod controller;
 mod envelope;
+mod envelope_groups;
 mod pool;
 mod quorum;
 

@@ -12,6 +12,7 @@ use wire::ErrorResponse;
 
 use crate::allowed::Allowed;
 use crate::audit;
+use crate::audit_events::AuditLog;
 use crate::context::RequestContext;
 
 /// Apache Kafka's authorizer, whose rules these are.
@@ -32,6 +33,7 @@ struct Shared {
 
 struct Rules {
     authorizer: Authorizer,
+    audit: AuditLog,
     image: Arc<ArcSwap<Image>>,
     ordered: ArcSwap<Ordered>,
     /// The number of the next state of the ACLs.
@@ -78,14 +80,15 @@ pub fn authorizer(config: &ServerConfig) -> Result<Option<Authorizer>, AccessErr
 
 impl Access {
     /// The rights as the settings and the ACLs say. `image` always holds the newest image.
-    pub fn new(config: &ServerConfig, image: Arc<ArcSwap<Image>>) -> Self {
+    pub fn new(config: &ServerConfig, image: Arc<ArcSwap<Image>>, audit: &AuditLog) -> Self {
         // A node does not start with invalid settings. If it did, nobody would be allowed anything.
         let Some(authorizer) = authorizer(config).unwrap_or_else(|_| Some(Authorizer::default()))
         else {
             return Self(None);
         };
         let ordered = ArcSwap::from_pointee(Ordered::new(0, &image.load().acls));
-        let rules = Arc::new(Rules { authorizer, image, ordered, next: AtomicU64::new(1) });
+        let (audit, next) = (audit.clone(), AtomicU64::new(1));
+        let rules = Arc::new(Rules { authorizer, audit, image, ordered, next });
         Self(Some(Arc::new(Shared { rules, allowed: Allowed::default() })))
     }
 
@@ -112,14 +115,11 @@ impl Access {
         is_logged: bool,
     ) -> bool {
         let Some(Shared { rules, allowed }) = self.0.as_deref() else { return true };
-        let asked = Asked {
-            principal: &context.principal,
-            host: context.client_address.ip(),
-            operation,
-            resource,
-        };
+        let asked = context.asks(operation, resource);
         let ordered = rules.ordered();
-        if allowed.has(ordered.number, &asked) && !(is_logged && audit::has_rights()) {
+        let is_new = !allowed.has(ordered.number, &asked);
+        let is_recorded = is_logged && (is_new || rules.audit.records_each(operation));
+        if !(is_new || is_recorded || is_logged && audit::has_rights()) {
             return true;
         }
         let mut decision = rules.authorizer.decide(&ordered.rules, &asked);
@@ -129,11 +129,30 @@ impl Access {
         if is_logged {
             audit::log(context, &asked, &decision);
         }
+        if is_recorded {
+            rules.audit.decision(context, &asked, &decision);
+        }
         let is_allowed = decision.is_allowed();
-        if is_allowed {
+        // A right that was only looked up must not hide its first use from the audit topic.
+        if is_allowed && is_new && (is_logged || !rules.audit.records_all()) {
             allowed.note(ordered.number, &asked);
         }
         is_allowed
+    }
+
+    /// Records an operation on a resource that the same right on the cluster has allowed.
+    pub fn audit_by_cluster(
+        &self,
+        context: &RequestContext,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) {
+        let Some(Shared { rules, .. }) = self.0.as_deref() else { return };
+        if rules.audit.records_each(operation) {
+            let (ordered, asked) = (rules.ordered(), context.asks(operation, Resource::Cluster));
+            let decision = rules.authorizer.decide(&ordered.rules, &asked);
+            rules.audit.decision(context, &Asked { resource, ..asked }, &decision);
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use security::{Asked, Operation, Principal, Resource};
+use security::{Asked, Groups, Operation, Principal, Resource};
 use wire::Str;
 
 /// As many rights are remembered: more than most clients need, and fewer than it takes longer to
@@ -18,7 +18,7 @@ pub(crate) struct Allowed(Mutex<State>);
 struct State {
     /// The number of that state.
     acls: u64,
-    client: Option<(Principal, IpAddr)>,
+    client: Option<(Principal, Groups, IpAddr)>,
     rights: Vec<Right>,
     /// The place of the next one, once there are enough.
     next: usize,
@@ -46,7 +46,7 @@ impl Allowed {
         }
         let mut state = self.lock();
         if !state.is_of(acls, asked) {
-            let client = Some((asked.principal.clone(), asked.host));
+            let client = Some((asked.principal.clone(), asked.groups.clone(), asked.host));
             *state = State { acls, client, ..State::default() };
         }
         let right = Right {
@@ -70,8 +70,8 @@ impl Allowed {
 
 impl State {
     fn is_of(&self, acls: u64, asked: &Asked<'_>) -> bool {
-        let is_same = |(principal, host): &(Principal, IpAddr)| {
-            principal == asked.principal && *host == asked.host
+        let is_same = |(principal, groups, host): &(Principal, Groups, IpAddr)| {
+            principal == asked.principal && groups == asked.groups && *host == asked.host
         };
         self.acls == acls && self.client.as_ref().is_some_and(is_same)
     }
@@ -95,8 +95,10 @@ mod tests {
     #[test]
     fn only_the_same_question_of_the_same_client_has_the_same_answer() {
         let [ann, bob] = ["ann", "bob"].map(|name| Principal::user(Str::from_static(name)));
+        let (groups, billing) = (&Groups::NONE, &Groups::new([Str::from("billing")], false));
         let of = |principal, resource| Asked {
             principal,
+            groups,
             host: Ipv4Addr::LOCALHOST.into(),
             operation: Operation::Read,
             resource,
@@ -111,6 +113,7 @@ mod tests {
             of(&ann, Resource::Group("orders")),
             Asked { operation: Operation::Write, ..orders },
             Asked { host, ..orders },
+            Asked { groups: billing, ..orders },
         ] {
             assert!(!allowed.has(1, &other), "{other:?}");
         }

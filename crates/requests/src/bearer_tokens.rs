@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use config::{ServerConfig, Value};
 use env::Env;
-use security::{BadToken, JaasError, LoginModule, NotValid, Proven, TokenRules, UnsecuredRules};
+use security::{
+    BadToken, Claims, JaasError, LoginModule, NotValid, Proven, TokenRules, UnsecuredRules,
+};
 use tls::Connector;
 
 use crate::token_keys::{KeySettings, KeySource, Location};
@@ -43,6 +45,45 @@ const SIGNED: &str = ".OAuthBearerValidatorCallbackHandler";
 /// Apache Kafka's class for tokens without a signature.
 const UNSECURED: &str = ".OAuthBearerUnsecuredValidatorCallbackHandler";
 
+/// The claims with the groups and the tenant of a token's user.
+pub(crate) struct ClaimNames {
+    groups: Option<String>,
+    tenant: Option<String>,
+}
+
+/// A setting for OAUTHBEARER on the listener whose name `prefix` has as `listener.name.x.`.
+pub fn token_setting<'a>(config: &'a ServerConfig, prefix: &str, name: &str) -> Option<&'a str> {
+    let statics = config.static_config();
+    let own = statics.get(&format!("{prefix}oauthbearer.{name}"));
+    let own = own.or_else(|| statics.get(&format!("{prefix}{name}")));
+    own.or_else(|| statics.get(name)).map(str::trim).filter(|value| !value.is_empty())
+}
+
+impl ClaimNames {
+    pub(crate) fn read(config: &ServerConfig, prefix: &str) -> Self {
+        let get = |name| token_setting(config, prefix, name).map(str::to_owned);
+        Self {
+            groups: get("confluent.oauth.groups.claim.name"),
+            tenant: get("sasl.oauthbearer.tenant.claim.name"),
+        }
+    }
+
+    pub(crate) fn has_groups(&self) -> bool {
+        self.groups.is_some()
+    }
+
+    /// Adds what the claims of a token say, which is verified already.
+    pub(crate) fn add(&self, token: &str, mut proven: Proven) -> Result<Proven, BadToken> {
+        if let Some(path) = &self.groups {
+            proven.groups = Claims::unverified(token)?.groups(path)?;
+        }
+        if let Some(path) = &self.tenant {
+            proven.tenant = Claims::unverified(token)?.text(path)?.map(str::to_owned);
+        }
+        Ok(proven)
+    }
+}
+
 /// The settings, read and valid.
 pub(crate) enum TokenSettings {
     Unsecured(UnsecuredRules),
@@ -56,12 +97,7 @@ impl TokenSettings {
         prefix: &str,
         module: Option<&LoginModule>,
     ) -> Result<Self, TokenSettingsError> {
-        let statics = config.static_config();
-        let get = |name: &str| {
-            let own = statics.get(&format!("{prefix}oauthbearer.{name}"));
-            let own = own.or_else(|| statics.get(&format!("{prefix}{name}")));
-            own.or_else(|| statics.get(name)).map(str::trim).filter(|value| !value.is_empty())
-        };
+        let get = |name: &str| token_setting(config, prefix, name);
         let number = |name: &str| {
             let own = get(name).and_then(|text| text.parse().ok());
             own.unwrap_or_else(|| match config.value(name) {

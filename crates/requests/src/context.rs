@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use bytes::Bytes;
 use metadata::{ClientQuotasImage, Image};
 use net::{Call, Connection};
-use security::{Operation, Principal, Resource};
+use security::{Asked, Groups, Operation, Principal, Resource};
 use wire::{ApiKey, ErrorResponse, Str};
 
 use crate::access::Access;
 use crate::bounds::request_bytes_max;
+use crate::client_groups::ClientGroups;
 use crate::login::Login;
 use crate::logins::Logins;
 use crate::quotas::{ClientLimits, Quotas};
@@ -32,6 +33,8 @@ pub struct ClientConnection {
     access: Access,
     /// `None` where clients do not log in.
     login: Option<Arc<Login>>,
+    /// `None` on a node without LDAP and without a claim for groups.
+    groups: Option<Arc<ClientGroups>>,
     /// The name in the client's certificate. It counts where clients do not log in.
     certified: OnceLock<Principal>,
     address: SocketAddr,
@@ -53,9 +56,12 @@ struct KnownLimits {
 impl ClientConnection {
     /// A connection from `address` through `listener`, with the rights that `access` gives.
     pub fn new(address: SocketAddr, listener: &str, access: &Access, logins: &Logins) -> Self {
+        let groups = logins.client_groups();
+        let login = |offer| Arc::new(Login::new(offer, address, groups.clone()));
         Self {
             access: access.for_connection(),
-            login: logins.of(listener).map(|offer| Arc::new(Login::new(offer, address))),
+            login: logins.of(listener).map(login),
+            groups,
             certified: OnceLock::new(),
             address,
             listener: Str::copy_from(listener),
@@ -105,6 +111,7 @@ impl ClientConnection {
             api: Some(received.api()),
             version: received.version(),
             access: self.access.clone(),
+            groups: self.groups.as_ref().map_or(Groups::NONE, |groups| groups.of(&principal)),
             principal,
             proof,
             client_id: received.client_id(),
@@ -168,7 +175,9 @@ pub struct RequestContext {
     pub access: Access,
     /// Who sends the request.
     pub principal: Principal,
-    /// How it has proven that.
+    /// The groups that the sender is in.
+    pub groups: Groups,
+    /// How it has proven its name.
     pub proof: Proof,
     /// What the client calls itself; empty when it says nothing (kafka-apis 4).
     pub client_id: Str,
@@ -192,6 +201,7 @@ impl RequestContext {
             version,
             access: Access::default(),
             principal: Principal::ANONYMOUS,
+            groups: Groups::NONE,
             proof: Proof::None,
             client_id: Str::new(),
             client_address: (Ipv4Addr::UNSPECIFIED, 0).into(),
@@ -205,6 +215,11 @@ impl RequestContext {
     /// The same for a client's request that a broker passes on to the controller.
     pub fn passed_on(&self) -> Self {
         Self { is_forwarded: true, ..self.clone() }
+    }
+
+    pub(crate) fn asks<'a>(&'a self, operation: Operation, resource: Resource<'a>) -> Asked<'a> {
+        let (principal, groups, host) = (&self.principal, &self.groups, self.client_address.ip());
+        Asked { principal, groups, host, operation, resource }
     }
 
     /// Whether the sender may do what it asks for. If not, the audit log says so.

@@ -5,8 +5,11 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use bytes::Bytes;
+use ldap::Directory;
 use net::{Call, Reply};
-use security::{Mechanism, Principal, Proven, SaslAnswer, SaslError, SaslServer};
+use security::{
+    Mechanism, PlainMessage, Principal, Proven, SaslAnswer, SaslError, SaslServer, Users as _,
+};
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::messages::{
@@ -15,7 +18,9 @@ use wire::messages::{
 };
 use wire::{ApiKey, ErrorCode, ErrorResponse, Frame, Str};
 
+use crate::client_groups::ClientGroups;
 use crate::context::Proof;
+use crate::identity;
 use crate::logins::{Known, Offer};
 use crate::received::{Answering, Received};
 
@@ -31,6 +36,7 @@ pub(crate) struct Login {
     offer: Arc<Offer>,
     client: SocketAddr,
     user: OnceLock<User>,
+    groups: Option<Arc<ClientGroups>>,
     /// When the session ends, on the clock of the offer.
     ends_ms: AtomicI64,
     /// When the client may begin to log in again, on the same clock.
@@ -68,11 +74,16 @@ enum Form {
 }
 
 impl Login {
-    pub(crate) fn new(offer: &Arc<Offer>, client: SocketAddr) -> Self {
+    pub(crate) fn new(
+        offer: &Arc<Offer>,
+        client: SocketAddr,
+        groups: Option<Arc<ClientGroups>>,
+    ) -> Self {
         Self {
             offer: Arc::clone(offer),
             client,
             user: OnceLock::new(),
+            groups,
             ends_ms: AtomicI64::new(NEVER),
             repeats_ms: AtomicI64::new(0),
             step: Mutex::new(Step::First),
@@ -191,6 +202,9 @@ impl Login {
 
     /// Answers a message of the mechanism: at once, or from a thread where it holds nobody up.
     fn take_message(self: &Arc<Self>, message: Bytes, form: Form) -> Call {
+        if let Some((directory, plain)) = self.for_directory(&message) {
+            return Call::exclusive(Arc::clone(self).ask_directory(directory, plain, form));
+        }
         if !self.takes_long(&message) {
             let outcome = self.answer(&message);
             let (reply, refusal) = self.reply(outcome, form);
@@ -209,6 +223,57 @@ impl Login {
                 None => reply,
             }
         })
+    }
+
+    /// The message, if it is one of PLAIN whose password LDAP has to check.
+    fn for_directory(&self, message: &[u8]) -> Option<(Arc<Directory>, PlainMessage)> {
+        let directory = self.offer.directory.as_ref()?;
+        let step = self.step.lock().unwrap_or_else(PoisonError::into_inner);
+        let Step::Messages { exchange, .. } = &*step else { return None };
+        let plain =
+            (exchange.mechanism() == Mechanism::Plain).then(|| PlainMessage::parse(message));
+        let plain = plain?.ok().filter(|plain| !self.is_local_user(&plain.user))?;
+        Some((Arc::clone(directory), plain))
+    }
+
+    /// Whether the listener's settings have the user, such as a node's own.
+    fn is_local_user(&self, name: &str) -> bool {
+        let known = Known(&self.offer, Mechanism::Plain);
+        known.plain().is_some_and(|users| PlainMessage::password_of(users, name).is_some())
+    }
+
+    async fn ask_directory(
+        self: Arc<Self>,
+        directory: Arc<Directory>,
+        plain: PlainMessage,
+        form: Form,
+    ) -> Reply {
+        let owner = match directory.authenticate(&plain.user, &plain.password).await {
+            // `ADMIN` must not become the local user `admin`.
+            Ok(owner) => owner.filter(|owner| !self.is_local_user(owner)),
+            // Clients give up at an authentication error, but retry a closed connection.
+            Err(error) => {
+                tracing::warn!("cannot check a password with LDAP: {error}");
+                return self.refuse(Reply::nothing(), "LDAP is unavailable".to_owned()).await;
+            }
+        };
+        let proven = plain.conclude(owner).and_then(|name| {
+            let told = |why| SaslError::Told(format!("Authentication failed: {why}"));
+            let tenant = identity::tenant_of(&directory, &name).map_err(told)?;
+            let proven = Proven { tenant, ..Proven::user(name) };
+            identity::check_tenant(&self.offer.image.load(), &proven).map_err(told)?;
+            Ok(proven)
+        });
+        let outcome =
+            proven.map_err(|error| self.told(error, Mechanism::Plain)).and_then(|proven| {
+                *self.step.lock().unwrap_or_else(PoisonError::into_inner) = Step::Requests;
+                self.begin_session(&proven, Mechanism::Plain, true)?;
+                Ok(SaslAnswer { message: Vec::new(), user: Some(proven) })
+            });
+        match self.reply(outcome, form) {
+            (reply, Some(why)) => self.refuse(reply, why).await,
+            (reply, None) => reply,
+        }
     }
 
     /// The reply to a message, and why the client is refused, if it is.
@@ -270,7 +335,7 @@ impl Login {
         if let Some(proven) = &answer.user {
             *step = Step::Requests;
             drop(step);
-            self.begin_session(proven, mechanism)?;
+            self.begin_session(proven, mechanism, false)?;
         }
         Ok(answer)
     }
@@ -297,8 +362,14 @@ impl Login {
         }
     }
 
-    fn begin_session(&self, proven: &Proven, mechanism: Mechanism) -> Result<(), String> {
-        let principal = Principal::user(Str::copy_from(&proven.name));
+    fn begin_session(
+        &self,
+        proven: &Proven,
+        mechanism: Mechanism,
+        is_of_directory: bool,
+    ) -> Result<(), String> {
+        let name = identity::stored(proven.tenant.as_deref(), &proven.name);
+        let principal = Principal::user(Str::from(name));
         let proof = if proven.is_by_token { Proof::DelegationToken } else { Proof::Login };
         let user =
             self.user.get_or_init(|| User { principal: principal.clone(), mechanism, proof });
@@ -323,6 +394,10 @@ impl Login {
         let shorter = session.into_iter().chain(of_proof).min();
         let ends_ms = shorter.map_or(NEVER, |left| self.now_ms().saturating_add(left));
         self.ends_ms.store(ends_ms, Ordering::Relaxed);
+        if let Some(groups) = &self.groups {
+            groups.set(proven, is_of_directory);
+        }
+        self.offer.audit.login(self.client.ip(), &self.offer.listener, Ok(&principal));
         Ok(())
     }
 
@@ -334,6 +409,7 @@ impl Login {
 
     fn refuse(&self, reply: Reply, why: String) -> impl Future<Output = Reply> + Send + use<> {
         tracing::info!("Failed authentication with {} ({why})", self.client);
+        self.offer.audit.login(self.client.ip(), &self.offer.listener, Err(&why));
         let (env, delay) = (self.offer.env.clone(), self.offer.failure_delay);
         async move {
             env.sleep(delay).await;

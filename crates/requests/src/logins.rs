@@ -10,6 +10,7 @@ use config::endpoint::SecurityProtocol;
 use config::{ServerConfig, Value};
 use env::{Env, Instant};
 use kerberos::{Acceptor, Identity, KerberosError};
+use ldap::Directory;
 use metadata::Image;
 use security::{
     BadToken, JaasError, KerberosContext, LoginModule, Mechanism, Proven, ScramCredential,
@@ -17,28 +18,41 @@ use security::{
 };
 use wire::Str;
 
-use crate::bearer_tokens::{TokenCheck, TokenSettings, TokenSettingsError};
+use crate::audit_events::AuditLog;
+use crate::bearer_tokens::{ClaimNames, TokenCheck, TokenSettings, TokenSettingsError};
+use crate::client_groups::{ClientGroups, GroupSources};
 use crate::delegation_tokens;
+use crate::identity::{self, Identity as NodeIdentity};
+
+/// The value of `sasl.server.callback.handler.class` that has LDAP check the passwords of PLAIN.
+const LDAP_HANDLER: &str =
+    "io.confluent.security.auth.provider.ldap.LdapAuthenticateCallbackHandler";
 
 /// How the clients of each listener log in.
 pub struct Logins {
     listeners: BTreeMap<String, Arc<Offer>>,
     token_secrets: Option<Arc<TokenSecrets>>,
+    group_sources: Option<Arc<GroupSources>>,
 }
 
 /// What a listener offers.
 pub(crate) struct Offer {
     pub(crate) env: Env,
+    pub(crate) listener: String,
+    pub(crate) audit: AuditLog,
+    /// Checks the passwords of PLAIN for the users that the listener's settings do not have.
+    pub(crate) directory: Option<Arc<Directory>>,
     pub(crate) mechanisms: Vec<Offered>,
     /// `sasl.server.max.receive.size`
     pub(crate) message_bytes_max: usize,
     /// `connection.failed.authentication.delay.ms`
     pub(crate) failure_delay: Duration,
-    image: Arc<ArcSwap<Image>>,
+    pub(crate) image: Arc<ArcSwap<Image>>,
     /// The secrets of delegation tokens.
     token_secrets: Option<Arc<TokenSecrets>>,
     /// What decides about the tokens of OAUTHBEARER.
     tokens: Option<TokenCheck>,
+    claims: ClaimNames,
     /// What clients log in to by GSSAPI.
     kerberos: Option<Acceptor>,
     /// The ends of sessions are counted from here.
@@ -52,6 +66,7 @@ pub(crate) struct Offered {
     /// `connections.max.reauth.ms`, 0 for never.
     pub(crate) session_ms: i64,
     users: Option<LoginModule>,
+    uses_ldap: bool,
 }
 
 /// The settings of SASL cannot be used.
@@ -69,6 +84,11 @@ pub enum LoginsError {
     /// Nobody can log in by Kerberos.
     #[error("cannot enable GSSAPI on listener {listener}: {source}")]
     Kerberos { listener: String, source: KerberosError },
+    /// LDAP is to check passwords, but there is no server.
+    #[error(
+        "listener {0} checks passwords with LDAP, but ldap.java.naming.provider.url is not set"
+    )]
+    NoDirectory(String),
     /// PLAIN without users.
     #[error(
         "listener {listener} enables SASL/PLAIN but has no users: set {setting} to \
@@ -100,8 +120,13 @@ pub fn check_logins(config: &ServerConfig) -> Result<(), LoginsError> {
 
 impl Logins {
     /// Reads the settings. `image` always holds the newest image.
-    pub fn new(env: &Env, config: &ServerConfig, image: &Arc<ArcSwap<Image>>) -> Self {
-        let delay = number(config, "connection.failed.authentication.delay.ms");
+    pub fn new(
+        env: &Env,
+        config: &ServerConfig,
+        image: &Arc<ArcSwap<Image>>,
+        NodeIdentity { directory, audit }: &NodeIdentity,
+    ) -> Self {
+        let delay = config.number_of("connection.failed.authentication.delay.ms");
         let token_secrets = delegation_tokens::secrets(config);
         let offer = |listener: &String| {
             // A node does not start with invalid settings. If it did, nobody could log in.
@@ -110,18 +135,37 @@ impl Logins {
             let kerberos = acceptor(config, listener, &mechanisms).ok().flatten();
             let offer = Offer {
                 env: env.clone(),
+                listener: listener.clone(),
+                audit: audit.clone(),
+                directory: directory.clone().filter(|_| mechanisms.iter().any(|it| it.uses_ldap)),
                 mechanisms,
+                claims: ClaimNames::read(
+                    config,
+                    &format!("listener.name.{}.", listener.to_lowercase()),
+                ),
                 tokens: tokens.map(|tokens| tokens.start(env, listener)),
                 kerberos,
                 token_secrets: token_secrets.clone(),
-                message_bytes_max: number(config, "sasl.server.max.receive.size") as usize,
+                message_bytes_max: config.number_of("sasl.server.max.receive.size") as usize,
                 failure_delay: Duration::from_millis(delay),
                 image: Arc::clone(image),
                 began: env.now(),
             };
             (listener.clone(), Arc::new(offer))
         };
-        Self { listeners: of_sasl(config).map(offer).collect(), token_secrets }
+        let listeners: BTreeMap<_, _> = of_sasl(config).map(offer).collect();
+        let has_groups_of_logins = listeners.values().any(|offer| offer.claims.has_groups())
+            || directory.as_ref().is_some_and(|directory| directory.tenant_prefix().is_some());
+        let group_sources = (has_groups_of_logins || directory.is_some()).then(|| {
+            let (directory, image) = (directory.clone(), Arc::clone(image));
+            Arc::new(GroupSources { directory, image, has_groups_of_logins })
+        });
+        Self { listeners, token_secrets, group_sources }
+    }
+
+    /// Keeps the groups of a new connection; `None` if nobody has any.
+    pub(crate) fn client_groups(&self) -> Option<Arc<ClientGroups>> {
+        self.group_sources.as_ref().map(|sources| Arc::new(ClientGroups::new(sources)))
     }
 
     /// The secrets of delegation tokens, if the settings allow any.
@@ -138,14 +182,6 @@ impl Logins {
 impl fmt::Debug for Logins {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Logins").field("listeners", &self.listeners.keys()).finish()
-    }
-}
-
-fn number(config: &ServerConfig, name: &str) -> u64 {
-    match config.value(name) {
-        Some(Value::Int(value)) => u64::try_from(*value).unwrap_or(0),
-        Some(Value::Long(value)) => u64::try_from(*value).unwrap_or(0),
-        _ => 0,
     }
 }
 
@@ -212,15 +248,20 @@ fn offered(
     let line = statics.get(&setting);
     let module = line.map(LoginModule::parse).transpose();
     let module = module.map_err(|source| LoginsError::Jaas { setting: setting.clone(), source })?;
-    if mechanism == Mechanism::Plain && module.is_none() {
+    let handler = statics.get(&format!("{prefix}sasl.server.callback.handler.class"));
+    let uses_ldap = mechanism == Mechanism::Plain && handler.map(str::trim) == Some(LDAP_HANDLER);
+    if uses_ldap && config.text_of("ldap.java.naming.provider.url").is_empty() {
+        return Err(LoginsError::NoDirectory(listener.to_owned()));
+    }
+    if mechanism == Mechanism::Plain && module.is_none() && !uses_ldap {
         return Err(LoginsError::NoUsers { listener: listener.to_owned(), setting });
     }
     let session = statics.get(&format!("{prefix}connections.max.reauth.ms"));
     let session_ms = match session.and_then(|text| text.trim().parse().ok()) {
         Some(own) => own,
-        None => number(config, "connections.max.reauth.ms") as i64,
+        None => config.number_of("connections.max.reauth.ms") as i64,
     };
-    Ok(Offered { mechanism, name: Str::copy_from(name), session_ms, users: module })
+    Ok(Offered { mechanism, name: Str::copy_from(name), session_ms, users: module, uses_ldap })
 }
 
 impl Offer {
@@ -259,8 +300,8 @@ impl Users for Known<'_> {
             return None;
         }
         let owner = delegation_tokens::principal(&token.owner);
-        let proven =
-            Proven { name: owner.name.to_string(), expires_ms: Some(expires), is_by_token: true };
+        let owner = Proven::user(owner.name.to_string());
+        let proven = Proven { expires_ms: Some(expires), is_by_token: true, ..owner };
         Some((secrets.credential(hash, id), proven))
     }
 
@@ -271,7 +312,12 @@ impl Users for Known<'_> {
     fn bearer(&self, token: &str) -> Result<Proven, BadToken> {
         let tokens =
             self.0.tokens.as_ref().ok_or_else(|| BadToken::new("OAUTHBEARER is not configured"))?;
-        tokens.check(token, self.0.env.clock().wall_ms()).inspect_err(|bad| {
+        let proven = tokens.check(token, self.0.env.clock().wall_ms()).and_then(|proven| {
+            let proven = self.0.claims.add(token, proven)?;
+            identity::check_tenant(&self.0.image.load(), &proven).map_err(BadToken::new)?;
+            Ok(proven)
+        });
+        proven.inspect_err(|bad| {
             tracing::debug!("rejected an OAUTHBEARER token: {bad}");
         })
     }

@@ -166,6 +166,15 @@ impl Client {
         self
     }
 
+    /// Sets the credentials for the servers that have none.
+    #[must_use]
+    pub fn with_default_credentials(mut self, credentials: Option<&web::Authorization>) -> Self {
+        for (server, _) in &mut self.servers {
+            server.credentials = server.credentials.take().or_else(|| credentials.cloned());
+        }
+        self
+    }
+
     /// Adds a header to every request.
     #[must_use]
     pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> Self {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use web::Credentials;
 use web::client::Target;
+use web::{Authorization, Credentials};
 
 /// Where schemas are (`schema.registry.url`).
 #[derive(Clone, Debug)]
@@ -12,8 +12,8 @@ pub struct SchemaRegistry {
     pub port: u16,
     /// Makes it `https`.
     pub tls: Option<Arc<tls::Connector>>,
-    /// The name and the password that it wants.
-    pub credentials: Option<Credentials>,
+    /// The password or token that it wants.
+    pub credentials: Option<Authorization>,
 }
 
 impl From<(String, u16)> for SchemaRegistry {
@@ -44,6 +44,7 @@ pub(crate) fn parse<'a>(
     let malformed = || "basic.auth.user.info must have the form user:password".to_owned();
     let credentials =
         user.map(|user| Credentials::parse(user).ok_or_else(malformed)).transpose()?;
+    let credentials = credentials.map(Authorization::from);
     let tls = target.is_tls.then(|| {
         let get = |name: &str| setting(&format!("schema.registry.{name}")).map(str::to_owned);
         Arc::new(tls::Connector::new(tls::Settings::new(get)))

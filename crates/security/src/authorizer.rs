@@ -6,15 +6,10 @@ use std::net::IpAddr;
 
 use metadata::Acl;
 
+use crate::groups::Groups;
 use crate::principal::{InvalidPrincipal, Principal};
 use crate::resource::{Operation, Resource};
-use crate::rules::{AclRules, Rule, WILDCARD};
-
-/// The code of operations in an ACL that is about all of them.
-const ALL: i8 = 2;
-/// The code of permissions in an ACL that allows.
-const ALLOW: i8 = 3;
-const PREFIXED: i8 = 4;
+use crate::rules::{ALL, ALLOW, AclRules, PREFIXED, Rule, WILDCARD};
 
 /// The settings that decisions depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,6 +22,7 @@ pub struct Authorizer {
 #[derive(Clone, Copy, Debug)]
 pub struct Asked<'a> {
     pub principal: &'a Principal,
+    pub groups: &'a Groups,
     /// The address that the client connects from.
     pub host: IpAddr,
     pub operation: Operation,
@@ -37,6 +33,8 @@ pub struct Asked<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision<'a> {
     SuperUser,
+    /// `super.users` has the group with this name.
+    SuperGroup(&'a str),
     /// An ACL allows or denies it.
     Acl(&'a Acl),
     /// The resource has no ACLs: `allow.everyone.if.no.acl.found` decides.
@@ -50,7 +48,7 @@ pub enum Decision<'a> {
 impl Decision<'_> {
     pub fn is_allowed(&self) -> bool {
         match self {
-            Self::SuperUser => true,
+            Self::SuperUser | Self::SuperGroup(_) => true,
             Self::Acl(acl) => acl.permission_type == ALLOW,
             Self::WithoutAcls { allowed } => *allowed,
             Self::NotAllowed => false,
@@ -63,6 +61,7 @@ impl fmt::Display for Decision<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::SuperUser => f.write_str("SuperUser"),
+            Self::SuperGroup(name) => write!(f, "SuperUser(principal=Group:{name})"),
             Self::Acl(acl) => {
                 let Acl { principal, host, resource_name, .. } = acl;
                 let pattern = if acl.pattern_type == PREFIXED { "PREFIXED" } else { "LITERAL" };
@@ -95,14 +94,19 @@ impl Authorizer {
         if self.super_users.contains(asked.principal) {
             return Decision::SuperUser;
         }
+        let mut super_groups = self.super_users.iter().filter(|it| it.kind == Groups::TYPE);
+        let own = |group: &Principal| asked.groups.names().iter().find(|name| **name == group.name);
+        if let Some(name) = super_groups.find_map(own) {
+            return Decision::SuperGroup(name);
+        }
         if asked.resource == Resource::AnyTopic {
             return self.decide_for_any(rules, asked);
         }
-        let host = asked.host.to_canonical();
+        let client = rules.client(asked.principal, asked.groups, asked.host);
         let (mut has_acls, mut allowing) = (false, None);
         for pattern in rules.of(asked.resource.type_code(), asked.resource.name()) {
             has_acls = true;
-            for Rule { acl, .. } in pattern.of(asked.principal, host) {
+            for Rule { acl, .. } in pattern.of(&client) {
                 if !is_about(acl, asked.operation) {
                     continue;
                 }
@@ -129,8 +133,9 @@ impl Authorizer {
         }
         let (mut allowing, mut denied, mut denied_prefixes) =
             (Vec::new(), HashSet::new(), HashSet::new());
+        let client = rules.client(asked.principal, asked.groups, asked.host);
         for pattern in rules.of_type(asked.resource.type_code()) {
-            for Rule { acl, .. } in pattern.of(asked.principal, asked.host.to_canonical()) {
+            for Rule { acl, .. } in pattern.of(&client) {
                 let is_prefix = acl.pattern_type == PREFIXED;
                 match acl.permission_type {
                     _ if acl.operation != ALL && acl.operation != asked.operation.code() => {}

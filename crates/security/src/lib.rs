@@ -5,14 +5,19 @@
 
 mod authorizer;
 mod delegation;
+mod groups;
 mod principal;
 pub mod quota;
 mod resource;
+mod role;
 mod rules;
 
 pub use authentication::*;
 pub use authorizer::{Asked, Authorizer, Decision};
 pub use delegation::TokenSecrets;
+pub use groups::Groups;
+pub use metadata::Acl;
 pub use principal::{InvalidPrincipal, Principal};
 pub use resource::{Operation, Resource};
+pub use role::{ROLES, Role, RoleBinding, RoleError, RoleMember, Scope};
 pub use rules::AclRules;

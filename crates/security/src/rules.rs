@@ -7,18 +7,36 @@ use hashbrown::HashMap;
 use metadata::Acl;
 use wire::Str;
 
+use crate::groups::Groups;
 use crate::principal::Principal;
+use crate::role::{self, Role};
 
 /// The name in ACLs that stands for every name, host or user.
 pub(crate) const WILDCARD: &str = "*";
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
+pub(crate) const LITERAL: i8 = 3;
+pub(crate) const PREFIXED: i8 = 4;
+/// The code of operations in an ACL that is about all of them.
+pub(crate) const ALL: i8 = 2;
+/// The code of permissions in an ACL that allows.
+pub(crate) const ALLOW: i8 = 3;
 
 /// All ACLs, by the resources and principals that they are for.
 #[derive(Debug, Default)]
 pub struct AclRules {
     /// The index is the code of the type.
     types: [OfType; TYPES],
+    /// The ACLs that make users and groups members of custom roles.
+    memberships: OfPattern,
+}
+
+/// Everything that ACLs can name a client by.
+pub(crate) struct Client<'a> {
+    /// The type and the name of its principal.
+    user: (&'a str, &'a str),
+    /// The same for its groups and custom roles.
+    others: Vec<(&'a str, &'a str)>,
+    has_unknown_groups: bool,
+    host: IpAddr,
 }
 
 /// Codes of types are below this.
@@ -48,16 +66,20 @@ pub(crate) struct OfPattern {
     of_everybody: Vec<Rule>,
     /// The key is the principal without its type.
     of_one: HashMap<Str, Vec<Rule>>,
+    /// Those that deny something to a group or a custom role, once more.
+    denying_groups: Vec<Rule>,
 }
 
 /// One ACL.
 #[derive(Debug)]
 pub(crate) struct Rule {
     pub(crate) acl: Arc<Acl>,
+    /// The type of its principal, without a role.
+    kind: Str,
     host: Host,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 enum Host {
     Any,
     Address(IpAddr),
@@ -71,6 +93,9 @@ impl AclRules {
         let mut rules = Self::default();
         let mut prefixes: HashMap<(i8, Str), OfPattern> = HashMap::new();
         for acl in acls {
+            if role::custom_role(acl).is_some() {
+                rules.memberships.add(acl);
+            }
             let name = acl.resource_name.clone();
             match acl.pattern_type {
                 LITERAL => {
@@ -91,6 +116,25 @@ impl AclRules {
         }
         rules.types.iter_mut().for_each(OfType::link_prefixes);
         rules
+    }
+
+    /// Finds the custom roles of a client.
+    pub(crate) fn client<'a>(
+        &'a self,
+        principal: &'a Principal,
+        groups: &'a Groups,
+        host: IpAddr,
+    ) -> Client<'a> {
+        let mut client = Client {
+            user: (&principal.kind, &principal.name),
+            others: groups.names().iter().map(|name| (Groups::TYPE, name.as_str())).collect(),
+            has_unknown_groups: groups.is_partial(),
+            host: host.to_canonical(),
+        };
+        let roles = self.memberships.of(&client).filter_map(|rule| role::custom_role(&rule.acl));
+        let roles: Vec<_> = roles.map(|name| (role::CUSTOM, name)).collect();
+        client.others.extend(roles);
+        client
     }
 
     fn of_code(&self, resource_type: i8) -> Option<&OfType> {
@@ -160,25 +204,30 @@ impl OfPattern {
                 host.parse().map_or(Host::Nowhere, |ip: IpAddr| Host::Address(ip.to_canonical()))
             }
         };
-        let rule = Rule { acl: Arc::clone(acl), host };
-        match acl.principal.split_once(':') {
-            Some(("User", WILDCARD)) => self.of_everybody.push(rule),
-            Some((_, name)) => self.of_one.entry(Str::copy_from(name)).or_default().push(rule),
+        let rule = |kind| Rule { acl: Arc::clone(acl), kind, host };
+        match Role::split(&acl.principal).1.split_once(':') {
+            Some(("User", WILDCARD)) => self.of_everybody.push(rule(Str::new())),
+            Some((kind, name)) => {
+                if acl.permission_type != ALLOW && matches!(kind, Groups::TYPE | role::CUSTOM) {
+                    self.denying_groups.push(rule(Str::new()));
+                }
+                let rules = self.of_one.entry(Str::copy_from(name)).or_default();
+                rules.push(rule(Str::copy_from(kind)));
+            }
             None => {}
         }
     }
 
-    /// The ACLs for a principal that comes from `host`, whatever they allow or deny.
-    pub(crate) fn of(&self, principal: &Principal, host: IpAddr) -> impl Iterator<Item = &Rule> {
-        let own = self.of_one.get(&principal.name).into_iter().flatten();
-        let own = own.filter(|rule| {
-            // The name is the same, so the types are if the lengths and beginnings are.
-            rule.acl.principal.len() == principal.kind.len() + 1 + principal.name.len()
-                && rule.acl.principal.starts_with(&*principal.kind)
+    /// The ACLs for a client, whatever they allow or deny.
+    pub(crate) fn of<'a>(&'a self, client: &Client<'_>) -> impl Iterator<Item = &'a Rule> {
+        let own = std::iter::once(&client.user).chain(&client.others).flat_map(|&(kind, name)| {
+            let named = self.of_one.get(name).into_iter().flatten();
+            named.filter(move |rule| rule.kind == kind)
         });
-        self.of_everybody.iter().chain(own).filter(move |rule| match rule.host {
+        let possible = self.denying_groups.iter().take_while(|_| client.has_unknown_groups);
+        self.of_everybody.iter().chain(own).chain(possible).filter(|rule| match rule.host {
             Host::Any => true,
-            Host::Address(address) => address == host,
+            Host::Address(address) => address == client.host,
             Host::Nowhere => false,
         })
     }

@@ -6,7 +6,7 @@ use env::Env;
 use serde_json::Value;
 use web::client::{Client, ClientRequest, StreamedResponse, Target, Unreachable};
 use web::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
-use web::{Credentials, HeaderMap, Method};
+use web::{Authorization, HeaderMap, Method};
 
 use crate::Error;
 
@@ -19,7 +19,7 @@ pub(crate) const RESPONSE_BYTES_MAX: usize = 64 << 20;
 pub struct Server {
     client: Client,
     base_path: String,
-    credentials: Option<Credentials>,
+    credentials: Option<Authorization>,
 }
 
 impl Server {
@@ -27,7 +27,7 @@ impl Server {
         env: &Env,
         target: &Target,
         tls: Option<tls::Connector>,
-        credentials: Option<Credentials>,
+        credentials: Option<Authorization>,
     ) -> Self {
         let client = Client::new(env.clone(), &target.host, target.port, tls, RESPONSE_TIMEOUT);
         Server { client, base_path: target.path.trim_end_matches('/').to_owned(), credentials }

@@ -73,7 +73,7 @@ impl Peers {
             Client::new(self.env.clone(), &address.0, address.1, tls, TIMEOUT).direct()
         });
         let mut headers = HeaderMap::new();
-        headers.extend(user.credentials.as_ref().map(|it| (header::AUTHORIZATION, it.header())));
+        headers.extend(user.authorization().map(|it| (header::AUTHORIZATION, it.header())));
         let request =
             ClientRequest { method: Method::POST, target: path.to_owned(), headers, body };
         let response = client.send(&request).await;

@@ -9,7 +9,7 @@ use client::{Admin, BoxFuture, ClientConfig, Cluster, LoginError, UserLogins, Us
 use env::{Env, OsOptions};
 use ottla_streams::LocalState;
 use tokio::sync::{Mutex, OnceCell};
-use web::Credentials;
+use web::Authorization;
 use web::client::Target;
 
 use crate::authors::IsDenied;
@@ -39,7 +39,7 @@ pub struct Endpoint {
 
 /// Makes a Schema Registry client for a user, or for the server itself; `None` without a registry.
 pub type MakeRegistry = Arc<
-    dyn Fn(&Env, Option<&Credentials>) -> Result<Option<schema_client::Client>, String>
+    dyn Fn(&Env, Option<&Authorization>) -> Result<Option<schema_client::Client>, String>
         + Send
         + Sync,
 >;
@@ -49,7 +49,7 @@ pub struct Options {
     pub config: Config,
     /// The server's own connections, for the command topic and persistent queries.
     pub client: ClientConfig,
-    /// If present, requests need the name and password of a user of the brokers.
+    /// If present, requests need the password or token of a user of the brokers.
     pub logins: Option<(ClientConfig, UserLogins)>,
     /// Without it, the permissions of a persistent query's author are only checked at its statement.
     pub is_denied: Option<IsDenied>,
@@ -124,10 +124,9 @@ impl SqlServer {
         );
         let make_registry = Arc::clone(&registry);
         let users = logins.map(|(client, logins)| {
-            Users::new(env, client, logins, move |cluster, name, password| {
-                let credentials = Credentials { name: name.into(), password: password.into() };
-                let registry = registry(cluster.env(), Some(&credentials)).ok().flatten();
-                User::new(Some(credentials), cluster.clone(), registry)
+            Users::new(env, client, logins, move |cluster, login| {
+                let registry = registry(cluster.env(), Some(&login.authorization)).ok().flatten();
+                User::new(Some(login.clone()), cluster.clone(), registry)
             })
         });
         let host = crate::queries::host(env, crate::extensions::functions(env.files(), &config)?);
@@ -237,11 +236,11 @@ impl Server {
     }
 
     /// Returns the user with these credentials, or the server's own if nobody logs in.
-    pub(crate) async fn log_in(&self, credentials: Option<Credentials>) -> Result<Arc<User>> {
+    pub(crate) async fn log_in(&self, credentials: Option<Authorization>) -> Result<Arc<User>> {
         let Some(users) = &self.users else { return Ok(Arc::clone(&self.own)) };
         let unauthorized = || ApiError::new(Code::Unauthorized, "Unauthorized");
-        let Credentials { name, password } = credentials.ok_or_else(unauthorized)?;
-        users.log_in(&name, &password).await.map_err(|error| match error {
+        let found = users.log_in(&credentials.ok_or_else(unauthorized)?).await;
+        found.map(|(_, user)| user).map_err(|error| match error {
             LoginError::Refused => unauthorized(),
             error => ApiError::new(Code::NotReady, error),
         })
@@ -250,10 +249,14 @@ impl Server {
     /// Returns when the brokers no longer accept a user's password.
     pub(crate) async fn revoked(&self, user: &User) -> ApiError {
         match (&self.users, &user.credentials) {
-            (Some(users), Some(it)) => users.revoked(&it.name, &it.password).await,
+            (Some(users), Some(it)) => users.revoked(&it.authorization).await,
             _ => std::future::pending().await,
         }
-        ApiError::new(Code::Unauthorized, "The user's password is no longer valid")
+        let secret = match user.authorization() {
+            Some(Authorization::Bearer(_)) => "token",
+            _ => "password",
+        };
+        ApiError::new(Code::Unauthorized, format!("The user's {secret} is no longer valid"))
     }
 
     pub(crate) async fn cluster_id(&self) -> Result<&str> {

@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use client::{Cluster, Producer, ProducerConfig, check};
+use client::{Cluster, Producer, ProducerConfig, UserLogin, check};
 use env::Instant;
 use security::Operation;
-use web::Credentials;
+use web::Authorization;
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::{DescribeClusterRequest, MetadataRequest};
 use wire::{ErrorCode, Str};
@@ -28,7 +28,7 @@ const INSERT_BUFFER_BYTES: usize = 8 << 20;
 pub(crate) struct User {
     /// `None` if nobody logs in, and for the server itself. Then the user has the server's
     /// permissions, and nothing is checked.
-    pub(crate) credentials: Option<Credentials>,
+    pub(crate) credentials: Option<UserLogin>,
     pub(crate) cluster: Cluster,
     pub(crate) registry: Option<schema_client::Client>,
     pub(crate) schemas: SchemaCache,
@@ -43,7 +43,7 @@ fn allows(operations: i32, operation: Operation) -> bool {
 
 impl User {
     pub(crate) fn new(
-        credentials: Option<Credentials>,
+        credentials: Option<UserLogin>,
         cluster: Cluster,
         registry: Option<schema_client::Client>,
     ) -> Arc<Self> {
@@ -60,6 +60,11 @@ impl User {
 
     pub(crate) fn name(&self) -> Option<&str> {
         self.credentials.as_ref().map(|credentials| credentials.name.as_str())
+    }
+
+    /// For requests to other servers on the user's behalf.
+    pub(crate) fn authorization(&self) -> Option<&Authorization> {
+        self.credentials.as_ref().map(|credentials| &credentials.authorization)
     }
 
     pub(crate) fn producer(&self) -> &Producer {

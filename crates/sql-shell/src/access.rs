@@ -40,7 +40,7 @@ impl Access {
         let settings = tls::Settings::new(|name| self.properties.get(name).cloned());
         let tls = target.is_tls.then(|| tls::Connector::checked(env.files(), settings));
         let tls = tls.transpose().map_err(|error| Error::Usage(error.to_string()))?;
-        Ok(Server::new(env, &target, tls, self.credentials.clone()))
+        Ok(Server::new(env, &target, tls, self.credentials.clone().map(Into::into)))
     }
 }
 

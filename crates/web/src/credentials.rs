@@ -65,6 +65,13 @@ impl Response {
         }
         response
     }
+
+    /// Adds to a 401 response that a bearer token would do.
+    #[must_use]
+    pub fn or_bearer(mut self) -> Self {
+        self.headers.append(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        self
+    }
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@
 //! [streaming](Options::streaming) also speaks HTTP/2 and accepts WebSocket upgrades.
 
 pub mod api;
+mod authorization;
 mod body;
 pub mod client;
 mod credentials;
@@ -23,6 +24,7 @@ mod socket;
 mod tunnel;
 pub mod url;
 
+pub use authorization::{Authorization, BearerToken};
 pub use body::{Body, BodyStream};
 pub use credentials::Credentials;
 pub use guard::Guard;

@@ -1,5 +1,6 @@
 //! Answers, and who gives them.
 
+use std::net::SocketAddr;
 use std::pin::Pin;
 
 use bytes::Bytes;
@@ -63,6 +64,11 @@ pub fn ready(response: Response) -> Answering {
 pub trait Handler: Send + Sync + 'static {
     /// Answers one request. A panic closes its connection.
     fn answer(&self, request: Request) -> Answering;
+
+    /// What a server calls, for handlers that need the client's address.
+    fn answer_from(&self, _client: SocketAddr, request: Request) -> Answering {
+        self.answer(request)
+    }
 }
 
 #[cfg(test)]

@@ -250,13 +250,14 @@ impl Server {
             .then(|| (self.env.now(), format!("{client} {} {}", request.method, request.path)));
         let guard = self.options.guard.as_ref();
         let origin = guard.and_then(|_| request.headers.get(header::ORIGIN).cloned());
-        let (response, is_let_in) = match guard.and_then(|guard| guard.stop(&request)) {
+        let (mut response, is_let_in) = match guard.and_then(|guard| guard.stop(&request)) {
             Some(response) => {
                 let is_let_in = response.status < 400;
                 (response, is_let_in)
             }
-            None => (self.handler.answer(request).await, true),
+            None => (self.handler.answer_from(client, request).await, true),
         };
+        response.remove_user();
         let Response { status, content_type, headers, body } = response;
         if let Some((began, what)) = logged {
             let took = self.env.now().saturating_duration_since(began);

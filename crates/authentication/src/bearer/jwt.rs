@@ -18,7 +18,7 @@ pub(super) const BASE64_URL: GeneralPurpose = GeneralPurpose::new(
 /// A token whose signature nobody has looked at yet.
 pub(super) struct Jwt<'a> {
     pub(super) header: Map<String, Value>,
-    claims: Map<String, Value>,
+    pub(super) claims: Map<String, Value>,
     /// What the signature is for.
     pub(super) signed: &'a str,
     pub(super) signature: Vec<u8>,

@@ -54,7 +54,7 @@ impl TokenRules {
         if name.is_empty() {
             return Err(bad(format!("the principal claim {} is missing or empty", self.sub_claim)));
         }
-        Ok(Proven { name: name.to_owned(), expires_ms: Some(expires_ms), is_by_token: false })
+        Ok(Proven { expires_ms: Some(expires_ms), ..Proven::user(name.to_owned()) })
     }
 
     /// Returns when the token expires.
@@ -187,8 +187,7 @@ mod tests {
         let check = |claims: &Value| {
             rules().check(&provider.sign(json!({"alg": "ES256", "kid": "1"}), claims), &keys, NOW)
         };
-        let expected =
-            Proven { name: "ada".to_owned(), expires_ms: Some(1_060_500), is_by_token: false };
+        let expected = Proven { expires_ms: Some(1_060_500), ..Proven::user("ada".to_owned()) };
         assert_eq!(check(&good), Ok(expected.clone()));
         for header in [json!({"alg": "EdDSA", "kid": "2"}), json!({"alg": "EdDSA"})] {
             assert_eq!(

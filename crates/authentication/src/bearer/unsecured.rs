@@ -79,7 +79,7 @@ impl UnsecuredRules {
                 missing_scope,
             });
         }
-        Ok(Proven { name: name.to_owned(), expires_ms: Some(expires), is_by_token: false })
+        Ok(Proven { expires_ms: Some(expires), ..Proven::user(name.to_owned()) })
     }
 }
 

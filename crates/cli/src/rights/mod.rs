@@ -11,7 +11,9 @@ use std::sync::Arc;
 use client::Error as ClientError;
 use kafka_tools::error::Error;
 use metadata::Acl;
-use security::{AclRules, Asked, Authorizer, Decision, Operation, Principal, Resource};
+use security::{
+    AclRules, Asked, Authorizer, Decision, Groups, Operation, Principal, Resource, RoleBinding,
+};
 use wire::{ErrorCode, Str};
 
 use super::Context;
@@ -43,26 +45,7 @@ impl Rights {
     /// # Errors
     /// There is no authorizer, or the user of this command may not see the ACLs.
     async fn read(context: &Context<'_>) -> Result<Self, Error> {
-        let listed = match context.admin.describe_acls(None).await {
-            Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
-                let text = "the cluster has no authorizer, so all operations are allowed; set \
-                     authorizer.class.name to enable ACLs";
-                return Err(Error::Refused(text.to_owned()));
-            }
-            listed => listed?,
-        };
-        let acls = listed.into_iter().map(|(pattern, rule)| {
-            Arc::new(Acl {
-                resource_type: pattern.resource_type,
-                resource_name: pattern.name,
-                pattern_type: pattern.pattern_type,
-                principal: rule.principal,
-                host: rule.host,
-                operation: rule.operation,
-                permission_type: rule.permission,
-            })
-        });
-        let acls: Vec<_> = acls.collect();
+        let acls: Vec<_> = acls(context).await?.into_iter().map(Arc::new).collect();
         let Settings { super_users: users, allows_without_acls, is_complete } =
             Settings::read(context).await?;
         let authorizer = Authorizer::new(&users, allows_without_acls);
@@ -77,25 +60,48 @@ impl Rights {
         })
     }
 
-    fn decide(
-        &self,
-        principal: &Principal,
+    fn decide<'a>(
+        &'a self,
+        (principal, groups): (&'a Principal, &'a Groups),
         operation: Operation,
-        resource: Resource<'_>,
+        resource: Resource<'a>,
         host: IpAddr,
-    ) -> Decision<'_> {
-        let asked = Asked { principal, host, operation, resource };
-        // The decision is about the rules only, not about the question.
-        match self.authorizer.decide(&self.rules, &asked) {
-            Decision::SuperUser => Decision::SuperUser,
-            Decision::WithoutAcls { allowed } => Decision::WithoutAcls { allowed },
-            Decision::NotAllowed => Decision::NotAllowed,
-            Decision::Acl(acl) => match self.acls.iter().find(|known| ***known == *acl) {
-                Some(known) => Decision::Acl(known),
-                None => Decision::NotAllowed,
-            },
-        }
+    ) -> Decision<'a> {
+        self.authorizer.decide(&self.rules, &Asked { principal, groups, host, operation, resource })
     }
+}
+
+/// The groups to decide with: those given, and the principal itself if it is a group.
+fn groups_of(principal: &Principal, given: &[String]) -> Groups {
+    let own = (principal.kind == Groups::TYPE).then(|| principal.name.clone());
+    let given =
+        given.iter().map(|name| Str::copy_from(name.strip_prefix("Group:").unwrap_or(name)));
+    Groups::new(given.chain(own), false)
+}
+
+/// Returns all ACLs.
+///
+/// # Errors
+/// There is no authorizer, or the user of this command may not see them.
+pub(super) async fn acls(context: &Context<'_>) -> Result<Vec<Acl>, Error> {
+    let listed = match context.admin.describe_acls(None).await {
+        Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
+            let text = "the cluster has no authorizer, so all operations are allowed; set \
+                     authorizer.class.name to enable ACLs";
+            return Err(Error::Refused(text.to_owned()));
+        }
+        listed => listed?,
+    };
+    let acls = listed.into_iter().map(|(pattern, rule)| Acl {
+        resource_type: pattern.resource_type,
+        resource_name: pattern.name,
+        pattern_type: pattern.pattern_type,
+        principal: rule.principal,
+        host: rule.host,
+        operation: rule.operation,
+        permission_type: rule.permission,
+    });
+    Ok(acls.collect())
 }
 
 /// Returns the principals in `super.users`; none if the brokers hide the setting from this client.
@@ -145,7 +151,13 @@ const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 fn reason(decision: &Decision<'_>) -> String {
     match decision {
         Decision::SuperUser => "it is in super.users".to_owned(),
-        Decision::Acl(acl) => described(acl),
+        Decision::SuperGroup(name) => format!("Group:{name} is in super.users"),
+        Decision::Acl(acl) => match RoleBinding::of(acl) {
+            Some(RoleBinding { principal, role, scope }) => {
+                format!("role {} of {principal} on {scope}", role.name)
+            }
+            None => described(acl),
+        },
         Decision::WithoutAcls { allowed: true } => {
             "no ACL matches the resource, and allow.everyone.if.no.acl.found is true".to_owned()
         }

@@ -5,12 +5,12 @@ use std::net::IpAddr;
 
 use client::Error as ClientError;
 use kafka_tools::error::Error;
-use security::{Decision, Principal};
+use security::{Decision, Principal, Role};
 use wire::{ErrorCode, Str};
 
 use super::super::Context;
 use super::super::show::{Cell, Tint, titled_table};
-use super::{ELSEWHERE, Question, Rights, reason};
+use super::{ELSEWHERE, Question, Rights, groups_of, reason};
 
 /// No user can have this name, so only rules for everybody are about it.
 const NOBODY: &str = "\0";
@@ -49,7 +49,7 @@ async fn principals(rights: &Rights, context: &Context<'_>) -> Result<Vec<Princi
         users => users?,
     };
     let users = users.into_iter().map(|(name, _)| format!("User:{name}"));
-    let named = rights.acls.iter().map(|acl| acl.principal.to_string());
+    let named = rights.acls.iter().map(|acl| Role::split(&acl.principal).1.to_owned());
     let super_users = rights.super_users.iter().map(Principal::to_string);
     let all: BTreeSet<String> = users.chain(named).chain(super_users).collect();
     let all = all.iter().filter(|name| *name != "User:*").filter_map(|name| name.parse().ok());
@@ -74,7 +74,8 @@ fn answers(rights: &Rights, question: &Question, principal: &Principal) -> Vec<V
             Cell::Text(reason(decision)),
         ]
     };
-    let usual = rights.decide(principal, operation, resource, ELSEWHERE);
+    let groups = groups_of(principal, &[]);
+    let usual = rights.decide((principal, &groups), operation, resource, ELSEWHERE);
     let mut rows = Vec::new();
     if usual.is_allowed() {
         rows.push(row("*", &usual));
@@ -82,7 +83,7 @@ fn answers(rights: &Rights, question: &Question, principal: &Principal) -> Vec<V
     let hosts: BTreeSet<IpAddr> =
         rights.acls.iter().filter_map(|acl| acl.host.parse().ok()).collect();
     for host in hosts {
-        let decision = rights.decide(principal, operation, resource, host);
+        let decision = rights.decide((principal, &groups), operation, resource, host);
         if decision.is_allowed() != usual.is_allowed() {
             rows.push(row(&host.to_string(), &decision));
         }

@@ -1,13 +1,14 @@
 //! `ottla why-denied`.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use kafka_tools::error::Error;
-use security::{Decision, Principal};
+use security::{Decision, Principal, Role};
 use serde_json::json;
 
 use super::super::{Context, Format};
-use super::{ELSEWHERE, Question, Rights, reason};
+use super::{ELSEWHERE, Question, Rights, groups_of, reason};
 
 /// The options of `ottla why-denied`.
 #[derive(Debug, clap::Args)]
@@ -20,6 +21,9 @@ pub struct Denial {
     /// The client's IP address. The default is an address that no ACL mentions.
     #[arg(long, value_name = "ADDRESS")]
     host: Option<IpAddr>,
+    /// A group of the user, from LDAP or its token. Brokers do not expose these.
+    #[arg(long, value_name = "GROUP")]
+    member_of: Vec<String>,
 }
 
 impl Denial {
@@ -34,7 +38,8 @@ impl Denial {
         let principal = principal.map_err(|error| Error::Refused(error.to_string()))?;
         let rights = Rights::read(context).await?;
         let host = self.host.unwrap_or(ELSEWHERE);
-        let decision = rights.decide(&principal, *operation, target.resource(), host);
+        let groups = groups_of(&principal, &self.member_of);
+        let decision = rights.decide((&principal, &groups), *operation, target.resource(), host);
         let (allowed, reason) = (decision.is_allowed(), reason(&decision));
         if context.format == Format::Json {
             let object = json!({
@@ -49,6 +54,9 @@ impl Denial {
         }
         let word = if allowed { "allowed" } else { "denied" };
         context.terminal.say(format!("{word}: {reason}"))?;
+        if groups.names().is_empty() {
+            name_other_groups(&rights, &principal, &self.question, host, allowed, context)?;
+        }
         if allowed {
             return Ok(());
         }
@@ -70,4 +78,28 @@ impl Denial {
         }
         Ok(())
     }
+}
+
+/// Names the groups with which the answer would be the opposite.
+fn name_other_groups(
+    rights: &Rights,
+    principal: &Principal,
+    Question { operation, target }: &Question,
+    host: IpAddr,
+    allowed: bool,
+    context: &mut Context<'_>,
+) -> Result<(), Error> {
+    let named = rights.acls.iter().map(|acl| Role::split(&acl.principal).1);
+    let named: BTreeSet<&str> = named.filter(|name| name.starts_with("Group:")).collect();
+    for group in named {
+        let groups = groups_of(principal, &[group.to_owned()]);
+        let decision = rights.decide((principal, &groups), *operation, target.resource(), host);
+        if decision.is_allowed() != allowed {
+            let word = if allowed { "denied" } else { "allowed" };
+            context
+                .terminal
+                .say(format!("As a member of {group}, {word}: {}", reason(&decision)))?;
+        }
+    }
+    Ok(())
 }

@@ -117,7 +117,7 @@ impl Create {
                 }
                 return Err(Error::Refused(text));
             }
-            rules.iter_mut().for_each(|(_, rule)| rule.principal = own.clone());
+            rules.iter_mut().for_each(|(_, rule)| rights::transfer(rule, &own));
             for (key, value) in quotas(context, &Str::copy_from(like)).await? {
                 if !ops.iter().any(|op| op.key == key) {
                     ops.push(QuotaOp { key, value: Some(value) });

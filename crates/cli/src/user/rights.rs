@@ -2,6 +2,7 @@
 
 use client::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
+use security::Role;
 use wire::{ErrorCode, Str};
 
 use super::super::Context;
@@ -25,8 +26,18 @@ pub(super) async fn all(context: &Context<'_>) -> Result<Rules, Error> {
     }
 }
 
+/// The ACLs of a principal, with those of its roles.
 pub(super) fn of(rules: &Rules, principal: &Str) -> Rules {
-    rules.iter().filter(|(_, rule)| rule.principal == *principal).cloned().collect()
+    let is_own = |rule: &AclRule| *principal == Role::split(&rule.principal).1;
+    rules.iter().filter(|(_, rule)| is_own(rule)).cloned().collect()
+}
+
+/// Gives an ACL to another principal, as a part of the same role.
+pub(super) fn transfer(rule: &mut AclRule, to: &Str) {
+    rule.principal = match Role::split(&rule.principal).0 {
+        Some(role) => Str::from(format!("{}@{to}", role.name)),
+        None => to.clone(),
+    };
 }
 
 /// The rights to everything with names that begin with `prefix`.
@@ -75,7 +86,7 @@ pub(super) async fn remove(context: &Context<'_>, rules: &Rules) -> Result<(), E
 /// Returns the names that a user has rights on, such as `team.*`, or `-`.
 pub(super) fn summary(rules: &Rules, principal: &Str) -> String {
     let mut names: Vec<String> = Vec::new();
-    for (pattern, rule) in rules.iter().filter(|(_, rule)| rule.principal == *principal) {
+    for (pattern, rule) in of(rules, principal) {
         let end = if pattern.pattern_type == LITERAL { "" } else { "*" };
         let sign = if rule.permission == ALLOW { "" } else { "not " };
         let name = format!("{sign}{}{end}", pattern.name);

@@ -93,8 +93,20 @@ impl Admin {
         pattern: &'a ResourcePattern,
         rules: &'a [AclRule],
     ) -> CallFuture<'a, ()> {
+        let acls: Vec<_> = rules.iter().map(|rule| (pattern.clone(), rule.clone())).collect();
+        Box::pin(async move { self.create_all_acls(&acls).await })
+    }
+
+    /// Adds ACLs for different resources in one request.
+    ///
+    /// # Errors
+    /// The server refuses the request or one of the ACLs.
+    pub fn create_all_acls<'a>(
+        &'a self,
+        acls: &'a [(ResourcePattern, AclRule)],
+    ) -> CallFuture<'a, ()> {
         Box::pin(async move {
-            let creation = |rule: &AclRule| AclCreation {
+            let creation = |(pattern, rule): &(ResourcePattern, AclRule)| AclCreation {
                 resource_type: pattern.resource_type,
                 resource_name: pattern.name.clone(),
                 resource_pattern_type: pattern.pattern_type,
@@ -105,7 +117,7 @@ impl Admin {
                 ..AclCreation::default()
             };
             let request = CreateAclsRequest {
-                creations: rules.iter().map(creation).collect(),
+                creations: acls.iter().map(creation).collect(),
                 ..CreateAclsRequest::default()
             };
             let response = self.cluster.call_control(&request).await?;
@@ -123,22 +135,24 @@ impl Admin {
         filter: &'a ResourcePattern,
         rules: &'a [AclRule],
     ) -> CallFuture<'a, ()> {
+        self.delete_matching(match rules {
+            [] => vec![deletion(filter, None)],
+            rules => rules.iter().map(|rule| deletion(filter, Some(rule))).collect(),
+        })
+    }
+
+    /// Deletes ACLs of different resources in one request.
+    ///
+    /// # Errors
+    /// The server refuses the request or a part of it.
+    pub fn delete_all_acls(&self, acls: &[(ResourcePattern, AclRule)]) -> CallFuture<'_, ()> {
+        self.delete_matching(
+            acls.iter().map(|(pattern, rule)| deletion(pattern, Some(rule))).collect(),
+        )
+    }
+
+    fn delete_matching(&self, filters: Vec<DeleteAclsFilter>) -> CallFuture<'_, ()> {
         Box::pin(async move {
-            let of = |rule: Option<&AclRule>| DeleteAclsFilter {
-                resource_type_filter: filter.resource_type,
-                resource_name_filter: Some(filter.name.clone()),
-                pattern_type_filter: filter.pattern_type,
-                principal_filter: rule.map(|rule| rule.principal.clone()),
-                host_filter: rule.map(|rule| rule.host.clone()),
-                operation: rule.map_or(ANY, |rule| rule.operation),
-                permission_type: rule.map_or(ANY, |rule| rule.permission),
-                ..DeleteAclsFilter::default()
-            };
-            let filters = if rules.is_empty() {
-                vec![of(None)]
-            } else {
-                rules.iter().map(|r| of(Some(r))).collect()
-            };
             let request = DeleteAclsRequest { filters, ..DeleteAclsRequest::default() };
             let response = self.cluster.call_control(&request).await?;
             for result in &response.filter_results {
@@ -149,5 +163,18 @@ impl Admin {
             }
             Ok(())
         })
+    }
+}
+
+fn deletion(filter: &ResourcePattern, rule: Option<&AclRule>) -> DeleteAclsFilter {
+    DeleteAclsFilter {
+        resource_type_filter: filter.resource_type,
+        resource_name_filter: Some(filter.name.clone()),
+        pattern_type_filter: filter.pattern_type,
+        principal_filter: rule.map(|rule| rule.principal.clone()),
+        host_filter: rule.map(|rule| rule.host.clone()),
+        operation: rule.map_or(ANY, |rule| rule.operation),
+        permission_type: rule.map_or(ANY, |rule| rule.permission),
+        ..DeleteAclsFilter::default()
     }
 }

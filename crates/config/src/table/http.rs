@@ -6,9 +6,10 @@ use crate::valid::Items;
 
 /// The rows for those who are served, by name.
 pub(super) const SERVED: &[Setting] = &[
-    string("authentication.method", "NONE").one_of(&["NONE", "BASIC"]).works().doc(
-        "`BASIC`: HTTP Basic authentication against the brokers' users, whose ACLs apply. `NONE`: \
-         no authentication.",
+    string("authentication.method", "NONE").one_of(&["NONE", "BASIC", "BEARER"]).works().doc(
+        "`BASIC`: HTTP Basic authentication against the brokers' users, whose ACLs apply. `BEARER`: \
+         the same, and also the tokens that the brokers accept by OAUTHBEARER. `NONE`: no \
+         authentication.",
     ),
     string("authentication.realm", "ottla")
         .low()

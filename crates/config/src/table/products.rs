@@ -35,9 +35,10 @@ pub(super) const ROWS: &[Setting] = &[
         .own()
         .works()
         .doc("Virtual hosts that AMQP clients may open, beside those of imported definitions."),
-    string("authentication.method", "").one_of(&["", "NONE", "BASIC"]).own().works().doc(
+    string("authentication.method", "").one_of(&["", "NONE", "BASIC", "BEARER"]).own().works().doc(
         "Authentication for this node's HTTP services. `BASIC`: the broker's users, whose ACLs \
-         apply. `NONE`: every request runs as `User:ANONYMOUS`, or as the node's principal if all \
+         apply. `BEARER`: the same, and also the tokens that the broker accepts by OAUTHBEARER. \
+         `NONE`: every request runs as `User:ANONYMOUS`, or as the node's principal if all \
          broker listeners require a client certificate. The default is `BASIC` if all broker \
          listeners require authentication.",
     ),

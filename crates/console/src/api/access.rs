@@ -103,6 +103,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => None,
         Err(error) => return Err(error.into()),
     };
+    let roles = rules.as_deref().map(super::roles::describe);
     let rules = rules.map(|rules| {
         rules.iter().map(|(pattern, rule)| Rule::of(pattern, rule)).collect::<Vec<_>>()
     });
@@ -122,6 +123,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     });
     answer(&json!({
         "rules": rules,
+        "roles": roles,
         "users": users.collect::<Vec<_>>(),
         "quotas": quotas.collect::<Vec<_>>(),
     }))

@@ -19,6 +19,7 @@ mod reason;
 pub(crate) mod records;
 pub(crate) mod reset;
 mod rights;
+pub(crate) mod roles;
 pub(crate) mod settings;
 pub(crate) mod sql;
 pub(crate) mod storage;

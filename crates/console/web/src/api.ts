@@ -36,6 +36,8 @@ export async function request(method: string, path: string, body: unknown, signa
     if (signal?.aborted) throw error;
     throw new Failure(0, "Cannot reach the console. Check that Ottla is still running.");
   }
+  // The session of single sign-on has ended. Reloading would discard a form, so that is left to the user.
+  if (response.status === 401 && response.headers.get("WWW-Authenticate") === "Bearer") throw new Failure(401, "Your session has ended. Reload the page to sign in again.");
   if (!response.ok) throw await failure(response);
   return response;
 }

@@ -59,6 +59,9 @@ fn take_denied(
     topics: &mut Vec<CreatableTopic>,
 ) -> Vec<CreatableTopicResult> {
     if context.may_unlogged(Create, Resource::Cluster) {
+        for topic in topics {
+            context.access.audit_by_cluster(context, Create, Resource::Topic(&topic.name));
+        }
         return Vec::new();
     }
     let mut counts = HashMap::<Str, usize>::new();

@@ -78,6 +78,9 @@ fn rights(context: RequestContext) -> impl Fn(&str) -> TopicRights {
     let may_delete_all = context.may_unlogged(Delete, Resource::Cluster);
     move |name| {
         let topic = Resource::Topic(name);
+        if may_delete_all {
+            context.access.audit_by_cluster(&context, Delete, topic);
+        }
         if may_delete_all || context.may(Delete, topic) {
             TopicRights::Delete
         } else if context.may(Describe, topic) {

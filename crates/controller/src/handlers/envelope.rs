@@ -47,6 +47,7 @@ impl Handle {
                 false => Proof::Login,
             },
             principal,
+            groups: sender.groups,
             is_forwarded: true,
             is_of_this_process: false,
         };

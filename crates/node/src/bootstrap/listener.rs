@@ -49,8 +49,10 @@ impl EmptyListener {
     ) -> Result<Self, StartError> {
         let image = Arc::new(ArcSwap::from_pointee(Image::default()));
         let (caller, callers) = watch::channel(None);
-        let logins = Logins::new(env, config, &image);
-        let handler = Arc::new(EmptyHandler { access: Access::new(config, image), logins, caller });
+        let identity = requests::Identity::default();
+        let logins = Logins::new(env, config, &image, &identity);
+        let access = Access::new(config, image, &identity.audit);
+        let handler = Arc::new(EmptyHandler { access, logins, caller });
         let listeners = settings::listeners(env, config, true).await?;
         let limits = settings::limits(env, config).await;
         let threads = std::slice::from_ref(thread);

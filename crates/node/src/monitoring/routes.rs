@@ -73,6 +73,7 @@ async fn write(
         super::encryption::write(&sources, &mut page.text).await;
         tiered::write(&sources, &mut page).await;
         quorum::write(&sources, &mut page.text);
+        sources.parts.broker.identity.write_metrics(&mut page.text);
         backup::write(&sources, &mut page.text);
         if let Ok(services) = sources.parts.broker.service_metrics.lock() {
             services.iter().for_each(|write| write(&mut page.text));

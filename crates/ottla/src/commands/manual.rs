@@ -106,6 +106,7 @@ const NOT_AT_ONCE: &[&str] = &[
     "ottla kafka-dump-log",
     "ottla kafka-reassign-partitions",
     "ottla kafka-acls",
+    "ottla role grant",
     "ottla user create",
     "ottla user password",
     "ottla who-can",

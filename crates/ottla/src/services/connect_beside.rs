@@ -13,7 +13,6 @@ use connector_exec::Programs;
 use env::Env;
 use node::StartError;
 use node::schema_checks::{own_connector, own_credentials};
-use node::settings::ssl_settings;
 use schema_client::SchemaRegistry;
 use tokio::sync::OnceCell;
 use web::{Answering, Handler, Method, Request, Response};
@@ -134,7 +133,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
         idle,
         active: OnceCell::new(),
     });
-    let mut running = Running::with_tls(ssl_settings(config, ""));
+    let mut running = Running::in_node(host, &SERVICE);
     let served: Arc<dyn Handler> = Arc::new(Served(Arc::clone(&beside)));
     let served = Attached::to(env, served, &beside.settings.attached);
     let handler = match users {

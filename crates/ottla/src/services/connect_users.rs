@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use client::{ClientConfig, Cluster, Error, UserLogins, Users, check};
+use client::{ClientConfig, Cluster, Error, UserLogin, UserLogins, Users, check};
 use env::Env;
 use security::Operation;
 use web::{Answering, Handler, Method, Request, Response};
@@ -29,7 +29,7 @@ pub(crate) fn with_login(
     served: Arc<dyn Handler>,
 ) -> Arc<dyn Handler> {
     let of_users = Arc::clone(&served);
-    let make = move |cluster: &Cluster, _: &str, _: &str| ForUser {
+    let make = move |cluster: &Cluster, _: &UserLogin| ForUser {
         cluster: cluster.clone(),
         served: Arc::clone(&of_users),
     };

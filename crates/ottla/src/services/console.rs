@@ -3,22 +3,24 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
-use client::{ClientConfig, Cluster, Security, Users};
+use client::{ClientConfig, Cluster, Security, UserLogin, Users};
 use config::endpoint::HostPort;
-use config::{Password, StaticConfig};
-use console::{ChatEndpoint, Console, Settings};
+use config::{Password, ServerConfig, StaticConfig};
+use console::{ChatEndpoint, Console, Settings, SignOn, SignOnSettings};
+use env::Env;
 use node::StartError;
 use node::http_address::address;
 use node::schema_checks::own_credentials;
-use node::settings;
-use web::{Credentials, Handler};
+use web::client::Target;
+use web::{Authorization, Handler};
 
 use crate::launch::logging;
 use crate::launch::start::{LogFormat, environment, log_format_of, read};
 use crate::services::embedded::{Host, Service};
-use crate::services::http_access::Access;
+use crate::services::http_access::{Access, BEARER};
 use crate::services::http_users::LoggedIn;
 use crate::services::products::{REALM, Running, run_alone, start_error};
 use crate::services::rest_proxy::{registry_at, schemas_here};
@@ -193,7 +195,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let chat =
         ChatEndpoint::new(&products.console_assistant_url, &products.console_assistant_model, key);
     let chat = chat.map_err(start_error)?;
-    let open = |client: ClientConfig, login: Option<Credentials>| {
+    let open = |client: ClientConfig, login: Option<Authorization>| {
         let mut schema_registry = schemas_here(config, schemas);
         schema_registry.credentials.clone_from(&login);
         let settings = Settings {
@@ -221,16 +223,47 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         Access::Users { own: client, users, logins } => {
             let console = open(client, own_credentials(config));
             let shared = console.clone();
-            let make = move |cluster: &Cluster, name: &str, password: &str| {
-                let (name, password) = (name.to_owned(), password.to_owned());
-                shared.of_user(cluster, Credentials { name, password })
+            let make = move |cluster: &Cluster, login: &UserLogin| {
+                shared.of_user(cluster, login.authorization.clone())
             };
             let users = Users::new(&own, users, logins, make);
             (console, Arc::new(LoggedIn::new(users, REALM)))
         }
     };
-    *running = Running::with_tls(settings::ssl_settings(config, ""));
-    running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
+    let (handler, hosts) = with_sign_on(&own, config, handler).map_err(start_error)?;
+    *running = Running::in_node(host, &SERVICE);
+    running.listen_at(&own, (BESIDE_BROKER, listeners), (&hosts, &[]), &handler).await?;
     running.also(own.spawn("console watch", console.keep_watch()));
     Ok(())
+}
+
+/// Adds single sign-on if it is configured. Also returns the host name that browsers then use.
+fn with_sign_on(
+    env: &Env,
+    config: &ServerConfig,
+    console: Arc<dyn Handler>,
+) -> Result<(Arc<dyn Handler>, Vec<String>), String> {
+    let text = |name| config.text_of(name).to_owned();
+    let settings = SignOnSettings {
+        issuer: text("console.oidc.issuer"),
+        client_id: text("console.oidc.client.id"),
+        client_secret: text("console.oidc.client.secret"),
+        redirect_url: text("console.oidc.redirect.url"),
+        scope: text("console.oidc.scope"),
+        parameters: text("console.oidc.authorization.parameters"),
+        session_max: Duration::from_millis(config.number_of("console.oidc.session.max.ms")),
+        tls: tls::Settings::new(|name| match name {
+            "ssl.truststore.location" => Some(text("console.oidc.ssl.truststore.location")),
+            "ssl.truststore.password" => Some(text("console.oidc.ssl.truststore.password")),
+            _ => None,
+        }),
+    };
+    if settings.issuer.is_empty() && settings.client_id.is_empty() {
+        return Ok((console, Vec::new()));
+    }
+    if config.products.authentication_method != BEARER {
+        return Err(format!("console.oidc.* needs authentication.method={BEARER}"));
+    }
+    let hosts = Target::parse(&settings.redirect_url).map(|url| url.host).into_iter().collect();
+    Ok((Arc::new(SignOn::new(env, settings, console)?), hosts))
 }

@@ -8,6 +8,7 @@ use client::BoxFuture;
 use config::ServerConfig;
 use env::Env;
 use node::{BrokerView, Node, StartError};
+use requests::Identity;
 
 use crate::services::products::{Running, log_start_failure};
 use crate::services::{amqp, connect_beside, console, rest_proxy, schema_registry, sql};
@@ -48,6 +49,7 @@ pub(crate) struct Host<'a> {
     pub(crate) addresses: &'a [(String, SocketAddr)],
     pub(crate) loggers: &'a Arc<Loggers>,
     pub(crate) view: Option<&'a BrokerView>,
+    pub(crate) identity: &'a Identity,
     /// The node's Schema Registry. It has no addresses if it does not run.
     pub(crate) schemas: &'a Running,
     /// The same for the node's Kafka Connect.
@@ -68,7 +70,7 @@ impl Services {
         loggers: &Arc<Loggers>,
     ) -> Self {
         let (addresses, view) = (&node.addresses(), node.broker_view());
-        let view = view.as_ref();
+        let (view, identity) = (view.as_ref(), &node.identity);
         let mut started: Vec<(Service, Running)> = Vec::new();
         let none = Running::default();
         let mut order = SERVICES;
@@ -84,7 +86,7 @@ impl Services {
                 let (schemas, connect) =
                     (find(schema_registry::SERVICE), find(connect_beside::SERVICE));
                 let sql = find(sql::SERVICE);
-                let host = Host { env, config, addresses, loggers, view, schemas, connect, sql };
+                let host = Host { env, config, addresses, loggers, view, identity, schemas, connect, sql };
                 if let Err(error) = (service.start)(host, &mut running).await {
                     log_start_failure(config, &service, &error);
                 }

@@ -13,6 +13,9 @@ use node::settings;
 const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
 /// `authentication.method` that lets users of the brokers log in.
 const BASIC: &str = "BASIC";
+/// `authentication.method` that also takes their bearer tokens.
+pub(crate) const BEARER: &str = "BEARER";
+const SUBJECT_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
 /// `authentication.method` that turns authentication off. A node's default is the empty string.
 const NONE: &str = "NONE";
 
@@ -48,13 +51,13 @@ impl Access {
         let mut own = client(&servers.join(","), client_id)?;
         let told = |error| format!("{prefix}*: {error}");
         own.security = Security::of_client(get).map_err(told)?;
-        if method != BASIC {
+        if method != BASIC && method != BEARER {
             return Ok(Self::Open(own));
         }
         let protocol = get("security.protocol").unwrap_or("PLAINTEXT").to_ascii_uppercase();
         if !protocol.starts_with("SASL_") {
             return Err(format!(
-                "authentication.method=BASIC needs brokers with SASL authentication: set \
+                "authentication.method={method} needs brokers with SASL authentication: set \
                  {prefix}security.protocol to SASL_SSL or SASL_PLAINTEXT"
             ));
         }
@@ -66,7 +69,11 @@ impl Access {
         mechanisms.extend(others.filter(|other| *other != chosen).map(str::to_owned));
         let tls = tls::Settings::new(|name| get(name).map(str::to_owned));
         let users = client(&servers.join(","), client_id)?;
-        Ok(Self::Users { own, users, logins: UserLogins { protocol, tls, mechanisms } })
+        let subject_claim =
+            (method == BEARER).then(|| get(SUBJECT_CLAIM).unwrap_or("sub").to_owned());
+        mechanisms.retain(|mechanism| method != BEARER || MECHANISMS.contains(&mechanism.as_str()));
+        let logins = UserLogins { protocol, tls, mechanisms, subject_claim };
+        Ok(Self::Users { own, users, logins })
     }
 
     /// Of a program in the node of a broker that serves clients at `addresses`. The program
@@ -84,8 +91,9 @@ impl Access {
         let listeners = Listeners::of(env, config, addresses).await;
         let method = &*config.products.authentication_method;
         let plain = listeners.find(|protocol| protocol == SecurityProtocol::Plaintext);
-        let with_login = listeners.find(SecurityProtocol::uses_sasl);
-        let has_users = method == BASIC || (method.is_empty() && plain.is_none());
+        let with_login = listeners.for_users()?;
+        let wants_users = method == BASIC || method == BEARER;
+        let has_users = wants_users || (method.is_empty() && plain.is_none());
         match (plain, with_login) {
             (_, Some(listener)) if has_users => {
                 let own = listeners.own_client(client_id)?;
@@ -93,15 +101,17 @@ impl Access {
                     protocol: protocol(config, &listener).name().to_owned(),
                     tls: listeners.tls(&listener, true),
                     mechanisms: mechanisms(config, &listener),
+                    subject_claim: (method == BEARER)
+                        .then(|| subject_claim(config, &listener))
+                        .transpose()?,
                 };
                 let users = listeners.client(&listener, client_id)?;
                 Ok(Self::Users { own, users, logins })
             }
-            (_, None) if method == BASIC => {
-                Err("authentication.method=BASIC needs a broker listener \
-                                                 with SASL_SSL or SASL_PLAINTEXT"
-                    .to_owned())
-            }
+            (_, None) if wants_users => Err(format!(
+                "authentication.method={method} needs a broker listener with SASL_SSL or \
+                 SASL_PLAINTEXT"
+            )),
             (Some(listener), _) => Ok(Self::Open(listeners.client(&listener, client_id)?)),
             (None, _) => listeners.without_login(env, client_id, http_listeners).await,
         }
@@ -136,15 +146,34 @@ fn protocol(config: &ServerConfig, listener: &str) -> SecurityProtocol {
     config.listeners.protocol(listener).unwrap_or(SecurityProtocol::Plaintext)
 }
 
-/// The mechanisms of a listener by which users can log in.
-fn mechanisms(config: &ServerConfig, listener: &str) -> Vec<String> {
+fn enabled_mechanisms<'a>(config: &'a ServerConfig, listener: &str) -> Vec<&'a str> {
     let setting = "sasl.enabled.mechanisms";
     let own = format!("listener.name.{}.{setting}", listener.to_lowercase());
-    let enabled: Vec<&str> = match (config.static_config().get(&own), config.value(setting)) {
+    match (config.static_config().get(&own), config.value(setting)) {
         (Some(own), _) => own.split(',').map(str::trim).collect(),
         (None, Some(Value::List(names))) => names.iter().map(String::as_str).collect(),
         (None, _) => Vec::new(),
-    };
+    }
+}
+
+/// The claim that names the users of a listener's tokens.
+fn subject_claim(config: &ServerConfig, listener: &str) -> Result<String, String> {
+    let prefix = format!("listener.name.{}.", listener.to_lowercase());
+    let get = |name| requests::token_setting(config, &prefix, name);
+    if !enabled_mechanisms(config, listener).contains(&"OAUTHBEARER")
+        || get("sasl.oauthbearer.jwks.endpoint.url").is_none()
+    {
+        return Err(format!(
+            "authentication.method=BEARER needs OAUTHBEARER with sasl.oauthbearer.jwks.endpoint.url \
+             on listener {listener}; authentication.listener.name selects another listener"
+        ));
+    }
+    Ok(get(SUBJECT_CLAIM).unwrap_or("sub").to_owned())
+}
+
+/// The mechanisms of a listener by which users can log in with a password.
+fn mechanisms(config: &ServerConfig, listener: &str) -> Vec<String> {
+    let enabled = enabled_mechanisms(config, listener);
     let fit = MECHANISMS.into_iter().filter(|mechanism| enabled.contains(mechanism));
     fit.map(str::to_owned).collect()
 }
@@ -180,6 +209,17 @@ impl<'a> Listeners<'a> {
             security,
             ..self.client(&self.config.listeners.inter_broker, client_id)?
         })
+    }
+
+    /// The listener at which the users of HTTP services log in, if there is one with SASL.
+    fn for_users(&self) -> Result<Option<String>, String> {
+        let mut all = self.all(SecurityProtocol::uses_sasl).into_iter();
+        match self.config.text_of("authentication.listener.name") {
+            "" => Ok(all.next()),
+            name => all.find(|it| it.eq_ignore_ascii_case(name)).map(Some).ok_or_else(|| {
+                format!("authentication.listener.name={name} is not a broker listener with SASL")
+            }),
+        }
     }
 
     /// A listener for clients with such a protocol; best that of other brokers.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use client::{LoginError, Users};
 use web::{Answering, Body, BodyStream, Handler, Request, Response};
 
-/// Asks for a name and a password, and lets the user's own handler answer.
+/// Asks for a password or a token, and lets the user's own handler answer.
 pub(crate) struct LoggedIn<H> {
     users: Arc<Users<H>>,
     realm: Arc<str>,
@@ -21,13 +21,21 @@ impl<H: Handler + Clone> Handler for LoggedIn<H> {
     fn answer(&self, request: Request) -> Answering {
         let (users, realm) = (Arc::clone(&self.users), Arc::clone(&self.realm));
         Box::pin(async move {
-            let Some(user) = request.credentials() else { return Response::unauthorized(&realm) };
-            match users.log_in(&user.name, &user.password).await {
-                Ok(handler) => {
-                    let revoked = async move { users.revoked(&user.name, &user.password).await };
-                    until_revoked(handler.answer(request), revoked, &realm).await
+            let takes_tokens = users.takes_tokens();
+            let challenge = || match takes_tokens {
+                true => Response::unauthorized(&realm).or_bearer(),
+                false => Response::unauthorized(&realm),
+            };
+            let Some(login) = request.authorization() else { return challenge() };
+            match users.log_in(&login).await {
+                Ok((name, handler)) => {
+                    let revoked = async move { users.revoked(&login).await };
+                    let answered = until_revoked(handler.answer(request), revoked).await;
+                    let mut response = answered.unwrap_or_else(challenge);
+                    response.set_user(&name);
+                    response
                 }
-                Err(LoginError::Refused) => Response::unauthorized(&realm),
+                Err(LoginError::Refused) => challenge(),
                 Err(error) => {
                     tracing::warn!("cannot authenticate a user: {error}");
                     Response::error(503, &error.to_string())
@@ -37,16 +45,15 @@ impl<H: Handler + Clone> Handler for LoggedIn<H> {
     }
 }
 
-/// Ends a long poll with 401, and a streamed response early, when its user loses access.
+/// Ends a long poll without a response, and a streamed response early, when its user loses access.
 async fn until_revoked(
     answering: Answering,
     revoked: impl Future<Output = ()> + Send + 'static,
-    realm: &str,
-) -> Response {
+) -> Option<Response> {
     let mut revoked = Box::pin(revoked);
     let mut response = tokio::select! {
         biased;
-        () = &mut revoked => return Response::unauthorized(realm),
+        () = &mut revoked => return None,
         response = answering => response,
     };
     if let Body::Stream(mut pieces) = response.body {
@@ -64,5 +71,5 @@ async fn until_revoked(
         });
         response.body = guarded.into();
     }
-    response
+    Some(response)
 }

@@ -9,6 +9,7 @@ pub mod connect_worker;
 pub mod console;
 pub(crate) mod embedded;
 pub(crate) mod http_access;
+pub(crate) mod http_audit;
 pub(crate) mod http_users;
 pub mod mcp;
 pub mod mirror_maker;

@@ -20,7 +20,8 @@ use web::{Guard, Handler, Limits, Options};
 
 use crate::launch::logging;
 use crate::launch::start::{LogFormat, environment, log_format_of, read};
-use crate::services::embedded::Service;
+use crate::services::embedded::{Host, Service};
+use crate::services::http_audit::{Audited, HttpAudit};
 
 /// Connections at a time: each producer and consumer may keep one.
 const CONNECTIONS_MAX: usize = 4_096;
@@ -125,6 +126,7 @@ pub(crate) struct Running {
     acceptor: Option<Arc<tls::Acceptor>>,
     /// See [`Options::streaming`].
     pub(crate) streaming: bool,
+    audit: HttpAudit,
     tasks: Vec<Task<()>>,
     on_stop: Option<OnStop>,
 }
@@ -136,6 +138,13 @@ impl Running {
     pub(crate) fn with_tls(tls: tls::Settings) -> Self {
         let mut running = Self::default();
         running.tls = tls;
+        running
+    }
+
+    /// The same for a service of a node, with the node's certificate and audit log.
+    pub(crate) fn in_node(host: Host<'_>, service: &Service) -> Self {
+        let mut running = Self::with_tls(settings::ssl_settings(host.config, ""));
+        running.audit = HttpAudit { service: service.name, log: host.identity.audit.clone() };
         running
     }
 
@@ -217,7 +226,8 @@ impl Running {
         let port = env.network().bind(address, &listen)?;
         let address = port.address();
         let options = options(address);
-        let (serving, handler) = (env.clone(), Arc::clone(handler));
+        let handler = Audited { audit: self.audit.clone(), handler: Arc::clone(handler) };
+        let (serving, handler) = (env.clone(), Arc::new(handler));
         let (told, listening) = tokio::sync::oneshot::channel();
         // It has to listen on the thread that serves.
         self.tasks.push(env.spawn("http", async move {

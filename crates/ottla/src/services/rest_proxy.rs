@@ -4,14 +4,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use clap::Args;
-use client::{Cluster, Users};
+use client::{Cluster, UserLogin, Users};
 use config::endpoint::HostPort;
 use config::{RestConfig, ServerConfig, StaticConfig};
 use env::Env;
 use node::StartError;
 use node::http_address::any_address;
 use node::schema_checks::own_connector;
-use node::settings;
 use rest::{Proxy, Settings};
 use schema_client::SchemaRegistry;
 use web::{Credentials, Handler};
@@ -119,7 +118,7 @@ pub(crate) fn registry_at(
     let tls = is_tls.then(|| Arc::new(tls::Connector::new(tls::Settings::new(get))));
     let wrong = "schema.registry.basic.auth.user.info must have the form user:password";
     let credentials = user.map(|user| Credentials::parse(user).ok_or(wrong)).transpose()?;
-    Ok(SchemaRegistry { host, port, tls, credentials })
+    Ok(SchemaRegistry { host, port, tls, credentials: credentials.map(Into::into) })
 }
 
 /// Makes what answers for a proxy, or for one of each user.
@@ -130,12 +129,11 @@ fn open(env: &Env, access: Access, schemas: SchemaRegistry, realm: &str) -> Arc<
             Arc::new(Proxy::new(&Cluster::new(env, client), settings))
         }
         Access::Users { users, logins, .. } => {
-            let make = move |cluster: &Cluster, name: &str, password: &str| {
+            let make = move |cluster: &Cluster, login: &UserLogin| {
                 let mut schemas = schemas.clone();
                 // A password does not leave this machine.
                 if schemas.credentials.is_none() && is_here(&schemas.host) {
-                    let (name, password) = (name.to_owned(), password.to_owned());
-                    schemas.credentials = Some(Credentials { name, password });
+                    schemas.credentials = Some(login.authorization.clone());
                 }
                 Proxy::new(cluster, Settings { schema_registry: schemas })
             };
@@ -156,7 +154,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let access = access.await.map_err(start_error)?;
     let own = env.separate("rest").map_err(start_error)?;
     let handler = open(&own, access, schemas_here(config, schemas), REALM);
-    *running = Running::with_tls(settings::ssl_settings(config, ""));
+    *running = Running::in_node(host, &SERVICE);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await
 }
 

@@ -103,8 +103,7 @@ fn open(
         Access::Users { own, users, logins } => {
             let registry = Registry::new(&Cluster::new(env, own), settings);
             let shared = registry.clone();
-            let users =
-                Users::new(env, users, logins, move |cluster, _, _| shared.for_user(cluster));
+            let users = Users::new(env, users, logins, move |cluster, _| shared.for_user(cluster));
             (registry, Arc::new(LoggedIn::new(users, realm)))
         }
     }
@@ -142,9 +141,9 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
         host.clone_into(&mut settings.host_name);
     }
     let tls = settings::ssl_settings(config, "");
-    settings.tls = Some(Arc::new(tls::Connector::new(tls.clone())));
+    settings.tls = Some(Arc::new(tls::Connector::new(tls)));
     let (registry, handler) = open(&own, access, settings, REALM);
-    let mut running = Running::with_tls(tls);
+    let mut running = Running::in_node(host, &SERVICE);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
     announce(&registry, &running);
     *started = running;

@@ -11,11 +11,10 @@ use env::{Env, OsOptions};
 use node::StartError;
 use node::http_address::{any_address, resolve_any};
 use node::schema_checks::{own_connector, own_credentials};
-use node::settings::ssl_settings;
 use schema_client::Client;
 use sql_server::{Config, Endpoint, MakeRegistry, Options, SqlServer};
+use web::Handler;
 use web::client::Target;
-use web::{Credentials, Handler};
 
 use crate::launch::start::read;
 use crate::services::embedded::{Host, Service};
@@ -160,8 +159,10 @@ fn options_alone(
 ) -> Result<Options, StartError> {
     let servers = [brokers.get("bootstrap.servers").unwrap_or("localhost:9092").to_owned()];
     let method = statics.get("authentication.method").unwrap_or("NONE").trim();
-    if !["NONE", "BASIC"].contains(&method) {
-        return Err(start_error(format!("authentication.method={method}: expected NONE or BASIC")));
+    if !["NONE", "BASIC", "BEARER"].contains(&method) {
+        return Err(start_error(format!(
+            "authentication.method={method}: expected NONE, BASIC or BEARER"
+        )));
     }
     let access = Access::alone(brokers, "", (&servers, CLIENT_ID), method).map_err(start_error)?;
     let is_tls = list(statics, "listeners").first().is_some_and(|url| url.starts_with("https"));
@@ -206,14 +207,9 @@ fn registry_at(config: &Config, statics: &StaticConfig) -> Option<MakeRegistry> 
     let is_local =
         urls.split(',').all(|url| Target::parse(url).is_some_and(|it| is_here(&it.host)));
     Some(Arc::new(move |env, user| {
-        let user = user
-            .filter(|_| is_local)
-            .map(|it: &Credentials| format!("{}:{}", it.name, it.password));
-        let setting = |name: &str| match statics.get(&format!("ksql.{name}")) {
-            None if name == "schema.registry.basic.auth.user.info" => user.as_deref(),
-            value => value,
-        };
-        Client::from_settings(env, &urls, setting).map(Some)
+        let setting = |name: &str| statics.get(&format!("ksql.{name}"));
+        let client = Client::from_settings(env, &urls, setting)?;
+        Ok(Some(client.with_default_credentials(user.filter(|_| is_local))))
     }))
 }
 
@@ -337,7 +333,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let defaults = || beside_logs.map(PathBuf::from).into_iter().chain([temporary_dir()]).collect();
     let advertised = config.advertised_listener().map(str::to_owned);
     let options = Options {
-        is_denied: is_denied(&own, node, &client).filter(|_| logins.is_some()),
+        is_denied: is_denied(&own, host, &client).filter(|_| logins.is_some()),
         client,
         logins,
         realm: REALM.to_owned(),
@@ -354,7 +350,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let of_brokers =
         node.listeners.advertised.iter().find(|it| it.listener == node.listeners.inter_broker);
     let host_name = of_brokers.and_then(|it| it.host.as_deref()).filter(|host| !host.is_empty());
-    *running = Running::with_tls(ssl_settings(node, ""));
+    *running = Running::in_node(host, &SERVICE);
     let listen = Listen { setting: BESIDE_BROKER, listeners, origins: &[], advertised, host_name };
     let address = listen.start(&own, &server, running).await?;
     attach(&own, server, address, running);

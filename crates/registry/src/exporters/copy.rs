@@ -95,6 +95,7 @@ impl<'a> Destination<'a> {
                 "{address} requires TLS, which is not configured"
             )));
         }
+        let credentials = credentials.map(Into::into);
         let server = SchemaRegistry { host: target.host, port: target.port, tls, credentials };
         let mut client = Client::new(registry.cluster().env(), server).with_base_path(&target.path);
         // A name that is not a valid header value is left out.

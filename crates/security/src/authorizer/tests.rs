@@ -47,6 +47,7 @@ fn check_with(
         let (principal, host) = who.split_once('@').unwrap_or((who, "10.0.0.1"));
         let asked = Asked {
             principal: &format!("User:{principal}").parse().unwrap(),
+            groups: &Groups::NONE,
             host: host.parse().unwrap(),
             operation: *operation,
             resource: *resource,

@@ -100,7 +100,8 @@ impl Handler for SqlServer {
         let server = Arc::clone(&self.0);
         Box::pin(async move {
             let wants_ksql_json = request.header("accept").is_some_and(|it| it.contains(KSQL_JSON));
-            let mut response = respond(&server, request).await.unwrap_or_else(|error| {
+            let mut user = None;
+            let mut response = respond(&server, request, &mut user).await.unwrap_or_else(|error| {
                 let mut response = json_response(&error.to_json());
                 response.status = error.code.status();
                 if error.code == Code::Unauthorized {
@@ -108,6 +109,9 @@ impl Handler for SqlServer {
                 }
                 response
             });
+            if let Some(user) = user {
+                response.set_user(&user);
+            }
             if wants_ksql_json && response.content_type == request::JSON {
                 response.content_type = KSQL_JSON;
             }
@@ -120,7 +124,12 @@ fn json_response(json: &Json) -> Response {
     Response::new(200, request::JSON, json.to_string())
 }
 
-async fn respond(server: &Arc<Server>, request: Request) -> Result<Response> {
+/// Sets `name` once the user is authenticated.
+async fn respond(
+    server: &Arc<Server>,
+    request: Request,
+    name: &mut Option<String>,
+) -> Result<Response> {
     let (route, rest) = route(&request)?;
     if server.is_stopping() {
         return Err(ApiError::new(Code::ShuttingDown, "The server is shutting down"));
@@ -130,8 +139,9 @@ async fn respond(server: &Arc<Server>, request: Request) -> Result<Response> {
         Route::Health | Route::Live | Route::Metadata | Route::MetadataId => {
             Arc::clone(&server.own)
         }
-        _ => server.log_in(request.credentials()).await?,
+        _ => server.log_in(request.authorization()).await?,
     };
+    *name = user.name().map(str::to_owned);
     let session = Session::new(server, user);
     match route {
         Route::Query | Route::QueryStream => {

@@ -114,7 +114,7 @@ async fn log_in(frontend: &Frontend, wire: &mut Wire, startup: &Startup) -> Resu
     let name = startup.parameters.get("user").cloned().unwrap_or_default();
     let refused = format!("password authentication failed for user \"{name}\"");
     let credentials = Credentials { name, password: message.into_password()?.password };
-    match server.log_in(Some(credentials)).await {
+    match server.log_in(Some(credentials.into())).await {
         Ok(user) => Ok(Session::new(server, user)),
         Err(error) if error.code == Code::Unauthorized => {
             Err(PgError::new(INVALID_PASSWORD, refused))

@@ -53,7 +53,7 @@ pub(super) async fn start(
     let cluster = Cluster::new(&env, user.cluster.config().clone());
     let feed = Feed::open(&cluster, &start, (false, isolation)).await?;
     let registry =
-        (server.make_registry)(&env, user.credentials.as_ref()).ok().flatten().map(Registry::from);
+        (server.make_registry)(&env, user.authorization()).ok().flatten().map(Registry::from);
     Ok(Rows::task(session, (RowsKind::Print, registration, Admission::default()), |batches| {
         session.spawn(&env, Box::pin(run(feed, registry, options, batches)))
     }))

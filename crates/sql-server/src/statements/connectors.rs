@@ -30,7 +30,7 @@ async fn call(
     };
     let mut headers = HeaderMap::new();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    if let Some(credentials) = &session.user.credentials {
+    if let Some(credentials) = session.user.authorization() {
         headers.insert(header::AUTHORIZATION, credentials.header());
     }
     let target = format!("{}{path}", connect.target.path.trim_end_matches('/'));

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { Button, type Column, Destroy, EmptyState, Filter, FormDialog, go, Heading, lazy, Menu, Notice, plural, send, setQuery, Table, Tabs, Title, Trouble, useAddress, useData, useFilter, Waiting } from "../ui";
 import { type Acl, Acls } from "./acls";
 import { type Quota, Quotas } from "./quotas";
+import { type RoleList, Roles } from "./roles";
 
 const Assistants = lazy(async () => (await import("./assistants")).AssistantsTab);
 
@@ -13,6 +14,7 @@ interface User {
 interface Access {
   /** None without access control. */
   rules: Acl[] | null;
+  roles: RoleList | null;
   users: User[];
   quotas: Quota[];
 }
@@ -73,7 +75,7 @@ function Users({ users, rules, reload }: Access & { reload: () => void }) {
   );
 }
 
-const TABS: Record<string, string | undefined> = { users: "Users", quotas: "Quotas", assistants: "AI agents" };
+const TABS: Record<string, string | undefined> = { roles: "Roles", users: "Users", quotas: "Quotas", assistants: "AI agents" };
 
 export function AccessPage({ tab }: { tab: string | undefined }) {
   const { data, error, reload } = useData<Access>("access", 10_000);
@@ -86,6 +88,7 @@ export function AccessPage({ tab }: { tab: string | undefined }) {
         current={current}
         tabs={[
           { name: "ACLs", icon: "shield", to: "/access", note: note(data?.rules) },
+          { name: "Roles", icon: "key", to: "/access/roles", note: note(data?.roles?.assignments) },
           { name: "Users", icon: "user", to: "/access/users", note: note(data?.users) },
           { name: "Quotas", icon: "gauge", to: "/access/quotas", note: note(data?.quotas) },
           { name: "AI agents", icon: "sparkles", to: "/access/assistants" },
@@ -95,6 +98,7 @@ export function AccessPage({ tab }: { tab: string | undefined }) {
         <>
           <Trouble error={error} has />
           {current === "ACLs" && <Acls acls={data.rules} reload={reload} />}
+          {current === "Roles" && (data.roles ? <Roles roles={data.roles} reload={reload} /> : <Acls acls={null} reload={reload} />)}
           {current === "Users" && <Users {...data} reload={reload} />}
           {current === "Quotas" && <Quotas quotas={data.quotas} reload={reload} />}
         </>

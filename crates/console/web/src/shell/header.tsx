@@ -1,12 +1,12 @@
-// The bar above every page: the cluster's name, version and health, search, and the theme.
+// The bar above every page: the cluster's name, version and health, search, the theme and the user.
 
 import type { JSX } from "preact";
-import { Button, Icon, plural, State, Tag, toggleTheme, useOverview, useTheme } from "../ui";
+import { Button, Icon, plural, send, State, Tag, toggleTheme, useData, useOverview, useTheme } from "../ui";
 import { PALETTE_KEY } from "./keys";
 
 function Health(): JSX.Element | null {
   const { data, error } = useOverview();
-  if (error) return <State tone="bad">{error.status === 0 ? "Disconnected" : "Unreachable"}</State>;
+  if (error) return <State tone="bad">{error.status === 0 ? "Disconnected" : error.status === 401 ? "Signed out" : "Unreachable"}</State>;
   if (!data) return null;
   const errors = data.problems.filter(({ level }) => level === "error").length;
   const warnings = data.problems.length - errors;
@@ -16,6 +16,22 @@ function Health(): JSX.Element | null {
       {warnings > 0 && <State tone="warn">{plural(warnings, "warning")}</State>}
       {data.problems.length === 0 && <State tone="good">Healthy</State>}
     </a>
+  );
+}
+
+/** Only with single sign-on. */
+function SignedIn(): JSX.Element | null {
+  const user = useData<{ user: string | null }>("session").data?.user;
+  if (!user) return null;
+  const signOut = async (): Promise<void> => {
+    await send("DELETE", "session");
+    location.assign("/auth/signed-out");
+  };
+  return (
+    <>
+      <span class="wide"><Tag>{user}</Tag></span>
+      <Button icon="user" variant="plain" label="Sign out" onClick={() => void signOut()} />
+    </>
   );
 }
 
@@ -38,6 +54,7 @@ export function Header({ onMenu, onSearch, onChat }: { onMenu: () => void; onSea
       </button>
       <Button icon="sparkles" variant="plain" label="Assistant" onClick={onChat} />
       <Button icon={theme === "dark" ? "light" : "dark"} variant="plain" label={theme === "dark" ? "Switch to light theme" : "Switch to dark theme"} onClick={toggleTheme} />
+      <SignedIn />
     </header>
   );
 }

@@ -20,6 +20,7 @@ const COMMANDS: Entry[] = [
   { name: "Create topic", kind: "Action", icon: "plus", target: "/topics?new=1" },
   { name: "Create connector", kind: "Action", icon: "plus", target: "/connectors/new" },
   { name: "Create ACL", kind: "Action", icon: "shield", target: "/access?ask=rule" },
+  { name: "Grant role", kind: "Action", icon: "key", target: "/access/roles?ask=grant" },
   { name: "Create user", kind: "Action", icon: "user", target: "/access/users?ask=user" },
   { name: "Reassign partitions", kind: "Action", icon: "reassign", target: "/brokers?ask=move" },
   { name: "Add alert receiver", kind: "Action", icon: "bell", target: "/alerts?ask=receiver" },

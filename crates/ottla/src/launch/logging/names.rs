@@ -31,6 +31,7 @@ pub(super) const CRATES: &[&str] = &[
     "env",
     "kafka_tools",
     "kerberos",
+    "ldap",
     "log",
     "mirror",
     "net",

@@ -1,5 +1,6 @@
 //! What a node serves over HTTP, to users of its broker.
 
+mod bearer;
 mod permissions;
 
 use client::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern, Security};
@@ -67,7 +68,8 @@ async fn start(env: Env, more: &[(&str, &str)], tls: Option<tls::Connector>) -> 
     };
     let node = Node::start(&env, options).await.expect("the node starts");
     let addresses = node.addresses();
-    let services = Services::start(&env, &config, &addresses, &Loggers::none()).await;
+    let services =
+        Services::start(&env, &config, &node, &Loggers::none()).await;
     World { env, node, services, tls }
 }
 

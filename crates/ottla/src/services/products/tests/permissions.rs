@@ -20,7 +20,7 @@ const ALICE: Option<&str> = Some("alice:of alice");
 /// The longest time for which a revoked password may still work.
 const REVOCATION: Duration = Duration::from_secs(7);
 
-fn super_user(env: &Env) -> Cluster {
+pub(super) fn super_user(env: &Env) -> Cluster {
     let mut config = ClientConfig::new("broker:9092", "test").expect("an address");
     let line = "org.apache.kafka.common.security.plain.PlainLoginModule required username=node \
                 password=\"of node\";";
@@ -188,9 +188,10 @@ fn streams_and_long_polls_end_with_their_password() {
             protocol: "SASL_PLAINTEXT".to_owned(),
             tls: tls::Settings::default(),
             mechanisms: vec!["SCRAM-SHA-256".to_owned()],
+            subject_claim: None,
         };
         let config = ClientConfig::new("broker:9092", "test").expect("an address");
-        let users = Users::new(env, config, logins, |cluster, _, _| Endless(cluster.env().clone()));
+        let users = Users::new(env, config, logins, |cluster, _| Endless(cluster.env().clone()));
         let handler = LoggedIn::new(users, "test");
         let get = |path: &str| {
             let login = Credentials::parse("carol:old").expect("credentials").header();

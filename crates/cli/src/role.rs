@@ -1,0 +1,176 @@
+//! `ottla role`: predefined and custom roles, which are stored as ACLs.
+
+use clap::{Args, Subcommand};
+use client::{AclRule, ResourcePattern};
+use kafka_tools::error::Error;
+use security::{Acl, ROLES, Role, RoleBinding, RoleError, RoleMember, Scope};
+
+use super::Context;
+use super::rights::acls;
+use super::show::{Cell, counted, printable, titled_table};
+
+/// The commands for roles.
+#[derive(Debug, Subcommand)]
+pub enum RoleCommand {
+    /// Lists who has which role. This is the default command.
+    List,
+    /// Lists the predefined roles.
+    Predefined,
+    /// Grants a predefined role on resources, or on the cluster.
+    ///
+    /// Example: ottla role grant DeveloperRead --to Group:billing --prefix billing.
+    Grant {
+        /// The role, such as DeveloperRead.
+        role: String,
+        /// User:NAME, Group:NAME, or Role:NAME for the members of a custom role.
+        #[arg(long = "to", value_name = "PRINCIPAL")]
+        principal: String,
+        #[command(flatten)]
+        resources: Resources,
+    },
+    /// Revokes a role. What other roles and ACLs allow stays allowed.
+    Revoke {
+        /// The role.
+        role: String,
+        /// User:NAME, Group:NAME or Role:NAME.
+        #[arg(long, value_name = "PRINCIPAL")]
+        from: String,
+        #[command(flatten)]
+        resources: Resources,
+    },
+    /// Adds users and groups to a custom role, which ACLs and grants name as Role:NAME.
+    AddMember(Members),
+    /// Removes users and groups from a custom role.
+    RemoveMember(Members),
+}
+
+/// What a role is for. Roles for the whole cluster take none of these.
+#[derive(Debug, Args)]
+pub struct Resources {
+    /// The topics, consumer groups and transactional IDs that start with this text.
+    #[arg(long, value_name = "TEXT")]
+    prefix: Vec<String>,
+    /// A topic, or * for all.
+    #[arg(long, value_name = "NAME")]
+    topic: Vec<String>,
+    /// A consumer group, or * for all.
+    #[arg(long, value_name = "ID")]
+    group: Vec<String>,
+    /// A transactional ID, or * for all.
+    #[arg(long, value_name = "ID")]
+    transactional_id: Vec<String>,
+}
+
+/// A custom role and some of its members.
+#[derive(Debug, Args)]
+pub struct Members {
+    /// The name of the custom role.
+    role: String,
+    /// User:NAME or Group:NAME.
+    #[arg(required = true, value_name = "PRINCIPAL")]
+    principals: Vec<String>,
+}
+
+/// What is granted or revoked as a whole, in words and as ACLs.
+type Assignment = (String, Vec<Acl>);
+
+impl Resources {
+    fn assignments(self, role: &str, principal: &str) -> Result<Vec<Assignment>, RoleError> {
+        let role = Role::named(role)?;
+        let mut scopes: Vec<Scope> = self.prefix.into_iter().map(Scope::Prefix).collect();
+        scopes.extend(self.topic.into_iter().map(Scope::Topic));
+        scopes.extend(self.group.into_iter().map(Scope::Group));
+        scopes.extend(self.transactional_id.into_iter().map(Scope::TransactionalId));
+        if scopes.is_empty() {
+            scopes.push(Scope::Cluster);
+        }
+        let assignment = |scope: Scope| {
+            let words = format!("{} for {principal} on {scope}", role.name);
+            Ok((words, RoleBinding::new(role, principal, scope)?.acls()))
+        };
+        scopes.into_iter().map(assignment).collect()
+    }
+}
+
+impl Members {
+    fn assignments(&self) -> Result<Vec<Assignment>, RoleError> {
+        let assignment = |principal: &String| {
+            let member = RoleMember::new(&self.role, principal)?;
+            Ok((format!("Role:{} for {principal}", member.role), vec![member.acl()]))
+        };
+        self.principals.iter().map(assignment).collect()
+    }
+}
+
+pub(super) async fn run(command: RoleCommand, context: &mut Context<'_>) -> Result<(), Error> {
+    let (assignments, is_grant) = match command {
+        RoleCommand::List => return list(context).await,
+        RoleCommand::Predefined => return predefined(context),
+        RoleCommand::Grant { role, principal, resources } => {
+            (resources.assignments(&role, &principal), true)
+        }
+        RoleCommand::Revoke { role, from, resources } => {
+            (resources.assignments(&role, &from), false)
+        }
+        RoleCommand::AddMember(members) => (members.assignments(), true),
+        RoleCommand::RemoveMember(members) => (members.assignments(), false),
+    };
+    let assignments = assignments.map_err(|error| Error::Refused(error.to_string()))?;
+    let existing = acls(context).await?;
+    let rules: Vec<_> = assignments.iter().flat_map(|(_, acls)| acls).cloned().map(split).collect();
+    if is_grant {
+        context.admin.create_all_acls(&rules).await?;
+    } else {
+        let is_absent = |(_, acls): &&Assignment| !acls.iter().any(|acl| existing.contains(acl));
+        if let Some((words, _)) = assignments.iter().find(is_absent) {
+            return Err(Error::Refused(format!(
+                "{words} is not granted; list the roles with `ottla role`"
+            )));
+        }
+        context.admin.delete_all_acls(&rules).await?;
+    }
+    let verb = if is_grant { "granted" } else { "revoked" };
+    for (words, acls) in assignments {
+        let count = counted(acls.len() as u64, "ACL");
+        context.terminal.say(format!("{verb} {} ({count})", printable(&words)))?;
+    }
+    Ok(())
+}
+
+fn split(acl: Acl) -> (ResourcePattern, AclRule) {
+    let Acl {
+        resource_type, resource_name: name, pattern_type, principal, host, operation, ..
+    } = acl;
+    let rule = AclRule { principal, host, operation, permission: acl.permission_type };
+    (ResourcePattern { resource_type, name, pattern_type }, rule)
+}
+
+async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let acls = acls(context).await?;
+    let mut rows = Vec::new();
+    for (binding, is_complete) in RoleBinding::all(&acls) {
+        let state = if is_complete { "complete" } else { "some are missing" };
+        let RoleBinding { principal, role, scope } = binding;
+        rows.push([principal, role.name.to_owned(), scope.to_string(), state.to_owned()]);
+    }
+    for RoleMember { role, principal } in acls.iter().filter_map(RoleMember::of) {
+        rows.push([principal, format!("Role:{role}"), "-".to_owned(), "complete".to_owned()]);
+    }
+    rows.sort();
+    let columns =
+        [("principal", "principal"), ("role", "role"), ("scope", "scope"), ("acls", "acls")];
+    titled_table(
+        context,
+        &columns,
+        rows.into_iter().map(|row| row.map(Cell::Text).into()).collect(),
+    )
+}
+
+fn predefined(context: &mut Context<'_>) -> Result<(), Error> {
+    let row = |role: &Role| {
+        let scope = if role.is_cluster_wide { "cluster" } else { "resources" };
+        [role.name, scope, role.summary].map(Cell::from).into()
+    };
+    let columns = [("role", "role"), ("scope", "scope"), ("allows", "allows")];
+    titled_table(context, &columns, ROLES.iter().map(row).collect())
+}

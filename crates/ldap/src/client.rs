@@ -1,0 +1,52 @@
+//! The two operations of LDAP that a node needs.
+
+use std::pin::Pin;
+
+/// An operation in progress.
+pub type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T, LdapError>> + Send + 'a>>;
+
+/// The servers of a directory.
+pub trait LdapClient: Send + Sync {
+    /// Returns all matching entries, or fails: never a part of them.
+    fn search<'a>(&'a self, search: &'a Search) -> Pending<'a, Vec<Entry>>;
+
+    /// Tells whether the password, which is not empty, is that of the entry.
+    fn bind<'a>(&'a self, dn: &'a str, password: &'a str) -> Pending<'a, bool>;
+}
+
+/// The directory gave no usable answer.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct LdapError(pub String);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Search {
+    pub base: String,
+    pub scope: Scope,
+    /// In the syntax of RFC 4515.
+    pub filter: String,
+    pub attributes: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    Base,
+    OneLevel,
+    Subtree,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    pub dn: String,
+    /// Names with their values.
+    pub attributes: Vec<(String, Vec<String>)>,
+}
+
+impl Entry {
+    /// The values of an attribute, whatever the case of its name.
+    pub(crate) fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        let named =
+            self.attributes.iter().filter(move |(known, _)| known.eq_ignore_ascii_case(name));
+        named.flat_map(|(_, values)| values).map(String::as_str)
+    }
+}

@@ -1,0 +1,231 @@
+//! A directory as a node uses it.
+
+use std::fmt;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use env::{Backoff, Env, Instant};
+use metrics::table::identity as table;
+use metrics::{Tally, Text};
+use tokio::sync::{Semaphore, oneshot};
+
+use crate::client::{LdapClient, LdapError};
+use crate::memberships::{self, Memberships};
+use crate::settings::{Mode, Settings};
+
+/// A node waits this long for its first groups before it starts without them.
+const START_MAX: Duration = Duration::from_secs(10);
+/// Passwords that are checked at a time. Each takes a connection.
+const LOGINS_MAX: usize = 32;
+/// A longer user name is refused.
+const NAME_BYTES_MAX: usize = 256;
+/// While reloads fail, the log says so this often.
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
+
+/// Checks passwords, and knows the groups of all users. Dropping it ends the reloads.
+pub struct Directory {
+    env: Env,
+    settings: Settings,
+    client: Arc<dyn LdapClient>,
+    snapshot: ArcSwap<Snapshot>,
+    logins: Semaphore,
+    accepted: Tally,
+    refused: Tally,
+    unavailable: Tally,
+    failed_reloads: Tally,
+}
+
+struct Snapshot {
+    generation: u64,
+    /// `None` before the first load, and once the last one is too old.
+    memberships: Option<Memberships>,
+    /// When the last load succeeded, or else when the node started.
+    loaded: Instant,
+}
+
+/// The groups of a user.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UserGroups {
+    pub names: Vec<String>,
+    /// The directory has not answered for too long, so the user could be in any group.
+    pub is_unknown: bool,
+}
+
+impl Directory {
+    /// Loads the groups from now on. Returns after the first attempt, whether it succeeds or not.
+    pub async fn start(env: &Env, settings: Settings, client: Arc<dyn LdapClient>) -> Arc<Self> {
+        let has_groups = settings.mode != Mode::None;
+        let memberships = (!has_groups).then(Memberships::new);
+        let directory = Arc::new(Self {
+            env: env.clone(),
+            settings,
+            client,
+            snapshot: ArcSwap::from_pointee(Snapshot {
+                generation: 0,
+                memberships,
+                loaded: env.now(),
+            }),
+            logins: Semaphore::new(LOGINS_MAX),
+            accepted: Tally::default(),
+            refused: Tally::default(),
+            unavailable: Tally::default(),
+            failed_reloads: Tally::default(),
+        });
+        if has_groups {
+            let (attempted, first) = oneshot::channel();
+            drop(env.spawn("LDAP groups", keep_loading(Arc::downgrade(&directory), attempted)));
+            _ = tokio::time::timeout(START_MAX, first).await;
+        }
+        directory
+    }
+
+    /// Changes whenever [`groups_of`](Self::groups_of) may have another answer.
+    pub fn generation(&self) -> u64 {
+        self.snapshot.load().generation
+    }
+
+    pub fn groups_of(&self, user: &str) -> UserGroups {
+        let snapshot = self.snapshot.load();
+        let known = snapshot.memberships.as_ref();
+        let names = known.and_then(|all| all.get(&user.to_lowercase())).cloned();
+        UserGroups { names: names.unwrap_or_default(), is_unknown: known.is_none() }
+    }
+
+    /// `ldap.tenant.group.prefix`
+    pub fn tenant_prefix(&self) -> Option<&str> {
+        self.settings.tenant_prefix.as_deref()
+    }
+
+    /// Checks a password. Returns the user's name as the directory spells it, or `None` if the name
+    /// or the password is wrong.
+    ///
+    /// # Errors
+    /// The directory cannot say.
+    pub async fn authenticate(
+        &self,
+        name: &str,
+        password: &str,
+    ) -> Result<Option<String>, LdapError> {
+        let limits = &self.settings.connection;
+        let permit = tokio::time::timeout(limits.connect_timeout, self.logins.acquire()).await;
+        let outcome = match permit {
+            Ok(_permit) => self.check(name, password).await,
+            Err(_) => Err(LdapError(format!("{LOGINS_MAX} other logins are still in progress"))),
+        };
+        match outcome {
+            Ok(Some(_)) => self.accepted.add(1),
+            Ok(None) => self.refused.add(1),
+            Err(_) => self.unavailable.add(1),
+        }
+        outcome
+    }
+
+    async fn check(&self, name: &str, password: &str) -> Result<Option<String>, LdapError> {
+        // RFC 4513, 5.1.2: a bind without a password succeeds on some servers.
+        let is_name =
+            (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.contains(char::is_control);
+        if password.is_empty() || !is_name {
+            return Ok(None);
+        }
+        let users = &self.settings.users;
+        let any = if users.name.pattern.is_some() { "*" } else { "" };
+        let filter = format!("({}={any}{}{any})", users.name.name, ldap3::ldap_escape(name));
+        // Servers also ignore spaces and normalize Unicode, which ACLs do not.
+        let (wanted, mut found) = (name.to_lowercase(), Vec::new());
+        for entry in self.client.search(&users.names(&filter)).await? {
+            let own = users.name.names(&entry)?.into_iter().find(|it| it.to_lowercase() == wanted);
+            found.extend(own.map(|own| (entry.dn, own)));
+        }
+        match found.as_slice() {
+            [(dn, own)] => Ok(self.client.bind(dn, password).await?.then(|| own.clone())),
+            [] => Ok(None),
+            several => {
+                tracing::warn!(
+                    "refusing a login: {} LDAP entries are named {name:?}",
+                    several.len()
+                );
+                Ok(None)
+            }
+        }
+    }
+
+    async fn reload(&self) -> Result<(), LdapError> {
+        let outcome = memberships::load(&*self.client, &self.settings).await;
+        let (old, now) = (self.snapshot.load_full(), self.env.now());
+        let store = |memberships: Option<Memberships>, loaded| {
+            let generation = old.generation + u64::from(memberships != old.memberships);
+            self.snapshot.store(Arc::new(Snapshot { generation, memberships, loaded }));
+        };
+        match outcome {
+            Ok(memberships) => {
+                if old.memberships.is_none() {
+                    tracing::info!("loaded the LDAP groups of {} users", memberships.len());
+                }
+                store(Some(memberships), now);
+                Ok(())
+            }
+            Err(error) => {
+                self.failed_reloads.add(1);
+                let age = now.saturating_duration_since(old.loaded);
+                if old.memberships.is_some() && age >= self.settings.age_max {
+                    tracing::error!(
+                        "the LDAP groups have expired (ldap.retry.timeout.ms): {error}"
+                    );
+                    store(None, old.loaded);
+                }
+                Err(error)
+            }
+        }
+    }
+
+    pub fn write_metrics(&self, text: &mut Text) {
+        {
+            let mut logins = text.family(&table::LDAP_LOGINS);
+            logins.sample(["accepted"], self.accepted.get());
+            logins.sample(["refused"], self.refused.get());
+            logins.sample(["unavailable"], self.unavailable.get());
+        }
+        if self.settings.mode != Mode::None {
+            let snapshot = self.snapshot.load();
+            let age = self.env.now().saturating_duration_since(snapshot.loaded);
+            let members = snapshot.memberships.as_ref().map_or(0, Memberships::len);
+            text.one(&table::LDAP_GROUPS_AGE, [], age.as_secs_f64());
+            text.one(&table::LDAP_MEMBERS, [], members as u64);
+            text.one(&table::LDAP_FAILURES, [], self.failed_reloads.get());
+        }
+    }
+}
+
+async fn keep_loading(directory: Weak<Directory>, attempted: oneshot::Sender<()>) {
+    let (mut attempted, mut backoff, mut warned) = (Some(attempted), None, None);
+    while let Some(directory) = directory.upgrade() {
+        let (env, settings) = (directory.env.clone(), &directory.settings);
+        let pause = match directory.reload().await {
+            Ok(()) => {
+                (backoff, warned) = (None, None);
+                settings.refresh
+            }
+            Err(error) => {
+                if warned.is_none_or(|at: Instant| at + WARNING_INTERVAL <= env.now()) {
+                    warned = Some(env.now());
+                    let effect = match directory.snapshot.load().memberships {
+                        Some(_) => "keeping the previous ones",
+                        None => "so no group grants anything",
+                    };
+                    tracing::warn!("cannot load the LDAP groups, {effect}: {error}");
+                }
+                let new = || Backoff::new(settings.backoff, settings.backoff_max);
+                backoff.get_or_insert_with(new).next(env.random())
+            }
+        };
+        drop((directory, attempted.take()));
+        env.sleep(pause).await;
+    }
+}
+
+impl fmt::Debug for Directory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Directory").finish_non_exhaustive()
+    }
+}

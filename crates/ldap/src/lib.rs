@@ -1,0 +1,19 @@
+//! Passwords and groups from an LDAP directory, under the settings of Confluent Platform.
+//!
+//! A [`Directory`] checks passwords by a bind, and keeps a copy of all memberships that it reloads
+//! in the background, so that no request waits for LDAP. It reaches the servers through
+//! [`LdapClient`], because `ldap3` opens its own sockets and a simulation has to stand in for it.
+
+mod client;
+mod directory;
+mod memberships;
+mod servers;
+mod settings;
+
+pub use client::{Entry, LdapClient, LdapError, Pending, Scope, Search};
+pub use directory::{Directory, UserGroups};
+pub use servers::LdapServers;
+pub use settings::{Settings, SettingsError};
+
+#[cfg(test)]
+mod tests;

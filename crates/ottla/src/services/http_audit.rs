@@ -1,0 +1,77 @@
+//! Records the requests to an HTTP service in the audit log.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use requests::{AuditLog, HttpExchange};
+use web::{Answering, Handler, Request};
+
+const LOGGER: &str = "requests::audit::http";
+
+/// A service with the log that its requests go to.
+#[derive(Clone, Default)]
+pub(crate) struct HttpAudit {
+    pub(crate) service: &'static str,
+    pub(crate) log: AuditLog,
+}
+
+pub(crate) struct Audited {
+    pub(crate) audit: HttpAudit,
+    pub(crate) handler: Arc<dyn Handler>,
+}
+
+/// A request in progress. It is recorded when this is dropped, so also if its client hangs up.
+struct Exchange {
+    audit: HttpAudit,
+    client: SocketAddr,
+    method: web::Method,
+    path: String,
+    user: Option<String>,
+    /// `None` if there is nothing to record.
+    status: Option<u16>,
+}
+
+/// The status of a request that its client has abandoned, as in nginx.
+const ABANDONED: u16 = 499;
+
+impl Handler for Audited {
+    fn answer(&self, request: Request) -> Answering {
+        self.handler.answer(request)
+    }
+
+    fn answer_from(&self, client: SocketAddr, request: Request) -> Answering {
+        if !self.audit.log.is_enabled() && !tracing::enabled!(target: LOGGER, tracing::Level::DEBUG)
+        {
+            return self.handler.answer(request);
+        }
+        let is_attempt = request.headers.contains_key(web::header::AUTHORIZATION)
+            || request.path.starts_with("/auth/");
+        let exchange = Exchange {
+            audit: self.audit.clone(),
+            client,
+            method: request.method.clone(),
+            path: request.path.clone(),
+            user: None,
+            status: Some(ABANDONED),
+        };
+        let answering = self.handler.answer(request);
+        Box::pin(async move {
+            let mut exchange = exchange;
+            let response = answering.await;
+            exchange.user = response.user();
+            // The challenge to a client that has not tried to log in is no denial.
+            exchange.status = Some(response.status).filter(|status| *status != 401 || is_attempt);
+            response
+        })
+    }
+}
+
+impl Drop for Exchange {
+    fn drop(&mut self) {
+        let Some(status) = self.status else { return };
+        let (service, host, user) = (self.audit.service, self.client.ip(), self.user.as_deref());
+        let (method, path) = (self.method.as_str(), self.path.as_str());
+        tracing::debug!(target: LOGGER, service, user, %host, method, path, status);
+        self.audit.log.http(&HttpExchange { service, host, user, method, path, status });
+    }
+}

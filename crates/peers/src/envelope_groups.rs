@@ -1,0 +1,31 @@
+//! The groups of an envelope's sender, in a tagged field of its principal that Apache Kafka skips:
+//! whether there may be more, then compact strings to the end.
+
+use security::Groups;
+use wire::{DecodeError, EncodeError, Reader, TaggedFields, Writer};
+
+/// Far from the tags that Apache Kafka will use.
+const TAG: u32 = 10_000;
+
+pub(crate) fn write(groups: &Groups) -> Result<TaggedFields, EncodeError> {
+    let mut fields = TaggedFields::new();
+    if *groups != Groups::NONE {
+        let mut writer = Writer::new();
+        writer.bool(groups.is_partial());
+        groups.names().iter().try_for_each(|name| writer.str(name, true))?;
+        fields.push(TAG, writer.finish()?.flatten().unwrap_or_default());
+    }
+    Ok(fields)
+}
+
+pub(crate) fn read(fields: &TaggedFields) -> Result<Groups, DecodeError> {
+    let Some((_, bytes)) = fields.as_slice().iter().find(|(tag, _)| *tag == TAG) else {
+        return Ok(Groups::NONE);
+    };
+    let mut reader = Reader::new(bytes.clone());
+    let (is_partial, mut names) = (reader.bool()?, Vec::new());
+    while !reader.unread().is_empty() {
+        names.push(reader.str(true)?);
+    }
+    Ok(Groups::new(names, is_partial))
+}

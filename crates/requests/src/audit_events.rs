@@ -1,0 +1,232 @@
+//! Audit events as JSON, on their way to the topic of `audit.log.topic`. No request waits for it.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use config::ServerConfig;
+use env::Env;
+use metrics::table::identity as table;
+use metrics::{Tally, Text};
+use security::{Asked, Decision, Groups, Operation, Principal, Resource, Role};
+use serde_json::{Value, json};
+use tokio::sync::mpsc;
+
+use crate::context::RequestContext;
+
+/// Events that can wait for the topic. Further ones are dropped and counted.
+const QUEUE_MAX: usize = 8_192;
+/// A longer text in an event is cut off.
+const TEXT_BYTES_MAX: usize = 512;
+
+/// `audit.log.events`; each level includes the lower ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Level {
+    Denied,
+    Changes,
+    All,
+}
+
+/// Takes events. By default, and without a topic, it ignores them.
+#[derive(Clone, Debug, Default)]
+pub struct AuditLog(Option<Arc<Sink>>);
+
+#[derive(Debug)]
+struct Sink {
+    env: Env,
+    node_id: i32,
+    topic: String,
+    level: Level,
+    queue: mpsc::Sender<AuditRecord>,
+    written: Arc<Tally>,
+    dropped: Tally,
+}
+
+/// The other end of an [`AuditLog`].
+#[derive(Debug)]
+pub struct AuditQueue {
+    pub topic: String,
+    pub records: mpsc::Receiver<AuditRecord>,
+    /// For the records that the topic has acknowledged.
+    pub written: Arc<Tally>,
+}
+
+/// An event as the value of a record.
+#[derive(Clone, Debug)]
+pub struct AuditRecord {
+    pub time_ms: i64,
+    pub value: Bytes,
+}
+
+/// A request to an HTTP service, with its outcome.
+#[derive(Clone, Copy, Debug)]
+pub struct HttpExchange<'a> {
+    pub service: &'a str,
+    pub host: IpAddr,
+    /// The authenticated user.
+    pub user: Option<&'a str>,
+    pub method: &'a str,
+    pub path: &'a str,
+    pub status: u16,
+}
+
+fn cut(text: &str) -> &str {
+    &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
+}
+
+fn level_of(operation: Operation) -> Level {
+    use Operation::{Alter, AlterConfigs, Create, CreateTokens, Delete};
+    match operation {
+        Create | Delete | Alter | AlterConfigs | CreateTokens => Level::Changes,
+        _ => Level::All,
+    }
+}
+
+impl AuditLog {
+    /// As the settings say. The queue is there if they name a topic.
+    pub fn new(env: &Env, config: &ServerConfig) -> (Self, Option<AuditQueue>) {
+        let topic = config.text_of("audit.log.topic").to_owned();
+        if topic.is_empty() {
+            return (Self(None), None);
+        }
+        let level = match config.text_of("audit.log.events") {
+            "DENIED" => Level::Denied,
+            "ALL" => Level::All,
+            _ => Level::Changes,
+        };
+        let ((queue, records), written) = (mpsc::channel(QUEUE_MAX), Arc::<Tally>::default());
+        let sink = Sink {
+            env: env.clone(),
+            node_id: config.node.node_id,
+            topic: topic.clone(),
+            level,
+            queue,
+            written: Arc::clone(&written),
+            dropped: Tally::default(),
+        };
+        (Self(Some(Arc::new(sink))), Some(AuditQueue { topic, records, written }))
+    }
+
+    pub fn is_enabled(&self) -> bool {
+        self.0.is_some()
+    }
+
+    fn sink(&self, level: Level) -> Option<&Sink> {
+        self.0.as_deref().filter(|sink| level <= sink.level)
+    }
+
+    /// Whether each use of a right is recorded, and not only a connection's first.
+    pub(crate) fn records_each(&self, operation: Operation) -> bool {
+        self.sink(Level::Changes).is_some() && level_of(operation) == Level::Changes
+    }
+
+    /// Whether the first use of every right is recorded.
+    pub(crate) fn records_all(&self) -> bool {
+        self.sink(Level::All).is_some()
+    }
+
+    pub(crate) fn decision(
+        &self,
+        context: &RequestContext,
+        asked: &Asked<'_>,
+        decision: &Decision<'_>,
+    ) {
+        let Asked { principal, operation, resource, .. } = *asked;
+        let is_allowed = decision.is_allowed();
+        let level = if is_allowed { level_of(operation) } else { Level::Denied };
+        let Some(sink) = self.sink(level) else { return };
+        // Nodes would record their own traffic, and each event would cause another.
+        let is_own = operation == Operation::ClusterAction
+            || operation == Operation::Write && resource == Resource::Topic(&sink.topic);
+        if is_allowed && is_own {
+            return;
+        }
+        let (role, group) = deciders(decision);
+        sink.push(is_allowed, asked.host, || {
+            json!({
+                "type": "authorization",
+                "principal": cut(&principal.to_string()),
+                "client_id": cut(&context.client_id),
+                "request": context.api.map(wire::ApiKey::name),
+                "operation": operation.to_string(),
+                "resource": cut(&resource.to_string()),
+                "rule": cut(&decision.to_string()),
+                "role": role.map(cut),
+                "group": group.map(cut),
+            })
+        });
+    }
+
+    /// Records a SASL login, or why it failed.
+    pub(crate) fn login(&self, host: IpAddr, listener: &str, outcome: Result<&Principal, &str>) {
+        let level = if outcome.is_ok() { Level::All } else { Level::Denied };
+        let Some(sink) = self.sink(level) else { return };
+        sink.push(outcome.is_ok(), host, || {
+            json!({
+                "type": "authentication",
+                "principal": outcome.ok().map(|principal| cut(&principal.to_string()).to_owned()),
+                "listener": listener,
+                "reason": outcome.err().map(cut),
+            })
+        });
+    }
+
+    pub fn http(&self, exchange: &HttpExchange<'_>) {
+        let HttpExchange { service, host, user, method, path, status } = *exchange;
+        let level = match (status, method) {
+            (401 | 403, _) => Level::Denied,
+            (_, "GET" | "HEAD" | "OPTIONS") => Level::All,
+            _ => Level::Changes,
+        };
+        let Some(sink) = self.sink(level) else { return };
+        sink.push(level != Level::Denied, host, || {
+            json!({
+                "type": "http",
+                "principal": user.map(|name| format!("User:{}", cut(name))),
+                "service": service,
+                "method": cut(method),
+                "path": cut(path),
+                "status": status,
+            })
+        });
+    }
+
+    pub(crate) fn write_metrics(&self, text: &mut Text) {
+        if let Some(sink) = &self.0 {
+            text.one(&table::AUDIT_WRITTEN, [], sink.written.get());
+            text.one(&table::AUDIT_DROPPED, [], sink.dropped.get());
+        }
+    }
+}
+
+/// The role and the group that a decision came from. A predefined role goes before a custom one.
+fn deciders<'a>(decision: &Decision<'a>) -> (Option<&'a str>, Option<&'a str>) {
+    match *decision {
+        Decision::SuperGroup(group) => (None, Some(group)),
+        Decision::Acl(acl) => {
+            let (role, principal) = Role::split(&acl.principal);
+            let named = |kind| principal.split_once(':').filter(|it| it.0 == kind).map(|it| it.1);
+            (role.map(|role| role.name).or_else(|| named("Role")), named(Groups::TYPE))
+        }
+        _ => (None, None),
+    }
+}
+
+impl Sink {
+    fn push(&self, is_allowed: bool, host: IpAddr, event: impl FnOnce() -> Value) {
+        let Ok(place) = self.queue.try_reserve() else {
+            self.dropped.add(1);
+            if self.dropped.get().is_power_of_two() {
+                let (dropped, topic) = (self.dropped.get(), &self.topic);
+                tracing::error!("{dropped} audit events were dropped: topic {topic} is behind");
+            }
+            return;
+        };
+        let (mut event, time_ms) = (event(), self.env.clock().wall_ms());
+        event["time"] = time_ms.into();
+        event["node"] = self.node_id.into();
+        event["host"] = host.to_canonical().to_string().into();
+        event["allowed"] = is_allowed.into();
+        place.send(AuditRecord { time_ms, value: event.to_string().into() });
+    }
+}

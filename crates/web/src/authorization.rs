@@ -1,0 +1,134 @@
+//! The `Authorization` header: a password or a bearer token (RFC 6750).
+
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use hyper::header::{HeaderName, HeaderValue};
+
+use crate::credentials::Credentials;
+use crate::request::Request;
+use crate::response::Response;
+use crate::url;
+
+/// Carries the authenticated user from a handler to the one that wraps it.
+const USER: HeaderName = HeaderName::from_static("x-ottla-user");
+
+/// How a client proves who it is. `Debug` prints no secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Authorization {
+    Basic(Credentials),
+    Bearer(BearerToken),
+}
+
+/// A token. Its clones see when it is renewed.
+#[derive(Clone)]
+pub struct BearerToken(Arc<Mutex<String>>);
+
+impl BearerToken {
+    /// `None` if the text has characters that a token cannot have.
+    pub fn new(text: &str) -> Option<Self> {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/".contains(&byte);
+        let unpadded = text.trim_end_matches('=');
+        let is_token = !unpadded.is_empty() && unpadded.bytes().all(is_allowed);
+        is_token.then(|| Self(Arc::new(Mutex::new(text.to_owned()))))
+    }
+
+    pub fn text(&self) -> String {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// A copy that does not follow renewals.
+    #[must_use]
+    pub fn detach(&self) -> Self {
+        Self(Arc::new(Mutex::new(self.text())))
+    }
+
+    /// Replaces the token for all its clones.
+    pub fn renew(&self, newer: &Self) {
+        let text = newer.text();
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = text;
+    }
+}
+
+impl PartialEq for BearerToken {
+    fn eq(&self, other: &Self) -> bool {
+        self.text() == other.text()
+    }
+}
+
+impl Eq for BearerToken {}
+
+impl fmt::Debug for BearerToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("BearerToken").finish_non_exhaustive()
+    }
+}
+
+impl From<Credentials> for Authorization {
+    fn from(credentials: Credentials) -> Self {
+        Self::Basic(credentials)
+    }
+}
+
+impl Authorization {
+    /// The value of an `Authorization` header.
+    pub fn header(&self) -> HeaderValue {
+        match self {
+            Self::Basic(credentials) => credentials.header(),
+            Self::Bearer(token) => {
+                let value = HeaderValue::try_from(format!("Bearer {}", token.text()));
+                // A token has only characters that a header may have.
+                let mut value = value.unwrap_or_else(|_| HeaderValue::from_static(""));
+                value.set_sensitive(true);
+                value
+            }
+        }
+    }
+}
+
+impl Request {
+    /// What the `Authorization` header has, if it is valid.
+    pub fn authorization(&self) -> Option<Authorization> {
+        let (scheme, text) = self.header("authorization")?.trim().split_once(' ')?;
+        match scheme.eq_ignore_ascii_case("bearer") {
+            true => BearerToken::new(text.trim()).map(Authorization::Bearer),
+            false => self.credentials().map(Authorization::Basic),
+        }
+    }
+}
+
+impl Response {
+    /// Notes which authenticated user the response is for. The server does not send the note.
+    pub fn set_user(&mut self, name: &str) {
+        if let Ok(value) = HeaderValue::try_from(url::encode(name)) {
+            self.headers.insert(USER, value);
+        }
+    }
+
+    /// What [`set_user`](Self::set_user) noted.
+    pub fn user(&self) -> Option<String> {
+        Some(url::decode(self.headers.get(USER)?.to_str().ok()?)?.into_owned())
+    }
+
+    pub(crate) fn remove_user(&mut self) {
+        self.headers.remove(USER);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_has_no_separators_and_its_clones_follow_it() {
+        for text in ["", "=", "a b", "a\u{1}b", "a\r\n", "\u{e4}"] {
+            assert_eq!(BearerToken::new(text), None, "{text:?}");
+        }
+        let token = BearerToken::new("a.b.c").unwrap();
+        let (shared, copy) = (Authorization::Bearer(token.clone()), token.detach());
+        token.renew(&BearerToken::new("d.e.f==").unwrap());
+        assert_eq!(shared.header(), "Bearer d.e.f==");
+        assert_eq!(copy.text(), "a.b.c");
+        assert_eq!(format!("{shared:?}"), "Bearer(BearerToken { .. })");
+    }
+}
