@@ -87,7 +87,7 @@ impl Server {
                 Accounts::Open(Account::new(&Cluster::new(env, bounded(client))))
             }
             Access::Users(client, logins) => {
-                let users = Users::new(env, bounded(client), logins, |it, _, _| Account::new(it));
+                let users = Users::new(env, bounded(client), logins, |it, _| Account::new(it));
                 Accounts::Users(Box::new(users))
             }
         };

@@ -202,7 +202,7 @@ pub(crate) async fn restore(cluster: &Cluster, contents: &Contents) -> Result<Ve
             Err(client::Error::Refused {
                 code: ErrorCode::InvalidConfig | ErrorCode::InvalidRequest,
                 message,
-            }) => {
+            }) if !values.keys().any(|key| config::tenant::row(key).is_some()) => {
                 let of = if name.is_empty() { "all brokers" } else { &name };
                 warnings.push(format!("the settings of {of} were not restored: {message}"));
             }

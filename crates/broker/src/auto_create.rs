@@ -130,11 +130,10 @@ fn creatable(
     let (partitions, replicas, settings) = match &**name {
         GROUP_TOPIC => {
             let group = &config.group_coordinator;
-            let segment_bytes = group.offsets_topic_segment_bytes;
             let settings = vec![
                 ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "producer".to_owned()),
-                ("segment.bytes", segment_bytes.to_string()),
+                ("segment.bytes", group.offsets_topic_segment_bytes.to_string()),
             ];
             (group.offsets_topic_num_partitions, group.offsets_topic_replication_factor, settings)
         }

@@ -8,6 +8,8 @@ use wire::{ErrorCode, Str, queue};
 
 use crate::share::check_dead_letter_topic;
 
+use crate::request::Request;
+
 /// The error code and text for a change that is refused.
 pub(crate) type Refused = (ErrorCode, String);
 
@@ -58,6 +60,27 @@ pub(crate) fn check_resource(
     }
     check_changes(changes).map_err(refused)?;
     ResourceType::from_code(resource.0).ok_or_else(|| unknown_type(resource.0))
+}
+
+/// Checks a change of broker settings for what concerns tenants. Their users are turned away before
+/// an error can tell them a setting's value. A controller of Apache Kafka would store a tenant
+/// whatever the brokers are.
+pub(crate) fn check_sender(request: &Request, changes: &[Change<'_>]) -> Result<(), Refused> {
+    if request.access.tenant().is_some() {
+        let error = ErrorCode::ClusterAuthorizationFailed;
+        return Err((error, error.text().to_owned()));
+    }
+    let activates = |change: &Change<'_>| {
+        config::tenant::split(change.name).is_some_and(|(_, key)| key == config::tenant::STATE)
+            && change.value.map(str::trim) == Some("active")
+    };
+    match request.image.check_brokers_support_tenants() {
+        Err(error) if changes.iter().any(activates) => {
+            let text = requests::error_map::to_wire(&error).1.unwrap_or_default();
+            Err((ErrorCode::PolicyViolation, text.to_string()))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Puts answers in the order in which the request named their resources.

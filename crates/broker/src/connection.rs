@@ -52,6 +52,9 @@ impl Handler for BrokerHandler {
             Err(answer) => return answer,
         };
         let (image, mut context) = (broker.image(), state.client.context(&received));
+        if let Err(reply) = state.client.confine(&received, &broker.quotas, &image, &mut context) {
+            return reply.into();
+        }
         context.limits = state.client.limits(&broker.quotas, &image, &context);
         if let Some(limits) = &context.limits {
             limits.count_transfers(connection);

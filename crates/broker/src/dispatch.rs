@@ -5,7 +5,7 @@ use requests::Operation::{
     ClusterAction, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, TwoPhaseCommit, Write,
 };
 use requests::Resource::{AnyTopic, Cluster, Group, TransactionalId};
-use requests::{Received, anyone, each_item, on_cluster};
+use requests::{Received, anyone, each_item, on_own_cluster};
 use wire::messages::InitProducerIdResponse;
 use wire::{ApiKey, ErrorResponse};
 
@@ -37,9 +37,7 @@ macro_rules! served {
                 })*
                 $(ApiKey::$api => received.answer(request, $rights, $handle),)*
                 $(ApiKey::$forwarded)|* => {
-                    let limits = request.limits.clone();
-                    Call::pending(received.pass_on(limits, async move |message| {
-                        let context = request.passed_on();
+                    Call::pending(received.pass_on(request.passed_on(), async move |context, message| {
                         request.broker.ask_controller(message, context).await.map(Some)
                     }))
                 }
@@ -74,7 +72,7 @@ served! {
                 by.needs(Write, TransactionalId(id))?;
                 if r.enable2_pc { by.needs(TwoPhaseCommit, TransactionalId(id)) } else { Ok(()) }
             }
-            None if by.may_unlogged(IdempotentWrite, Cluster) => Ok(()),
+            None if by.may_on_own_cluster_unlogged(IdempotentWrite) => Ok(()),
             None if by.may(Write, AnyTopic) => Ok(()),
             None => Err(InitProducerIdResponse::of_error(Cluster.denied())),
         };
@@ -91,18 +89,18 @@ served! {
         EndTxn => end_txn::handle, |r, by| by.needs(Write, TransactionalId(&r.transactional_id));
         WriteTxnMarkers => write_txn_markers::handle, each_item;
         TxnOffsetCommit => txn_offset_commit::handle, each_item;
-        DescribeAcls => describe_acls::handle, on_cluster(Describe);
+        DescribeAcls => describe_acls::handle, on_own_cluster(Describe);
         DescribeConfigs => describe_configs::handle, each_item;
         AlterConfigs => alter_configs::handle, each_item;
         AlterReplicaLogDirs => alter_replica_log_dirs::handle, each_item;
         SaslAuthenticate => sasl::authenticate, anyone;
-        DescribeLogDirs => describe_log_dirs::handle, on_cluster(Describe);
+        DescribeLogDirs => describe_log_dirs::handle, on_own_cluster(Describe);
         DescribeDelegationToken => describe_delegation_token::handle, each_item;
         DeleteGroups => delete_groups::handle, each_item;
         OffsetDelete => offset_delete::handle, |r, by| by.needs(Delete, Group(&r.group_id));
-        DescribeClientQuotas => describe_client_quotas::handle, on_cluster(DescribeConfigs);
+        DescribeClientQuotas => describe_client_quotas::handle, on_own_cluster(DescribeConfigs);
         DescribeUserScramCredentials =>
-            describe_user_scram_credentials::handle, on_cluster(Describe);
+            describe_user_scram_credentials::handle, on_own_cluster(Describe);
         DescribeCluster => describe_cluster::handle, anyone;
         DescribeProducers => describe_producers::handle, each_item;
         DescribeTransactions => describe_transactions::handle, each_item;
@@ -113,7 +111,7 @@ served! {
         IncrementalAlterConfigs => incremental_alter_configs::handle, each_item;
         GetTelemetrySubscriptions => get_telemetry_subscriptions::handle, anyone;
         PushTelemetry => push_telemetry::handle, anyone;
-        ListConfigResources => list_config_resources::handle, on_cluster(DescribeConfigs);
+        ListConfigResources => list_config_resources::handle, on_own_cluster(DescribeConfigs);
         DescribeTopicPartitions => describe_topic_partitions::handle, each_item;
         ShareGroupHeartbeat => share_group_heartbeat::handle,
             |r, by| by.needs(Read, Group(&r.group_id));

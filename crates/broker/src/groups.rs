@@ -12,7 +12,7 @@ use group::{
 };
 use metadata::features::STREAMS_VERSION;
 use metadata::{Image, ResourceType, TopicChange, Update};
-use requests::{Operation, Principal, RequestContext, Resource};
+use requests::{Access, Operation, Principal, RequestContext, Resource};
 use wire::{ApiKey, Str, Uuid};
 
 use crate::coordinators;
@@ -225,33 +225,17 @@ impl Broker {
     /// the shard that asked.
     async fn resolve(&self, origin: Origin, regexes: ResolveRegexes) {
         let reader = regexes.reader.clone();
-        let mut resolved = self.env.blocking(move || regexes.resolve()).await;
-        self.hide_topics(&reader, &mut resolved);
+        let principal: Principal = reader.principal.parse().unwrap_or(Principal::ANONYMOUS);
+        let tenant = self.image().tenants.of_user(&principal.name).cloned();
+        let access = match &tenant {
+            Some(tenant) => self.access.within(tenant, &principal),
+            None => self.access.clone(),
+        };
+        let prefix = tenant.map(|tenant| tenant.stored("")).unwrap_or_default();
+        let mut resolved = self.env.blocking(move || regexes.resolve_after(&prefix)).await;
+        hide_topics(access, principal, &reader, &mut resolved);
         // If the shard has moved, it asks again after it is loaded.
         let _ = self.groups.call_shard(origin.partition, resolved).await;
-    }
-
-    /// Takes out the topics that the member may not describe.
-    fn hide_topics(&self, reader: &PatternReader, resolved: &mut RegexesResolved) {
-        if !self.access.is_restricted() {
-            return;
-        }
-        let address: IpAddr = reader
-            .host
-            .trim_start_matches('/')
-            .parse()
-            .unwrap_or_else(|_| Ipv4Addr::UNSPECIFIED.into());
-        let context = RequestContext {
-            api: Some(ApiKey::ConsumerGroupHeartbeat),
-            access: self.access.clone(),
-            principal: reader.principal.parse().unwrap_or(Principal::ANONYMOUS),
-            client_address: (address, 0).into(),
-            ..RequestContext::of_this_node(0)
-        };
-        for (_, topics) in &mut resolved.resolved {
-            let may_see = |topic: &Str| context.may(Operation::Describe, Resource::Topic(topic));
-            topics.topics.retain(may_see);
-        }
     }
 
     /// Applies a change of the cluster after the replicas have applied it: shards start and stop
@@ -284,6 +268,34 @@ impl Broker {
     pub(crate) fn place_groups(&self, image: &Image) {
         self.groups.set_cluster(ClusterView::new(Seen(image.clone(), self.node_id)));
         self.place_shards(&self.groups, image);
+    }
+}
+
+/// Takes out the topics that the member may not describe.
+fn hide_topics(
+    access: Access,
+    principal: Principal,
+    reader: &PatternReader,
+    resolved: &mut RegexesResolved,
+) {
+    if !access.is_restricted() {
+        return;
+    }
+    let address: IpAddr = reader
+        .host
+        .trim_start_matches('/')
+        .parse()
+        .unwrap_or_else(|_| Ipv4Addr::UNSPECIFIED.into());
+    let context = RequestContext {
+        api: Some(ApiKey::ConsumerGroupHeartbeat),
+        access,
+        principal,
+        client_address: (address, 0).into(),
+        ..RequestContext::of_this_node(0)
+    };
+    for (_, topics) in &mut resolved.resolved {
+        let may_see = |topic: &Str| context.may(Operation::Describe, Resource::Topic(topic));
+        topics.topics.retain(may_see);
     }
 }
 

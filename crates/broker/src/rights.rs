@@ -6,6 +6,9 @@ use wire::{Str, Uuid};
 
 use crate::request::Request;
 
+/// Gives the name by which the client knows a topic, if it may describe that topic.
+pub(crate) type VisibleName<'a> = &'a dyn Fn(&str) -> Option<&str>;
+
 /// The text for a group whose topics the client may not see.
 pub(crate) const HIDDEN_TOPICS: Str = Str::from_static(
     "The group has described topic(s) that the client is not authorized to describe.",

@@ -31,6 +31,7 @@ use crate::schemas::SchemaChecks;
 use crate::share::{self, Shares};
 use crate::streams_topics::StreamsTopics;
 use crate::telemetry::{Receiver, Telemetry};
+use crate::tenants::TenantStorage;
 use crate::transactions;
 use crate::view::View;
 use crate::writers::Writers;
@@ -117,6 +118,7 @@ pub struct Broker {
     pub(crate) failures: Failures,
     pub(crate) writers: Writers,
     pub(crate) holds: Holds,
+    pub(crate) tenant_storage: TenantStorage,
     pub(crate) backups: OnceLock<crate::BackupReport>,
     /// Signals that the metadata has changed, to services beside the broker.
     pub changes: tokio::sync::watch::Sender<()>,
@@ -184,6 +186,7 @@ impl Broker {
             failures: Failures::default(),
             writers: Writers::default(),
             holds: Holds::default(),
+            tenant_storage: TenantStorage::default(),
             backups: OnceLock::new(),
             changes: tokio::sync::watch::Sender::new(()),
             service_metrics: Mutex::default(),

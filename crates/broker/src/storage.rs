@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use wire::Str;
 
+use crate::rights::VisibleName;
 use crate::state::Broker;
 
 /// The name to ask for. The response has these entries:
@@ -55,8 +56,8 @@ impl Broker {
     }
 }
 
-/// Returns the entries, without the topics that `may_see` rejects.
-pub(crate) fn report(broker: &Broker, may_see: &dyn Fn(&Str) -> bool) -> Vec<(String, String)> {
+/// Returns the entries, with only the visible topics.
+pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> Vec<(String, String)> {
     let mut entries = vec![(STORAGE.to_owned(), env!("CARGO_PKG_VERSION").to_owned())];
     let mut remote = std::collections::BTreeMap::<Str, [u64; 3]>::new();
     for partition in broker.replicas.online() {
@@ -65,7 +66,8 @@ pub(crate) fn report(broker: &Broker, may_see: &dyn Fn(&Str) -> bool) -> Vec<(St
             *sum = [sum[0] + it.size, sum[1] + it.copy_lag_bytes, sum[2].max(it.copy_lag_ms)];
         }
     }
-    for (topic, [bytes, lag_bytes, lag_ms]) in remote.into_iter().filter(|it| may_see(&it.0)) {
+    for (topic, [bytes, lag_bytes, lag_ms]) in remote {
+        let Some(topic) = visible(&topic) else { continue };
         entries.push((format!("remote.{topic}"), format!("{bytes} {lag_bytes} {lag_ms}")));
     }
     let refusal = broker.replicas.tiering().and_then(|tiering| tiering.refusal());

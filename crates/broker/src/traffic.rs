@@ -4,8 +4,9 @@
 //! asked for the name [`TRAFFIC`]; Apache Kafka returns no entries for that name.
 
 use net::Stage;
-use wire::{ApiKey, Str};
+use wire::ApiKey;
 
+use crate::rights::VisibleName;
 use crate::state::Broker;
 
 /// The name to ask for. The response has these entries, with counts since the broker started:
@@ -19,8 +20,8 @@ pub(crate) const TRAFFIC: &str = "ottla.traffic";
 const LATENCIES: [(&str, ApiKey, Stage); 2] =
     [("produce", ApiKey::Produce, Stage::Total), ("fetch", ApiKey::Fetch, Stage::Local)];
 
-/// Returns the entries, without the topics that `may_see` rejects.
-pub(crate) fn report(broker: &Broker, may_see: &dyn Fn(&Str) -> bool) -> Vec<(String, String)> {
+/// Returns the entries, with only the visible topics.
+pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> Vec<(String, String)> {
     let mut entries = vec![(TRAFFIC.to_owned(), env!("CARGO_PKG_VERSION").to_owned())];
     let requests = broker.meter.get().map(net::Meter::request_times).unwrap_or_default();
     for (name, api, stage) in LATENCIES {
@@ -30,7 +31,9 @@ pub(crate) fn report(broker: &Broker, may_see: &dyn Fn(&Str) -> bool) -> Vec<(St
         entries.push((name.to_owned(), buckets.join(" ")));
     }
     for (topic, counts) in broker.replicas.traffic().by_topic {
-        if (counts.bytes_in > 0 || counts.bytes_out > 0) && may_see(&topic) {
+        if (counts.bytes_in > 0 || counts.bytes_out > 0)
+            && let Some(topic) = visible(&topic)
+        {
             let bytes = format!("{} {}", counts.bytes_in, counts.bytes_out);
             entries.push((format!("topic.{topic}"), bytes));
         }

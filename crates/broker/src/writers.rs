@@ -10,6 +10,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use wire::Str;
 
+use crate::rights::VisibleName;
+
 /// The name to ask for. Its value has a line `since MS`, and one `RECORDS TOPIC CLIENT` for each
 /// client and topic; both the time and the numbers begin anew after nobody has asked for a while.
 pub(crate) const WRITERS: &str = "ottla.writers";
@@ -48,7 +50,7 @@ impl Writers {
     }
 
     /// Tells what was counted in topics that `may_see` lets through.
-    pub(crate) fn tell(&self, now_ms: i64, may_see: impl Fn(&Str) -> bool) -> String {
+    pub(crate) fn tell(&self, now_ms: i64, visible: VisibleName<'_>) -> String {
         let until = self.until_ms.swap(now_ms.saturating_add(INTEREST_MS), Ordering::Relaxed);
         let mut counts = self.lock();
         if until <= now_ms {
@@ -56,7 +58,8 @@ impl Writers {
         }
         counts.forget(now_ms.saturating_sub(SILENCE_MS));
         let mut text = format!("since {}\n", counts.since_ms);
-        for (topic, clients) in counts.records.iter().filter(|(topic, _)| may_see(topic)) {
+        for (topic, clients) in &counts.records {
+            let Some(topic) = visible(topic) else { continue };
             for (client, (records, _)) in clients {
                 let client = client.replace(char::is_control, " ");
                 // Writing to a string does not fail.
@@ -105,7 +108,7 @@ mod tests {
     use super::*;
 
     fn told(writers: &Writers, now_ms: i64) -> Vec<String> {
-        let text = writers.tell(now_ms, |topic| *topic != "secret");
+        let text = writers.tell(now_ms, &|topic| Some(topic).filter(|topic| *topic != "secret"));
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
         lines.sort();
         lines

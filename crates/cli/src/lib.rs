@@ -16,6 +16,7 @@ mod record;
 mod rights;
 mod role;
 mod show;
+mod tenant;
 mod top;
 mod topic;
 mod user;
@@ -111,6 +112,17 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
+    /// Lists, creates and deletes tenants: virtual clusters with their own names, users and limits.
+    ///
+    /// Example: ottla tenant create acme --partitions 500
+    Tenant {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<tenant::TenantCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
     /// Lists the principals that are authorized for an operation, and the ACL that allows it.
     ///
     /// Example: ottla who-can write orders
@@ -189,6 +201,7 @@ impl ClusterCommand {
             | Self::Config { to, .. }
             | Self::User { to, .. }
             | Self::Role { to, .. }
+            | Self::Tenant { to, .. }
             | Self::WhoCan { to, .. }
             | Self::WhyDenied { to, .. }
             | Self::Top { to, .. }
@@ -303,6 +316,13 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
     let admin = Admin::new(&cluster.map_err(|error| advice::on_connect(error, &properties))?);
     let mut context =
         Context { env: env.clone(), properties, properties_path, admin, terminal, format };
+    match &command {
+        ClusterCommand::Backup { command, .. } if command.needs_cluster() => {
+            reject_tenant(&context, "`ottla backup`").await?;
+        }
+        ClusterCommand::Mirror { .. } => reject_tenant(&context, "`ottla mirror`").await?,
+        _ => {}
+    }
     match command {
         ClusterCommand::Topic { command, .. } => {
             topic::run(command.unwrap_or(topic::TopicCommand::List), &mut context).await
@@ -323,6 +343,9 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         ClusterCommand::Role { command, .. } => {
             role::run(command.unwrap_or(role::RoleCommand::List), &mut context).await
         }
+        ClusterCommand::Tenant { command, .. } => {
+            tenant::run(command.unwrap_or(tenant::TenantCommand::List), &mut context).await
+        }
         ClusterCommand::WhoCan { question, .. } => rights::who_can(&question, &mut context).await,
         ClusterCommand::WhyDenied { denied, .. } => denied.run(&mut context).await,
         ClusterCommand::Backup { command, .. } => backup::run(command, &mut context).await,
@@ -331,5 +354,15 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         }
         ClusterCommand::Top { arguments, .. } => top::run(arguments, &mut context).await,
         ClusterCommand::Cluster { command, .. } => cluster::run(command, &mut context).await,
+    }
+}
+
+/// Fails for the user of a tenant, before a command does half of its work.
+async fn reject_tenant(context: &Context<'_>, what: &str) -> Result<(), Error> {
+    match context.admin.cluster().tenant().await? {
+        None => Ok(()),
+        Some(tenant) => Err(Error::Refused(format!(
+            "{what} is not available to the users of tenant {tenant}; ask the cluster's operator"
+        ))),
     }
 }

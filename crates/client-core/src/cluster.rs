@@ -1,16 +1,18 @@
 //! The client's view of a cluster: its brokers, the connections to them, and the coordinators.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use env::Env;
 use tokio::sync::Mutex;
+use wire::extension::TENANT_TAG;
 use wire::messages::{
-    DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest, MetadataResponse,
-    metadata_request::MetadataRequestTopic, metadata_response::MetadataResponsePartition,
+    DescribeClusterRequest, DescribeClusterResponse, FindCoordinatorRequest, MetadataRequest,
+    MetadataResponse, metadata_request::MetadataRequestTopic,
+    metadata_response::MetadataResponsePartition,
 };
-use wire::{ApiKey, ApiRequest, ErrorCode, Str};
+use wire::{ApiKey, ApiRequest, Bytes, ErrorCode, Str};
 
 use crate::CallFuture;
 use crate::connection::{Connection, Dialing};
@@ -85,6 +87,7 @@ struct Inner {
     config: ClientConfig,
     client_id: Str,
     state: Mutex<State>,
+    tenant: OnceLock<Option<Str>>,
 }
 
 #[derive(Debug, Default)]
@@ -101,7 +104,13 @@ impl Cluster {
     pub fn new(env: &Env, config: ClientConfig) -> Self {
         let client_id = Str::copy_from(&config.client_id);
         let state = Mutex::default();
-        Self(Arc::new(Inner { env: env.clone(), config, client_id, state }))
+        Self(Arc::new(Inner {
+            env: env.clone(),
+            config,
+            client_id,
+            state,
+            tenant: OnceLock::new(),
+        }))
     }
 
     /// Returns a client with the same settings and its own connections. A connection answers in
@@ -117,6 +126,56 @@ impl Cluster {
 
     pub fn config(&self) -> &ClientConfig {
         &self.0.config
+    }
+
+    /// The tenant of the user that this client logs in as. The brokers are asked once.
+    ///
+    /// # Errors
+    /// No broker responds.
+    pub fn tenant(&self) -> CallFuture<'_, Option<Str>> {
+        Box::pin(async move {
+            if let Some(tenant) = self.0.tenant.get() {
+                return Ok(tenant.clone());
+            }
+            let tenant = match self.describe_own_cluster(false).await {
+                Ok(response) => {
+                    let mut tags = response.unknown_tagged_fields.as_slice().iter();
+                    let name = tags.find(|(tag, _)| *tag == TENANT_TAG);
+                    name.map(|(_, name)| Str::copy_from(&String::from_utf8_lossy(name)))
+                }
+                Err(Error::Unsupported(_)) => None,
+                Err(error) => return Err(error),
+            };
+            Ok(self.0.tenant.get_or_init(|| tenant).clone())
+        })
+    }
+
+    /// What [`Cluster::tenant`] has returned; `None` also before that.
+    pub fn known_tenant(&self) -> Option<&Str> {
+        self.0.tenant.get()?.as_ref()
+    }
+
+    /// The "authorized operations" on the cluster that the user sees: for the user of a tenant, on
+    /// that tenant. They grant nothing that is shared with other tenants.
+    ///
+    /// # Errors
+    /// No broker responds.
+    pub fn own_cluster_operations(&self) -> CallFuture<'_, i32> {
+        Box::pin(async { Ok(self.describe_own_cluster(true).await?.cluster_authorized_operations) })
+    }
+
+    async fn describe_own_cluster(
+        &self,
+        with_operations: bool,
+    ) -> Result<DescribeClusterResponse, Error> {
+        let mut request = DescribeClusterRequest {
+            include_cluster_authorized_operations: with_operations,
+            ..DescribeClusterRequest::default()
+        };
+        request.unknown_tagged_fields.push(TENANT_TAG, Bytes::new());
+        let response = self.call(&request).await?;
+        check(response.error_code, response.error_message.as_deref())?;
+        Ok(response)
     }
 
     /// Connects to any server.

@@ -128,7 +128,7 @@ impl Error {
     /// Creates an error with the server's message, if there is one.
     pub fn refused(code: i16, message: Option<&str>) -> Self {
         let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
-        let message = message.filter(|it| !it.is_empty()).unwrap_or(code.text()).to_owned();
+        let message = message.filter(|it| !it.is_empty()).unwrap_or_else(|| code.text()).to_owned();
         Self::Refused { code, message }
     }
 

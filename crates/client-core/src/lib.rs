@@ -23,7 +23,8 @@ pub use admin::{
     AbortedProducer, AclRule, Admin, ConfigChange, ConfigEntry, ConfigResource, DelegationToken,
     FeatureChange, GroupOffset, LogDirs, NewTopic, OffsetResult, Partitions, Principal, QueueStats,
     Quorum, QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp, Reassignments, ResourcePattern,
-    ScramChange, ShareOffset, TOPIC_RESOURCE, TopicDescription, TransactionFilter,
+    ScramChange, ShareOffset, TOPIC_RESOURCE, TenantDescription, TopicDescription,
+    TransactionFilter,
 };
 pub use cluster::{ClientConfig, Cluster};
 pub use connection::{Connection, Dialing};

@@ -9,6 +9,7 @@ use authentication::{Claims, token_expiry_ms};
 use env::{Env, Instant};
 use tokio::sync::Semaphore;
 use web::{Authorization, BearerToken, Credentials};
+use wire::Str;
 
 use crate::cluster::{ClientConfig, Cluster};
 use crate::error::Error;
@@ -54,6 +55,12 @@ pub enum LoginError {
     Refused,
     #[error("too many concurrent users")]
     TooMany,
+    /// The program keeps state or acts with permissions that are not those of the user's tenant.
+    #[error("{}", match .0 {
+        Some(tenant) => format!("this service is not available to the users of tenant {tenant}"),
+        None => "this service is only available to the users of its tenant".to_owned(),
+    })]
+    Tenant(Option<Str>),
     /// No broker can say it.
     #[error("no broker is available to authenticate the user: {0}")]
     Brokers(#[from] Error),
@@ -71,6 +78,16 @@ pub struct Users<T> {
     /// The map's hash has a secret, so its time tells nothing of the keys.
     known: Mutex<HashMap<Key, User<T>>>,
     room: Semaphore,
+    admitted: Admitted,
+}
+
+/// Whose users a program serves.
+enum Admitted {
+    /// Those without a tenant.
+    OfCluster,
+    /// Those of the same tenant as this client, or like it without one.
+    Like(Cluster),
+    All,
 }
 
 #[derive(PartialEq, Eq, Hash)]
@@ -107,6 +124,7 @@ struct Accepted<'a> {
 struct User<T> {
     name: String,
     value: T,
+    tenant: Option<Str>,
     logged_in: Instant,
     last_seen: Instant,
     /// The SASL mechanism that succeeded. The others would log a failure at each check.
@@ -138,7 +156,31 @@ impl<T: Clone> Users<T> {
             make: Box::new(make),
             known: Mutex::default(),
             room: Semaphore::new(LOGINS_MAX),
+            admitted: Admitted::OfCluster,
         }
+    }
+
+    /// Also lets in the users of tenants, who are rejected by default. `make` finds the tenant in
+    /// [`Cluster::known_tenant`], and must share nothing between tenants.
+    #[must_use]
+    pub fn with_tenants(self) -> Self {
+        Self { admitted: Admitted::All, ..self }
+    }
+
+    /// Lets in only users who see the same names as the program's own client.
+    #[must_use]
+    pub fn of_same_tenant(self, own: &Cluster) -> Self {
+        Self { admitted: Admitted::Like(own.clone()), ..self }
+    }
+
+    async fn admit(&self, user: &Cluster) -> Result<(), LoginError> {
+        let tenant = user.tenant().await?;
+        let is_admitted = match &self.admitted {
+            Admitted::OfCluster => tenant.is_none(),
+            Admitted::Like(own) => tenant == own.tenant().await?,
+            Admitted::All => true,
+        };
+        if is_admitted { Ok(()) } else { Err(LoginError::Tenant(tenant)) }
     }
 
     /// Returns a user's name, and what the user works with.
@@ -168,7 +210,10 @@ impl<T: Clone> Users<T> {
             Authorization::Bearer(token) => self.try_token(token.detach()).await,
         };
         match accepted {
-            Ok(accepted) => self.keep(key, accepted),
+            Ok(accepted) => {
+                self.admit(&accepted.cluster).await?;
+                self.keep(key, accepted)
+            }
             Err(error) => {
                 // The next token takes over from an expired one, with its consumers and caches.
                 let is_kept = matches!(key, Key::Token(_));
@@ -184,7 +229,10 @@ impl<T: Clone> Users<T> {
     pub async fn revoked(&self, authorization: &Authorization) {
         loop {
             self.env.sleep(REVOCATION_POLL).await;
-            if matches!(self.log_in(authorization).await, Err(LoginError::Refused)) {
+            if matches!(
+                self.log_in(authorization).await,
+                Err(LoginError::Refused | LoginError::Tenant(_))
+            ) {
                 return;
             }
         }
@@ -267,7 +315,9 @@ impl<T: Clone> Users<T> {
         let Accepted { cluster, login, mechanism, mut grant } = accepted;
         let now = self.env.now();
         let mut known = self.lock();
-        if let Some(user) = known.get_mut(&key) {
+        // A new tenant can adopt an existing user.
+        let tenant = cluster.known_tenant().cloned();
+        if let Some(user) = known.get_mut(&key).filter(|user| user.tenant == tenant) {
             user.logged_in = now;
             mechanism.clone_into(&mut user.mechanism);
             return Ok((login.name, user.value.clone()));
@@ -283,6 +333,7 @@ impl<T: Clone> Users<T> {
         let user = User {
             name: login.name.clone(),
             value: value.clone(),
+            tenant,
             logged_in: now,
             last_seen: now,
             mechanism: mechanism.to_owned(),

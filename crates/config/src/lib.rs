@@ -16,6 +16,7 @@ mod server;
 mod setting;
 mod static_config;
 pub mod table;
+pub mod tenant;
 pub mod text;
 mod typed;
 mod valid;

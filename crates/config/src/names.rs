@@ -80,7 +80,9 @@ pub(crate) fn hides(name: &str) -> &'static [&'static str] {
 
 /// The row of a broker setting, dynamic ones included.
 pub(crate) fn broker_row(name: &str) -> Option<&'static Setting> {
-    table::find(table::BROKER, name).or_else(|| table::find(table::BROKER_DYNAMIC_ONLY, name))
+    table::find(table::BROKER, name)
+        .or_else(|| table::find(table::BROKER_DYNAMIC_ONLY, name))
+        .or_else(|| crate::tenant::row(name))
 }
 
 /// The type of a broker setting, also of one with the prefix of a listener.

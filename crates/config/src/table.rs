@@ -24,6 +24,7 @@ mod rest;
 mod sasl;
 mod security;
 mod share;
+mod tenant;
 mod throttle;
 mod topic;
 mod txn;
@@ -71,6 +72,9 @@ pub const GROUP: &[Area] = &[
     Area { title: "Groups", rows: group_dynamic::ROWS },
     Area { title: "Push subscriptions", rows: push::ROWS },
 ];
+
+/// The settings of a tenant.
+pub const TENANT: &[Area] = &[Area { title: "Tenants", rows: tenant::ROWS }];
 
 /// The settings of a client metrics subscription.
 pub const CLIENT_METRICS: &[Area] =

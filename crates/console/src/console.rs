@@ -62,10 +62,11 @@ struct Inner {
     survey: Survey,
     writers: Writers,
     connectors: Connectors,
-    /// One for all users.
+    /// One for all users outside tenants.
     keeper: Arc<Keeper>,
     chats: Arc<Chats>,
     settings: Settings,
+    is_of_tenant: bool,
 }
 
 const CLIENT_ID: &str = "console";
@@ -98,7 +99,7 @@ impl Console {
         let cluster = cluster(env, &settings);
         let shared = settings.node_id.map(|id| Shared::new(id, &cluster));
         let keeper = Arc::new(Keeper::new(env, settings.folder.clone(), shared));
-        Self::with_keeper(cluster, settings, keeper, Arc::default())
+        Self::with_keeper(cluster, settings, keeper, Arc::default(), false)
     }
 
     /// The console as another user sees it, who logs in to brokers like `cluster` does. The same
@@ -114,7 +115,26 @@ impl Console {
         }
         settings.connect_login = Some(login);
         let own = self::cluster(cluster.env(), &settings);
-        Self::with_keeper(own, settings, Arc::clone(&self.0.keeper), Arc::clone(&self.0.chats))
+        match cluster.known_tenant() {
+            Some(tenant) => Self::of_tenant(own, settings, tenant),
+            None => {
+                let (keeper, chats) = (Arc::clone(&self.0.keeper), Arc::clone(&self.0.chats));
+                Self::with_keeper(own, settings, keeper, chats, false)
+            }
+        }
+    }
+
+    /// A console that shares nothing with others, and uses neither the node's files nor its chat
+    /// model.
+    fn of_tenant(cluster: Cluster, settings: Settings, tenant: &str) -> Self {
+        let cluster_name = Some(tenant.to_owned());
+        let settings = Settings { folder: None, chat: None, cluster_name, ..settings };
+        let keeper = Arc::new(Keeper::new(cluster.env(), None, None));
+        Self::with_keeper(cluster, settings, keeper, Arc::default(), true)
+    }
+
+    pub(crate) fn is_of_tenant(&self) -> bool {
+        self.0.is_of_tenant
     }
 
     /// Looks after the cluster while nobody else does: for the metrics of the last day, and for
@@ -128,6 +148,7 @@ impl Console {
         settings: Settings,
         keeper: Arc<Keeper>,
         chats: Arc<Chats>,
+        is_of_tenant: bool,
     ) -> Self {
         let producing = ProducerConfig {
             linger: Duration::ZERO,
@@ -146,6 +167,7 @@ impl Console {
             chats,
             cluster,
             settings,
+            is_of_tenant,
         }))
     }
 
@@ -171,6 +193,9 @@ impl Console {
 
     /// All connectors; `None` if Kafka Connect does not respond.
     pub(crate) async fn connectors(&self) -> Option<Arc<[Connector]>> {
+        if self.is_of_tenant() {
+            return None;
+        }
         self.0.connectors.latest(self).await
     }
 

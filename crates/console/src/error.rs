@@ -21,6 +21,10 @@ impl Error {
         Self::new(400, message)
     }
 
+    pub(crate) fn closed_to_tenants(what: &str) -> Self {
+        Self::new(403, format!("{what} is not available to tenants"))
+    }
+
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
         Self::new(404, message)
     }

@@ -187,6 +187,17 @@ impl Keeper {
         }
     }
 
+    /// Takes a sample if the last one is old, for a console that has no background task.
+    pub(crate) async fn sample_if_due(&self, console: &Console, snapshot: &ClusterSnapshot) {
+        let now_ms = self.env.clock().wall_ms();
+        let last_ms = self.with_metrics(|metrics| metrics.recent().times().last().copied()).await;
+        if last_ms
+            .is_none_or(|last_ms| now_ms.abs_diff(last_ms) >= PAUSE_STARTING.as_secs() * 1_000)
+        {
+            self.sample(Reading::take(console, snapshot, &[]).await).await;
+        }
+    }
+
     /// Waits for `unwatched`, or only for `watched` if a chart is open.
     async fn pause(&self, watched: Duration, unwatched: Duration) {
         let chart = async {

@@ -5,7 +5,7 @@ use web::api::{About, Parameter, Route};
 
 use crate::api::{
     access, alerts, assistants, brokers, flow, groups, history, metrics, mirrors, moves, overview,
-    policies, produce, queues, records, reset, roles, settings, sql, storage, topics,
+    policies, produce, queues, records, reset, roles, settings, sql, storage, tenants, topics,
 };
 use crate::call::Action;
 use crate::chat;
@@ -361,6 +361,7 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         Some("ChatRequest"),
         "Response",
     ),
+    get("/api/tenants", |call| Box::pin(tenants::list(call)), "List tenants with their limits"),
     get("/api/access", |call| Box::pin(access::show(call)), "List ACLs, SCRAM users and quotas"),
     change(
         ("POST", "/api/access/rules"),
@@ -478,17 +479,21 @@ fn record_data() -> Value {
     })
 }
 
+fn reset_target() -> Value {
+    let integer = json!({"type": "integer"});
+    json!({
+        "description": "earliest, latest, or one of these",
+        "anyOf": [{"type": "string"}, {"type": "object", "properties": {
+            "offset": integer, "time": integer, "shift": integer}}],
+    })
+}
+
 /// What the table calls its bodies and answers.
 pub(crate) fn schemas() -> Value {
     let text = json!({"type": "string"});
     let integer = json!({"type": "integer"});
     let data = record_data();
     let object = |required: &[&str], properties: Value| json!({"type": "object", "required": required, "properties": properties});
-    let one_of = json!({
-        "description": "earliest, latest, or one of these",
-        "anyOf": [text, {"type": "object", "properties": {
-            "offset": integer, "time": integer, "shift": integer}}],
-    });
     json!({
         "Error": object(&["error_code", "message"], json!({"error_code": integer, "message": text})),
         "Response": {"type": "object"},
@@ -548,7 +553,7 @@ pub(crate) fn schemas() -> Value {
         })),
         "ResendRequest": object(&[], json!({"topic": text})),
         "OffsetReset": object(&["to"], json!({
-            "to": one_of, "topic": text, "partition": integer, "preview": {"type": "boolean"},
+            "to": reset_target(), "topic": text, "partition": integer, "preview": {"type": "boolean"},
         })),
     })
 }

@@ -1,7 +1,10 @@
 //! From a request to its handler: the only place that knows which API goes where.
 
 use requests::Operation::{Alter, ClusterAction, Describe};
-use requests::{RequestContext, acls, anyone, delegation_tokens, each_item, on_cluster, sasl_apis};
+use requests::{
+    RequestContext, acls, anyone, delegation_tokens, each_item, on_cluster, on_own_cluster,
+    sasl_apis,
+};
 use wire::{ApiKey, Request, Response};
 
 use crate::handle::Handle;
@@ -79,7 +82,7 @@ served! {
         AlterPartitionReassignments =>
             controller.alter_partition_reassignments(request).await, on_cluster(Alter);
         ListPartitionReassignments =>
-            controller.list_partition_reassignments(request), on_cluster(Describe);
+            controller.list_partition_reassignments(request), on_own_cluster(Describe);
         AlterClientQuotas => controller.alter_client_quotas(context, request).await, each_item;
         AlterUserScramCredentials =>
             controller.alter_user_scram_credentials(context, request).await, each_item;

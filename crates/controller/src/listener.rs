@@ -37,10 +37,12 @@ impl Handler for ControllerHandler {
             Err(answer) => return answer,
         };
         let (controller, context) = (self.controller.clone(), client.context(&received));
-        Call::pending(
-            received
-                .pass_on(None, async move |request| Ok(controller.handle(&context, request).await)),
-        )
+        if controller.metadata().load().tenants.of_user(&context.principal.name).is_some() {
+            return Reply::close("controller listeners are not available to tenants").into();
+        }
+        Call::pending(received.pass_on(context, async move |context, request| {
+            Ok(controller.handle(&context, request).await)
+        }))
     }
 
     fn connected(&self, client: SocketAddr, listener: &str) -> Box<dyn Any + Send + Sync> {

@@ -331,6 +331,7 @@ fn kafka_semantics_242_brokers_pass_requests_on_in_envelopes() {
         };
         let request = CreateTopicsRequest { topics: vec![topic], ..Default::default() };
         let sender = peers::Sender {
+            is_of_tenant: false,
             principal_type: Str::from("User"),
             principal_name: Str::from("ada"),
             is_by_token: false,

@@ -21,6 +21,10 @@ pub const ENCRYPTION: &str = "ottla.encryption";
 /// Streams groups (KIP-1071).
 pub const STREAMS_VERSION: &str = "streams.version";
 
+/// Only in the registration of a broker, where it says that the broker isolates tenants. It is never
+/// finalized, and clients are not told of it.
+pub const TENANTS: &str = "ottla.tenants";
+
 /// A range of feature levels. Both ends are included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LevelRange {
@@ -85,7 +89,7 @@ pub fn supported() -> impl Iterator<Item = (&'static str, LevelRange)> {
 
 /// Returns the features with which a broker registers.
 pub fn of_broker() -> impl Iterator<Item = (&'static str, LevelRange)> {
-    supported().chain([(ENCRYPTION, LevelRange { min: 0, max: 1 })])
+    supported().chain([ENCRYPTION, TENANTS].map(|name| (name, LevelRange { min: 0, max: 1 })))
 }
 
 /// Returns the feature levels of a new cluster at `version`, sorted by name as Kafka writes them.

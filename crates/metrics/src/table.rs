@@ -22,6 +22,7 @@ pub mod quorum;
 pub mod quotas;
 pub mod requests;
 pub mod sql;
+pub mod tenants;
 pub mod tiered;
 pub mod topics;
 
@@ -45,6 +46,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Requests", rows: requests::ROWS },
     Area { title: "Quotas", rows: quotas::ROWS },
     Area { title: "LDAP and audit log", rows: identity::ROWS },
+    Area { title: "Tenants", rows: tenants::ROWS },
     Area { title: "Connections and threads", rows: network::ROWS },
     Area { title: "Logs", rows: logs::ROWS },
     Area { title: "Tiered storage", rows: tiered::ROWS },

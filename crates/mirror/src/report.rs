@@ -102,17 +102,7 @@ impl LinkReport {
 
     pub(crate) fn of(name: &str, state: &LinkState, now_ms: i64) -> Option<Self> {
         let (link, status) = (state.link.as_ref()?, state.status.clone().unwrap_or_default());
-        let phase = match (&state.switch, link.goal) {
-            (_, Goal::Reversed) => Phase::Reversed,
-            (Some(switch), _) if switch.finished_ms.is_none() => Phase::Stopping,
-            (Some(switch), _) if switch.is_planned => Phase::Promoted,
-            (Some(_), _) => Phase::FailedOver,
-            (None, Goal::Failover) => Phase::Stopping,
-            (None, Goal::Promote) => Phase::Promoting,
-            (None, Goal::Pause) => Phase::Paused,
-            (None, Goal::Mirror) if state.status.is_none() => Phase::Starting,
-            (None, Goal::Mirror) => Phase::Mirroring,
-        };
+        let phase = phase(state, link.goal);
         let is_stale =
             state.status.is_some() && now_ms - status.time_ms > STALE_MS && !phase.has_ended();
         let measured_ms = match &state.switch {
@@ -179,6 +169,20 @@ impl LinkReport {
             not_copied,
             waiting_for: status.waiting_for.filter(|_| phase == Phase::Promoting),
         })
+    }
+}
+
+fn phase(state: &LinkState, goal: Goal) -> Phase {
+    match (&state.switch, goal) {
+        (_, Goal::Reversed) => Phase::Reversed,
+        (Some(switch), _) if switch.finished_ms.is_none() => Phase::Stopping,
+        (Some(switch), _) if switch.is_planned => Phase::Promoted,
+        (Some(_), _) => Phase::FailedOver,
+        (None, Goal::Failover) => Phase::Stopping,
+        (None, Goal::Promote) => Phase::Promoting,
+        (None, Goal::Pause) => Phase::Paused,
+        (None, Goal::Mirror) if state.status.is_none() => Phase::Starting,
+        (None, Goal::Mirror) => Phase::Mirroring,
     }
 }
 

@@ -41,6 +41,7 @@ impl ToController for ActiveController {
                 return Ok(response);
             }
             let sender = Sender {
+                is_of_tenant: context.access.tenant().is_some(),
                 principal_type: context.principal.kind,
                 principal_name: context.principal.name,
                 is_by_token: context.proof == Proof::DelegationToken,

@@ -278,15 +278,15 @@ fn the_groups_of_a_token_reach_the_controller_which_names_them_in_the_audit_topi
         }
 
         // A delegation token has no groups, and is no way around their DENY.
-        let token =
-            Admin::new(&member).create_delegation_token(None, Vec::new(), -1).await.expect("a token");
+        let token = Admin::new(&member)
+            .create_delegation_token(None, Vec::new(), -1)
+            .await
+            .expect("a token");
         env.sleep(Duration::from_secs(1)).await;
         let password =
             base64::Engine::encode(&base64::engine::general_purpose::STANDARD, &token.hmac);
-        let line = format!(
-            "{SCRAM} username=\"{}\" password=\"{password}\" tokenauth=true;",
-            token.id
-        );
+        let line =
+            format!("{SCRAM} username=\"{}\" password=\"{password}\" tokenauth=true;", token.id);
         let delegate = log_in(&env, server, "SCRAM-SHA-256", &line);
         assert!(!may_create(&delegate, "a.3").await && !may_create(&delegate, "b.3").await);
     });

@@ -27,6 +27,7 @@ mod settings;
 mod share_groups;
 mod share_members;
 mod support;
+mod tenants;
 mod tiered;
 mod tls;
 mod tokens;

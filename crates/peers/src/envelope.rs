@@ -12,6 +12,10 @@ use wire::{ApiKey, DecodeError, EncodeError, ErrorCode, Reader, Request, Respons
 
 use crate::envelope_groups;
 
+/// Added to the version of the principal of a tenant's user. A controller that does not isolate
+/// tenants cannot read such a principal, and so rejects the request.
+const OF_TENANT: i16 = 0x4000;
+
 /// The client whose request a broker passes on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sender {
@@ -23,6 +27,8 @@ pub struct Sender {
     pub is_by_token: bool,
     /// The groups that it is in.
     pub groups: Groups,
+    /// Whether it is a user of a tenant.
+    pub is_of_tenant: bool,
     /// What it calls itself.
     pub client_id: Str,
     /// Where it connects from.
@@ -73,19 +79,22 @@ pub fn seal(
     };
     Ok(EnvelopeRequest {
         request_data: bytes_of(writer)?,
-        request_principal: Some(principal_bytes(&principal)?),
+        request_principal: Some(principal_bytes(&principal, sender.is_of_tenant)?),
         client_host_address: address,
         ..EnvelopeRequest::default()
     })
 }
 
 /// The version in front, as Apache Kafka's `DefaultKafkaPrincipalBuilder` has it.
-fn principal_bytes(principal: &DefaultPrincipalData) -> Result<Bytes, EncodeError> {
+fn principal_bytes(
+    principal: &DefaultPrincipalData,
+    is_of_tenant: bool,
+) -> Result<Bytes, EncodeError> {
     let mut writer = Writer::new();
     principal.encode(&mut writer, 0)?;
     let data = bytes_of(writer)?;
     let mut all = BytesMut::with_capacity(2 + data.len());
-    all.put_i16(0);
+    all.put_i16(if is_of_tenant { OF_TENANT } else { 0 });
     all.put_slice(&data);
     Ok(all.freeze())
 }
@@ -102,7 +111,7 @@ fn bytes_of(writer: Writer) -> Result<Bytes, EncodeError> {
 /// The error to answer the envelope with: the principal or the request cannot be read.
 pub fn open(envelope: &EnvelopeRequest) -> Result<Enclosed, ErrorCode> {
     let principal = envelope.request_principal.clone().unwrap_or_default();
-    let principal =
+    let (principal, is_of_tenant) =
         read_principal(principal).map_err(|_| ErrorCode::PrincipalDeserializationFailure)?;
     let address = address(&envelope.client_host_address).ok_or(ErrorCode::InvalidRequest)?;
     let read = || -> Result<Enclosed, DecodeError> {
@@ -115,6 +124,7 @@ pub fn open(envelope: &EnvelopeRequest) -> Result<Enclosed, ErrorCode> {
             principal_name: principal.name,
             is_by_token: principal.token_authenticated,
             groups: envelope_groups::read(&principal.unknown_tagged_fields)?,
+            is_of_tenant,
             client_id: header.client_id.unwrap_or_default(),
             address,
         };
@@ -123,10 +133,10 @@ pub fn open(envelope: &EnvelopeRequest) -> Result<Enclosed, ErrorCode> {
     read().map_err(|_| ErrorCode::InvalidRequest)
 }
 
-fn read_principal(bytes: Bytes) -> Result<DefaultPrincipalData, DecodeError> {
+fn read_principal(bytes: Bytes) -> Result<(DefaultPrincipalData, bool), DecodeError> {
     let mut reader = Reader::new(bytes);
     let version = reader.i16()?;
-    DefaultPrincipalData::decode(&mut reader, version)
+    Ok((DefaultPrincipalData::decode(&mut reader, version & !OF_TENANT)?, version & OF_TENANT != 0))
 }
 
 fn address(bytes: &[u8]) -> Option<IpAddr> {
@@ -182,6 +192,7 @@ mod tests {
             principal_name: "ada".into(),
             is_by_token: true,
             groups: Groups::new(["a".into(), "b".into()], true),
+            is_of_tenant: true,
             client_id: "admin".into(),
             address: IpAddr::V4(Ipv4Addr::LOCALHOST),
         };
@@ -200,7 +211,7 @@ mod tests {
         let broken = EnvelopeRequest { request_principal: None, ..Default::default() };
         assert_eq!(open(&broken).err(), Some(ErrorCode::PrincipalDeserializationFailure));
         let data = DefaultPrincipalData::default();
-        let principal = principal_bytes(&data).expect("bytes");
+        let principal = principal_bytes(&data, false).expect("bytes");
         let broken = EnvelopeRequest {
             request_principal: Some(principal),
             client_host_address: Bytes::from_static(&[127, 0, 0, 1]),

@@ -6,10 +6,10 @@
 
 mod message;
 mod runner;
-mod service;
+mod scheduler;
 mod signature;
 mod status;
 mod subscription;
 mod window;
 
-pub use service::{Host, Service};
+pub use scheduler::{Host, Scheduler};

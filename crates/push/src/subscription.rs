@@ -7,7 +7,7 @@ use metadata::{ConfigMap, Image};
 use security::Resource;
 use wire::{Str, Uuid};
 
-use crate::service::Host;
+use crate::scheduler::Host;
 use crate::signature::Secrets;
 
 pub(crate) const URL: &str = "push.url";

@@ -1,4 +1,4 @@
-//! A simulated cluster whose brokers run the push service, and a target that records its requests.
+//! A simulated cluster whose brokers run the push scheduler, and a target that records its requests.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
@@ -13,7 +13,7 @@ use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Instant, ListenOptions, Sim, SimNode};
 use metadata::Image;
 use node::{BrokerView, Loggers, Node, NodeOptions};
-use push::{Host, Service};
+use push::{Host, Scheduler};
 use queue_admin::{Changes, NewQueue, PushStatus, Queue, Source};
 use security::{Principal, Resource};
 use web::{Answering, Handler, Request, Response};
@@ -71,10 +71,10 @@ async fn serve(env: Env, options: NodeOptions, address: String) {
     let view = node.broker_view().expect("a broker");
     let client = ClientConfig::new(&address, queue_admin::PUSH_CLIENT_ID).expect("an address");
     let host = Broker(view.clone(), Cluster::new(&env, client));
-    let service = Arc::new(Service::new(&env, Box::new(host)));
-    let reported = Arc::clone(&service);
+    let scheduler = Arc::new(Scheduler::new(&env, Box::new(host)));
+    let reported = Arc::clone(&scheduler);
     view.report_push(Box::new(move |group| reported.report(group)));
-    service.run(view.changes).await;
+    scheduler.run(view.changes).await;
 }
 
 pub(crate) fn changes(pairs: &[(&str, &str)]) -> Changes {

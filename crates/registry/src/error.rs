@@ -86,6 +86,8 @@ pub(crate) enum Error {
     /// The user lacks a right.
     #[error("User is denied operation {right:?} on {what}")]
     Denied { right: Right, what: String },
+    #[error("Exporters are not available to tenants")]
+    ExportersOfTenant,
 }
 
 impl Error {
@@ -119,7 +121,7 @@ impl Error {
             Self::TimedOut(_) => 50002,
             Self::Forwarding(_) => 50003,
             Self::UnknownLeader | Self::Overtaken => 50004,
-            Self::Denied { .. } => 40301,
+            Self::Denied { .. } | Self::ExportersOfTenant => 40301,
         }
     }
 

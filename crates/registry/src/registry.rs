@@ -1,12 +1,14 @@
 //! The registry as a handler of HTTP requests.
 
+use std::collections::HashMap;
 use std::io::ErrorKind;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use client::Cluster;
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard};
 use web::{Answering, Handler, Request};
+use wire::Str;
 
 use crate::api;
 use crate::error::Error;
@@ -36,6 +38,8 @@ struct Inner {
     writes: Arc<RwLock<()>>,
     relay: Relay,
     exporters: Arc<Exporters>,
+    /// The registries of the tenants whose users have logged in.
+    of_tenants: Mutex<HashMap<Str, Registry>>,
 }
 
 /// The listener that a registry advertises to its group.
@@ -71,6 +75,7 @@ impl Registry {
             writes: Arc::default(),
             election: OnceCell::new(),
             exporters: Arc::default(),
+            of_tenants: Mutex::default(),
         });
         Self { inner, rights: None }
     }
@@ -93,6 +98,26 @@ impl Registry {
     #[must_use]
     pub fn for_user(&self, cluster: &Cluster) -> Self {
         Self { inner: Arc::clone(&self.inner), rights: Some(Arc::new(Rights::new(cluster))) }
+    }
+
+    /// The registry of a tenant. It shares only the listener with this one, and
+    /// has its own topic, group and schema ids.
+    #[must_use]
+    pub fn of_tenant(&self, tenant: &Str) -> Self {
+        let mut known = self.inner.of_tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let registry = known.entry(tenant.clone()).or_insert_with(|| {
+            let settings = Settings {
+                topic: config::tenant::schemas_topic(tenant),
+                group_id: format!("{}/{tenant}", self.settings().group_id),
+                ..Settings::clone(self.settings())
+            };
+            Self::new(&self.cluster().separate(), settings)
+        });
+        if let Some(listener) = self.inner.listener.get() {
+            // It is not advertised, which would also run exporters.
+            _ = registry.inner.listener.set(*listener);
+        }
+        registry.clone()
     }
 
     pub(crate) fn rights(&self) -> Option<&Rights> {

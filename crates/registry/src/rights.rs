@@ -8,8 +8,8 @@ use std::time::Duration;
 use client::Cluster;
 use env::Instant;
 use wire::Str;
+use wire::messages::MetadataRequest;
 use wire::messages::metadata_request::MetadataRequestTopic;
-use wire::messages::{DescribeClusterRequest, MetadataRequest};
 
 use crate::error::Error;
 use crate::subject::Subject;
@@ -52,6 +52,10 @@ impl Rights {
         Self { cluster: cluster.clone(), known: Mutex::default() }
     }
 
+    pub(crate) fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
     pub(crate) async fn on_subject(&self, right: Right, subject: &str) -> Result<(), Error> {
         let allowed = self.among(right, vec![subject.to_owned()]).await?;
         let denied = || Error::Denied { right, what: format!("subject '{subject}'") };
@@ -59,15 +63,7 @@ impl Rights {
     }
 
     pub(crate) async fn on_registry(&self, right: Right) -> Result<(), Error> {
-        let request = DescribeClusterRequest {
-            include_cluster_authorized_operations: true,
-            endpoint_type: 1,
-            ..DescribeClusterRequest::default()
-        };
-        let response = self.cluster.call(&request).await.map_err(unanswered)?;
-        client::check(response.error_code, response.error_message.as_deref())
-            .map_err(unanswered)?;
-        match response.cluster_authorized_operations & right.bits().1 {
+        match self.cluster.own_cluster_operations().await.map_err(unanswered)? & right.bits().1 {
             0 => Err(Error::Denied { right, what: "the whole registry".to_owned() }),
             _ => Ok(()),
         }

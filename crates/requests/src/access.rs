@@ -6,14 +6,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::{ArcSwap, Guard};
 use config::ServerConfig;
-use metadata::{AclsImage, Image};
-use security::{AclRules, Asked, Authorizer, Decision, InvalidPrincipal, Operation, Resource};
+use metadata::{AclsImage, Image, Tenant};
+use security::{
+    AclRules, Asked, Authorizer, Decision, InvalidPrincipal, Operation, Principal, Resource,
+};
 use wire::ErrorResponse;
 
 use crate::allowed::Allowed;
 use crate::audit;
 use crate::audit_events::AuditLog;
 use crate::context::RequestContext;
+use crate::tenant::{Tenancy, TenantRules};
 
 /// Apache Kafka's authorizer, whose rules these are.
 const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -23,7 +26,7 @@ const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.Standard
 /// Clones share the rules. The outer counter belongs to one connection: data threads would slow
 /// each other down by counting the users of one that they share.
 #[derive(Clone, Debug, Default)]
-pub struct Access(Option<Arc<Shared>>);
+pub struct Access(Option<Arc<Shared>>, Option<Arc<Tenancy>>);
 
 #[derive(Debug)]
 struct Shared {
@@ -46,6 +49,7 @@ struct Ordered {
     number: u64,
     acls: Arc<AclsImage>,
     rules: AclRules,
+    of_tenants: TenantRules,
 }
 
 /// The settings ask for rules that this node does not have.
@@ -84,12 +88,12 @@ impl Access {
         // A node does not start with invalid settings. If it did, nobody would be allowed anything.
         let Some(authorizer) = authorizer(config).unwrap_or_else(|_| Some(Authorizer::default()))
         else {
-            return Self(None);
+            return Self::default();
         };
         let ordered = ArcSwap::from_pointee(Ordered::new(0, &image.load().acls));
         let (audit, next) = (audit.clone(), AtomicU64::new(1));
         let rules = Arc::new(Rules { authorizer, audit, image, ordered, next });
-        Self(Some(Arc::new(Shared { rules, allowed: Allowed::default() })))
+        Self(Some(Arc::new(Shared { rules, allowed: Allowed::default() })), None)
     }
 
     /// The same rights, for the requests of one connection.
@@ -98,15 +102,35 @@ impl Access {
             .0
             .as_ref()
             .map(|shared| Shared { rules: Arc::clone(&shared.rules), allowed: Allowed::default() });
-        Self(shared.map(Arc::new))
+        Self(shared.map(Arc::new), None)
     }
 
-    /// Whether there is an authorizer.
+    /// The rights of a user of a tenant.
+    #[must_use]
+    pub fn within(&self, tenant: &Arc<Tenant>, user: &Principal) -> Self {
+        Self(self.for_connection().0, Some(Arc::new(Tenancy::new(tenant, user))))
+    }
+
+    /// The tenant to which these rights are confined.
+    pub fn tenant(&self) -> Option<&Tenant> {
+        self.1.as_ref().map(|tenancy| &*tenancy.tenant)
+    }
+
+    pub(crate) fn tenancy(&self) -> Option<&Arc<Tenancy>> {
+        self.1.as_ref()
+    }
+
+    /// Whether anything can be denied.
     pub fn is_restricted(&self) -> bool {
+        self.0.is_some() || self.1.is_some()
+    }
+
+    pub fn has_authorizer(&self) -> bool {
         self.0.is_some()
     }
 
     /// Decides about a request. Denials go to the audit log if the client asked for the resource.
+    /// For a user of a tenant, the cluster stands for that tenant.
     pub(crate) fn allows(
         &self,
         context: &RequestContext,
@@ -114,6 +138,9 @@ impl Access {
         resource: Resource<'_>,
         is_logged: bool,
     ) -> bool {
+        if self.1.as_ref().is_some_and(|tenancy| !tenancy.contains(operation, resource)) {
+            return false;
+        }
         let Some(Shared { rules, allowed }) = self.0.as_deref() else { return true };
         let asked = context.asks(operation, resource);
         let ordered = rules.ordered();
@@ -122,7 +149,7 @@ impl Access {
         if !(is_new || is_recorded || is_logged && audit::has_rights()) {
             return true;
         }
-        let mut decision = rules.authorizer.decide(&ordered.rules, &asked);
+        let mut decision = self.decide(rules, &ordered, &asked);
         if !rules.is_loaded() && decision != Decision::SuperUser {
             decision = Decision::NotAllowed;
         }
@@ -140,6 +167,18 @@ impl Access {
         is_allowed
     }
 
+    fn decide<'a>(
+        &'a self,
+        rules: &'a Rules,
+        acls: &'a Ordered,
+        asked: &Asked<'a>,
+    ) -> Decision<'a> {
+        match &self.1 {
+            Some(tenancy) => tenancy.decide(&acls.of_tenants, asked),
+            None => rules.authorizer.decide(&acls.rules, asked),
+        }
+    }
+
     /// Records an operation on a resource that the same right on the cluster has allowed.
     pub fn audit_by_cluster(
         &self,
@@ -150,7 +189,7 @@ impl Access {
         let Some(Shared { rules, .. }) = self.0.as_deref() else { return };
         if rules.audit.records_each(operation) {
             let (ordered, asked) = (rules.ordered(), context.asks(operation, Resource::Cluster));
-            let decision = rules.authorizer.decide(&ordered.rules, &asked);
+            let decision = self.decide(rules, &ordered, &asked);
             rules.audit.decision(context, &Asked { resource, ..asked }, &decision);
         }
     }
@@ -177,7 +216,8 @@ impl Rules {
 
 impl Ordered {
     fn new(number: u64, acls: &Arc<AclsImage>) -> Self {
-        Self { number, acls: Arc::clone(acls), rules: AclRules::new(acls.acls.values()) }
+        let (rules, of_tenants) = (AclRules::new(acls.acls.values()), TenantRules::new(acls));
+        Self { number, acls: Arc::clone(acls), rules, of_tenants }
     }
 }
 
@@ -209,4 +249,14 @@ pub fn on_cluster<M, R: ErrorResponse>(
     operation: Operation,
 ) -> impl Fn(&M, &RequestContext) -> Result<(), R> {
     move |_, context| context.needs(operation, Resource::Cluster)
+}
+
+/// The same for an API that shows the user of a tenant only what is that tenant's.
+pub fn on_own_cluster<M, R: ErrorResponse>(
+    operation: Operation,
+) -> impl Fn(&M, &RequestContext) -> Result<(), R> {
+    move |_, context| match context.may_on_own_cluster(operation) {
+        true => Ok(()),
+        false => Err(R::of_error(Resource::Cluster.denied())),
+    }
 }

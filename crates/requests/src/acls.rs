@@ -19,7 +19,7 @@ pub fn describe(
         error_message: Some(Str::from_static(text)),
         ..DescribeAclsResponse::of_error(error)
     };
-    if !context.access.is_restricted() {
+    if !context.access.has_authorizer() {
         let text = "No Authorizer is configured on the broker";
         return refused(ErrorCode::SecurityDisabled, text);
     }
@@ -35,8 +35,10 @@ pub fn describe(
     if !filter.knows_resources() || !filter.knows_entries() {
         return refused(ErrorCode::InvalidRequest, "The ACL filter contains an unknown type.");
     }
+    let visible = image.acls.visible_to(context.access.tenant()).map(|(_, acl)| acl);
+    let selected: Vec<_> = visible.filter(|acl| filter.matches(acl)).collect();
     let mut resources = BTreeMap::<(i8, &Str, i8), Vec<AclDescription>>::new();
-    for acl in image.acls.acls.values().filter(|acl| filter.matches(acl)) {
+    for acl in &selected {
         let Acl { resource_type, resource_name, pattern_type, .. } = &**acl;
         let key = (*resource_type, resource_name, *pattern_type);
         resources.entry(key).or_default().push(AclDescription {

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use bytes::Bytes;
-use metadata::{ClientQuotasImage, Image};
+use metadata::{ClientQuotasImage, Image, TenantsImage};
 use net::{Call, Connection};
 use security::{Asked, Groups, Operation, Principal, Resource};
 use wire::{ApiKey, ErrorResponse, Str};
@@ -16,6 +16,7 @@ use crate::login::Login;
 use crate::logins::Logins;
 use crate::quotas::{ClientLimits, Quotas};
 use crate::received::Received;
+use crate::tenant::Member;
 
 /// How a client has proven its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,12 +43,15 @@ pub struct ClientConnection {
     /// of one they share.
     listener: Str,
     known_limits: Mutex<Option<KnownLimits>>,
+    /// Set with the first request of a tenant's user. From then on there is no way out of the tenant.
+    member: OnceLock<Box<Mutex<Option<Member>>>>,
 }
 
 /// The quotas that held for the last request, and what they depend on.
 #[derive(Debug)]
 struct KnownLimits {
     image: Arc<ClientQuotasImage>,
+    tenants: Arc<TenantsImage>,
     user: Str,
     client_id: Str,
     limits: Option<Arc<ClientLimits>>,
@@ -66,6 +70,7 @@ impl ClientConnection {
             address,
             listener: Str::copy_from(listener),
             known_limits: Mutex::default(),
+            member: OnceLock::new(),
         }
     }
 
@@ -123,6 +128,29 @@ impl ClientConnection {
         }
     }
 
+    /// Confines a request to the tenant of its sender, if that has one.
+    ///
+    /// # Errors
+    /// What the client gets if its tenant is not active or has too many connections, or if the API
+    /// is closed to tenants.
+    pub fn confine(
+        &self,
+        received: &Received,
+        quotas: &Quotas,
+        image: &Image,
+        context: &mut RequestContext,
+    ) -> Result<(), net::Reply> {
+        if self.member.get().is_none() && image.tenants.of_user(&context.principal.name).is_none() {
+            return Ok(());
+        }
+        let member = self.member.get_or_init(Box::default);
+        let mut member = member.lock().unwrap_or_else(PoisonError::into_inner);
+        let tenants = (image, quotas.tenant_connections());
+        context.access = Member::access(&mut member, tenants, &self.access, &context.principal)
+            .map_err(net::Reply::close)?;
+        received.check_open_to_tenants()
+    }
+
     /// The quotas for the sender of a request.
     pub fn limits(
         &self,
@@ -130,13 +158,15 @@ impl ClientConnection {
         image: &Image,
         context: &RequestContext,
     ) -> Option<Arc<ClientLimits>> {
-        if image.client_quotas.entities.is_empty() {
+        let has_rates = context.access.tenant().is_some_and(|tenant| tenant.limits.has_rates());
+        if image.client_quotas.entities.is_empty() && !has_rates {
             return None;
         }
         let (user, client_id) = (&context.principal.name, &context.client_id);
         let mut known = self.known_limits.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = &*known
             && Arc::ptr_eq(&known.image, &image.client_quotas)
+            && Arc::ptr_eq(&known.tenants, &image.tenants)
             && (&known.user, &known.client_id) == (user, client_id)
         {
             return known.limits.clone();
@@ -144,6 +174,7 @@ impl ClientConnection {
         let limits = quotas.of_client(image, user, client_id);
         *known = Some(KnownLimits {
             image: Arc::clone(&image.client_quotas),
+            tenants: Arc::clone(&image.tenants),
             user: user.detach(),
             client_id: client_id.detach(),
             limits: limits.clone(),
@@ -222,15 +253,36 @@ impl RequestContext {
         Asked { principal, groups, host, operation, resource }
     }
 
-    /// Whether the sender may do what it asks for. If not, the audit log says so.
+    /// Whether the sender may do what it asks for. If not, the audit log says so. The user of a
+    /// tenant may do nothing on the cluster.
     pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        self.access.allows(self, operation, resource, true)
+        self.reaches(resource) && self.access.allows(self, operation, resource, true)
     }
 
     /// Whether the sender may do something that it has not asked for by name: for a list of what it
     /// may see, or where another right would do as well.
     pub fn may_unlogged(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        self.access.allows(self, operation, resource, false)
+        self.reaches(resource) && self.access.allows(self, operation, resource, false)
+    }
+
+    fn reaches(&self, resource: Resource<'_>) -> bool {
+        !matches!(resource, Resource::Cluster) || self.access.tenant().is_none()
+    }
+
+    /// Whether the sender may do something on the cluster that it sees: for the user of a tenant,
+    /// that tenant. Whoever asks this has to keep the effect inside the tenant.
+    pub fn may_on_own_cluster(&self, operation: Operation) -> bool {
+        self.access.allows(self, operation, Resource::Cluster, true)
+    }
+
+    /// The same where another right would do as well.
+    pub fn may_on_own_cluster_unlogged(&self, operation: Operation) -> bool {
+        self.access.allows(self, operation, Resource::Cluster, false)
+    }
+
+    /// The name by which the sender knows a topic, group or transactional id, if it does.
+    pub fn local_name<'a>(&self, stored: &'a str) -> Option<&'a str> {
+        self.access.tenant().map_or(Some(stored), |tenant| tenant.local(stored))
     }
 
     /// Asks for a right without which the whole request is refused.

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use config::{DynamicSettings, Entry, Query, RequestError, ServerConfig, describe_client_metrics};
 use metadata::controller::{Error, Reason, validate_topic_name};
-use metadata::{ConfigMap, Image, ResourceType};
+use metadata::{ConfigMap, Image, ResourceType, Tenant};
 use security::{Operation, Resource};
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::{
@@ -15,6 +15,7 @@ use wire::{ErrorCode, Str};
 
 use crate::context::RequestContext;
 use crate::error_map;
+use crate::tenant::visible_broker_setting;
 
 fn strings(configs: Option<&ConfigMap>) -> DynamicSettings {
     let pairs = configs.into_iter().flatten();
@@ -24,7 +25,7 @@ fn strings(configs: Option<&ConfigMap>) -> DynamicSettings {
 /// Describes configurations as a node with this configuration sees them.
 ///
 /// Log levels (BROKER_LOGGER) belong to a process, so its listeners answer for them: `special`
-/// answers what it knows more of.
+/// answers what it knows more of. What it tells a tenant about a broker is not filtered here.
 pub fn describe_configs(
     context: &RequestContext,
     server: &ServerConfig,
@@ -43,9 +44,15 @@ pub fn describe_configs(
         if bytes > ANSWER_BYTES_MAX {
             return too_much(resource);
         }
-        let result = denied(context, resource)
-            .or_else(|| special(resource))
-            .unwrap_or_else(|| result(server, image, resource, request));
+        let result =
+            denied(context, resource).or_else(|| special(resource)).unwrap_or_else(
+                || match context.access.tenant() {
+                    Some(tenant) if resource.resource_type == ResourceType::Broker.code() => {
+                        of_broker_for(tenant, result(server, image, resource, request))
+                    }
+                    _ => result(server, image, resource, request),
+                },
+            );
         bytes += size(&result);
         result
     });
@@ -71,13 +78,30 @@ fn denied(
     let resource_type = ResourceType::from_code(resource.resource_type)?;
     let asked = config_resource(resource_type, &resource.resource_name);
     let error = asked.denied();
-    (!context.may(Operation::DescribeConfigs, asked)).then(|| DescribeConfigsResult {
+    let is_allowed = match resource_type {
+        ResourceType::Broker => context.may_on_own_cluster(Operation::DescribeConfigs),
+        _ => context.may(Operation::DescribeConfigs, asked),
+    };
+    (!is_allowed).then(|| DescribeConfigsResult {
         error_code: error.code(),
         error_message: Some(Str::from(error.text())),
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
         ..DescribeConfigsResult::default()
     })
+}
+
+/// Leaves the broker settings that a tenant may see. It cannot change them.
+fn of_broker_for(tenant: &Tenant, mut result: DescribeConfigsResult) -> DescribeConfigsResult {
+    let rename = |name: &mut Str| {
+        visible_broker_setting(tenant, name).map(|visible| *name = Str::from(visible)).is_some()
+    };
+    result.configs.retain_mut(|entry| {
+        entry.read_only = true;
+        entry.synonyms.retain_mut(|synonym| rename(&mut synonym.name));
+        rename(&mut entry.name)
+    });
+    result
 }
 
 /// Bytes of memory that an answer may take.

@@ -26,8 +26,8 @@ impl Identity {
 }
 
 /// Whether users can log in to a tenant of this name.
-pub(crate) fn has_tenant(_image: &Image, _name: &str) -> bool {
-    false
+pub(crate) fn has_tenant(image: &Image, name: &str) -> bool {
+    image.tenants.get(name).is_some()
 }
 
 /// Whether the name of a user or group is one that a tenant's are stored under.

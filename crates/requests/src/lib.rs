@@ -26,10 +26,11 @@ mod quotas;
 mod received;
 mod reply;
 pub mod sasl_apis;
+mod tenant;
 mod to_controller;
 mod token_keys;
 
-pub use access::{Access, AccessError, anyone, authorizer, each_item, on_cluster};
+pub use access::{Access, AccessError, anyone, authorizer, each_item, on_cluster, on_own_cluster};
 pub use api_versions::{advertised, api_versions};
 pub use audit_events::{AuditLog, AuditQueue, AuditRecord, HttpExchange};
 pub use bearer_tokens::{TokenSettingsError, token_setting};
@@ -42,4 +43,5 @@ pub use quotas::{ClientLimits, MutationQuota, QuotaUse, Quotas};
 pub use received::Received;
 pub use reply::{Handled, Reply};
 pub use security::{Groups, Operation, Principal, Resource};
+pub use tenant::{Mapped, Names, check_setting};
 pub use to_controller::{Answer, NoController, ToController};

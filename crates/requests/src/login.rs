@@ -369,6 +369,7 @@ impl Login {
         is_of_directory: bool,
     ) -> Result<(), String> {
         let name = identity::stored(proven.tenant.as_deref(), &proven.name);
+        self.offer.check_tenant(&name, proven, mechanism)?;
         let principal = Principal::user(Str::from(name));
         let proof = if proven.is_by_token { Proof::DelegationToken } else { Proof::Login };
         let user =

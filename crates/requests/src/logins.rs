@@ -271,6 +271,27 @@ impl Offer {
         i64::try_from(passed.as_millis()).unwrap_or(i64::MAX)
     }
 
+    /// Checks that a user who has proven a name may enter the tenant that the name belongs to.
+    pub(crate) fn check_tenant(
+        &self,
+        user: &str,
+        proven: &Proven,
+        mechanism: Mechanism,
+    ) -> Result<(), String> {
+        let image = self.image.load();
+        let Some(tenant) = image.tenants.of_user(user) else { return Ok(()) };
+        // Somebody outside the cluster chooses these names.
+        if proven.tenant.is_none()
+            && matches!(mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi)
+        {
+            return Err(format!("Authentication failed: the name {user} is reserved for a tenant"));
+        }
+        match tenant.is_active() {
+            true => Ok(()),
+            false => Err(format!("Authentication failed: tenant {} is not active", tenant.name)),
+        }
+    }
+
     pub(crate) fn find(&self, name: &str) -> Option<&Offered> {
         self.mechanisms.iter().find(|offered| *offered.name == *name)
     }

@@ -13,15 +13,16 @@ use net::Call;
 use pin_project_lite::pin_project;
 use wire::header::RequestHeader;
 use wire::{
-    ApiKey, ApiRequest, ApiResponse, DecodeError, EncodeError, Reader, Request, Response, Str,
-    response_frame,
+    ApiKey, ApiRequest, ApiResponse, DecodeError, EncodeError, ErrorCode, Reader, Request,
+    Response, Str, response_frame,
 };
 
 use crate::api_versions::{unsupported_version, versions};
 use crate::bounds;
 use crate::context::RequestContext;
-use crate::quotas::{ClientLimits, Metered};
+use crate::quotas::Metered;
 use crate::reply::{Handled, Reply};
+use crate::tenant::{self, Mapped, Names, Tenancy};
 use crate::to_controller::NoController;
 
 /// A request whose header was read. Its message is decoded when it is answered.
@@ -42,6 +43,8 @@ enum Unanswered {
     Malformed(#[from] DecodeError),
     #[error("{0} is not served on this listener")]
     NotServed(ApiKey),
+    #[error("{0} is not available to tenants")]
+    ClosedToTenants(ApiKey),
     #[error(transparent)]
     NoController(#[from] NoController),
     #[error("{api} version {version} is not supported; this node supports versions {min} to {max}")]
@@ -105,6 +108,20 @@ impl Received {
         Unanswered::NotServed(self.api).into()
     }
 
+    /// Rejects an API that is closed to tenants, without reading its message.
+    pub(crate) fn check_open_to_tenants(&self) -> Result<(), net::Reply> {
+        if tenant::is_open(self.api) {
+            return Ok(());
+        }
+        Err(match tenant::rejection(self.api, ErrorCode::ClusterAuthorizationFailed) {
+            // Its version 0 has no error code.
+            Some(response) if (self.api, self.version()) != (ApiKey::ElectLeaders, 0) => {
+                self.answering().answer(&response)
+            }
+            _ => Unanswered::ClosedToTenants(self.api).into(),
+        })
+    }
+
     /// Decodes the message and has it handled, if the sender has the `rights` for it.
     pub fn answer<C, M, T, F>(
         self,
@@ -114,8 +131,8 @@ impl Received {
     ) -> Call
     where
         C: Deref<Target = RequestContext>,
-        M: ApiRequest,
-        M::Response: 'static,
+        M: ApiRequest + Mapped,
+        M::Response: Mapped + 'static,
         F: Future<Output = T> + Send + 'static,
         Reply<M::Response>: From<T>,
     {
@@ -134,22 +151,26 @@ impl Received {
     ) -> Call
     where
         C: Deref<Target = RequestContext>,
-        M: ApiRequest,
-        M::Response: 'static,
+        M: ApiRequest + Mapped,
+        M::Response: Mapped + 'static,
         F: Future<Output = T> + Send + 'static,
         Reply<M::Response>: From<T>,
     {
         // What a client writes beyond its message is passed over, as Apache Kafka does: librdkafka
         // has sent such bytes in Metadata requests.
         let version = self.version();
-        let message = match M::decode(&mut self.body, version) {
+        let mut message = match M::decode(&mut self.body, version) {
             Ok(message) => message,
             Err(error) => return net::Reply::from(Unanswered::Malformed(error)).into(),
         };
         let mut accepted = Accepted {
             answering: self.answering(),
             metered: Metered::new(context.limits.clone(), M::API, self.bytes),
+            tenancy: context.access.tenancy().cloned(),
         };
+        if let Some(tenancy) = &accepted.tenancy {
+            message.map_names(Names::of_request(&tenancy.tenant));
+        }
         if let Err(denied) = rights(&message, &context) {
             return accepted.reply(Reply::Send(denied)).into();
         }
@@ -189,23 +210,30 @@ impl Received {
     /// that is not served. The client is held up by the controller's quotas as by those here.
     pub async fn pass_on<F>(
         mut self,
-        limits: Option<Arc<ClientLimits>>,
-        handle: impl FnOnce(Request) -> F + Send,
+        context: RequestContext,
+        handle: impl FnOnce(RequestContext, Request) -> F + Send,
     ) -> net::Reply
     where
         F: Future<Output = Result<Option<Response>, NoController>> + Send,
     {
         let (api, version, correlation_id) = (self.api, self.version(), self.header.correlation_id);
-        let mut metered = Metered::new(limits, api, self.bytes);
+        let mut metered = Metered::new(context.limits.clone(), api, self.bytes);
         let decoded = Request::decode(api, &mut self.body, version);
         drop(self);
-        let message = match decoded {
+        let mut message = match decoded {
             Ok(message) => message,
             Err(error) => return Unanswered::Malformed(error).into(),
         };
-        let mut handling = pin!(handle(message));
+        let tenancy = context.access.tenancy().cloned();
+        if let Some(tenancy) = &tenancy {
+            message.map_names(Names::of_request(&tenancy.tenant));
+        }
+        let mut handling = pin!(handle(context, message));
         match poll_fn(|cx| metered.time(|| handling.as_mut().poll(cx))).await {
             Ok(Some(mut response)) => {
+                if let Some(tenancy) = &tenancy {
+                    response.map_names(Names::of_response(&tenancy.tenant));
+                }
                 let of_controller = u64::try_from(response.throttle_time_ms()).unwrap_or(0);
                 let mute = metered.settle().max(Duration::from_millis(of_controller));
                 let mute_ms = i32::try_from(mute.as_millis()).unwrap_or(i32::MAX);
@@ -237,12 +265,16 @@ impl Answering {
 struct Accepted {
     answering: Answering,
     metered: Metered,
+    tenancy: Option<Arc<Tenancy>>,
 }
 
 impl Accepted {
     /// The reply that a handler wants.
-    fn reply<R: ApiResponse>(&self, reply: Reply<R>) -> net::Reply {
+    fn reply<R: ApiResponse + Mapped>(&self, reply: Reply<R>) -> net::Reply {
         let send = |mut response: R, mute: Duration| {
+            if let Some(tenancy) = &self.tenancy {
+                response.map_names(Names::of_response(&tenancy.tenant));
+            }
             if mute > Duration::ZERO {
                 response.set_throttle_time_ms(i32::try_from(mute.as_millis()).unwrap_or(i32::MAX));
             }
@@ -269,7 +301,7 @@ pin_project! {
     }
 }
 
-impl<F: Future, R: ApiResponse> Future for Rest<F, R>
+impl<F: Future, R: ApiResponse + Mapped> Future for Rest<F, R>
 where
     Reply<R>: From<F::Output>,
 {

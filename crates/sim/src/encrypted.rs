@@ -174,7 +174,8 @@ pub(crate) fn read_segment(files: &Files, path: &Path) -> Option<(Vec<u8>, u64)>
     let metadata = String::from_utf8(metadata).ok()?;
     let field = |name| metadata.lines().find_map(|line| line.strip_prefix(name));
     let (version, sealed) = field("data_key: file:v")?.split_once(':')?;
-    let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &[version.parse::<u8>().ok()?; 32]).ok()?);
+    let key =
+        LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &[version.parse::<u8>().ok()?; 32]).ok()?);
     let mut sealed = BASE64_STANDARD.decode(sealed).ok()?;
     let (nonce, sealed) = sealed.split_first_chunk_mut()?;
     let (nonce, name) = (Nonce::assume_unique_for_key(*nonce), Aad::from(field("key: ")?));

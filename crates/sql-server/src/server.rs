@@ -128,6 +128,7 @@ impl SqlServer {
                 let registry = registry(cluster.env(), Some(&login.authorization)).ok().flatten();
                 User::new(Some(login.clone()), cluster.clone(), registry)
             })
+            .of_same_tenant(&own.cluster)
         });
         let host = crate::queries::host(env, crate::extensions::functions(env.files(), &config)?);
         let cluster = config.queries_file().is_none().then_some(&own.cluster);
@@ -242,6 +243,7 @@ impl Server {
         let found = users.log_in(&credentials.ok_or_else(unauthorized)?).await;
         found.map(|(_, user)| user).map_err(|error| match error {
             LoginError::Refused => unauthorized(),
+            error @ LoginError::Tenant(_) => ApiError::new(Code::Forbidden, error),
             error => ApiError::new(Code::NotReady, error),
         })
     }

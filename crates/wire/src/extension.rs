@@ -16,6 +16,10 @@ use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 /// stored, and Apache Kafka rejects it.
 pub const INITIAL_LEADER_EPOCH: &str = "ottla.initial.leader.epoch";
 
+/// A tagged field of DescribeCluster. Empty in a request, it asks for the sender's tenant. The
+/// response has that tenant's name under the same tag, and the authorized operations within it.
+pub const TENANT_TAG: u32 = 10_144;
+
 /// Set in the IDs of imported producers. No controller allocates such an ID.
 pub const IMPORTED_PRODUCER: i64 = 1 << 62;
 

@@ -166,7 +166,11 @@ pub(super) const STEPS: &[Step] = &[
         &[PYTHON, Commands("ip"), NetworkNamespaces],
     ),
     suite("kerberos", "interop --security kerberos", KERBEROS),
-    suite("identity", "interop --identity", &[PYTHON, NODE, OPENSSL, Chromium, Commands("slapd ldapmodify")]),
+    suite(
+        "identity",
+        "interop --identity",
+        &[PYTHON, NODE, OPENSSL, Chromium, Commands("slapd ldapmodify")],
+    ),
     suite("amqp", "interop --amqp", &[KAFKA, NODE, GO, CONDA, OPENSSL]),
     suite(
         "amqp-cluster",

@@ -1,4 +1,4 @@
-//! Generates `crates/wire/src/generated/` from `crates/wire/messages/`.
+//! Generates the messages, and the mapping of tenants' names in them, from `crates/wire/messages/`.
 
 mod emit;
 pub(crate) mod model;
@@ -15,7 +15,11 @@ use parser::Definitions;
 use crate::workspace;
 
 const DEFINITIONS: &str = "crates/wire/messages";
-const GENERATED: [&str; 2] = ["crates/wire/src/generated", "crates/wire/tests/messages/generated"];
+const GENERATED: [&str; 3] = [
+    "crates/wire/src/generated",
+    "crates/wire/tests/messages/generated",
+    "crates/requests/src/tenant/generated",
+];
 
 /// Stored records and other messages that belong to no API: one definition file and its module.
 pub(crate) struct Area {
@@ -57,10 +61,11 @@ pub(crate) fn apis() -> Result<Vec<Api>, String> {
 }
 
 /// Returns the files for each of the folders of `GENERATED`, before formatting.
-fn generate() -> Result<[Files; 2], String> {
+fn generate() -> Result<[Files; 3], String> {
     let (apis, areas) = load(&workspace::root().join(DEFINITIONS))?;
     let fill = emit::fill(&apis, &areas)?;
-    Ok([emit::files(&apis, &areas)?, Files::from([("mod.rs".to_owned(), fill)])])
+    let one = |text| Files::from([("mod.rs".to_owned(), text)]);
+    Ok([emit::files(&apis, &areas)?, one(fill), one(emit::names(&apis)?)])
 }
 
 fn load(root: &Path) -> Result<(Vec<Api>, Vec<Area>), String> {

@@ -90,6 +90,43 @@ impl Kind {
     }
 }
 
+/// What a field means for tenants. `crates/wire/messages/README.md` describes the marks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mark {
+    Topic,
+    Group,
+    Transaction,
+    User,
+    Resource,
+    Setting,
+    Message,
+    Cluster,
+    Subscription,
+    Assignment,
+    Handler,
+    Plain,
+}
+
+impl Mark {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        Some(match text {
+            "@topic" => Self::Topic,
+            "@group" => Self::Group,
+            "@transaction" => Self::Transaction,
+            "@user" => Self::User,
+            "@resource" => Self::Resource,
+            "@setting" => Self::Setting,
+            "@message" => Self::Message,
+            "@cluster" => Self::Cluster,
+            "@subscription" => Self::Subscription,
+            "@assignment" => Self::Assignment,
+            "@handler" => Self::Handler,
+            "@plain" => Self::Plain,
+            _ => return None,
+        })
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Field {
     /// The name in the definition.
@@ -104,6 +141,7 @@ pub(crate) struct Field {
     pub ignorable: bool,
     /// True if the field always has the encoding of versions that are not flexible.
     pub inflexible: bool,
+    pub mark: Option<Mark>,
 }
 
 impl Field {
@@ -173,6 +211,8 @@ pub(crate) struct Api {
     pub controller: bool,
     pub forwarded: bool,
     pub unstable: bool,
+    /// True if the users of tenants may send it.
+    pub tenants: bool,
     pub request: Message,
     pub response: Message,
 }

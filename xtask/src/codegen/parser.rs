@@ -1,6 +1,6 @@
 //! Reads definition files. `crates/wire/messages/README.md` describes their notation.
 
-use super::model::{Api, Field, Kind, Message, Role, Struct, Versions};
+use super::model::{Api, Field, Kind, Mark, Message, Role, Struct, Versions};
 
 /// The content of a definition file.
 #[derive(Debug)]
@@ -81,8 +81,9 @@ fn api(
     let [_, key, name, flags @ ..] = head.words.as_slice() else {
         return Err(head.error("expected: api KEY NAME FLAGS"));
     };
-    if let Some(unknown) =
-        flags.iter().find(|flag| !["broker", "controller", "forwarded", "unstable"].contains(flag))
+    if let Some(unknown) = flags
+        .iter()
+        .find(|flag| !["broker", "controller", "forwarded", "unstable", "tenants"].contains(flag))
     {
         return Err(head.error(&format!("unknown flag {unknown}")));
     }
@@ -99,6 +100,7 @@ fn api(
         controller: flags.contains(&"controller"),
         forwarded: flags.contains(&"forwarded"),
         unstable: flags.contains(&"unstable"),
+        tenants: flags.contains(&"tenants"),
         request: part(request, "request", Role::Request, format!("{name}Request"))?,
         response: part(response, "response", Role::Response, format!("{name}Response"))?,
     })
@@ -190,7 +192,7 @@ fn fields(
     Ok(())
 }
 
-/// `Name: type[?[VERSIONS]] [VERSIONS] [tag N] [= DEFAULT] [ignorable] [inflexible]`
+/// `Name: type[?[VERSIONS]] [VERSIONS] [tag N] [= DEFAULT] [ignorable] [inflexible] [@MARK]`
 fn field(line: &Line<'_>, outer: Versions) -> Result<Field, String> {
     let [name, ty, rest @ ..] = line.words.as_slice() else {
         return Err(line.error("expected: NAME: TYPE"));
@@ -212,6 +214,7 @@ fn field(line: &Line<'_>, outer: Versions) -> Result<Field, String> {
         default: None,
         ignorable: false,
         inflexible: false,
+        mark: None,
     };
     let mut words = rest.iter();
     while let Some(word) = words.next() {
@@ -226,6 +229,9 @@ fn field(line: &Line<'_>, outer: Versions) -> Result<Field, String> {
             }
             "ignorable" => field.ignorable = true,
             "inflexible" => field.inflexible = true,
+            mark if mark.starts_with('@') => {
+                field.mark = Some(Mark::parse(mark).ok_or_else(|| line.error("unknown mark"))?);
+            }
             versions => {
                 field.versions =
                     parse_versions(versions, outer).ok_or_else(|| line.error("bad versions"))?;

@@ -49,6 +49,7 @@ pub(super) fn reference() -> String {
         ("Broker, dynamic only", table::BROKER_DYNAMIC_ONLY, Update),
         ("Topic", table::TOPIC, BrokerSetting),
         ("Group", table::GROUP, BrokerSetting),
+        ("Tenant (`tenant.NAME.SETTING`)", table::TENANT, Neither),
         ("Client metrics subscription", table::CLIENT_METRICS, Neither),
         ("Standalone Schema Registry", table::REGISTRY, Neither),
         ("Standalone REST Proxy", table::REST, Neither),

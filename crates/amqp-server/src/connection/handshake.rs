@@ -9,6 +9,7 @@ use amqp_codec::{
 use amqp_core::{Code, Exception};
 use bytes::{Buf, Bytes};
 use client::{LoginError, Str};
+use web::{Authorization, Credentials};
 
 use super::Ending;
 use super::socket::{Input, Output};
@@ -36,7 +37,7 @@ const CAPABILITIES: [&str; 9] = [
 /// What the handshake has settled.
 pub(super) struct Terms {
     pub(super) user: String,
-    pub(super) password: String,
+    pub(super) login: Authorization,
     pub(super) channel_max: u16,
     pub(super) heartbeat: Option<Duration>,
     /// The client understands a `basic.cancel` from the server.
@@ -102,7 +103,8 @@ impl Handshake<'_> {
         };
         let (user, password) =
             credentials(mechanism, response).ok_or_else(|| login_refused(mechanism))?;
-        let account = self.log_in(&user, &password, mechanism).await?;
+        let login = Credentials { name: user.clone(), password }.into();
+        let account = self.log_in(&login, mechanism).await?;
         let (channel_max, heartbeat) = self.tune().await?;
         let client = self.open(&account).await?;
         let takes_cancels = match properties.get("capabilities") {
@@ -113,10 +115,7 @@ impl Handshake<'_> {
         };
         let has_standard_qos =
             properties.get("product").and_then(Value::as_text) == Some("py-amqp");
-        Ok((
-            client,
-            Terms { user, password, channel_max, heartbeat, takes_cancels, has_standard_qos },
-        ))
+        Ok((client, Terms { user, login, channel_max, heartbeat, takes_cancels, has_standard_qos }))
     }
 
     async fn protocol_header(&mut self) -> Result<(), Ending> {
@@ -157,14 +156,14 @@ impl Handshake<'_> {
 
     async fn log_in(
         &self,
-        user: &str,
-        password: &str,
+        login: &Authorization,
         mechanism: &str,
     ) -> Result<Arc<Account>, Exception> {
         match &self.frontend.accounts {
             Accounts::Open(account) => Ok(Arc::clone(account)),
             Accounts::Users(users) => {
-                Box::pin(users.log_in(user, password)).await.map_err(|error| match error {
+                let accepted = Box::pin(users.log_in(login)).await;
+                accepted.map(|(_, account)| account).map_err(|error| match error {
                     LoginError::Refused => login_refused(mechanism),
                     LoginError::Brokers(_) => Code::InternalError.because(error),
                     _ => Code::AccessRefused.because(error),

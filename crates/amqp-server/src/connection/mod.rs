@@ -151,12 +151,11 @@ async fn close_ok(input: &mut Input) {
 
 /// Ends when the server stops, or the user's password is no longer valid.
 fn interruption(frontend: Arc<Frontend>, terms: &Terms) -> BoxFuture<'static, Exception> {
-    let (user, password, mut phase) =
-        (terms.user.clone(), terms.password.clone(), frontend.phase.subscribe());
+    let (login, mut phase) = (terms.login.clone(), frontend.phase.subscribe());
     Box::pin(async move {
         let revoked = async {
             match &frontend.accounts {
-                Accounts::Users(users) => users.revoked(&user, &password).await,
+                Accounts::Users(users) => users.revoked(&login).await,
                 Accounts::Open(_) => std::future::pending().await,
             }
         };

@@ -59,9 +59,10 @@ impl Plan {
         let (cluster, mut warnings) = (&self.cluster, Vec::new());
         // Access rules come before the records that they protect.
         if self.is_whole {
+            // Without their tenants, users would be users of the whole cluster.
+            warnings = metadata::restore(cluster, &self.manifest.contents).await?;
             let existing = metadata::users(cluster).await?;
             metadata::restore_credentials(cluster, &self.credentials, &existing).await?;
-            warnings = metadata::restore(cluster, &self.manifest.contents).await?;
         }
         // Connectors and queries start once their topics appear, so those come last.
         let pending = self.topics.iter().filter(|topic| topic.state != TargetState::Restored);

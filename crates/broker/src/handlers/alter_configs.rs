@@ -28,6 +28,9 @@ pub(crate) async fn handle(
         let named = (resource.resource_type, &resource.resource_name);
         let sets = sets(resource);
         let resource_type = broker_settings::check_resource(named, &sets, &repeated)?;
+        if resource_type == ResourceType::Broker {
+            broker_settings::check_sender(&request, &sets)?;
+        }
         check_resource(&config, resource_type, &resource.resource_name, &sets)
     };
     message.resources.retain(|resource| match check(resource) {

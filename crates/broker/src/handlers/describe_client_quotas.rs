@@ -29,7 +29,14 @@ pub(crate) async fn handle(
     request: Request,
     message: DescribeClientQuotasRequest,
 ) -> DescribeClientQuotasResponse {
-    match find(&request.image.client_quotas, &message) {
+    let all = &*request.image.client_quotas;
+    let of_tenant = request.access.tenant().map(|tenant| {
+        let local = |(entity, quotas): (_, &BTreeMap<_, _>)| {
+            Some((tenant.local_entity(entity)?, quotas.clone()))
+        };
+        ClientQuotasImage { entities: all.entities.iter().filter_map(local).collect() }
+    });
+    match find(of_tenant.as_ref().unwrap_or(all), &message) {
         Ok(entries) => DescribeClientQuotasResponse {
             error_message: Some(Str::new()),
             entries: Some(entries),

@@ -1,6 +1,8 @@
 //! DescribeCluster: cluster id, brokers, a node to send controller requests to (kafka-semantics
 //! 241).
 
+use requests::Resource;
+use wire::extension::TENANT_TAG;
 use wire::messages::{
     DescribeClusterRequest, DescribeClusterResponse,
     describe_cluster_response::DescribeClusterBroker,
@@ -49,7 +51,7 @@ pub(crate) async fn handle(
         0 => -1,
         count => alive[request.broker.env.random().below(count as u64) as usize],
     };
-    DescribeClusterResponse {
+    let mut response = DescribeClusterResponse {
         endpoint_type: BROKERS,
         cluster_id: request.broker.cluster_id.clone(),
         controller_id,
@@ -60,6 +62,26 @@ pub(crate) async fn handle(
             i32::MIN
         },
         ..DescribeClusterResponse::default()
+    };
+    add_tenant(&request, &message, &mut response);
+    response
+}
+
+/// Only a client that asks for its tenant gets its operations within it. Any other would take them
+/// for operations on the whole cluster.
+fn add_tenant(
+    request: &Request,
+    message: &DescribeClusterRequest,
+    response: &mut DescribeClusterResponse,
+) {
+    let asks = message.unknown_tagged_fields.as_slice().iter().any(|(tag, _)| *tag == TENANT_TAG);
+    let Some(tenant) = request.access.tenant().filter(|_| asks) else { return };
+    response.unknown_tagged_fields.push(TENANT_TAG, tenant.name.clone().into_bytes());
+    if message.include_cluster_authorized_operations {
+        let operations = Resource::Cluster.operations().iter();
+        let allowed = operations.filter(|it| request.may_on_own_cluster_unlogged(**it));
+        response.cluster_authorized_operations =
+            allowed.fold(0, |bits, it| bits | (1 << it.code()));
     }
 }
 

@@ -15,6 +15,7 @@ use wire::{ErrorCode, Str};
 use crate::broker_settings::Refused;
 use crate::push::PUSH_STATUS;
 use crate::request::Request;
+use crate::rights::VisibleName;
 use crate::share::record_states;
 use crate::state::Broker;
 use crate::storage::{self, STORAGE};
@@ -39,7 +40,10 @@ pub(crate) async fn handle(
             Some(ResourceType::Broker) if asks_for(resource, TRAFFIC) => {
                 Some(of_process(&request, resource, || report(&request, traffic::report)))
             }
-            Some(ResourceType::Broker) if asks_for(resource, STORAGE) => {
+            // It has the locations of the cluster's backups.
+            Some(ResourceType::Broker)
+                if asks_for(resource, STORAGE) && request.access.tenant().is_none() =>
+            {
                 Some(of_process(&request, resource, || report(&request, storage::report)))
             }
             Some(ResourceType::Group) if asks_for(resource, PUSH_STATUS) => {
@@ -98,26 +102,31 @@ fn asks_for(resource: &DescribeConfigsResource, name: &str) -> bool {
     resource.configuration_keys.as_ref().is_some_and(|keys| *keys == [name])
 }
 
-/// Returns the entries of a report, without the topics that the function rejects.
-type Report = fn(&Broker, &dyn Fn(&Str) -> bool) -> Vec<(String, String)>;
+type Report = fn(&Broker, VisibleName<'_>) -> Vec<(String, String)>;
+
+fn visible_name<'a>(request: &Request, topic: &'a str) -> Option<&'a str> {
+    request
+        .local_name(topic)
+        .filter(|_| request.may_unlogged(Operation::Describe, Resource::Topic(topic)))
+}
 
 fn report(request: &Request, report: Report) -> Vec<DescribeConfigsResourceResult> {
-    let may_see = |topic: &Str| request.may_unlogged(Operation::Describe, Resource::Topic(topic));
     let entry = |(name, value): (String, String)| DescribeConfigsResourceResult {
         name: Str::from(name),
         value: Some(Str::from(value)),
         read_only: true,
         ..DescribeConfigsResourceResult::default()
     };
-    report(&request.broker, &may_see).into_iter().map(entry).collect()
+    report(&request.broker, &|topic| visible_name(request, topic)).into_iter().map(entry).collect()
 }
 
 fn writers(request: &Request) -> Vec<DescribeConfigsResourceResult> {
     let now_ms = request.broker.env.clock().wall_ms();
-    let may_see = |topic: &Str| request.may_unlogged(Operation::Describe, Resource::Topic(topic));
     let writers = DescribeConfigsResourceResult {
         name: Str::from(WRITERS),
-        value: Some(Str::from(request.broker.writers.tell(now_ms, may_see))),
+        value: Some(Str::from(
+            request.broker.writers.tell(now_ms, &|topic| visible_name(request, topic)),
+        )),
         read_only: true,
         ..DescribeConfigsResourceResult::default()
     };

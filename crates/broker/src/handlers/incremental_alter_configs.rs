@@ -33,7 +33,10 @@ pub(crate) async fn handle(
         let checked = broker_settings::check_resource(named, &any_changes(resource), &repeated);
         let done = checked.and_then(|resource_type| match resource_type {
             ResourceType::BrokerLogger => alter_loggers(&request, resource, validate_only),
-            ResourceType::Broker => check_broker(&config, resource),
+            ResourceType::Broker => {
+                broker_settings::check_sender(&request, &any_changes(resource))?;
+                check_broker(&config, resource)
+            }
             ResourceType::ClientMetrics => check_subscription(resource),
             ResourceType::Group => broker_settings::check_group(&config, &any_changes(resource))
                 .and_then(|()| crate::push::check_url(&request, resource)),

@@ -36,7 +36,11 @@ pub(crate) async fn handle(
         Some(kinds) if kinds.is_empty() => ALL.to_vec(),
         Some(kinds) => ALL.into_iter().filter(|kind| kinds.contains(kind)).collect(),
     };
-    let resources = kinds.into_iter().flat_map(|kind| {
+    let is_visible = |kind: &ResourceType| {
+        request.access.tenant().is_none()
+            || !matches!(kind, ResourceType::ClientMetrics | ResourceType::BrokerLogger)
+    };
+    let resources = kinds.into_iter().filter(is_visible).flat_map(|kind| {
         let names = names(&request.image, kind);
         names.into_iter().map(move |resource_name| ConfigResource {
             resource_name,

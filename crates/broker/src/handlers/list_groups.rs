@@ -32,7 +32,7 @@ pub(crate) async fn handle(request: Request, message: ListGroupsRequest) -> List
             }
         }
     }
-    if !request.may_unlogged(Operation::Describe, Resource::Cluster) {
+    if !request.may_on_own_cluster_unlogged(Operation::Describe) {
         let may_see =
             |group: &str| request.may_unlogged(Operation::Describe, Resource::Group(group));
         response.groups.retain(|group| may_see(&group.group_id));

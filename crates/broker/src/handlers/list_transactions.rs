@@ -51,7 +51,8 @@ pub(crate) async fn handle(
         // Another broker has this shard now, and lists its transactions.
         let Ok(listed) = answer.await else { continue };
         let fits = |id: &Str| {
-            pattern.as_ref().is_none_or(|pattern| pattern.matches(id))
+            let matches = |id| pattern.as_ref().is_none_or(|pattern| pattern.matches(id));
+            request.local_name(id).is_some_and(matches)
                 && request.may_unlogged(Operation::Describe, Resource::TransactionalId(id))
         };
         let listed = listed.into_iter().filter(|listed| fits(&listed.transactional_id));

@@ -106,7 +106,7 @@ fn take_not_creatable(
     context: &RequestContext,
     missing: &mut Vec<Str>,
 ) -> Vec<MetadataResponseTopic> {
-    if missing.is_empty() || context.may_unlogged(Create, Resource::Cluster) {
+    if missing.is_empty() || context.may_on_own_cluster_unlogged(Create) {
         return Vec::new();
     }
     let may_not = |name: &mut Str| !context.may(Create, Resource::Topic(name));

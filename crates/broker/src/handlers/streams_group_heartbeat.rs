@@ -3,11 +3,13 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use ::metadata::ResourceType;
+use ::metadata::controller::Error;
 use group::{
     Client, CopartitionGroup, Endpoint, EndpointPartitions, StreamsBeat, StreamsHeartbeat,
     StreamsStatus, Subtopology, Tasks, Topology, TopologyTopic,
 };
-use requests::{Operation, Resource};
+use requests::{Operation, Resource, check_setting};
 use wire::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
     streams_group_heartbeat_request as ask, streams_group_heartbeat_response as answer,
@@ -38,6 +40,10 @@ pub(crate) async fn handle(
     if !may_describe_all(&request, message.topology.iter().flat_map(topic_names)) {
         return refused(ErrorCode::TopicAuthorizationFailed, None);
     }
+    if let Some(Err(error)) = message.topology.as_ref().map(|it| check_settings(&request, it)) {
+        let text = requests::error_map::to_wire(&error).1.map(|text| text.to_string());
+        return refused(ErrorCode::StreamsInvalidTopology, text);
+    }
     let group_id = message.group_id.clone();
     let heartbeat = from_wire(message, &request);
     let mut beat = match request.broker.groups.call(&group_id, heartbeat).await {
@@ -66,6 +72,16 @@ fn topic_names(topology: &ask::Topology) -> impl Iterator<Item = &Str> {
         let internal = part.repartition_source_topics.iter().chain(&part.state_changelog_topics);
         sinks.chain(internal.map(|topic| &topic.name))
     })
+}
+
+/// The broker creates the internal topics with its own permissions, so it checks their settings.
+fn check_settings(request: &Request, topology: &ask::Topology) -> Result<(), Error> {
+    let topics = topology
+        .subtopologies
+        .iter()
+        .flat_map(|part| part.repartition_source_topics.iter().chain(&part.state_changelog_topics));
+    let mut configs = topics.flat_map(|topic| &topic.topic_configs);
+    configs.try_for_each(|config| check_setting(request, ResourceType::Topic, &config.key))
 }
 
 /// The error for invalid topic names in a topology (kafka-semantics 172).
@@ -111,7 +127,7 @@ fn create_topics(request: &Request, beat: &mut StreamsBeat) {
 
 /// The internal topics that the client may not create.
 fn not_creatable(request: &Request, beat: &StreamsBeat) -> Vec<String> {
-    if request.may_unlogged(Operation::Create, Resource::Cluster) {
+    if request.may_on_own_cluster_unlogged(Operation::Create) {
         return Vec::new();
     }
     let names = beat.missing_topics.iter().map(|topic| &topic.name);

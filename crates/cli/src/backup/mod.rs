@@ -120,7 +120,7 @@ impl Time {
     }
 }
 
-fn duration(text: &str) -> Result<i64, &'static str> {
+pub(super) fn duration(text: &str) -> Result<i64, &'static str> {
     ago(text).ok_or("expected a duration, such as 30s, 10m, 2h or 7d")
 }
 

@@ -34,7 +34,7 @@ impl Connection {
         Self {
             servers: servers.collect::<Vec<_>>().join(","),
             protocol: protocol.to_owned(),
-            user: user.to_owned(),
+            user: super::login_name(context, user),
             password,
             authority: properties.get("ssl.truststore.certificates").map(str::to_owned),
             trust: trust.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),

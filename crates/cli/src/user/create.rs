@@ -155,7 +155,7 @@ impl Create {
     }
 }
 
-fn check_name(name: &str) -> Result<(), String> {
+pub(in super::super) fn check_name(name: &str) -> Result<(), String> {
     // SCRAM has no other names (RFC 5802), and a quote would end the name in a JAAS line.
     let is_valid = |letter: char| letter.is_ascii_graphic() && !"\"'\\;".contains(letter);
     let reason = match name {

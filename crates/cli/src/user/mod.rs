@@ -4,14 +4,13 @@
 mod connection;
 mod create;
 mod password;
-mod rights;
+pub(super) mod rights;
 
 use clap::Subcommand;
 use client::{QuotaMatch, QuotaOp, ScramChange};
 use create::Create;
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
-use password::NewPassword;
 use security::LoginModule;
 use wire::Str;
 
@@ -19,7 +18,8 @@ use super::Context;
 use super::rights::super_users;
 use super::show::{Cell, titled_table};
 
-pub(super) use create::parse_bytes;
+pub(super) use create::{check_name, parse_bytes};
+pub(super) use password::NewPassword;
 
 /// The commands for users.
 #[derive(Debug, Subcommand)]
@@ -70,6 +70,8 @@ const QUOTAS: [(&str, &str); 4] = [
 ];
 
 pub(super) async fn run(command: UserCommand, context: &mut Context<'_>) -> Result<(), Error> {
+    // For `login_name`.
+    context.admin.cluster().tenant().await?;
     match command {
         UserCommand::List => list(context).await,
         UserCommand::Create(create) => create.run(context).await,
@@ -84,6 +86,12 @@ pub(super) async fn run(command: UserCommand, context: &mut Context<'_>) -> Resu
             Ok(())
         }
     }
+}
+
+/// The name with which a user logs in: within a tenant it has the tenant's prefix.
+fn login_name(context: &Context<'_>, user: &str) -> String {
+    let tenant = context.admin.cluster().known_tenant();
+    tenant.map_or_else(|| user.to_owned(), |tenant| format!("{tenant}/{user}"))
 }
 
 fn principal(name: &str) -> Str {
@@ -138,7 +146,7 @@ fn stale_file(context: &Context<'_>, name: &str) -> Option<String> {
 fn own_user(context: &Context<'_>) -> Option<String> {
     context.properties.get("sasl.mechanism").filter(|it| it.starts_with("SCRAM"))?;
     let login = LoginModule::parse(context.properties.get(JAAS)?).ok()?;
-    login.option("username").map(str::to_owned)
+    login.option("username")?.strip_prefix(&login_name(context, "")).map(str::to_owned)
 }
 
 /// Rejects a deletion that locks the operator out, before any user is deleted.

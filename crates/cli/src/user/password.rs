@@ -14,7 +14,7 @@ use super::connection::Connection;
 const ITERATIONS: i32 = 8_192;
 
 /// A password that the cluster does not know yet.
-pub(super) struct NewPassword<'a> {
+pub(crate) struct NewPassword<'a> {
     user: &'a str,
     password: String,
     /// The file of `--save`; without one the password is printed.
@@ -24,7 +24,7 @@ pub(super) struct NewPassword<'a> {
 impl<'a> NewPassword<'a> {
     /// Generates a password. With `--save` it is written beside that file now, so that a path that
     /// is not writable fails before the cluster changes, and an existing file stays until it has.
-    pub(super) fn generate(
+    pub(crate) fn generate(
         context: &Context<'_>,
         user: &'a str,
         save: Option<&'a str>,
@@ -48,7 +48,7 @@ impl<'a> NewPassword<'a> {
     }
 
     /// Removes what [`NewPassword::generate`] has written.
-    pub(super) fn discard(self, context: &Context<'_>) {
+    pub(crate) fn discard(self, context: &Context<'_>) {
         if let Some(path) = self.save {
             // It holds no valid password, so it is harmless if it stays.
             _ = context.env.files().remove_file(staged(path));
@@ -56,7 +56,7 @@ impl<'a> NewPassword<'a> {
     }
 
     /// Makes it the user's password, and saves or prints the client configuration.
-    pub(super) async fn activate(self, context: &mut Context<'_>) -> Result<(), Error> {
+    pub(crate) async fn activate(self, context: &mut Context<'_>) -> Result<(), Error> {
         let user = Str::copy_from(self.user);
         // A request may name a user only once.
         for hash in [ScramHash::Sha256, ScramHash::Sha512] {

@@ -16,10 +16,10 @@ const ALLOW: i8 = 3;
 const TYPES: [i8; 3] = [2, 3, 5];
 
 /// ACLs with the resources that they are for.
-pub(super) type Rules = Vec<(ResourcePattern, AclRule)>;
+pub(crate) type Rules = Vec<(ResourcePattern, AclRule)>;
 
 /// Returns all ACLs; none if the cluster has no authorizer.
-pub(super) async fn all(context: &Context<'_>) -> Result<Rules, Error> {
+pub(crate) async fn all(context: &Context<'_>) -> Result<Rules, Error> {
     match context.admin.describe_acls(None).await {
         Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => Ok(Vec::new()),
         described => Ok(described?),
@@ -76,7 +76,7 @@ pub(super) async fn add(context: &Context<'_>, rules: &Rules) -> Result<(), Erro
     Ok(())
 }
 
-pub(super) async fn remove(context: &Context<'_>, rules: &Rules) -> Result<(), Error> {
+pub(crate) async fn remove(context: &Context<'_>, rules: &Rules) -> Result<(), Error> {
     for (pattern, rule) in rules {
         context.admin.delete_acls(pattern, std::slice::from_ref(rule)).await?;
     }

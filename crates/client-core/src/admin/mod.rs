@@ -15,6 +15,7 @@ mod quotas;
 mod scram;
 mod share_groups;
 mod streams_groups;
+mod tenants;
 mod topics;
 mod transactions;
 
@@ -34,6 +35,7 @@ pub use quorum::Quorum;
 pub use quotas::{QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp};
 pub use scram::ScramChange;
 pub use share_groups::ShareOffset;
+pub use tenants::TenantDescription;
 pub use topics::{NewTopic, Reassignments, TopicDescription};
 pub use transactions::{AbortedProducer, TransactionFilter};
 

@@ -139,6 +139,9 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         chart.break_at_gaps();
         chart
     };
+    if call.console.is_of_tenant() {
+        call.console.keeper().sample_if_due(&call.console, &snapshot).await;
+    }
     call.console.keeper().watch();
     answer(&call.console.keeper().with_metrics(draw).await)
 }

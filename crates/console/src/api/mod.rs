@@ -23,4 +23,5 @@ pub(crate) mod roles;
 pub(crate) mod settings;
 pub(crate) mod sql;
 pub(crate) mod storage;
+pub(crate) mod tenants;
 pub(crate) mod topics;

@@ -71,6 +71,9 @@ pub(crate) async fn pass_on(
     path: &[String],
     request: Request,
 ) -> Result<Response, Error> {
+    if server == Server::Connect && console.is_of_tenant() {
+        return Err(Error::closed_to_tenants(server.name()));
+    }
     let segments = path.iter().skip(2);
     if segments.clone().any(|segment| matches!(segment.as_str(), "." | "..")) {
         return Err(Error::bad_request("the URL path must not contain . or .. segments"));

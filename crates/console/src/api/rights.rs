@@ -18,6 +18,10 @@ const BROKERS: i8 = 1;
 
 /// Whether the user has a right on the cluster.
 pub(super) async fn has(call: &Call, right: Right) -> Result<bool, Error> {
+    // This right only shows totals, and those of a tenant's console are the tenant's.
+    if matches!(right, Right::Describe) && call.console.is_of_tenant() {
+        return Ok(call.cluster().own_cluster_operations().await? & (1 << right as i32) != 0);
+    }
     let request = DescribeClusterRequest {
         include_cluster_authorized_operations: true,
         endpoint_type: BROKERS,
@@ -32,6 +36,9 @@ pub(super) async fn has(call: &Call, right: Right) -> Result<bool, Error> {
 pub(super) async fn need(call: &Call, right: Right) -> Result<(), Error> {
     if has(call, right).await? {
         return Ok(());
+    }
+    if call.console.is_of_tenant() {
+        return Err(Error::closed_to_tenants("This feature"));
     }
     let name = match right {
         Right::Describe => "describe",

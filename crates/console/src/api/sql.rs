@@ -44,11 +44,14 @@ pub(crate) struct Catalog {
     pub(crate) queries: Vec<Query>,
 }
 
-fn session(console: &Console) -> Session {
+fn session(console: &Console) -> Result<Session, Error> {
+    if console.is_of_tenant() {
+        return Err(Error::closed_to_tenants("SQL"));
+    }
     let ((host, port), login) = (console.settings().sql.clone(), &console.settings().connect_login);
     let login = login.clone().filter(|_| is_here(&host));
     let target = Target { host, port, path: String::new(), is_tls: false };
-    Session::new(Server::new(console.cluster().env(), &target, None, login))
+    Ok(Session::new(Server::new(console.cluster().env(), &target, None, login)))
 }
 
 impl From<sql_client::Error> for Error {
@@ -74,7 +77,7 @@ pub(crate) async fn catalog_in_use(console: &Console, snapshot: &ClusterSnapshot
 
 async fn catalog(console: &Console, snapshot: &ClusterSnapshot) -> Result<Catalog, Error> {
     let request = json!({"ksql": "DESCRIBE STREAMS; DESCRIBE TABLES; SHOW QUERIES EXTENDED;"});
-    let mut server = session(console).server;
+    let mut server = session(console)?.server;
     let entities =
         tokio::time::timeout(LISTING_TIMEOUT, server.call("/ksql", Some(&request))).await;
     let entities =
@@ -145,8 +148,8 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    fn new(console: &Console, script: &'a Script) -> Self {
-        let (mut session, mut parts) = (session(console), split(&script.sql));
+    fn new(mut session: Session, script: &'a Script) -> Self {
+        let mut parts = split(&script.sql);
         if script.from_beginning {
             session.properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
         }
@@ -181,11 +184,11 @@ impl<'a> Run<'a> {
 
 /// Responds with a line of JSON per result, column list, row and message, until the script ends.
 pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
-    let (script, console): (Script, _) = (call.json().await?, call.console.clone());
+    let (script, session): (Script, _) = (call.json().await?, session(&call.console)?);
     let lines = BodyStream::made_by(|lines| async move {
         // This future is dropped with the receiver.
         let send = async |line: String| _ = lines.send((line + "\n").into()).await;
-        let mut run = Run::new(&console, &script);
+        let mut run = Run::new(session, &script);
         let end = loop {
             match run.next().await {
                 Ok(Some(output)) => send(serde_json::to_string(&output).unwrap_or_default()).await,
@@ -221,7 +224,7 @@ pub(crate) async fn execute(mut call: Call) -> Result<Response, Error> {
 }
 
 async fn collect(console: &Console, script: &Script, limit: usize) -> Result<Response, Error> {
-    let (mut run, mut outputs) = (Run::new(console, script), Vec::new());
+    let (mut run, mut outputs) = (Run::new(session(console)?, script), Vec::new());
     let collecting = async {
         let (mut rows, mut bytes) = (0, 0);
         while let Some(output) = run.next().await? {

@@ -153,7 +153,11 @@ impl Inner {
         match request.path.as_str() {
             CALLBACK => return self.finish(&request).await,
             SIGNED_OUT => {
-                return Ok(Response::new(200, "text/html; charset=utf-8", SIGNED_OUT_PAGE.to_owned()));
+                return Ok(Response::new(
+                    200,
+                    "text/html; charset=utf-8",
+                    SIGNED_OUT_PAGE.to_owned(),
+                ));
             }
             _ => {}
         }

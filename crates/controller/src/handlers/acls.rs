@@ -5,7 +5,7 @@ use std::sync::Arc;
 use metadata::controller::Error;
 use metadata::{Acl, AclFilter};
 use requests::Operation::Alter;
-use requests::{RequestContext, Resource, error_map};
+use requests::{RequestContext, error_map};
 use wire::messages::create_acls_request::AclCreation;
 use wire::messages::create_acls_response::AclCreationResult;
 use wire::messages::delete_acls_request::DeleteAclsFilter;
@@ -31,7 +31,11 @@ impl Handle {
         let results = match refusal(context) {
             Some(refusal) => vec![refusal; count],
             None => {
-                let acls: Vec<Acl> = request.creations.iter().map(acl).collect();
+                let stored = |acl| match context.access.tenant() {
+                    Some(tenant) => tenant.stored_acl(acl),
+                    None => acl,
+                };
+                let acls: Vec<Acl> = request.creations.iter().map(acl).map(stored).collect();
                 let created =
                     self.ask(None, move |ctx| ctx.machine.create_acls(&acls, &mut ctx.random));
                 match created.await {
@@ -64,7 +68,10 @@ impl Handle {
             Some(refusal) => vec![failed(refusal); count],
             None => {
                 let filters: Vec<AclFilter> = request.filters.iter().map(filter).collect();
-                match self.ask(None, move |ctx| ctx.machine.delete_acls(&filters)).await {
+                let access = context.access.clone();
+                let deleted = self
+                    .ask(None, move |ctx| ctx.machine.delete_acls_of(access.tenant(), &filters));
+                match deleted.await {
                     Ok(results) => {
                         let to_wire = |result: Result<Vec<Arc<Acl>>, Error>| match result {
                             Ok(deleted) => DeleteAclsFilterResult {
@@ -85,10 +92,10 @@ impl Handle {
 
 /// Why the client may not change any ACL, if it may not.
 fn refusal(context: &RequestContext) -> Option<Told> {
-    let (error, text) = if !context.may(Alter, Resource::Cluster) {
+    let (error, text) = if !context.may_on_own_cluster(Alter) {
         let error = ErrorCode::ClusterAuthorizationFailed;
         (error, error.text())
-    } else if !context.access.is_restricted() {
+    } else if !context.access.has_authorizer() {
         (ErrorCode::SecurityDisabled, "No Authorizer is configured.")
     } else {
         return None;

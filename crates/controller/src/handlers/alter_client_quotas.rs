@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use metadata::QuotaEntity;
 use metadata::controller::{AlterClientQuotas, AlterClientQuotasResult, AlterQuota, Error, Reason};
-use requests::{Operation, RequestContext, Resource, error_map};
+use metadata::{QuotaEntity, Tenant};
+use requests::{Operation, RequestContext, error_map};
 use wire::Str;
 use wire::messages::alter_client_quotas_request::EntryData as AskedEntry;
 use wire::messages::alter_client_quotas_response::{EntityData, EntryData};
@@ -20,19 +20,24 @@ impl Handle {
         context: &RequestContext,
         request: AlterClientQuotasRequest,
     ) -> AlterClientQuotasResponse {
-        let alterations: Vec<AlterQuota> = request.entries.iter().map(from_wire).collect();
+        let mut alterations: Vec<AlterQuota> = request.entries.iter().map(from_wire).collect();
+        let tenant = context.access.tenant();
+        let rejected = tenant.map(|it| to_stored(it, &mut alterations)).unwrap_or_default();
         let entities: Vec<QuotaEntity> = alterations.iter().map(|a| a.entity.clone()).collect();
         let unresolved = self.unresolved(&entities).await;
         let validate_only = request.validate_only;
         let wanted = AlterClientQuotas { alterations, unresolved, validate_only };
-        let altered = match context.may(Operation::AlterConfigs, Resource::Cluster) {
+        let altered = match context.may_on_own_cluster(Operation::AlterConfigs) {
             true => self.ask(None, move |ctx| ctx.machine.alter_client_quotas(&wanted)).await,
             false => Err(Error::standard(Reason::ClusterAuthorizationFailed)),
         };
         let altered: AlterClientQuotasResult = altered.unwrap_or_else(|error| {
             entities.into_iter().map(|entity| (entity, Err(error.clone()))).collect()
         });
-        let entries = altered.into_iter().map(|(entity, result)| {
+        let altered = altered.into_iter().map(|(entity, result)| {
+            (tenant.and_then(|tenant| tenant.local_entity(&entity)).unwrap_or(entity), result)
+        });
+        let entries = altered.chain(rejected).map(|(entity, result)| {
             let (error_code, error_message) = error_map::result_to_wire(&result);
             let entity = entity.into_iter().map(|(entity_type, entity_name)| EntityData {
                 entity_type,
@@ -61,6 +66,19 @@ impl Handle {
         }
         unresolved
     }
+}
+
+/// Gives a tenant's entities their stored names. Takes out those that it cannot have, and returns
+/// their results.
+fn to_stored(
+    tenant: &Tenant,
+    alterations: &mut Vec<AlterQuota>,
+) -> Vec<(QuotaEntity, Result<(), Error>)> {
+    let rejected = alterations.extract_if(.., |alteration| {
+        tenant.stored_entity(&alteration.entity).map(|stored| alteration.entity = stored).is_none()
+    });
+    let text = "A tenant can set quotas only for its users and client IDs.";
+    rejected.map(|it| (it.entity, Err(Error::new(Reason::InvalidRequest, text)))).collect()
 }
 
 /// Of several values for one type of entity the last counts.

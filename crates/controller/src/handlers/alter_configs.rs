@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use metadata::ConfigResource;
 use metadata::controller::{Error, LegacyAlterConfigs, NewConfigs};
-use requests::{RequestContext, error_map};
+use requests::{RequestContext, check_setting, error_map};
 use wire::messages::alter_configs_request::AlterConfigsResource;
 use wire::messages::alter_configs_response::AlterConfigsResourceResponse;
 use wire::messages::{AlterConfigsRequest, AlterConfigsResponse};
@@ -26,6 +26,18 @@ impl Handle {
         let given =
             given.map(|r| (r.resource_type, &r.resource_name, configs(r))).collect::<Vec<_>>();
         let mut resources = Resources::sort(context, given);
+        resources.check_settings(context, |configs| configs.iter().map(|(name, _)| name).collect());
+        if context.access.tenant().is_some() {
+            // What the operator has set stays.
+            let image = self.metadata().image();
+            for (resource, configs) in &mut resources.accepted {
+                let current = image.configs.get(resource).into_iter().flat_map(|it| it.iter());
+                let closed = current.filter(|(name, _)| {
+                    check_setting(context, resource.resource_type, name).is_err()
+                });
+                configs.extend(closed.map(|(name, value)| (name.clone(), Some(value.clone()))));
+            }
+        }
         resources.accepted.retain_mut(|(resource, configs)| {
             let stamped = push_owner::stamp(context, resource, configs).map(|owner| {
                 configs.retain(|(name, _)| owner.iter().all(|(replaced, _)| replaced != name));

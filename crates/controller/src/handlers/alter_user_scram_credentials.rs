@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use metadata::ScramCredential;
 use metadata::controller::AlterScram;
 use requests::Operation::Alter;
-use requests::{RequestContext, Resource, error_map};
+use requests::{RequestContext, error_map};
 use security::ScramHash;
 use wire::extension::Extension as _;
 use wire::extensions::ScramKeys;
@@ -36,7 +36,7 @@ impl Handle {
             let refuse = |user| result(user, told.clone());
             users.iter().cloned().map(refuse).collect::<Vec<_>>()
         };
-        let results = if context.may(Alter, Resource::Cluster) {
+        let results = if context.may_on_own_cluster(Alter) {
             match self.ask(None, move |ctx| ctx.machine.alter_scram(&changes)).await {
                 Ok(results) => results
                     .into_iter()

@@ -8,6 +8,7 @@ use wire::messages::create_partitions_response::CreatePartitionsTopicResult;
 use wire::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
 use wire::{ErrorCode, Str};
 
+use super::create_topics::no_manual_assignment;
 use crate::handle::Handle;
 
 /// From this version on clients know the error for a quota that is used up (kafka-apis 29).
@@ -23,6 +24,10 @@ impl Handle {
         let may_not = |name: &Str| !context.may(Operation::Alter, Resource::Topic(name));
         let denied = request.topics.extract_if(.., |topic| may_not(&topic.name));
         let denied: BTreeSet<Str> = denied.map(|topic| topic.name).collect();
+        let is_tenant = context.access.tenant().is_some();
+        let manual = request.topics.extract_if(.., |it| is_tenant && it.assignments.is_some());
+        let manual: Vec<_> =
+            manual.map(|topic| (topic.name, Err(no_manual_assignment()))).collect();
         let topics = request.topics.iter().map(|topic| GrowTopic {
             name: topic.name.detach(),
             count: topic.count,
@@ -46,7 +51,7 @@ impl Handle {
             let names = request.topics.iter().map(|topic| topic.name.clone());
             names.map(|name| (name, Err(error.clone()))).collect()
         });
-        let results = grown.into_iter().map(|(name, result)| {
+        let results = grown.into_iter().chain(manual).map(|(name, result)| {
             let (error_code, error_message) = error_map::result_to_wire(&result);
             CreatePartitionsTopicResult {
                 name,

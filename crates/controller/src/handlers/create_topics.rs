@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 
+use metadata::ResourceType;
 use metadata::controller::{
     CreateTopics, CreatedTopic, Error, NewTopic, Reason, ReplicaAssignment, TopicDescription,
 };
 use requests::Operation::{Create, DescribeConfigs};
-use requests::{RequestContext, Resource, error_map};
+use requests::{RequestContext, Resource, check_setting, error_map};
 use wire::messages::create_topics_request::CreatableTopic;
 use wire::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use wire::messages::{CreateTopicsRequest, CreateTopicsResponse};
@@ -24,7 +25,11 @@ impl Handle {
         context: &RequestContext,
         mut request: CreateTopicsRequest,
     ) -> CreateTopicsResponse {
-        let denied = take_denied(context, &mut request.topics);
+        let mut denied = take_denied(context, &mut request.topics);
+        request.topics.retain(|topic| {
+            let checked = check_for_tenant(context, topic);
+            checked.map_err(|error| denied.push(to_wire(topic.name.clone(), Err(error)))).is_ok()
+        });
         let topics = request.topics.iter().map(|topic| new_topic(context, topic)).collect();
         let wanted = CreateTopics {
             topics,
@@ -58,7 +63,7 @@ fn take_denied(
     context: &RequestContext,
     topics: &mut Vec<CreatableTopic>,
 ) -> Vec<CreatableTopicResult> {
-    if context.may_unlogged(Create, Resource::Cluster) {
+    if context.may_on_own_cluster_unlogged(Create) {
         for topic in topics {
             context.access.audit_by_cluster(context, Create, Resource::Topic(&topic.name));
         }
@@ -74,6 +79,29 @@ fn take_denied(
         to_wire(topic.name, Err(error))
     });
     denied.collect()
+}
+
+/// Rejects what only the operator of the cluster may choose.
+fn check_for_tenant(context: &RequestContext, topic: &CreatableTopic) -> Result<(), Error> {
+    if context.access.tenant().is_none() {
+        return Ok(());
+    }
+    if context.local_name(&topic.name) == Some(config::MIRROR_STATE_TOPIC) {
+        // Nothing would carry out the links in it.
+        return Err(Error::new(
+            Reason::PolicyViolation,
+            "Mirror links are not available to tenants.",
+        ));
+    }
+    if !topic.assignments.is_empty() {
+        return Err(no_manual_assignment());
+    }
+    let mut configs = topic.configs.iter();
+    configs.try_for_each(|config| check_setting(context, ResourceType::Topic, &config.name))
+}
+
+pub(super) fn no_manual_assignment() -> Error {
+    Error::new(Reason::PolicyViolation, "Manual replica assignment is not available to tenants.")
 }
 
 fn new_topic(context: &RequestContext, topic: &CreatableTopic) -> NewTopic {

@@ -75,9 +75,10 @@ impl Handle {
 
 /// Tells what the client may do with topics by their names.
 fn rights(context: RequestContext) -> impl Fn(&str) -> TopicRights {
-    let may_delete_all = context.may_unlogged(Delete, Resource::Cluster);
+    let may_delete_all = context.may_on_own_cluster_unlogged(Delete);
     move |name| {
         let topic = Resource::Topic(name);
+        let may_delete_all = may_delete_all && context.local_name(name).is_some();
         if may_delete_all {
             context.access.audit_by_cluster(&context, Delete, topic);
         }

@@ -33,9 +33,15 @@ impl Handle {
         }
         let sender = enclosed.sender.clone();
         let principal = Principal { kind: sender.principal_type, name: sender.principal_name };
+        let tenant = self.metadata().load().tenants.of_user(&principal.name).cloned();
+        let access = match tenant {
+            Some(tenant) => context.access.within(&tenant, &principal),
+            None if sender.is_of_tenant => return refuse(ErrorCode::ClusterAuthorizationFailed),
+            None => context.access.clone(),
+        };
         let context = RequestContext {
             api: Some(enclosed.request.api_key()),
-            access: context.access.clone(),
+            access,
             version: enclosed.version,
             client_id: sender.client_id,
             client_address: (sender.address, 0).into(),

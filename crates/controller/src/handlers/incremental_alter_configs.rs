@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use metadata::controller::{ConfigOp, Error, IncrementalAlterConfigs, OpKind};
 use metadata::{ConfigResource, ResourceType};
-use requests::{Operation, RequestContext, config_resource, error_map};
+use requests::{Operation, RequestContext, check_setting, config_resource, error_map};
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use wire::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
@@ -22,7 +22,8 @@ impl Handle {
         request: IncrementalAlterConfigsRequest,
     ) -> IncrementalAlterConfigsResponse {
         let given = request.resources.iter().map(|r| (r.resource_type, &r.resource_name, ops(r)));
-        let resources = Resources::sort(context, given.collect());
+        let mut resources = Resources::sort(context, given.collect());
+        resources.check_settings(context, |ops| ops.iter().flatten().map(|op| &op.name).collect());
         let mut refused = resources.refused;
         let mut accepted = Vec::new();
         for (resource, ops) in resources.accepted {
@@ -122,6 +123,21 @@ impl Refused {
 }
 
 impl<T> Resources<T> {
+    /// Refuses the resources for which `names` gives a setting that the client may not alter.
+    pub(super) fn check_settings(&mut self, context: &RequestContext, names: fn(&T) -> Vec<&Str>) {
+        self.accepted.retain(|(ConfigResource { resource_type, name }, what)| {
+            let check = |setting: &Str| check_setting(context, *resource_type, setting);
+            let Err(error) = names(what).into_iter().try_for_each(check) else { return true };
+            self.refused.push(Refused {
+                resource_type: resource_type.code(),
+                resource_name: name.clone(),
+                error: error_map::code(error.reason),
+                message: error_map::to_wire(&error).1.unwrap_or_default(),
+            });
+            false
+        });
+    }
+
     /// Refuses unknown types, resources that are named more than once, and those whose
     /// configurations the client may not alter.
     pub(super) fn sort(context: &RequestContext, given: Vec<(i8, &Str, T)>) -> Self {

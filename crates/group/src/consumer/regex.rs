@@ -65,11 +65,16 @@ impl ResolveRegexes {
     /// Matches the patterns. The time grows with the number of topics, so this belongs on a thread
     /// that may block.
     pub fn resolve(self) -> RegexesResolved {
+        self.resolve_after("")
+    }
+
+    /// The same for the topics that begin with `prefix`, whose names are matched without it.
+    pub fn resolve_after(self, prefix: &str) -> RegexesResolved {
         let names = self.cluster.topic_names();
         let version = self.cluster.version();
         let resolve = |regex: Str| {
             let topics = match compile(&regex) {
-                Ok(compiled) => matching(&compiled, &names),
+                Ok(compiled) => matching(&compiled, &names, prefix),
                 // The pattern was compiled before, when its member joined.
                 Err(_) => BTreeSet::new(),
             };
@@ -96,11 +101,15 @@ fn compile(regex: &str) -> Result<PikeVM, Box<BuildError>> {
 }
 
 /// The names that match the whole pattern.
-fn matching(compiled: &PikeVM, names: &[Str]) -> BTreeSet<Str> {
+fn matching(compiled: &PikeVM, names: &[Str], prefix: &str) -> BTreeSet<Str> {
     let mut cache = Cache::new(compiled);
     let mut is_match =
         |name: &str| compiled.is_match(&mut cache, Input::new(name).anchored(Anchored::Yes));
-    names.iter().filter(|name| is_match(name)).cloned().collect()
+    names
+        .iter()
+        .filter(|name| name.strip_prefix(prefix).is_some_and(&mut is_match))
+        .cloned()
+        .collect()
 }
 
 /// How a heartbeat changes the patterns of a group.

@@ -9,8 +9,9 @@ use wire::stored::metadata::{
 };
 
 use super::error::{Error, Reason, Result};
+use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Decision, RECORDS_PER_REQUEST_MAX, Random, check_record_count};
-use crate::image::{Acl, AclFilter};
+use crate::image::{Acl, AclFilter, Tenant};
 
 /// The codes that an ACL can have; those before stand for "unknown" and "any".
 const RESOURCE_TYPES: std::ops::RangeInclusive<i8> = 2..=7;
@@ -38,10 +39,16 @@ impl Controller {
         let existing: HashSet<&Acl> = self.image.acls.acls.values().map(|acl| &**acl).collect();
         let (mut new, mut records) = (HashSet::new(), Vec::new());
         let mut results = Vec::with_capacity(acls.len());
+        let mut usage = TenantUsage::new(&self.image);
         for acl in acls {
-            let valid = check(acl);
-            if valid.is_ok() && !existing.contains(acl) && new.insert(acl) {
-                records.push(MetadataRecord::AccessControlEntry(record(self.new_id(random), acl)));
+            let mut valid = check(acl);
+            if valid.is_ok() && !existing.contains(acl) && !new.contains(acl) {
+                let tenant = acl.tenant().and_then(|name| self.image.tenants.get(name));
+                valid = usage.add(tenant, &[(Counted::Acls, 1)]).map(|()| {
+                    new.insert(acl);
+                    let record = record(self.new_id(random), acl);
+                    records.push(MetadataRecord::AccessControlEntry(record));
+                });
             }
             results.push(valid);
         }
@@ -63,6 +70,19 @@ impl Controller {
     /// # Errors
     /// `InvalidRequest` for the whole request if the filters select too many.
     pub fn delete_acls(&self, filters: &[AclFilter]) -> Result<Decision<DeleteAclsResult>> {
+        self.delete_acls_of(None, filters)
+    }
+
+    /// The same among the ACLs that a tenant sees: filters and results have its own names.
+    ///
+    /// # Errors
+    /// As for [`Self::delete_acls`].
+    pub fn delete_acls_of(
+        &self,
+        tenant: Option<&Tenant>,
+        filters: &[AclFilter],
+    ) -> Result<Decision<DeleteAclsResult>> {
+        let visible: Vec<(Uuid, Arc<Acl>)> = self.image.acls.visible_to(tenant).collect();
         let mut deleted = BTreeSet::new();
         let mut results = Vec::with_capacity(filters.len());
         for filter in filters {
@@ -72,7 +92,7 @@ impl Controller {
                 (true, false) => Err(invalid("Unknown entryFilter.")),
             };
             let selected = checked.map(|()| {
-                let selected = self.image.acls.acls.iter().filter(|(_, acl)| filter.matches(acl));
+                let selected = visible.iter().filter(|(_, acl)| filter.matches(acl));
                 let selected = selected.map(|(id, acl)| {
                     deleted.insert(*id);
                     Arc::clone(acl)
@@ -101,7 +121,8 @@ fn invalid(text: impl Into<std::borrow::Cow<'static, str>>) -> Error {
 
 fn check(acl: &Acl) -> Result<()> {
     let code = |code: i8| if code == 1 { "ANY" } else { "UNKNOWN" };
-    if acl.resource_type == CLUSTER && acl.resource_name != *CLUSTER_NAME {
+    let names_cluster = |acl: &Acl| acl.resource_name == *CLUSTER_NAME;
+    if acl.resource_type == CLUSTER && !names_cluster(acl.local().as_ref().unwrap_or(acl)) {
         let text = "The only valid name for the CLUSTER resource is kafka-cluster";
         return Err(invalid(text));
     }

@@ -6,6 +6,7 @@ use wire::Str;
 
 use super::create_topics::all_inactive;
 use super::error::{Error, Reason, Result};
+use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Decision, PartitionQuota, Random, check_record_count, placement};
 use crate::image::{Partition, Topic};
 use wire::stored::metadata::MetadataRecord;
@@ -51,8 +52,9 @@ impl Controller {
             .map(|(name, _)| ((*name).clone(), Err(duplicate())))
             .collect();
         let mut records = Vec::new();
+        let mut usage = TenantUsage::new(&self.image);
         for topic in request.topics.iter().filter(|topic| counts[&topic.name] == 1) {
-            let result = self.grow_topic(topic, random, quota);
+            let result = self.grow_topic(topic, random, quota, &mut usage);
             results.push((topic.name.clone(), result.map(|mut new| records.append(&mut new))));
             check_record_count(&records)?;
         }
@@ -67,11 +69,13 @@ impl Controller {
         request: &GrowTopic,
         random: &mut dyn Random,
         quota: &PartitionQuota<'_>,
+        usage: &mut TenantUsage<'_>,
     ) -> Result<Vec<MetadataRecord>> {
         let unknown = || Error::without_text(Reason::UnknownTopicOrPartition);
         let topic = self.image.topics.by_name(&request.name).ok_or_else(unknown)?;
         let added = added_count(topic, request)?;
         self.protect_remote_metadata(&topic.name, "get more partitions")?;
+        usage.add(self.image.tenants.owner(&topic.name), &[(Counted::Partitions, added)])?;
         quota(added)?;
         let replication_factor = topic.partitions().next().map_or(0, |(_, p)| p.replicas.len());
         let start = topic.partition_count() as i32;

@@ -9,6 +9,7 @@ use wire::{Str, Uuid};
 use super::configs::EffectiveConfig;
 use super::error::{Error, Reason, Result};
 use super::names::{has_collision_characters, validate_topic_name};
+use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Decision, PARTITIONS_PER_REQUEST_MAX, PartitionQuota, Random, placement};
 use crate::image::{ConfigResource, Partition};
 
@@ -82,8 +83,9 @@ impl Controller {
         self.check_partition_total(&topics)?;
         let mut records = Vec::new();
         let mut results: CreateTopicsResult = Vec::with_capacity(request.topics.len());
+        let mut usage = TenantUsage::new(&self.image);
         for topic in topics {
-            let result = self.create_topic(topic, request.is_forwarded, random, quota);
+            let result = self.create_topic(topic, request.is_forwarded, random, quota, &mut usage);
             let result = result.map(|(created, mut of_topic)| {
                 records.append(&mut of_topic);
                 created
@@ -118,10 +120,12 @@ impl Controller {
         is_forwarded: bool,
         random: &mut dyn Random,
         quota: &PartitionQuota<'_>,
+        usage: &mut TenantUsage<'_>,
     ) -> Result<(CreatedTopic, Vec<MetadataRecord>)> {
         self.check_new_name(&topic.name)?;
         let mut configs = values(topic)?;
         let leader_epoch = take_initial_leader_epoch(&mut configs)?;
+        self.apply_tenant_bounds(&topic.name, &mut configs);
         self.choose_encryption_key(&topic.name, &mut configs)?;
         let resource = ConfigResource::topic(topic.name.clone());
         let config_records = match configs.is_empty() {
@@ -133,6 +137,8 @@ impl Controller {
             false => self.assign_partitions(topic)?,
         };
         partitions.iter_mut().for_each(|partition| partition.leader_epoch = leader_epoch);
+        let added = [(Counted::Topics, 1), (Counted::Partitions, partitions.len())];
+        usage.add(self.image.tenants.owner(&topic.name), &added)?;
         quota(partitions.len())?;
         let id = random.uuid();
         let options = self.image.features.record_options();

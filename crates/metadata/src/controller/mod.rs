@@ -30,6 +30,7 @@ mod reassignment;
 mod registration;
 mod scram;
 mod settings;
+mod tenants;
 mod unclean_recovery;
 mod update_features;
 

@@ -81,6 +81,7 @@ impl Controller {
         }
         self.check_joins_encrypted_topics(&request.features)?;
         self.check_features(request, quorum.kraft_version)?;
+        self.check_joins_tenants(&request.features)?;
         let amended = existing.as_ref().filter(|old| old.incarnation_id == request.incarnation_id);
         let mut records = Vec::new();
         let mut record = self.registration_record(request);

@@ -8,6 +8,7 @@ use wire::stored::metadata::{
 };
 
 use super::error::{Error, Reason, Result};
+use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Decision, check_record_count};
 use crate::image::ScramCredential;
 
@@ -48,7 +49,14 @@ impl Controller {
             results.insert(user, result);
         }
         let mut records = Vec::new();
-        let told = results.into_iter().map(|(user, result)| {
+        let mut usage = TenantUsage::new(&self.image);
+        let told = results.into_iter().map(|(user, mut result)| {
+            let has =
+                |mechanism| self.image.scram.credentials.contains_key(&(mechanism, user.clone()));
+            if result.is_ok() && !MECHANISMS.into_iter().any(has) {
+                let counted = usage.add(self.image.tenants.of_user(user), &[(Counted::Users, 1)]);
+                result = counted.and(result);
+            }
             let result = result.map(|record| records.push(record));
             (user.clone(), result)
         });

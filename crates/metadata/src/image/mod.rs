@@ -9,6 +9,8 @@ mod partition;
 mod records;
 mod replay;
 mod security;
+mod tenant_entries;
+mod tenants;
 mod topic;
 mod topics;
 
@@ -24,6 +26,7 @@ pub(crate) use replay::{Election, Replayed};
 pub use security::{
     Acl, AclsImage, DelegationToken, DelegationTokensImage, ScramCredential, ScramImage,
 };
+pub use tenants::{Tenant, TenantLimits, TenantState, TenantsImage};
 pub use topic::Topic;
 pub use topics::TopicsImage;
 
@@ -66,6 +69,8 @@ pub struct Image {
     pub cluster: Arc<ClusterImage>,
     pub topics: TopicsImage,
     pub configs: ConfigsImage,
+    /// Derived from `configs`.
+    pub tenants: Arc<TenantsImage>,
     pub client_quotas: Arc<ClientQuotasImage>,
     /// The first producer id that is still free; `None` before the first allocation.
     pub next_producer_id: Option<i64>,

@@ -90,6 +90,9 @@ impl Image {
             | MetadataRecord::ClearElr(_) => self.replay_topic(record),
             MetadataRecord::Config(record) => {
                 let changed = self.configs.replay(record)?;
+                if let Some((tenant, _)) = config::tenant::split(&record.name) {
+                    Arc::make_mut(&mut self.tenants).refresh(tenant, &self.configs);
+                }
                 Ok(changed.map_or(Replayed::Nothing, Replayed::Config))
             }
             MetadataRecord::ClientQuota(record) => {

@@ -145,9 +145,9 @@ impl Handler for EmptyHandler {
             Err(answer) => return answer,
         };
         let (context, callers) = (client.context(&received), self.caller.clone());
-        Call::pending(
-            received.pass_on(None, async move |request| Ok(respond(&context, &request, &callers))),
-        )
+        Call::pending(received.pass_on(context, async move |context, request| {
+            Ok(respond(&context, &request, &callers))
+        }))
     }
 
     fn connected(&self, client: SocketAddr, listener: &str) -> Box<dyn Any + Send + Sync> {

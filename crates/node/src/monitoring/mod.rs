@@ -21,6 +21,7 @@ mod requests;
 mod restart;
 mod routes;
 mod sources;
+mod tenants;
 mod tiered;
 mod topics;
 mod window;

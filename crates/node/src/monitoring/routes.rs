@@ -14,7 +14,7 @@ use super::phase::Phase;
 use super::sources::Sources;
 use super::{
     backup, cluster, groups, health, logs, network, partitions, process, quorum, quotas, requests,
-    tiered, topics,
+    tenants, tiered, topics,
 };
 
 /// The pages of a node.
@@ -69,6 +69,7 @@ async fn write(
         network::write(&sources, &mut page.text);
         requests::write(&sources, &mut page).await;
         quotas::write(&sources, &mut page).await;
+        tenants::write(&sources, &mut page).await;
         logs::write(&sources, &mut page.text).await;
         super::encryption::write(&sources, &mut page.text).await;
         tiered::write(&sources, &mut page).await;

@@ -86,6 +86,7 @@ const NOT_AT_ONCE: &[&str] = &[
     "ottla start",
     "ottla demo",
     "ottla doctor",
+    "ottla tenant",
     "ottla recover-quorum",
     "ottla registry",
     "ottla rest ",

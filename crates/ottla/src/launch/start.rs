@@ -158,6 +158,27 @@ fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
     serve_with(beginning, greeting, |_| std::future::pending())
 }
 
+/// Adds the settings of `--secure` and `--join`. The ID is that of the cluster that was joined.
+fn prepare(
+    env: &Env,
+    security: Option<Chosen>,
+    join: Option<String>,
+    mut settings: StaticConfig,
+) -> Result<(Option<Secure>, Option<String>, StaticConfig), StartError> {
+    let preparing = env.clone();
+    env.block_on(async move {
+        let secure = match security {
+            Some(chosen) => Some(Secure::prepare(&preparing, &mut settings, chosen).await?),
+            None => None,
+        };
+        let cluster_id = match join {
+            Some(address) => Some(join::join(&preparing, &address, &mut settings).await?),
+            None => None,
+        };
+        Ok((secure, cluster_id, settings))
+    })
+}
+
 /// Runs a node, and `clients` once it is ready. If they fail, the node is stopped.
 pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
     beginning: Beginning,
@@ -165,22 +186,12 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
     clients: impl FnOnce(Env) -> Clients,
 ) -> Result<(), StartError> {
     let began = Instant::now();
-    let Beginning { log, log_format, mut cluster_id, join, security, mut settings } = beginning;
+    let Beginning { log, log_format, cluster_id, join, security, settings } = beginning;
     let loggers = logging::start(log.as_deref(), log_format)?;
     let env = Env::os(&OsOptions::default()).map_err(StartError::Thread)?;
     member::check_mounted(env.files(), &settings)?;
-    let preparing = env.clone();
-    let prepared = env.block_on(async move {
-        let secure = match security {
-            Some(chosen) => Some(Secure::prepare(&preparing, &mut settings, chosen).await?),
-            None => None,
-        };
-        if let Some(address) = join {
-            cluster_id = Some(join::join(&preparing, &address, &mut settings).await?);
-        }
-        Ok::<_, StartError>((secure, cluster_id, settings))
-    });
-    let (secure, cluster_id, settings) = prepared?;
+    let (secure, joined_id, settings) = prepare(&env, security, join, settings)?;
+    let cluster_id = joined_id.or(cluster_id);
     let config = ServerConfig::new(settings)?;
     config.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
     refusals::check(&config)?;

@@ -133,7 +133,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
         idle,
         active: OnceCell::new(),
     });
-    let mut running = Running::in_node(host, &SERVICE);
+    let mut running = Running::in_node(host);
     let served: Arc<dyn Handler> = Arc::new(Served(Arc::clone(&beside)));
     let served = Attached::to(env, served, &beside.settings.attached);
     let handler = match users {

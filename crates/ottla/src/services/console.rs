@@ -226,12 +226,12 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             let make = move |cluster: &Cluster, login: &UserLogin| {
                 shared.of_user(cluster, login.authorization.clone())
             };
-            let users = Users::new(&own, users, logins, make);
+            let users = Users::new(&own, users, logins, make).with_tenants();
             (console, Arc::new(LoggedIn::new(users, REALM)))
         }
     };
     let (handler, hosts) = with_sign_on(&own, config, handler).map_err(start_error)?;
-    *running = Running::in_node(host, &SERVICE);
+    *running = Running::in_node(host);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&hosts, &[]), &handler).await?;
     running.also(own.spawn("console watch", console.keep_watch()));
     Ok(())

@@ -43,6 +43,8 @@ type Start = for<'a> fn(Host<'a>, &'a mut Running) -> BoxFuture<'a, Result<(), S
 /// The node that hosts a service.
 #[derive(Clone, Copy)]
 pub(crate) struct Host<'a> {
+    /// The name of the service that is being started.
+    pub(crate) service: &'static str,
     pub(crate) env: &'a Env,
     pub(crate) config: &'a ServerConfig,
     /// The node's Kafka listeners, by name.
@@ -86,7 +88,18 @@ impl Services {
                 let (schemas, connect) =
                     (find(schema_registry::SERVICE), find(connect_beside::SERVICE));
                 let sql = find(sql::SERVICE);
-                let host = Host { env, config, addresses, loggers, view, identity, schemas, connect, sql };
+                let host = Host {
+                    service: service.name,
+                    env,
+                    config,
+                    addresses,
+                    loggers,
+                    view,
+                    identity,
+                    schemas,
+                    connect,
+                    sql,
+                };
                 if let Err(error) = (service.start)(host, &mut running).await {
                     log_start_failure(config, &service, &error);
                 }

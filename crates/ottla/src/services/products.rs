@@ -142,9 +142,9 @@ impl Running {
     }
 
     /// The same for a service of a node, with the node's certificate and audit log.
-    pub(crate) fn in_node(host: Host<'_>, service: &Service) -> Self {
+    pub(crate) fn in_node(host: Host<'_>) -> Self {
         let mut running = Self::with_tls(settings::ssl_settings(host.config, ""));
-        running.audit = HttpAudit { service: service.name, log: host.identity.audit.clone() };
+        running.audit = HttpAudit { service: host.service, log: host.identity.audit.clone() };
         running
     }
 

@@ -8,13 +8,13 @@ use config::ServerConfig;
 use env::{Env, Task};
 use metadata::Image;
 use node::{BrokerView, Node};
-use push::{Host, Service};
+use push::{Host, Scheduler};
 use security::{Principal, Resource};
 
 use crate::services::http_access::own_client;
 
 pub(crate) struct Push {
-    service: Arc<Service>,
+    scheduler: Arc<Scheduler>,
     task: Task<()>,
 }
 
@@ -31,19 +31,19 @@ impl Push {
         let (view, addresses) = (node.broker_view()?, node.addresses());
         let host =
             Broker { env: env.clone(), config: config.clone(), addresses, view: view.clone() };
-        let service = Arc::new(Service::new(env, Box::new(host)));
-        let [measured, reported, running] = [(); 3].map(|()| Arc::clone(&service));
+        let scheduler = Arc::new(Scheduler::new(env, Box::new(host)));
+        let [measured, reported, running] = [(); 3].map(|()| Arc::clone(&scheduler));
         view.add_metrics(Box::new(move |text| measured.write_metrics(text)));
         view.report_push(Box::new(move |group| reported.report(group)));
         let task = env.spawn("push subscriptions", async move { running.run(view.changes).await });
-        Some(Push { service, task })
+        Some(Push { scheduler, task })
     }
 
     /// Lets open requests finish while the broker still takes their acknowledgements.
     pub(crate) async fn stop(self) {
         self.task.abort();
         _ = self.task.await;
-        self.service.stop().await;
+        self.scheduler.stop().await;
     }
 }
 

@@ -131,13 +131,17 @@ fn open(env: &Env, access: Access, schemas: SchemaRegistry, realm: &str) -> Arc<
         Access::Users { users, logins, .. } => {
             let make = move |cluster: &Cluster, login: &UserLogin| {
                 let mut schemas = schemas.clone();
+                // The proxy's own login would show a tenant the schemas of the cluster.
+                if cluster.known_tenant().is_some() {
+                    schemas.credentials = None;
+                }
                 // A password does not leave this machine.
                 if schemas.credentials.is_none() && is_here(&schemas.host) {
                     schemas.credentials = Some(login.authorization.clone());
                 }
                 Proxy::new(cluster, Settings { schema_registry: schemas })
             };
-            Arc::new(LoggedIn::new(Users::new(env, users, logins, make), realm))
+            Arc::new(LoggedIn::new(Users::new(env, users, logins, make).with_tenants(), realm))
         }
     }
 }
@@ -154,7 +158,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let access = access.await.map_err(start_error)?;
     let own = env.separate("rest").map_err(start_error)?;
     let handler = open(&own, access, schemas_here(config, schemas), REALM);
-    *running = Running::in_node(host, &SERVICE);
+    *running = Running::in_node(host);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await
 }
 

@@ -77,7 +77,7 @@ fn serve(arguments: &ProductArguments, listeners: &str) -> Result<(), StartError
     let access = Access::alone(&statics, "kafkastore.", brokers, &config.authentication_method);
     let access = access.map_err(StartError::Unsupported)?;
     run_alone(|env| async move {
-        let (registry, handler) = open(&env, access, settings, &config.authentication_realm);
+        let (registry, handler) = open(&env, access, settings, &config.authentication_realm, false);
         let named = (std::slice::from_ref(&config.host_name), &*config.allowed_origins);
         let mut running = Running::with_tls(tls);
         let listeners = ("listeners", &*config.listeners);
@@ -88,12 +88,13 @@ fn serve(arguments: &ProductArguments, listeners: &str) -> Result<(), StartError
     })
 }
 
-/// Makes a registry, and what answers for it.
+/// Makes a registry, and what answers for it. That of a node has one more for each tenant.
 fn open(
     env: &Env,
     access: Access,
     settings: Settings,
     realm: &str,
+    is_in_node: bool,
 ) -> (Registry, Arc<dyn Handler>) {
     match access {
         Access::Open(client) => {
@@ -101,9 +102,16 @@ fn open(
             (registry.clone(), Arc::new(registry))
         }
         Access::Users { own, users, logins } => {
-            let registry = Registry::new(&Cluster::new(env, own), settings);
+            let own = Cluster::new(env, own);
+            let registry = Registry::new(&own, settings);
             let shared = registry.clone();
-            let users = Users::new(env, users, logins, move |cluster, _| shared.for_user(cluster));
+            let users = Users::new(env, users, logins, move |cluster, _| {
+                match cluster.known_tenant().filter(|_| is_in_node) {
+                    Some(tenant) => shared.of_tenant(tenant).for_user(cluster),
+                    None => shared.for_user(cluster),
+                }
+            });
+            let users = if is_in_node { users.with_tenants() } else { users.of_same_tenant(&own) };
             (registry, Arc::new(LoggedIn::new(users, realm)))
         }
     }
@@ -142,8 +150,8 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     }
     let tls = settings::ssl_settings(config, "");
     settings.tls = Some(Arc::new(tls::Connector::new(tls)));
-    let (registry, handler) = open(&own, access, settings, REALM);
-    let mut running = Running::in_node(host, &SERVICE);
+    let (registry, handler) = open(&own, access, settings, REALM, true);
+    let mut running = Running::in_node(host);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
     announce(&registry, &running);
     *started = running;

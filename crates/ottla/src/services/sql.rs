@@ -350,7 +350,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let of_brokers =
         node.listeners.advertised.iter().find(|it| it.listener == node.listeners.inter_broker);
     let host_name = of_brokers.and_then(|it| it.host.as_deref()).filter(|host| !host.is_empty());
-    *running = Running::in_node(host, &SERVICE);
+    *running = Running::in_node(host);
     let listen = Listen { setting: BESIDE_BROKER, listeners, origins: &[], advertised, host_name };
     let address = listen.start(&own, &server, running).await?;
     attach(&own, server, address, running);

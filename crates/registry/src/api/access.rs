@@ -52,6 +52,11 @@ pub(super) async fn check(
     path: &[String],
     call: &mut Call,
 ) -> Result<(), Error> {
+    // An exporter would make the node connect to any address.
+    if rights.cluster().known_tenant().is_some() && path.first().is_some_and(|it| it == "exporters")
+    {
+        return Err(Error::ExportersOfTenant);
+    }
     check_path(rights, store, method, path, call).await?;
     if *method == Method::POST && need(method, path).1 == Resource::Subject {
         references::authorize_request(rights, store, path, call).await?;

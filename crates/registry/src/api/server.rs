@@ -20,7 +20,8 @@ pub(super) fn deployment() -> Response {
 }
 
 pub(super) async fn cluster_id(registry: &Registry) -> Result<Response, Error> {
-    let metadata = registry.cluster().metadata(Some(&[])).await.map_err(|source| Error::Store {
+    let cluster = registry.rights().map_or_else(|| registry.cluster(), |rights| rights.cluster());
+    let metadata = cluster.metadata(Some(&[])).await.map_err(|source| Error::Store {
         what: "the Kafka cluster is unavailable",
         source: source.into(),
     })?;

@@ -25,7 +25,7 @@ impl Metered {
     /// Has the request handled as far as is possible now, and counts the time that it takes on the
     /// thread; the time that it waits is free.
     pub(crate) fn time<T>(&mut self, handle: impl FnOnce() -> T) -> T {
-        let Some(limits) = self.limits.as_ref().filter(|limits| limits.request.is_some()) else {
+        let Some(limits) = self.limits.as_ref().filter(|limits| !limits.request.is_empty()) else {
             return handle();
         };
         let clock = &limits.quotas.0.clock;

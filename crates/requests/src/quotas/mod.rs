@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use env::{Clock, Instant};
-use metadata::{ClientQuotasImage, Image};
+use metadata::{ClientQuotasImage, Image, TenantLimits};
 use security::quota::{QuotaKind, QuotaRules, QuotaWindow, Sharers};
 use wire::Str;
 
@@ -21,6 +21,8 @@ pub(crate) use metered::Metered;
 use mutations::Bucket;
 pub use mutations::MutationQuota;
 use states::{States, Usage, lock};
+
+use crate::tenant::TenantConnections;
 
 /// The quotas of the cluster, and what clients have taken of them on this node. Cheap to clone.
 #[derive(Clone)]
@@ -33,6 +35,7 @@ struct Shared {
     rules: ArcSwap<Rules>,
     usages: Mutex<States<Usage>>,
     buckets: Mutex<States<Bucket>>,
+    tenant_connections: TenantConnections,
 }
 
 /// The quotas of an image, ordered for questions.
@@ -44,9 +47,10 @@ struct Rules {
 /// The quotas that hold for a client.
 pub struct ClientLimits {
     quotas: Quotas,
-    produce: Option<Limit>,
-    fetch: Option<Limit>,
-    request: Option<Limit>,
+    /// Each has the client's own quota, its tenant's, both or none.
+    produce: Vec<Limit>,
+    fetch: Vec<Limit>,
+    request: Vec<Limit>,
 }
 
 struct Limit {
@@ -77,6 +81,7 @@ impl Quotas {
             rules: ArcSwap::from_pointee(Rules { image, rules: QuotaRules::default() }),
             usages: Mutex::default(),
             buckets: Mutex::default(),
+            tenant_connections: TenantConnections::default(),
         }))
     }
 
@@ -88,16 +93,25 @@ impl Quotas {
         client_id: &Str,
     ) -> Option<Arc<ClientLimits>> {
         let rules = self.rules(image);
-        let limit = |kind| {
-            let (sharers, bound) = rules.rules.find(kind, user, client_id)?;
-            let (now_ms, window) = (self.now_ms(), self.0.window);
-            let usages = &mut lock(&self.0.usages);
-            let usage = usages.of(kind, sharers, |usage| usage.is_idle(now_ms, window));
-            Some(Limit { bound, usage })
+        let tenant = image.tenants.of_user(user).map(|tenant| &**tenant);
+        let limits = |kind, of_tenant: fn(&TenantLimits) -> Option<u64>| {
+            let of_tenant = tenant.and_then(|tenant| {
+                let all = Sharers { user: tenant.stored_user(""), client_id: Str::new() };
+                Some((all, of_tenant(&tenant.limits)? as f64))
+            });
+            let own = rules.rules.find_in(tenant, kind, user, client_id);
+            let limits = own.into_iter().chain(of_tenant).map(|(sharers, bound)| {
+                let (now_ms, window) = (self.now_ms(), self.0.window);
+                let usages = &mut lock(&self.0.usages);
+                let usage = usages.of(kind, sharers, |usage| usage.is_idle(now_ms, window));
+                Limit { bound, usage }
+            });
+            limits.collect::<Vec<_>>()
         };
-        let produce = limit(QuotaKind::Produce);
-        let (fetch, request) = (limit(QuotaKind::Fetch), limit(QuotaKind::Request));
-        let is_limited = produce.is_some() || fetch.is_some() || request.is_some();
+        let produce = limits(QuotaKind::Produce, |limits| limits.producer_byte_rate);
+        let fetch = limits(QuotaKind::Fetch, |limits| limits.consumer_byte_rate);
+        let request = limits(QuotaKind::Request, |limits| limits.request_percentage);
+        let is_limited = !(produce.is_empty() && fetch.is_empty() && request.is_empty());
         let quotas = self.clone();
         is_limited.then(|| Arc::new(ClientLimits { quotas, produce, fetch, request }))
     }
@@ -111,6 +125,15 @@ impl Quotas {
             QuotaUse { kind, sharers, rate, throttle_time_ms }
         });
         usages.collect()
+    }
+
+    /// The number of connections that the users of a tenant have.
+    pub fn connections_of(&self, tenant: &str) -> usize {
+        self.0.tenant_connections.count(tenant)
+    }
+
+    pub(crate) fn tenant_connections(&self) -> &TenantConnections {
+        &self.0.tenant_connections
     }
 
     /// The quotas of an image. The first request after a change orders them.
@@ -136,46 +159,57 @@ impl ClientLimits {
     /// never be sent.
     pub fn fetch_bytes_max(&self) -> i32 {
         let QuotaWindow { samples, sample_ms } = self.quotas.0.window;
-        self.fetch.as_ref().map_or(i32::MAX, |limit| {
+        self.fetch.iter().map(|limit| limit.bound).reduce(f64::min).map_or(i32::MAX, |bound| {
             let window_ms = u64::from(samples.saturating_sub(1)).saturating_mul(sample_ms);
             // The conversion saturates.
-            (limit.bound * window_ms as f64 / 1_000.0) as i32
+            (bound * window_ms as f64 / 1_000.0) as i32
         })
     }
 
     /// Counts the bytes of a response to a consumer. If they are too many, nothing is counted and
     /// the response must not be sent: the client has to wait for the time returned.
     pub fn fetch(&self, bytes: u64) -> Duration {
-        self.take(self.fetch.as_ref(), bytes as f64, true)
+        self.take(&self.fetch, bytes as f64, true)
     }
 
     /// Counts the bytes of a response that is sent in any case; returns the time to wait after it.
     pub fn fetched(&self, bytes: u64) -> Duration {
-        self.take(self.fetch.as_ref(), bytes as f64, false)
+        self.take(&self.fetch, bytes as f64, false)
     }
 
     /// Counts the time that the client's connection has taken for reading and writing since its
     /// last request.
     pub fn count_transfers(&self, connection: &net::Connection) {
-        if self.request.is_some() {
+        if !self.request.is_empty() {
             self.spent(connection.take_transfer_time());
         }
     }
 
     fn produced(&self, bytes: usize) -> Duration {
-        self.take(self.produce.as_ref(), bytes as f64, false)
+        self.take(&self.produce, bytes as f64, false)
     }
 
     /// Counts time on a thread. The wait is at most a sample long.
     fn spent(&self, time: Duration) -> Duration {
-        let wait = self.take(self.request.as_ref(), time.as_secs_f64() * 100.0, false);
+        let wait = self.take(&self.request, time.as_secs_f64() * 100.0, false);
         wait.min(Duration::from_millis(self.quotas.0.window.sample_ms))
     }
 
-    fn take(&self, limit: Option<&Limit>, value: f64, is_refused_above: bool) -> Duration {
-        let Some(Limit { bound, usage }) = limit else { return Duration::ZERO };
+    /// Counts against all of `limits`; the longest wait counts.
+    fn take(&self, limits: &[Limit], value: f64, is_refused_above: bool) -> Duration {
+        if limits.is_empty() {
+            return Duration::ZERO;
+        }
         let (now_ms, window) = (self.quotas.now_ms(), self.quotas.0.window);
-        let wait_ms = lock(usage).take(value, *bound, is_refused_above, now_ms, window);
+        let mut wait_ms = 0;
+        for (at, Limit { bound, usage }) in limits.iter().enumerate() {
+            let of_limit = lock(usage).take(value, *bound, is_refused_above, now_ms, window);
+            wait_ms = wait_ms.max(of_limit);
+            if is_refused_above && wait_ms > 0 {
+                limits[..at].iter().for_each(|it| lock(&it.usage).give_back(value, now_ms, window));
+                break;
+            }
+        }
         // The protocol has 31 bits for it.
         Duration::from_millis(wait_ms.min(i32::MAX as u64))
     }
@@ -189,7 +223,7 @@ impl fmt::Debug for Quotas {
 
 impl fmt::Debug for ClientLimits {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bound = |limit: &Option<Limit>| limit.as_ref().map(|limit| limit.bound);
+        let bound = |limits: &[Limit]| limits.iter().map(|limit| limit.bound).collect::<Vec<_>>();
         f.debug_struct("ClientLimits")
             .field("produce", &bound(&self.produce))
             .field("fetch", &bound(&self.fetch))

@@ -53,7 +53,8 @@ impl Quotas {
             return MutationQuota(None);
         }
         let (user, client_id) = (&context.principal.name, &context.client_id);
-        let found = self.rules(image).rules.find(QuotaKind::ControllerMutation, user, client_id);
+        let (tenant, kind) = (context.access.tenant(), QuotaKind::ControllerMutation);
+        let found = self.rules(image).rules.find_in(tenant, kind, user, client_id);
         MutationQuota(found.map(|(sharers, bound)| {
             let (now_ms, window) = (self.now_ms(), self.0.window);
             let bucket =

@@ -76,11 +76,15 @@ impl Usage {
             return 0;
         }
         if is_refused_above {
-            self.rate.record(-value, now_ms, window);
+            self.give_back(value, now_ms, window);
         }
         self.waits_ms.record(wait_ms as f64, now_ms, window);
         self.waits.record(1.0, now_ms, window);
         wait_ms
+    }
+
+    pub(super) fn give_back(&mut self, value: f64, now_ms: u64, window: QuotaWindow) {
+        self.rate.record(-value, now_ms, window);
     }
 
     pub(super) fn is_idle(&mut self, now_ms: u64, window: QuotaWindow) -> bool {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use metadata::ClientQuotasImage;
+use metadata::{ClientQuotasImage, Tenant};
 use wire::Str;
 
 /// What quotas limit.
@@ -123,6 +123,37 @@ impl QuotaRules {
         };
         let (user, client_id) = (named(of_user, user), named(of_client, client_id));
         Some((Sharers { user, client_id }, bound))
+    }
+
+    /// The same for a user of a tenant: the tenant's own quotas in the same order, then the defaults
+    /// of the cluster. A quota for a client id is not shared with other tenants.
+    pub fn find_in(
+        &self,
+        tenant: Option<&Tenant>,
+        kind: QuotaKind,
+        user: &Str,
+        client_id: &Str,
+    ) -> Option<(Sharers, f64)> {
+        let Some(tenant) = tenant else { return self.find(kind, user, client_id) };
+        let (bounds, any_user) = (&self.kinds[kind as usize], tenant.any_quota_user());
+        let levels = [(user, user), (&tenant.default_quota_user(), user), (&any_user, &any_user)];
+        for (stored, sharer) in levels {
+            for of_client in [Part::Named(client_id.clone()), Part::Default, Part::Any] {
+                let shared_id = match of_client {
+                    Part::Any => Str::new(),
+                    _ if client_id.is_empty() => continue,
+                    _ => client_id.detach(),
+                };
+                if let Some(bound) = bounds.get(&(Part::Named(stored.clone()), of_client)) {
+                    return Some((Sharers { user: sharer.detach(), client_id: shared_id }, *bound));
+                }
+            }
+        }
+        let (mut sharers, bound) = self.find(kind, user, client_id)?;
+        if sharers.user.is_empty() {
+            sharers.user = any_user;
+        }
+        Some((sharers, bound))
     }
 }
 

@@ -6,6 +6,7 @@ mod encode;
 mod expr;
 mod fill;
 mod message;
+mod names;
 mod shapes;
 mod stored;
 
@@ -15,6 +16,7 @@ use super::Area;
 use super::model::{Api, Message, snake_case};
 
 pub(crate) use fill::file as fill;
+pub(crate) use names::file as names;
 
 /// Returns the text of every generated file by its path.
 pub(crate) fn files(apis: &[Api], areas: &[Area]) -> Result<BTreeMap<String, String>, String> {

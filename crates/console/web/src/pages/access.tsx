@@ -3,6 +3,7 @@ import { Button, type Column, Destroy, EmptyState, Filter, FormDialog, go, Headi
 import { type Acl, Acls } from "./acls";
 import { type Quota, Quotas } from "./quotas";
 import { type RoleList, Roles } from "./roles";
+import { type Tenant, Tenants } from "./tenants";
 
 const Assistants = lazy(async () => (await import("./assistants")).AssistantsTab);
 
@@ -75,10 +76,11 @@ function Users({ users, rules, reload }: Access & { reload: () => void }) {
   );
 }
 
-const TABS: Record<string, string | undefined> = { roles: "Roles", users: "Users", quotas: "Quotas", assistants: "AI agents" };
+const TABS: Record<string, string | undefined> = { roles: "Roles", users: "Users", quotas: "Quotas", tenants: "Tenants", assistants: "AI agents" };
 
 export function AccessPage({ tab }: { tab: string | undefined }) {
   const { data, error, reload } = useData<Access>("access", 10_000);
+  const tenants = useData<{ tenants: Tenant[] }>("tenants", 30_000).data?.tenants ?? [];
   const current = TABS[tab ?? ""] ?? "ACLs";
   const note = (list: unknown[] | null | undefined) => (list ? String(list.length) : undefined);
   return (
@@ -91,6 +93,7 @@ export function AccessPage({ tab }: { tab: string | undefined }) {
           { name: "Roles", icon: "key", to: "/access/roles", note: note(data?.roles?.assignments) },
           { name: "Users", icon: "user", to: "/access/users", note: note(data?.users) },
           { name: "Quotas", icon: "gauge", to: "/access/quotas", note: note(data?.quotas) },
+          ...(tenants.length > 0 ? [{ name: "Tenants", icon: "user" as const, to: "/access/tenants", note: note(tenants) }] : []),
           { name: "AI agents", icon: "sparkles", to: "/access/assistants" },
         ]}
       />
@@ -101,6 +104,7 @@ export function AccessPage({ tab }: { tab: string | undefined }) {
           {current === "Roles" && (data.roles ? <Roles roles={data.roles} reload={reload} /> : <Acls acls={null} reload={reload} />)}
           {current === "Users" && <Users {...data} reload={reload} />}
           {current === "Quotas" && <Quotas quotas={data.quotas} reload={reload} />}
+          {current === "Tenants" && <Tenants tenants={tenants} />}
         </>
       )}
     </>

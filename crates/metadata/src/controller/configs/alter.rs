@@ -196,6 +196,8 @@ impl Controller {
             .filter(|name| !wanted.contains_key(name))
             // It cannot change, and the caller may not know that the controller has set it.
             .filter(|name| **name != *config::ENCRYPTION_KEY)
+            // A tool that replaces the brokers' settings does not mean to remove tenants.
+            .filter(|name| !is_broker || config::tenant::row(name).is_none())
             .map(|name| config_record(target.resource, name, None))
             .collect();
         self.check_change(target, &altered, &deleted)?;
@@ -236,6 +238,8 @@ impl Controller {
             }
         }
         validate(&self.settings, target.resource, &all, (!target.is_new).then_some(existing))?;
+        let changed: Vec<&ConfigRecord> = altered.iter().chain(deleted).collect();
+        self.check_tenant_configs(target.resource, &changed, &all)?;
         match target.is_new {
             true => Ok(()),
             false => self.check_existence(target.resource),

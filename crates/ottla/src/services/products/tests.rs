@@ -2,6 +2,7 @@
 
 mod bearer;
 mod permissions;
+mod tenants;
 
 use client::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern, Security};
 use config::{Origin, ServerConfig, StaticConfig};
@@ -67,9 +68,7 @@ async fn start(env: Env, more: &[(&str, &str)], tls: Option<tls::Connector>) -> 
         loggers: Loggers::none(),
     };
     let node = Node::start(&env, options).await.expect("the node starts");
-    let addresses = node.addresses();
-    let services =
-        Services::start(&env, &config, &node, &Loggers::none()).await;
+    let services = Services::start(&env, &config, &node, &Loggers::none()).await;
     World { env, node, services, tls }
 }
 

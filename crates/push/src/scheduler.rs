@@ -23,7 +23,7 @@ use crate::subscription::{Stopped, Subscription, URL, owner};
 const DELAY: Duration = Duration::from_millis(50);
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// The broker that runs the service.
+/// The broker that runs the scheduler.
 pub trait Host: Send + Sync {
     /// The metadata and the settings in force; `None` once the broker has stopped.
     fn state(&self) -> Option<(Arc<Image>, Arc<ServerConfig>)>;
@@ -36,7 +36,7 @@ pub trait Host: Send + Sync {
 }
 
 /// The push subscriptions of one broker. Without any, it has no thread, connection or timer.
-pub struct Service {
+pub struct Scheduler {
     env: Env,
     host: Box<dyn Host>,
     entries: Mutex<BTreeMap<Str, Entry>>,
@@ -57,9 +57,9 @@ struct Running {
 
 type Plan = Vec<(Str, Result<Subscription, Stopped>)>;
 
-impl Service {
+impl Scheduler {
     pub fn new(env: &Env, host: Box<dyn Host>) -> Self {
-        Service { env: env.clone(), host, entries: Mutex::default() }
+        Scheduler { env: env.clone(), host, entries: Mutex::default() }
     }
 
     /// Runs until the broker stops. `changes` signals changes of the metadata.

@@ -1,6 +1,6 @@
 """Queues with Apache Kafka's Java share consumer, on loopback.
 
-queues.py [SCENARIO ...]
+share_queues.py [SCENARIO ...]
 
 features  dead letters, back-off, delays, expiry, key order, priorities, the window and transactions, on one node
 faults    three nodes, each of which gets kill -9 in turn, under a producer and three workers

@@ -1,0 +1,85 @@
+//! The flags for the limits of a tenant.
+
+use super::Changes;
+use crate::backup::duration;
+use crate::user::parse_bytes;
+
+/// The limits of a tenant. Each also accepts `unlimited`, which is the default.
+#[derive(Debug, clap::Args)]
+pub struct Limits {
+    /// The produce quota of all its users together, per broker, in bytes per second, such as 50MB.
+    #[arg(long, value_name = "BYTES", value_parser = bytes)]
+    produce_rate: Option<Limit>,
+    /// The consume quota of all its users together, per broker, in bytes per second.
+    #[arg(long, value_name = "BYTES", value_parser = bytes)]
+    consume_rate: Option<Limit>,
+    /// The request quota: request handling time per broker, as a percentage of one thread.
+    #[arg(long, value_name = "PERCENT", value_parser = count)]
+    request_percentage: Option<Limit>,
+    /// The maximum number of connections per broker.
+    #[arg(long, value_name = "COUNT", value_parser = count)]
+    connections: Option<Limit>,
+    /// The maximum size of its replicas per broker, such as 500GB.
+    #[arg(long, value_name = "BYTES", value_parser = bytes)]
+    storage: Option<Limit>,
+    /// The maximum number of topics.
+    #[arg(long, value_name = "COUNT", value_parser = count)]
+    topics: Option<Limit>,
+    /// The maximum number of partitions.
+    #[arg(long, value_name = "COUNT", value_parser = count)]
+    partitions: Option<Limit>,
+    /// The maximum number of users.
+    #[arg(long, value_name = "COUNT", value_parser = count)]
+    users: Option<Limit>,
+    /// The maximum number of ACLs.
+    #[arg(long, value_name = "COUNT", value_parser = count)]
+    acls: Option<Limit>,
+    /// The longest retention that a topic can be given, such as 30d.
+    #[arg(long, value_name = "DURATION", value_parser = milliseconds)]
+    retention: Option<Limit>,
+    /// The largest `max.message.bytes` that a topic can be given.
+    #[arg(long, value_name = "BYTES", value_parser = bytes)]
+    message_size: Option<Limit>,
+}
+
+/// The value of a setting; `None` is unlimited.
+#[derive(Clone, Debug)]
+struct Limit(Option<String>);
+
+fn limit(text: &str, parse: fn(&str) -> Result<String, String>) -> Result<Limit, String> {
+    (text != "unlimited").then(|| parse(text)).transpose().map(Limit)
+}
+
+fn bytes(text: &str) -> Result<Limit, String> {
+    limit(text, |text| Ok(parse_bytes(text)?.to_string()))
+}
+
+fn milliseconds(text: &str) -> Result<Limit, String> {
+    limit(text, |text| Ok(duration(text)?.to_string()))
+}
+
+fn count(text: &str) -> Result<Limit, String> {
+    limit(text, |text| {
+        let count = text.parse::<u32>().map_err(|_| "expected a whole number or `unlimited`")?;
+        Ok(count.to_string())
+    })
+}
+
+impl Limits {
+    pub(super) fn changes(self) -> Changes {
+        let all = [
+            ("producer_byte_rate", self.produce_rate),
+            ("consumer_byte_rate", self.consume_rate),
+            ("request_percentage", self.request_percentage),
+            ("max.connections", self.connections),
+            ("max.storage.bytes", self.storage),
+            ("max.topics", self.topics),
+            ("max.partitions", self.partitions),
+            ("max.users", self.users),
+            ("max.acls", self.acls),
+            ("max.retention.ms", self.retention),
+            ("max.message.bytes", self.message_size),
+        ];
+        all.into_iter().filter_map(|(key, limit)| Some((key.to_owned(), limit?.0))).collect()
+    }
+}

@@ -1,0 +1,58 @@
+//! The tenants of a cluster, which are stored as the broker settings `tenant.NAME.SETTING`.
+
+use std::collections::BTreeMap;
+
+use wire::Str;
+
+use super::Admin;
+use crate::CallFuture;
+
+const BROKER: i8 = 4;
+
+/// A tenant as the cluster's operator sees it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TenantDescription {
+    pub name: String,
+    /// `active`, `suspended` or `deleted`.
+    pub state: String,
+    /// Its other settings.
+    pub settings: BTreeMap<String, String>,
+    /// Its topics that the client may describe, and their partitions.
+    pub topics: usize,
+    pub partitions: usize,
+}
+
+impl Admin {
+    /// Describes all tenants, sorted by name.
+    ///
+    /// # Errors
+    /// The client may not describe the brokers' settings.
+    pub fn describe_tenants(&self) -> CallFuture<'_, Vec<TenantDescription>> {
+        Box::pin(async move {
+            let mut tenants = BTreeMap::<String, TenantDescription>::new();
+            for (_, entries) in self.describe_configs(BROKER, &[Str::new()]).await? {
+                for entry in entries? {
+                    let named =
+                        entry.name.strip_prefix("tenant.").and_then(|it| it.split_once('.'));
+                    let (Some((name, key)), Some(value)) = (named, &entry.value) else { continue };
+                    let tenant = tenants.entry(name.to_owned()).or_default();
+                    name.clone_into(&mut tenant.name);
+                    match key {
+                        "state" => value.trim().clone_into(&mut tenant.state),
+                        _ => _ = tenant.settings.insert(key.to_owned(), value.to_string()),
+                    }
+                }
+            }
+            tenants.retain(|_, tenant| !tenant.state.is_empty());
+            let topics = if tenants.is_empty() { Vec::new() } else { self.list_topics().await? };
+            for topic in topics {
+                let owner = topic.name.as_ref().and_then(|name| name.split_once('.'));
+                if let Some(tenant) = owner.and_then(|(name, _)| tenants.get_mut(name)) {
+                    tenant.topics += 1;
+                    tenant.partitions += topic.partitions.len();
+                }
+            }
+            Ok(tenants.into_values().collect())
+        })
+    }
+}

@@ -1,0 +1,105 @@
+//! Every service of a node serves the user of a tenant within that tenant, or rejects it.
+
+use client::{Admin, ConfigChange};
+use env::Sim;
+use web::Method;
+use wire::Str;
+
+use super::permissions::super_user;
+use super::{OF_USERS, World, start};
+
+const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
+                     username=node password=\"of node\" user_node=\"of node\" \
+                     \"user_acme/admin\"=pw \"user_globex/admin\"=pw;";
+const NODE: &str = "node:of node";
+const ACME: &str = "acme/admin:pw";
+const GLOBEX: &str = "globex/admin:pw";
+
+fn with_tenants(test: impl AsyncFnOnce(World)) {
+    let sim = Sim::new(44);
+    let broker = sim.node("broker");
+    sim.block_on(async {
+        let users = [("listener.name.clients.plain.sasl.jaas.config", USERS)];
+        let world = start(broker.start(), &[&OF_USERS[..], &users].concat(), None).await;
+        let changes = ["acme", "globex"].into_iter().flat_map(|tenant| {
+            [("state", "active"), ("super.users", "User:admin")].map(|(key, value)| {
+                (config::tenant::setting_name(tenant, key).into(), ConfigChange::Set(value.into()))
+            })
+        });
+        let admin = Admin::new(&super_user(&world.env));
+        admin.alter_configs(4, &Str::new(), changes.collect()).await.expect("tenants");
+        test(world).await;
+    });
+}
+
+impl World {
+    /// Sends `METHOD PATH BODY` to a service.
+    async fn send(&self, service: &str, user: &str, request: &str) -> (u16, String) {
+        let mut parts = request.splitn(3, ' ');
+        let mut next = || parts.next().unwrap_or_default();
+        let method: Method = next().parse().expect("a method");
+        self.ask(self.port(service), Some(user), (method, next()), next()).await
+    }
+}
+
+#[test]
+fn each_tenant_has_its_own_schemas_and_ids() {
+    with_tenants(async |world| {
+        let all = [(NODE, "int"), (ACME, "string"), (GLOBEX, "long")];
+        for (user, kind) in all {
+            let request = format!(r#"POST /subjects/t-value/versions {{"schema":"\"{kind}\""}}"#);
+            let (status, body) = world.send("schemas", user, &request).await;
+            assert!(status == 200 && body.contains("\"id\":1"), "{body}");
+        }
+        for (user, kind) in all {
+            assert!(world.send("schemas", user, "GET /schemas/ids/1").await.1.contains(kind));
+        }
+        let change = r#"PUT /config {"compatibility":"NONE"}"#;
+        assert_eq!(world.send("schemas", ACME, change).await.0, 200);
+        assert!(world.send("schemas", GLOBEX, "GET /config").await.1.contains("BACKWARD"));
+        assert_eq!(world.send("schemas", ACME, "GET /exporters").await.0, 403);
+        assert_eq!(world.send("rest", ACME, "GET /topics").await, (200, "[]".to_owned()));
+    });
+}
+
+#[test]
+fn the_console_and_the_rest_proxy_show_a_tenant_its_own_topics() {
+    with_tenants(async |world| {
+        for (user, name) in [(NODE, "secret"), (NODE, "t"), (GLOBEX, "secret"), (ACME, "t")] {
+            let request = format!(r#"POST /api/topics {{"name":"{name}","partitions":1}}"#);
+            let (status, body) = world.send("console", user, &request).await;
+            assert!(status < 300, "{body}");
+        }
+        let record = r#"POST /api/topics/t/records {"value":{"text":"secret"}}"#;
+        assert_eq!(world.send("console", NODE, record).await.0, 200);
+        assert_eq!(world.send("rest", ACME, "GET /topics").await.1, r#"["t"]"#);
+        let pages = "overview topics topics/t topics/t/settings topics/t/records groups flow brokers \
+                     brokers/1/settings mirrors storage history metrics topic-policies access \
+                     assistants registry/subjects moves";
+        for page in pages.split(' ') {
+            let (status, body) = world.send("console", ACME, &format!("GET /api/{page}")).await;
+            let leaks = ["secret", "globex", "acme."].iter().any(|word| body.contains(word));
+            assert!(status == 200 && !leaks, "{page}: {status} {body}");
+        }
+        for page in ["tenants", "alerts", "connect/connectors", "sql/query?sql=SHOW%20TOPICS;"] {
+            let (status, body) = world.send("console", ACME, &format!("GET /api/{page}")).await;
+            assert!(status == 403 && body.contains("not available to tenants"), "{page}: {body}");
+        }
+        let (_, listed) = world.send("console", NODE, "GET /api/tenants").await;
+        assert!(
+            listed.contains("\"name\":\"globex\"") && listed.contains("\"topics\":1"),
+            "{listed}"
+        );
+    });
+}
+
+#[test]
+fn services_that_act_as_the_node_reject_tenants() {
+    with_tenants(async |world| {
+        let statement = r#"POST /ksql {"ksql":"SHOW TOPICS;"}"#;
+        for (service, request) in [("connect", "GET /connectors"), ("sql", statement)] {
+            let (status, body) = world.send(service, ACME, request).await;
+            assert!(status == 403 && body.contains("users of tenant acme"), "{service}: {body}");
+        }
+    });
+}
