@@ -45,7 +45,9 @@ impl Admin {
         Box::pin(async move {
             let named = |name: &Str| UserName { name: name.clone(), ..UserName::default() };
             let request = DescribeUserScramCredentialsRequest {
-                users: users.map(|users| users.iter().map(named).collect()),
+                // An empty list means all users, as null does. Apache Kafka never responds to a
+                // null list from a client that it denies.
+                users: Some(users.unwrap_or_default().iter().map(named).collect()),
                 ..DescribeUserScramCredentialsRequest::default()
             };
             let response = self.cluster.call_control(&request).await?;
