@@ -192,7 +192,8 @@ impl Stage<'_> {
         }
         workload::share_group::drain(self.plan, &cluster, history).await;
         if !replicas.until_in_sync(&cluster, IN_SYNC_MAX).await {
-            wrong(history, "replicas are out of sync long after the faults".to_owned());
+            let why = replicas::out_of_sync(&cluster, self.nodes.len()).await.unwrap_or_default();
+            wrong(history, format!("replicas are out of sync long after the faults: {why}"));
         }
         let kept = audit::read_everything(self.plan, &cluster, history).await;
         replicas.look();

@@ -164,7 +164,7 @@ impl<'a> Replicas<'a> {
     /// Waits until all replicas of all topics are in sync; returns false if that takes too long.
     pub(super) async fn until_in_sync(&self, cluster: &Cluster, limit: Duration) -> bool {
         let in_sync = async {
-            while !is_in_sync(cluster, self.nodes.len()).await {
+            while out_of_sync(cluster, self.nodes.len()).await.is_some() {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         };
@@ -172,18 +172,27 @@ impl<'a> Replicas<'a> {
     }
 }
 
-/// Tells whether every node says that all replicas are in sync. One that cannot reach the others may
-/// still say so long after.
-async fn is_in_sync(cluster: &Cluster, nodes: usize) -> bool {
+/// Returns the first reason to doubt that all replicas are in sync. Every node is asked: one that
+/// cannot reach the others may still call them in sync long after.
+pub(super) async fn out_of_sync(cluster: &Cluster, nodes: usize) -> Option<String> {
     let all_topics = MetadataRequest { topics: None, ..MetadataRequest::default() };
     for id in (1..).take(nodes) {
-        let Ok(node) = cluster.broker(id).await else { return false };
-        let Ok(metadata) = node.call(&all_topics).await else { return false };
-        let mut partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
-        let has_all = partitions.all(|it| it.error_code == 0 && it.isr_nodes.len() == nodes);
-        if metadata.topics.is_empty() || !has_all {
-            return false;
+        let metadata = match async { cluster.broker(id).await?.call(&all_topics).await }.await {
+            Ok(metadata) if metadata.topics.is_empty() => {
+                return Some(format!("n{id} has no topics"));
+            }
+            Ok(metadata) => metadata,
+            Err(error) => return Some(format!("n{id}: {error}")),
+        };
+        for topic in &metadata.topics {
+            let mut partitions = topic.partitions.iter();
+            if let Some(it) =
+                partitions.find(|it| it.error_code != 0 || it.isr_nodes.len() != nodes)
+            {
+                let (name, index) = (topic.name.as_deref().unwrap_or_default(), it.partition_index);
+                return Some(format!("n{id} has the ISR {:?} for {name}-{index}", it.isr_nodes));
+            }
         }
     }
-    true
+    None
 }
