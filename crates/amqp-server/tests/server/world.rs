@@ -123,6 +123,7 @@ async fn live(env: Env, plan: Plan, id: usize) {
         protocol: "SASL_PLAINTEXT".to_owned(),
         tls: tls::Settings::default(),
         mechanisms: vec!["PLAIN".to_owned()],
+        subject_claim: None,
     };
     let access = if plan.has_users {
         Access::Users(client(9094), logins)

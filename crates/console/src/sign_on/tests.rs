@@ -43,7 +43,9 @@ impl Handler for Liar {
                     let access = sign(&json!({"sub": id["sub"], "exp": now + 300}));
                     json!({"id_token": sign(&id), "access_token": access, "refresh_token": "r"})
                 }
-                ("/token", _) => return Response::new(400, JSON, r#"{"error":"invalid_grant"}"#),
+                ("/token", _) => {
+                    return Response::new(400, JSON, r#"{"error":"invalid_grant"}"#.to_owned());
+                }
                 _ => json!({
                     "issuer": ISSUER, "authorization_endpoint": format!("{ISSUER}/auth"),
                     "token_endpoint": format!("{ISSUER}/token"), "jwks_uri": format!("{ISSUER}/keys"),

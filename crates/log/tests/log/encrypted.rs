@@ -206,7 +206,7 @@ fn a_branch_and_its_parent_continue_in_segments_of_their_own() {
     };
     let plain = stage("plain").adopt(wire::Uuid([8; 16]), Arc::new(small()));
     assert!(matches!(plain, Err(Error::NoKey { .. })));
-    let mut branch = stage("branch").adopt(wire::Uuid([9; 16]), settings.clone()).unwrap();
+    let mut branch = stage("branch").adopt(wire::Uuid([9; 16]), settings).unwrap();
     assert_eq!(read_all(&branch), read_all(&parent)[..28]);
     fill(&mut branch, 1);
     assert_eq!(branch.active_segment_base_offset(), 56);
