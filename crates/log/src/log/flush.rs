@@ -70,9 +70,7 @@ impl FlushJob {
     pub fn run(&self) -> Result<(), Error> {
         self.home.check_open()?;
         if self.metadata_changed {
-            let path = self.home.path().join(PARTITION_METADATA_FILE);
-            let opened = self.home.dir.files().open(&path, OpenOptions::write());
-            self.home.checked(&path, opened.and_then(|file| file.sync_all()))?;
+            sync_topic_id(&self.home)?;
         }
         self.write_snapshots()?;
         for segment in &self.segments {
@@ -138,7 +136,22 @@ impl FlushJob {
     }
 }
 
+fn sync_topic_id(home: &Home) -> Result<(), Error> {
+    let path = home.path().join(PARTITION_METADATA_FILE);
+    let opened = home.dir.files().open(&path, OpenOptions::write());
+    home.checked(&path, opened.and_then(|file| file.sync_all()))
+}
+
 impl Log {
+    /// Comes before the recovery point rises without a flush: only a log whose recovery point is 0
+    /// loads with a torn `partition.metadata`.
+    pub(crate) fn prepare_recovery_point(&self, offset: i64) -> Result<(), Error> {
+        match self.recovery_point == 0 && offset > 0 && self.topic_id.is_some() {
+            true => sync_topic_id(self.home()),
+            false => Ok(()),
+        }
+    }
+
     /// Whether `flush.messages` asks for a flush now.
     pub fn is_flush_due(&self) -> bool {
         let unflushed = self.log_end_offset().saturating_sub(self.synced_offset());

@@ -205,6 +205,7 @@ impl Log {
         let Some(kept) = Segments::of(kept) else { return Ok(()) };
         let bytes = gone.iter().map(|segment| u64::from(segment.size())).sum::<u64>();
         let start = kept.first().base_offset;
+        self.prepare_recovery_point(start)?;
         self.advance_log_start_offset(start)?;
         self.shared.segments.store(Arc::new(kept));
         self.recovery_point = self.recovery_point.max(start);

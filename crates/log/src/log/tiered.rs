@@ -179,6 +179,7 @@ impl Log {
         if log_start_offset == offset {
             return Ok(());
         }
+        self.prepare_recovery_point(offset)?;
         let mut epochs = LeaderEpochs::from_entries(state.epochs.iter().copied());
         epochs.truncate_from_end(offset);
         epochs.truncate_from_start(log_start_offset);

@@ -97,6 +97,7 @@ impl Log {
     /// A file cannot be written.
     pub fn truncate_fully_and_start_at(&mut self, offset: i64, now_ms: i64) -> Result<(), Error> {
         self.home().check_open()?;
+        self.prepare_recovery_point(offset)?;
         self.lower_checkpointed(offset)?;
         let home = self.home().clone();
         self.cleaned_up_to.lower(offset, &home.dir, &self.topic_partition)?;

@@ -367,3 +367,18 @@ fn kafka_storage_4_4_a_segment_that_lost_its_end_is_the_last() {
         }
     });
 }
+
+#[test]
+fn a_log_that_starts_over_before_its_first_flush_keeps_its_topic_id_in_a_power_loss() {
+    for seed in 0..32 {
+        let (world, settings) = (World::sim(seed), Arc::new(small()));
+        let (dirs, mut log) = world.start().log(&settings);
+        log.truncate_fully_and_start_at(50, 0).unwrap();
+        checkpoint(&mut log);
+        drop((dirs, log));
+        let World::Sim { node } = &world else { unreachable!() };
+        node.power_loss();
+        let (_dirs, log) = world.start().log(&settings);
+        assert_eq!(log.topic_id(), Some(TOPIC_ID), "seed {seed}");
+    }
+}
