@@ -70,6 +70,10 @@ fn no_seed_with_encryption_breaks_an_invariant() {
 fn no_seed_that_once_failed_breaks_an_invariant() {
     // Small chunks kept a large one out of the cache.
     succeeds(sim(&["--tiered", "--seed", "149"]));
+    // A follower that was rebuilt before its first flush lost its topic ID in a power loss.
+    succeeds(sim(&["--tiered", "--seed", "1331"]));
+    // Chunks of replaced segments held up the queue of a full cache.
+    succeeds(sim(&["--tiered", "--seed", "1606"]));
 }
 
 #[test]

@@ -32,6 +32,9 @@ const INDEX_BYTES_MAX: usize = 64 << 20;
 const UNREAD_GRACE: Duration = Duration::from_secs(2);
 /// How long a chunk keeps its place in the queue after a reader last asked for it.
 const QUEUE_GRACE: Duration = Duration::from_secs(1);
+/// How long it holds up those behind it. A waiting reader asks every 20 ms; one that does not has
+/// left, or compaction has replaced its segment.
+const QUEUE_HOLD: Duration = Duration::from_millis(100);
 
 /// What is needed to read a segment.
 #[derive(Debug)]
@@ -175,7 +178,9 @@ impl Cache {
         let mut queue = locked(&self.queue);
         queue.retain(|queued| now <= queued.asked + QUEUE_GRACE);
         let place = queue.iter().position(|queued| queued.id == id);
-        let ahead = queue.iter().take(place.unwrap_or(usize::MAX)).map(|queued| queued.bytes);
+        let ahead = queue.iter().take(place.unwrap_or(usize::MAX));
+        let ahead =
+            ahead.filter(|queued| now <= queued.asked + QUEUE_HOLD).map(|queued| queued.bytes);
         let taken = pinned.map(|slot| slot.bytes).chain(ahead);
         let (count, taken) = taken.fold((0, 0), |(count, sum), bytes| (count + 1, sum + bytes));
         let share = if depth > 1 { 2 } else { 1 };
