@@ -1,210 +1,31 @@
-"""Roles, LDAP, OpenID Connect and the audit topic, on a controller and two brokers, with librdkafka as the client."""
+"""Roles, LDAP, OpenID Connect and the audit topic, against real servers."""
 
 import base64
-import contextlib
 import json
-import os
-import pathlib
-import shutil
-import ssl
-import subprocess
 import time
-import urllib.error
-import urllib.request
-from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any
 
-from certificates import Authority, openssl
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
-from confluent_kafka.admin import AdminClient, NewTopic
-from nodes import CACHE, Ottla, free_port, fresh
-from slapd import ODD_NAME, SEARCHER, SIZE_LIMIT, SUFFIX, Slapd, wait_for_port
-
-HERE = pathlib.Path(__file__).resolve().parent
-RUN = CACHE / "run" / "identity"
-LDAP_HANDLER = "io.confluent.security.auth.provider.ldap.LdapAuthenticateCallbackHandler"
-SERVICES = ("schema.registry", "rest.proxy", "connect", "ksql", "console")
-Settings = dict[str, Any]
-
-
-def check(what: str, found: object, expected: object) -> None:
-    if found != expected:
-        raise AssertionError(f"{what}: expected {expected!r}, found {found!r}")
-    print(f"ok  {what}", flush=True)
-
-
-def eventually(what: str, look: Callable[[], object], expected: object) -> None:
-    end = time.monotonic() + 60
-    while (found := look()) != expected and time.monotonic() < end:
-        time.sleep(0.3)
-    check(what, found, expected)
-
-
-class Cluster:
-    """Clients log in at the listener CLIENTS. The nodes and the administrator are anonymous super users at INTERNAL."""
-
-    def __init__(self, name: str, of_brokers: list[Settings], authority: Authority) -> None:
-        self.trust = ssl.create_default_context(cafile=authority.certificate)
-        self.internal = [free_port() for _ in of_brokers]
-        self.ports = [{service: free_port() for service in (*SERVICES, "metrics")} for _ in of_brokers]
-        self.controller = Ottla(RUN / name / "controller")
-        shared = {
-            "controller.quorum.voters": f"9@127.0.0.1:{self.controller.controller_port}",
-            "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
-            "inter.broker.listener.name": "INTERNAL",
-            "super.users": "User:ANONYMOUS;Group:admins",
-            "audit.log.topic": "audit",
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        }
-        self.controller.settings = {
-            **shared,
-            "node.id": 9,
-            "process.roles": "controller",
-            "metrics.listeners": " ",
-            "listeners": f"CONTROLLER://127.0.0.1:{self.controller.controller_port}",
-        }
-        self.brokers = [
-            Ottla(
-                RUN / name / str(at),
-                {
-                    **shared,
-                    "node.id": at + 1,
-                    "process.roles": "broker",
-                    "listeners": f"CLIENTS://127.0.0.1:{{port}},INTERNAL://127.0.0.1:{self.internal[at]}",
-                    **{
-                        f"{service}.listeners": f"http://127.0.0.1:{port}" if at == 0 or service == "metrics" else " "
-                        for service, port in self.ports[at].items()
-                    },
-                    **own,
-                },
-            )
-            for at, own in enumerate(of_brokers)
-        ]
-
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        try:
-            for node in (self.controller, *self.brokers):
-                node.start()
-            for node in self.brokers:
-                node.wait_ready(120)
-            yield
-        finally:
-            for node in (*self.brokers, self.controller):
-                node.stop(kill=True)
-
-    def ottla(self, *words: str) -> str:
-        done = subprocess.run(
-            [Ottla.binary(), *words, "--server", f"127.0.0.1:{self.internal[0]}"],
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        return done.stdout + done.stderr
-
-    def client(self, login: Settings, broker: int = 0) -> Settings:
-        return {
-            "bootstrap.servers": self.brokers[broker].bootstrap,
-            "security.protocol": "SASL_PLAINTEXT",
-            "log_level": 0,
-            **login,
-        }
-
-    def http(
-        self, service: str, path: str, authorization: str, body: object = None, broker: int = 0
-    ) -> tuple[int, str]:
-        headers = {"Authorization": authorization, "Content-Type": "application/json"}
-        data = None if body is None else json.dumps(body).encode()
-        request = urllib.request.Request(f"http://127.0.0.1:{self.ports[broker][service]}{path}", data, headers)
-        try:
-            with urllib.request.urlopen(request, timeout=60) as response:
-                return response.status, response.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
-
-    def metric(self, name: str, broker: int = 0) -> float:
-        lines = self.http("metrics", "/metrics", "", broker=broker)[1].splitlines()
-        return next(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(name))
-
-    def has_event(self, **fields: object) -> bool:
-        command = [
-            Ottla.binary(),
-            "kafka-console-consumer",
-            "--bootstrap-server",
-            f"127.0.0.1:{self.internal[0]}",
-            "--topic",
-            "audit",
-            "--partition",
-            "0",
-            "--offset",
-            "earliest",
-            "--timeout-ms",
-            "1000",
-        ]
-        lines = subprocess.run(command, capture_output=True, text=True, check=False).stdout.splitlines()
-        return any(fields.items() <= json.loads(line).items() for line in lines)
-
-
-def create(client: Settings, topic: str) -> str:
-    """CreateTopics, which the controller decides."""
-    admin = AdminClient(client)
-    try:
-        admin.create_topics([NewTopic(topic, 1, 2)])[topic].result(60)
-    except KafkaException as error:
-        return str(error.args[0].name())
-    return "created"
-
-
-def produce(producer: Producer, topic: str) -> str:
-    outcomes: list[str] = []
-    try:
-        producer.produce(
-            topic, b"value", on_delivery=lambda error, _: outcomes.append(error.name() if error else "written")
-        )
-    except KafkaException as error:
-        return str(error.args[0].name())
-    producer.flush(60)
-    return outcomes[0]
-
-
-def log_in(client: Settings) -> str:
-    errors: list[KafkaError] = []
-    admin = AdminClient({**client, "error_cb": errors.append})
-    for _ in range(60):
-        with contextlib.suppress(KafkaException):
-            admin.list_topics(timeout=1)
-            return "accepted"
-        admin.poll(0)
-        if errors:
-            return "refused" if errors[0].code() == KafkaError._AUTHENTICATION else "disconnected"
-    return "no answer"
-
-
-def plain(name: str, password: str | None = None) -> Settings:
-    return {"sasl.mechanism": "PLAIN", "sasl.username": name, "sasl.password": password or f"of {name}"}
-
-
-def basic(name: str, password: str) -> str:
-    return "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()
-
-
-def truststore(authority: Authority) -> pathlib.Path:
-    """A PKCS#12 file with the password `trust`."""
-    file = authority.certificate.with_suffix(".p12")
-    openssl(
-        "pkcs12",
-        "-export",
-        "-in",
-        authority.certificate,
-        "-inkey",
-        authority.key,
-        "-out",
-        file,
-        "-passout",
-        "pass:trust",
-    )
-    return file
+from certificates import Authority
+from confluent_kafka import Consumer, Producer
+from identity_cluster import (
+    RUN,
+    Cluster,
+    Settings,
+    basic,
+    check,
+    create,
+    eventually,
+    ldap_settings,
+    log_in,
+    plain,
+    plain_error,
+    produce,
+    truststore,
+)
+from nodes import free_port, fresh
+from provider import Provider
+from slapd import ODD_NAME, SUFFIX, Slapd
+from tenant_logins import tenants
 
 
 def roles(cluster: Cluster) -> None:
@@ -291,13 +112,7 @@ def ldap(authority: Authority) -> None:
     settings = {
         "sasl.enabled.mechanisms": "PLAIN",
         "authentication.method": "BASIC",
-        "listener.name.clients.plain.sasl.server.callback.handler.class": LDAP_HANDLER,
-        "ldap.java.naming.security.principal": SEARCHER,
-        "ldap.java.naming.security.credentials": "of search",
-        "ldap.user.search.base": f"ou=users,{SUFFIX}",
-        "ldap.group.search.base": f"ou=groups,{SUFFIX}",
-        "ldap.search.page.size": SIZE_LIMIT - 1,
-        "ldap.refresh.interval.ms": 500,
+        **ldap_settings(slapd),
         "ldap.retry.timeout.ms": 8000,
         "ldap.com.sun.jndi.ldap.connect.timeout": 3000,
         "ldap.com.sun.jndi.ldap.read.timeout": 3000,
@@ -311,11 +126,10 @@ def ldap(authority: Authority) -> None:
         "ldap.ssl.keystore.password": "hidden",
     }
     by_users = {
-        "ldap.java.naming.provider.url": f"ldap://127.0.0.1:{slapd.port}",
         "ldap.search.mode": "USERS",
         "ldap.user.memberof.attribute.pattern": "cn=(.*),ou=groups,.*",
     }
-    cluster = Cluster("ldap", [settings | over_tls, settings | by_users], authority)
+    cluster = Cluster("ldap", [settings | over_tls, settings | by_users])
     try:
         with cluster.running():
             for name, password, expected in [
@@ -333,6 +147,8 @@ def ldap(authority: Authority) -> None:
                     [log_in(cluster.client(plain(name, password), at)) for at in (0, 1)],
                     [expected] * 2,
                 )
+            errors = [plain_error(cluster.brokers[0].port, "Ann", password) for password in ("of Ann", "")]
+            check("an empty password is refused, though the server would accept it", errors, [0, 58])
             statuses = [cluster.http("rest.proxy", "/topics", basic("Ann", password))[0] for password in ("of Ann", "")]
             check("HTTP takes the password, and no empty one", statuses, [200, 401])
             roles(cluster)
@@ -346,7 +162,7 @@ def ldap(authority: Authority) -> None:
             "ldap.ssl.keystore.password": "",
             "ldap.ssl.key.password": "hidden",
         }
-        cluster = Cluster("wrong", [settings | over_tls | strangers, settings | over_tls | unpaged], authority)
+        cluster = Cluster("wrong", [settings | over_tls | strangers, settings | over_tls | unpaged])
         with cluster.running():
             check("an untrusted server gets no password", log_in(cluster.client(plain("Ann"))), "disconnected")
             check("a part of the groups is not used", cluster.metric("ottla_ldap_group_members", 1), 0)
@@ -355,25 +171,11 @@ def ldap(authority: Authority) -> None:
         slapd.stop()
 
 
-def tokens(cluster: Cluster, issuer: str, authority: Authority) -> None:
-    def fetch(client: str, resource: str = "kafka") -> str:
-        form = f"grant_type=client_credentials&resource=urn:{resource}".encode()
-        request = urllib.request.Request(f"{issuer}/token", form, {"Authorization": basic(client, "secret")})
-        with urllib.request.urlopen(request, context=cluster.trust) as response:
-            return str(json.load(response)["access_token"])
-
+def tokens(cluster: Cluster, provider: Provider) -> None:
     def application(client: str) -> Settings:
-        return cluster.client(
-            {
-                "sasl.mechanism": "OAUTHBEARER",
-                "sasl.oauthbearer.method": "oidc",
-                "https.ca.location": str(authority.certificate),
-                "sasl.oauthbearer.client.id": client,
-                "sasl.oauthbearer.client.secret": "secret",
-                "sasl.oauthbearer.token.endpoint.url": f"{issuer}/token",
-            }
-        )
+        return cluster.client(provider.login(client))
 
+    fetch = provider.token
     old, issued = fetch("app.billing"), time.monotonic()
     cluster.ottla("role", "grant", "ResourceOwner", "--to", "Group:billing", "--prefix", "billing.")
     check(
@@ -421,73 +223,23 @@ def tokens(cluster: Cluster, issuer: str, authority: Authority) -> None:
 
 
 def oidc(authority: Authority) -> None:
-    programs = CACHE / "identity"
-    programs.mkdir(parents=True, exist_ok=True)
-    for name in ("package.json", "provider.mjs", "sign_on.mjs"):
-        shutil.copy(HERE / name, programs)
-    subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund"], cwd=programs, check=True)
-    port, identity = free_port(), authority.sign("provider")
-    issuer, console = f"https://127.0.0.1:{port}", f"https://127.0.0.1:{free_port()}"
-    module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
-    jaas = f'{module} required ssl.truststore.location="{authority.certificate}";'
-    settings = {
-        "sasl.enabled.mechanisms": "OAUTHBEARER",
-        "authentication.method": "BEARER",
-        "confluent.oauth.groups.claim.name": "groups",
-        "listener.name.clients.oauthbearer.sasl.jaas.config": jaas,
-        "sasl.oauthbearer.jwks.endpoint.url": f"{issuer}/jwks",
-        "sasl.oauthbearer.expected.issuer": issuer,
-        "sasl.oauthbearer.expected.audience": "kafka",
-    }
-    sign_on = {
-        "console.listeners": console,
-        "ssl.keystore.location": authority.sign("console"),
-        "console.oidc.issuer": issuer,
-        "console.oidc.client.id": "console",
-        "console.oidc.client.secret": "a secret:+%",
-        "console.oidc.redirect.url": f"{console}/auth/callback",
-        "console.oidc.scope": "openid kafka",
-        "console.oidc.authorization.parameters": "resource=urn:kafka",
-        "console.oidc.ssl.truststore.location": truststore(authority),
-        "console.oidc.ssl.truststore.password": "trust",
-    }
-    cluster = Cluster("oidc", [settings | sign_on, settings], authority)
-    command = [
-        "node",
-        "provider.mjs",
-        str(port),
-        f"{console}/auth/callback",
-        str(identity.with_suffix(".key")),
-        str(identity.with_suffix(".crt")),
-    ]
-    with (RUN / "provider.log").open("wb") as log:
-        provider = subprocess.Popen(command, cwd=programs, stdout=log, stderr=log)
-    try:
-        wait_for_port(port)
-        with cluster.running():
-            tokens(cluster, issuer, authority)
-            browser = os.environ.get("CHROMIUM") or shutil.which("chromium-headless-shell") or "chromium"
-            done = subprocess.run(
-                ["node", "sign_on.mjs", console, str(RUN / "roles.png")],
-                cwd=programs,
-                env={**os.environ, "CHROMIUM": browser},
-                check=False,
-            )
-            check("single sign-on in Chromium", done.returncode, 0)
-            eventually(
-                "the audit topic has the console's change",
-                lambda: cluster.has_event(
-                    service="console", principal="User:root.admins", method="POST", path="/api/access/roles"
-                ),
-                True,
-            )
-    finally:
-        provider.kill()
-        provider.wait()
+    provider = Provider(authority)
+    settings = provider.broker_settings()
+    cluster = Cluster("oidc", [settings | provider.console_settings(), settings])
+    with provider.running(), cluster.running():
+        tokens(cluster, provider)
+        check("single sign-on in Chromium", provider.sign_on("cluster"), 0)
+        eventually(
+            "the audit topic has the console's change",
+            lambda: cluster.has_event(
+                service="console", principal="User:root.admins", method="POST", path="/api/access/roles"
+            ),
+            True,
+        )
 
 
 def main(names: list[str]) -> None:
-    suites = {"ldap": ldap, "oidc": oidc}
+    suites = {"ldap": ldap, "oidc": oidc, "tenants": tenants}
     authority = Authority(fresh(RUN) / "certificates")
     for name in names or suites:
         suites[name](authority)

@@ -1,4 +1,4 @@
-"""Runs the suites for LDAP and OpenID Connect: `run.py [ldap] [oidc]`.
+"""Runs the suites for LDAP and OpenID Connect: `run.py [ldap] [oidc] [tenants]`.
 
 The directory is OpenLDAP's slapd, the provider npm's oidc-provider, and the browser chromium-headless-shell."""
 

@@ -1,9 +1,9 @@
-// Single sign-on to the console in Chromium: sign_on.mjs CONSOLE_URL SCREENSHOT
+// Single sign-on to the console in Chromium: sign_on.mjs cluster|tenant CONSOLE_URL SCREENSHOT
 
 import assert from "node:assert/strict";
 import { chromium } from "playwright-core";
 
-const [url, screenshot] = process.argv.slice(2);
+const [scenario, url, screenshot] = process.argv.slice(2);
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ["--disable-gpu", "--disable-background-networking"] });
 
 /** Opens a page of the console, and signs in at the provider. Returns the page and the callback's address. */
@@ -25,13 +25,27 @@ async function signIn(user, path) {
 
 const status = (page, path) => page.evaluate(async (to) => (await fetch(to)).status, path);
 
-try {
-  const { page: admin, callback } = await signIn("root.admins", "/access/roles");
+async function grantToSupport(admin) {
   await admin.getByRole("button", { name: "Grant role" }).click();
   await admin.getByLabel("Principal").fill("Group:support");
   await admin.getByLabel("Name or prefix").fill("billing.");
   await admin.getByRole("button", { name: "Grant", exact: true }).click();
   await admin.getByText("Group:support", { exact: true }).waitFor();
+}
+
+async function inTenant() {
+  const { page: admin } = await signIn("acme~root.owners", "/access/roles");
+  await grantToSupport(admin);
+  await admin.getByText("acme/root.owners").waitFor();
+  await admin.screenshot({ path: screenshot });
+  const topics = async (user) => (await signIn(user, "/topics")).page.evaluate(async () => (await fetch("/api/topics")).text());
+  assert.match(await topics("acme~ann.support"), /"billing\.by-token"/);
+  assert.doesNotMatch(await topics("globex~ann.support"), /billing/, "the role holds only in its tenant");
+}
+
+async function inCluster() {
+  const { page: admin, callback } = await signIn("root.admins", "/access/roles");
+  await grantToSupport(admin);
   await admin.getByText("root.admins").waitFor();
   await admin.screenshot({ path: screenshot });
   const session = (await admin.context().cookies(url)).find(({ name }) => name === "__Host-ottla_session");
@@ -57,6 +71,10 @@ try {
   await admin.context().addCookies([session]);
   assert.equal(await status(admin, "/api/access"), 401, "the cookie is of no use after signing out");
   assert.equal((await admin.goto(callback)).status(), 401, "a callback cannot be replayed");
+}
+
+try {
+  await { cluster: inCluster, tenant: inTenant }[scenario]();
 } finally {
   await browser.close();
 }

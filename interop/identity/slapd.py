@@ -1,24 +1,43 @@
 """OpenLDAP's server on loopback, with mutual TLS and a size limit that needs paging.
 
-It needs Debian's packages slapd and ldap-utils: installed, or unpacked into the directory that SLAPD_ROOT names."""
+Debian's packages are unpacked into the cache: installing slapd would start it as a service."""
 
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import subprocess
 import time
 
 from certificates import Authority
-from nodes import free_port
+from nodes import CACHE, free_port
 
-ROOT = pathlib.Path(os.environ.get("SLAPD_ROOT", "/"))
+ROOT = CACHE / "slapd"
 SUFFIX = "dc=example,dc=com"
 SEARCHER = f"cn=search,{SUFFIX}"
 #: The most entries of one search or page.
 SIZE_LIMIT = 10
 #: Has every character that is special in a filter.
 ODD_NAME = "o(d*d)"
+
+
+def install() -> dict[str, str]:
+    """Unpacks the server, its tools and the libraries that the host lacks. Returns their environment."""
+    if not ROOT.exists():
+        unpacked = CACHE / "slapd.partial"
+        shutil.rmtree(unpacked, ignore_errors=True)
+        unpacked.mkdir(parents=True)
+        command = ["apt-get", "install", "--simulate", "--reinstall", "--no-install-recommends", "slapd", "ldap-utils"]
+        plan = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
+        packages = [line.split()[1] for line in plan.splitlines() if line.startswith("Inst ")]
+        subprocess.run(["apt-get", "download", "-qq", *packages], cwd=unpacked, check=True)
+        for package in list(unpacked.glob("*.deb")):
+            subprocess.run(["dpkg-deb", "--extract", package, unpacked], check=True)
+            package.unlink()
+        unpacked.rename(ROOT)
+    libraries = [*ROOT.glob("usr/lib/*-linux-gnu"), *ROOT.glob("lib/*-linux-gnu")]
+    return {**os.environ, "LD_LIBRARY_PATH": ":".join(map(str, libraries))}
 
 
 def user(common_name: str, name: str) -> str:
@@ -43,6 +62,7 @@ def wait_for_port(port: int) -> None:
 class Slapd:
     def __init__(self, folder: pathlib.Path, authority: Authority) -> None:
         self.folder, self.port, self.tls_port = folder, free_port(), free_port()
+        self.environment = install()
         (folder / "data").mkdir(parents=True)
         identity = authority.sign("slapd")
         schemas = "".join(
@@ -87,7 +107,9 @@ overlay memberof
         urls = f"ldap://127.0.0.1:{self.port} ldaps://127.0.0.1:{self.tls_port}"
         with (self.folder / "slapd.log").open("ab") as log:
             self.process = subprocess.Popen(
-                [ROOT / "usr/sbin/slapd", "-f", self.folder / "slapd.conf", "-h", urls, "-d", "0"], stderr=log
+                [ROOT / "usr/sbin/slapd", "-f", self.folder / "slapd.conf", "-h", urls, "-d", "0"],
+                stderr=log,
+                env=self.environment,
             )
         wait_for_port(self.port)
 
@@ -105,6 +127,7 @@ overlay memberof
                 "root",
             ],
             input=ldif,
+            env=self.environment,
             text=True,
             check=True,
             stdout=subprocess.DEVNULL,

@@ -169,7 +169,7 @@ pub(super) const STEPS: &[Step] = &[
     suite(
         "identity",
         "interop --identity",
-        &[PYTHON, NODE, OPENSSL, Chromium, Commands("slapd ldapmodify")],
+        &[PYTHON, NODE, OPENSSL, Chromium, Commands("apt-get dpkg-deb")],
     ),
     suite("amqp", "interop --amqp", &[KAFKA, NODE, GO, CONDA, OPENSSL]),
     suite(
