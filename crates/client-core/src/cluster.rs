@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use env::Env;
 use tokio::sync::Mutex;
-use wire::extension::TENANT_TAG;
+use wire::extension::{PRINCIPAL_TAG, TENANT_TAG};
 use wire::messages::{
     DescribeClusterRequest, DescribeClusterResponse, FindCoordinatorRequest, MetadataRequest,
     MetadataResponse, metadata_request::MetadataRequestTopic,
@@ -87,7 +87,14 @@ struct Inner {
     config: ClientConfig,
     client_id: Str,
     state: Mutex<State>,
-    tenant: OnceLock<Option<Str>>,
+    sender: OnceLock<Sender>,
+}
+
+/// Who the brokers take this client for. Apache Kafka's say neither.
+#[derive(Debug, Default)]
+struct Sender {
+    tenant: Option<Str>,
+    principal: Option<Str>,
 }
 
 #[derive(Debug, Default)]
@@ -109,7 +116,7 @@ impl Cluster {
             config,
             client_id,
             state,
-            tenant: OnceLock::new(),
+            sender: OnceLock::new(),
         }))
     }
 
@@ -134,25 +141,34 @@ impl Cluster {
     /// No broker responds.
     pub fn tenant(&self) -> CallFuture<'_, Option<Str>> {
         Box::pin(async move {
-            if let Some(tenant) = self.0.tenant.get() {
-                return Ok(tenant.clone());
+            if let Some(sender) = self.0.sender.get() {
+                return Ok(sender.tenant.clone());
             }
-            let tenant = match self.describe_own_cluster(false).await {
+            let sender = match self.describe_own_cluster(false).await {
                 Ok(response) => {
-                    let mut tags = response.unknown_tagged_fields.as_slice().iter();
-                    let name = tags.find(|(tag, _)| *tag == TENANT_TAG);
-                    name.map(|(_, name)| Str::copy_from(&String::from_utf8_lossy(name)))
+                    let text = |wanted| {
+                        let mut tags = response.unknown_tagged_fields.as_slice().iter();
+                        let name = tags.find(|(tag, _)| *tag == wanted);
+                        name.map(|(_, name)| Str::copy_from(&String::from_utf8_lossy(name)))
+                    };
+                    Sender { tenant: text(TENANT_TAG), principal: text(PRINCIPAL_TAG) }
                 }
-                Err(Error::Unsupported(_)) => None,
+                Err(Error::Unsupported(_)) => Sender::default(),
                 Err(error) => return Err(error),
             };
-            Ok(self.0.tenant.get_or_init(|| tenant).clone())
+            Ok(self.0.sender.get_or_init(|| sender).tenant.clone())
         })
     }
 
     /// What [`Cluster::tenant`] has returned; `None` also before that.
     pub fn known_tenant(&self) -> Option<&Str> {
-        self.0.tenant.get()?.as_ref()
+        self.0.sender.get()?.tenant.as_ref()
+    }
+
+    /// The name of the user's principal, once [`Cluster::tenant`] has returned. It can differ from
+    /// the name that the user logs in with: LDAP spells it, and a tenant adds its prefix.
+    pub(crate) fn known_principal(&self) -> Option<&Str> {
+        self.0.sender.get()?.principal.as_ref()
     }
 
     /// The "authorized operations" on the cluster that the user sees: for the user of a tenant, on
@@ -173,6 +189,7 @@ impl Cluster {
             ..DescribeClusterRequest::default()
         };
         request.unknown_tagged_fields.push(TENANT_TAG, Bytes::new());
+        request.unknown_tagged_fields.push(PRINCIPAL_TAG, Bytes::new());
         let response = self.call(&request).await?;
         check(response.error_code, response.error_message.as_deref())?;
         Ok(response)

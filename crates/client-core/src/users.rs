@@ -42,6 +42,7 @@ pub struct UserLogins {
 /// A user whom the brokers have accepted.
 #[derive(Clone, Debug)]
 pub struct UserLogin {
+    /// As in the user's principal, so `acme/ann` in a tenant.
     pub name: String,
     /// For requests to other services on the user's behalf. A token follows its renewals.
     pub authorization: Authorization,
@@ -312,12 +313,16 @@ impl<T: Clone> Users<T> {
     }
 
     fn keep(&self, key: Key, accepted: Accepted<'_>) -> Result<(String, T), LoginError> {
-        let Accepted { cluster, login, mechanism, mut grant } = accepted;
+        let Accepted { cluster, mut login, mechanism, mut grant } = accepted;
+        if let Some(principal) = cluster.known_principal() {
+            login.name = principal.to_string();
+        }
         let now = self.env.now();
         let mut known = self.lock();
         // A new tenant can adopt an existing user.
         let tenant = cluster.known_tenant().cloned();
-        if let Some(user) = known.get_mut(&key).filter(|user| user.tenant == tenant) {
+        let is_same = |user: &&mut User<T>| user.tenant == tenant && user.name == login.name;
+        if let Some(user) = known.get_mut(&key).filter(is_same) {
             user.logged_in = now;
             mechanism.clone_into(&mut user.mechanism);
             return Ok((login.name, user.value.clone()));

@@ -5,13 +5,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{
-    AclRule, Admin, ClientConfig, Cluster, Error, NewTopic, ResourcePattern, Security, StateTopic,
+    AclRule, Admin, ClientConfig, Cluster, ConfigChange, Error, NewTopic, ResourcePattern,
+    Security, StateTopic, UserLogins, Users,
 };
 use env::{Env, Sim, SimNode};
 use ldap::{Entry, LdapClient, LdapError, Pending, Search};
 use node::{Loggers, Node, NodeOptions};
 use security::{Acl, Role, RoleBinding};
 use serde_json::Value;
+use wire::messages::UnregisterBrokerRequest;
 use wire::{ErrorCode, Str};
 
 use crate::support::*;
@@ -272,7 +274,8 @@ fn the_groups_of_a_token_reach_the_controller_which_names_them_in_the_audit_topi
             "1 User:ANONYMOUS Topic:LITERAL:c true null null",
         ];
         assert_eq!(seen, expected);
-        for claims in ["unsecuredLoginNumberClaim_teams=1", "unsecuredLoginStringClaim_org=nobody"]
+        for claims in
+            ["unsecuredLoginNumberClaim_teams=\"1\"", "unsecuredLoginStringClaim_org=nobody"]
         {
             assert!(is_refused(&by_token(&env, server, claims)).await, "{claims}");
         }
@@ -332,5 +335,58 @@ fn a_tenant_by_group_needs_known_groups_and_an_existing_tenant() {
             env.sleep(Duration::from_secs(2)).await;
             assert_eq!(is_refused(&by_password(&env, "ann", "secret")).await, refused);
         }
+    });
+}
+
+async fn set_state_of_acme(admin: &Cluster, state: &'static str) {
+    for (name, value) in [("tenant.acme.state", state), ("tenant.acme.super.users", "Group:owners")]
+    {
+        let change = (Str::from_static(name), ConfigChange::Set(Str::from_static(value)));
+        Admin::new(admin).alter_configs(4, &Str::new(), vec![change]).await.expect("a setting");
+    }
+    admin.env().sleep(Duration::from_secs(2)).await;
+}
+
+#[test]
+fn a_group_or_a_claim_puts_a_user_into_a_tenant_under_its_stored_name() {
+    let sim = Sim::new(1);
+    let host = sim.node("n1");
+    sim.block_on(async {
+        let (env, directory) = (host.start(), Arc::new(Directory::default()));
+        *directory.groups_of_ann.lock().expect("a lock") = vec!["tenant-acme", "owners"];
+        let settings = [&WITH_LDAP[..], &[("ldap.tenant.group.prefix", "tenant-")]].concat();
+        let _node = start_node(&env, 1, &settings, Some(directory.clone())).await;
+        let admin = administrator(&env, "n1:9094");
+        set_state_of_acme(&admin, "active").await;
+        let in_acme = || by_token(&env, "n1:9092", "unsecuredLoginStringClaim_org=acme");
+        let ann = by_password(&env, "ANN", "secret");
+        assert!(may_create(&ann, "a").await && !may_create(&in_acme(), "b").await);
+        let by_name = format!("{BEARER} unsecuredLoginStringClaim_sub=\"acme/ann\";");
+        assert!(is_refused(&log_in(&env, "n1:9092", "OAUTHBEARER", &by_name)).await);
+        _ = ann.call(&UnregisterBrokerRequest::default()).await;
+        ann.own_cluster_operations().await.expect("operations");
+        let mut seen = events(&admin, "authorization", &["principal", "resource", "allowed"]).await;
+        seen.retain(|event| event.starts_with("User:acme/ann"));
+        for expected in ["Topic:LITERAL:acme.a true", "Topic:LITERAL:acme.b false"] {
+            assert!(seen.contains(&format!("User:acme/ann {expected}")), "{seen:?}");
+        }
+        let outside = "User:acme/ann Cluster:LITERAL:kafka-cluster false";
+        assert_eq!(seen.iter().filter(|event| *event == outside).count(), 1, "{seen:?}");
+
+        let logins = UserLogins {
+            protocol: "SASL_PLAINTEXT".to_owned(),
+            tls: tls::Settings::default(),
+            mechanisms: vec!["PLAIN".to_owned()],
+            subject_claim: None,
+        };
+        let config = ClientConfig::new("n1:9092", "service").expect("an address");
+        let users = Users::new(&env, config, logins, |_, login| login.name.clone()).with_tenants();
+        let typed = web::Credentials { name: "ANN".to_owned(), password: "secret".to_owned() };
+        let (name, made_for) = users.log_in(&typed.into()).await.expect("a login");
+        assert_eq!([name, made_for], ["acme/ann"; 2]);
+
+        set_state_of_acme(&admin, "suspended").await;
+        assert!(is_refused(&by_password(&env, "ann", "secret")).await);
+        assert!(is_refused(&in_acme()).await);
     });
 }

@@ -139,6 +139,9 @@ impl Access {
         is_logged: bool,
     ) -> bool {
         if self.1.as_ref().is_some_and(|tenancy| !tenancy.contains(operation, resource)) {
+            if is_logged {
+                self.audit_outside_tenant(context, operation, resource);
+            }
             return false;
         }
         let Some(Shared { rules, allowed }) = self.0.as_deref() else { return true };
@@ -165,6 +168,20 @@ impl Access {
             allowed.note(ordered.number, &asked);
         }
         is_allowed
+    }
+
+    /// Records that a tenant's user has asked for something that no ACL of its tenant can allow.
+    pub(crate) fn audit_outside_tenant(
+        &self,
+        context: &RequestContext,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) {
+        let asked = context.asks(operation, resource);
+        audit::log(context, &asked, &Decision::NotAllowed);
+        if let Some(Shared { rules, .. }) = self.0.as_deref() {
+            rules.audit.decision(context, &asked, &Decision::NotAllowed);
+        }
     }
 
     fn decide<'a>(

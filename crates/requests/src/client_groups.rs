@@ -9,8 +9,6 @@ use metadata::Image;
 use security::{Groups, Principal, Proven};
 use wire::Str;
 
-use crate::identity::is_of_tenant;
-
 /// Where groups come from on a node that has any.
 pub(crate) struct GroupSources {
     pub(crate) directory: Option<Arc<Directory>>,
@@ -62,10 +60,11 @@ impl ClientGroups {
 
     fn find(&self, State { login, is_of_directory, .. }: &State, user: &str) -> Groups {
         let (sources, image) = (&self.sources, self.sources.image.load());
+        let is_of_tenant = |name: &str| image.tenants.of_user(name).is_some();
         // The directory knows nothing of the users that tenants create.
         let name_in_directory = match is_of_directory {
             true => Some(login.name.as_str()),
-            false => Some(user).filter(|user| !is_of_tenant(&image, user)),
+            false => Some(user).filter(|user| !is_of_tenant(user)),
         };
         let listed = sources.directory.as_ref().zip(name_in_directory);
         let listed = listed.map(|(directory, name)| directory.groups_of(name)).unwrap_or_default();
@@ -74,7 +73,7 @@ impl ClientGroups {
             || login.groups.is_partial
             || login.is_by_token && sources.has_groups_of_logins;
         let names = login.groups.names.iter().chain(&listed.names);
-        let names = names.filter(|name| login.tenant.is_some() || !is_of_tenant(&image, name));
+        let names = names.filter(|name| login.tenant.is_some() || !is_of_tenant(name));
         Groups::new(names.map(|name| Str::copy_from(name)), is_partial)
     }
 

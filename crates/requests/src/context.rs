@@ -148,7 +148,14 @@ impl ClientConnection {
         let tenants = (image, quotas.tenant_connections());
         context.access = Member::access(&mut member, tenants, &self.access, &context.principal)
             .map_err(net::Reply::close)?;
-        received.check_open_to_tenants()
+        // Clients ask for telemetry subscriptions by themselves.
+        let is_deliberate = received.api() != ApiKey::GetTelemetrySubscriptions;
+        received.check_open_to_tenants().inspect_err(|_| {
+            if is_deliberate {
+                let operation = Operation::ClusterAction;
+                context.access.audit_outside_tenant(context, operation, Resource::Cluster);
+            }
+        })
     }
 
     /// The quotas for the sender of a request.
@@ -256,7 +263,11 @@ impl RequestContext {
     /// Whether the sender may do what it asks for. If not, the audit log says so. The user of a
     /// tenant may do nothing on the cluster.
     pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        self.reaches(resource) && self.access.allows(self, operation, resource, true)
+        if !self.reaches(resource) {
+            self.access.audit_outside_tenant(self, operation, resource);
+            return false;
+        }
+        self.access.allows(self, operation, resource, true)
     }
 
     /// Whether the sender may do something that it has not asked for by name: for a list of what it

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use ldap::Directory;
-use metadata::Image;
+use metadata::TenantsImage;
 use metrics::Text;
 use security::Proven;
+use wire::Str;
 
 use crate::audit_events::AuditLog;
 
@@ -25,21 +26,6 @@ impl Identity {
     }
 }
 
-/// Whether users can log in to a tenant of this name.
-pub(crate) fn has_tenant(image: &Image, name: &str) -> bool {
-    image.tenants.get(name).is_some()
-}
-
-/// Whether the name of a user or group is one that a tenant's are stored under.
-pub(crate) fn is_of_tenant(image: &Image, name: &str) -> bool {
-    name.split_once('/').is_some_and(|(tenant, _)| has_tenant(image, tenant))
-}
-
-/// The name under which a user of a tenant is stored.
-pub(crate) fn stored(tenant: Option<&str>, name: &str) -> String {
-    tenant.map_or_else(|| name.to_owned(), |tenant| format!("{tenant}/{name}"))
-}
-
 /// The tenant of an LDAP user, by its groups.
 ///
 /// # Errors
@@ -56,15 +42,30 @@ pub(crate) fn tenant_of(directory: &Directory, user: &str) -> Result<Option<Stri
     }
 }
 
-/// Checks a name that an identity provider or a directory has chosen. Only a configured claim or
-/// group puts a user into a tenant, never the name.
+/// The principal's name for a login: `acme/ann` in a tenant. If an identity provider, a directory or
+/// a KDC has chosen the name, only a configured claim or group puts the user into a tenant.
 ///
 /// # Errors
 /// Why the login is refused.
-pub(crate) fn check_tenant(image: &Image, proven: &Proven) -> Result<(), &'static str> {
-    match &proven.tenant {
-        Some(tenant) if !has_tenant(image, tenant) => Err("the user's tenant does not exist"),
-        None if is_of_tenant(image, &proven.name) => Err("the user's name is that of a tenant's"),
-        _ => Ok(()),
+pub(crate) fn principal_name(
+    tenants: &TenantsImage,
+    proven: &Proven,
+    is_external: bool,
+) -> Result<Str, String> {
+    let name = &proven.name;
+    let (tenant, name) = match (&proven.tenant, tenants.of_user(name)) {
+        (None, None) => return Ok(Str::copy_from(name)),
+        (None, Some(_)) if is_external => {
+            return Err(format!("the name {name} is reserved for a tenant"));
+        }
+        (None, Some(tenant)) => (tenant, Str::copy_from(name)),
+        (Some(claimed), _) => {
+            let tenant = tenants.get(claimed).ok_or("the user's tenant does not exist")?;
+            (tenant, tenant.stored_user(name))
+        }
+    };
+    match tenant.is_active() {
+        true => Ok(name),
+        false => Err(format!("tenant {} is not active", tenant.name)),
     }
 }

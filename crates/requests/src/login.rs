@@ -260,9 +260,7 @@ impl Login {
         let proven = plain.conclude(owner).and_then(|name| {
             let told = |why| SaslError::Told(format!("Authentication failed: {why}"));
             let tenant = identity::tenant_of(&directory, &name).map_err(told)?;
-            let proven = Proven { tenant, ..Proven::user(name) };
-            identity::check_tenant(&self.offer.image.load(), &proven).map_err(told)?;
-            Ok(proven)
+            Ok(Proven { tenant, ..Proven::user(name) })
         });
         let outcome =
             proven.map_err(|error| self.told(error, Mechanism::Plain)).and_then(|proven| {
@@ -368,9 +366,11 @@ impl Login {
         mechanism: Mechanism,
         is_of_directory: bool,
     ) -> Result<(), String> {
-        let name = identity::stored(proven.tenant.as_deref(), &proven.name);
-        self.offer.check_tenant(&name, proven, mechanism)?;
-        let principal = Principal::user(Str::from(name));
+        let is_external =
+            is_of_directory || matches!(mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi);
+        let name = identity::principal_name(&self.offer.image.load().tenants, proven, is_external);
+        let principal =
+            Principal::user(name.map_err(|why| format!("Authentication failed: {why}"))?);
         let proof = if proven.is_by_token { Proof::DelegationToken } else { Proof::Login };
         let user =
             self.user.get_or_init(|| User { principal: principal.clone(), mechanism, proof });

@@ -22,7 +22,7 @@ use crate::audit_events::AuditLog;
 use crate::bearer_tokens::{ClaimNames, TokenCheck, TokenSettings, TokenSettingsError};
 use crate::client_groups::{ClientGroups, GroupSources};
 use crate::delegation_tokens;
-use crate::identity::{self, Identity as NodeIdentity};
+use crate::identity::Identity as NodeIdentity;
 
 /// The value of `sasl.server.callback.handler.class` that has LDAP check the passwords of PLAIN.
 const LDAP_HANDLER: &str =
@@ -271,27 +271,6 @@ impl Offer {
         i64::try_from(passed.as_millis()).unwrap_or(i64::MAX)
     }
 
-    /// Checks that a user who has proven a name may enter the tenant that the name belongs to.
-    pub(crate) fn check_tenant(
-        &self,
-        user: &str,
-        proven: &Proven,
-        mechanism: Mechanism,
-    ) -> Result<(), String> {
-        let image = self.image.load();
-        let Some(tenant) = image.tenants.of_user(user) else { return Ok(()) };
-        // Somebody outside the cluster chooses these names.
-        if proven.tenant.is_none()
-            && matches!(mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi)
-        {
-            return Err(format!("Authentication failed: the name {user} is reserved for a tenant"));
-        }
-        match tenant.is_active() {
-            true => Ok(()),
-            false => Err(format!("Authentication failed: tenant {} is not active", tenant.name)),
-        }
-    }
-
     pub(crate) fn find(&self, name: &str) -> Option<&Offered> {
         self.mechanisms.iter().find(|offered| *offered.name == *name)
     }
@@ -333,11 +312,8 @@ impl Users for Known<'_> {
     fn bearer(&self, token: &str) -> Result<Proven, BadToken> {
         let tokens =
             self.0.tokens.as_ref().ok_or_else(|| BadToken::new("OAUTHBEARER is not configured"))?;
-        let proven = tokens.check(token, self.0.env.clock().wall_ms()).and_then(|proven| {
-            let proven = self.0.claims.add(token, proven)?;
-            identity::check_tenant(&self.0.image.load(), &proven).map_err(BadToken::new)?;
-            Ok(proven)
-        });
+        let proven = tokens.check(token, self.0.env.clock().wall_ms());
+        let proven = proven.and_then(|proven| self.0.claims.add(token, proven));
         proven.inspect_err(|bad| {
             tracing::debug!("rejected an OAUTHBEARER token: {bad}");
         })

@@ -20,6 +20,10 @@ pub const INITIAL_LEADER_EPOCH: &str = "ottla.initial.leader.epoch";
 /// response has that tenant's name under the same tag, and the authorized operations within it.
 pub const TENANT_TAG: u32 = 10_144;
 
+/// A tagged field of DescribeCluster. Empty in a request, it asks for the name of the sender's
+/// principal, which the response has under the same tag.
+pub const PRINCIPAL_TAG: u32 = 10_145;
+
 /// Set in the IDs of imported producers. No controller allocates such an ID.
 pub const IMPORTED_PRODUCER: i64 = 1 << 62;
 

@@ -2,7 +2,7 @@
 //! 241).
 
 use requests::Resource;
-use wire::extension::TENANT_TAG;
+use wire::extension::{PRINCIPAL_TAG, TENANT_TAG};
 use wire::messages::{
     DescribeClusterRequest, DescribeClusterResponse,
     describe_cluster_response::DescribeClusterBroker,
@@ -64,7 +64,15 @@ pub(crate) async fn handle(
         ..DescribeClusterResponse::default()
     };
     add_tenant(&request, &message, &mut response);
+    if asks_for(&message, PRINCIPAL_TAG) {
+        let name = request.principal.name.clone();
+        response.unknown_tagged_fields.push(PRINCIPAL_TAG, name.into_bytes());
+    }
     response
+}
+
+fn asks_for(message: &DescribeClusterRequest, tag: u32) -> bool {
+    message.unknown_tagged_fields.as_slice().iter().any(|(asked, _)| *asked == tag)
 }
 
 /// Only a client that asks for its tenant gets its operations within it. Any other would take them
@@ -74,7 +82,7 @@ fn add_tenant(
     message: &DescribeClusterRequest,
     response: &mut DescribeClusterResponse,
 ) {
-    let asks = message.unknown_tagged_fields.as_slice().iter().any(|(tag, _)| *tag == TENANT_TAG);
+    let asks = asks_for(message, TENANT_TAG);
     let Some(tenant) = request.access.tenant().filter(|_| asks) else { return };
     response.unknown_tagged_fields.push(TENANT_TAG, tenant.name.clone().into_bytes());
     if message.include_cluster_authorized_operations {
