@@ -93,7 +93,8 @@ class Ottla(nodes.Ottla, Server):
         # A space turns a listener off; an empty value would leave the default.
         listeners = {f"{service}.listeners": " " for service in SERVICES}
         listeners["amqp.listeners"] = f"amqp://127.0.0.1:{self.amqp_port}"
-        super().__init__(nodes.fresh(folder), {**listeners, **settings})
+        single = {f"share.coordinator.state.topic.{name}": 1 for name in ("replication.factor", "min.isr")}
+        super().__init__(nodes.fresh(folder), {**listeners, **single, **settings})
 
     @property
     def pid(self) -> int:
@@ -112,7 +113,8 @@ def ottla(count: int = 1, settings: Mapping[str, object] | None = None) -> Itera
         node.settings |= {"node.id": number, "controller.quorum.voters": voters}
         if count > 1:
             topics = ("default", "offsets.topic", "share.coordinator.state.topic")
-            node.settings |= {f"{topic}.replication.factor": count for topic in topics} | {"min.insync.replicas": 2}
+            node.settings |= {f"{topic}.replication.factor": count for topic in topics}
+            node.settings |= {"min.insync.replicas": 2, "share.coordinator.state.topic.min.isr": 2}
     with running(*cluster):
         yield cluster
 

@@ -237,6 +237,12 @@ def security_on_ottla() -> list[str]:
             for operation in operations
             if prefix
         ]
+        group = admin.ResourceType.GROUP
+        acls += [
+            admin.AclBinding(group, f"amqp.{prefix}", prefixed, f"User:{user}", "*", "READ", "ALLOW")
+            for user, (_, _, prefix) in PERMISSIONS.items()
+            if prefix
+        ]
         for done in (*client.alter_user_scram_credentials(users).values(), *client.create_acls(acls).values()):
             done.result(TIMEOUT_SECONDS)
         del client

@@ -157,6 +157,11 @@ impl Settings {
         Ok(settings)
     }
 
+    /// Whether the oldest messages go when a length limit is exceeded.
+    pub fn drops_head(&self) -> bool {
+        self.overflow == Overflow::DropHead && self.max_length.or(self.max_length_bytes).is_some()
+    }
+
     /// The number of partitions of the queue's topic.
     pub fn levels(&self) -> u8 {
         self.max_priority.min(LEVELS_MAX - 1) + 1

@@ -32,6 +32,11 @@ pub(crate) fn from_kafka(error: &Error) -> Exception {
             ..
         }
         | Error::RecordTooLarge { .. } => Code::PreconditionFailed,
+        Error::Refused { code: ErrorCode::InvalidReplicationFactor, .. } => {
+            return Code::InternalError.because(format!(
+                "too few brokers for share.coordinator.state.topic.replication.factor: {error}"
+            ));
+        }
         _ => Code::InternalError,
     };
     code.because(error)

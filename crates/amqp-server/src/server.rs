@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use amqp_core::Exception;
 use amqp_core::definitions::Definitions;
 use client::{ClientConfig, Cluster, UserLogins, Users};
 use env::{Backoff, Listener, Task};
@@ -67,6 +68,8 @@ pub(crate) struct Frontend {
     pub(crate) node: Arc<Node>,
     pub(crate) accounts: Accounts,
     pub(crate) phase: watch::Sender<Phase>,
+    /// Why it is still starting.
+    pub(crate) start_error: Mutex<Option<String>>,
     /// A permit for each connection.
     room: Arc<Semaphore>,
     tasks: Mutex<Vec<Task<()>>>,
@@ -96,8 +99,8 @@ impl Server {
         let system = Cluster::new(env, bounded(system.config().clone()));
         let node = Arc::new(Node::new(&system, config, sender));
         let phase = watch::Sender::new(Phase::Starting);
-        let server =
-            Self(Arc::new(Frontend { node, accounts, phase, room, tasks: Mutex::default() }));
+        let (start_error, tasks) = Default::default();
+        let server = Self(Arc::new(Frontend { node, accounts, phase, start_error, room, tasks }));
         server.spawn(
             "amqp dead letters",
             dead_letters::route_all(Arc::clone(&server.0.node), letters),
@@ -113,14 +116,14 @@ impl Server {
     async fn run(self) {
         let node = &self.0.node;
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
-        let (mut janitor, mut last_error) = (Janitor::new(node), None);
+        let mut janitor = Janitor::new(node);
         let inbox = loop {
             match Box::pin(self.load(&mut janitor)).await {
                 Ok(inbox) => break inbox,
-                Err(error) if last_error.as_ref() == Some(&error) => {}
-                Err(error) => {
-                    tracing::warn!("the AMQP server is not ready yet: {}", error.reason);
-                    last_error = Some(error);
+                Err(Exception { reason, .. }) => {
+                    if lock(&self.0.start_error).replace(reason.clone()).as_ref() != Some(&reason) {
+                        tracing::warn!("the AMQP server is not ready yet: {reason}");
+                    }
                 }
             }
             node.env.sleep(backoff.next(node.env.random())).await;

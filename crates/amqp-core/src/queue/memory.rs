@@ -31,6 +31,8 @@ pub struct MemoryQueue<S> {
     /// By due time and order of arrival.
     delayed: BTreeMap<(i64, i64), Item>,
     next_offset: i64,
+    /// A message was requeued since the last [`advance`](Self::advance).
+    has_requeued: bool,
     dead: Vec<(Item, Reason)>,
 }
 
@@ -44,6 +46,7 @@ impl<S: Sink> MemoryQueue<S> {
             body_bytes: 0,
             delayed: BTreeMap::new(),
             next_offset: 0,
+            has_requeued: false,
             dead: Vec::new(),
         }
     }
@@ -140,6 +143,7 @@ impl<S: Sink> MemoryQueue<S> {
             Verdict::Reject => self.dead.push((item, Reason::Rejected)),
             Verdict::Requeue => {
                 item.deliveries = item.deliveries.saturating_add(1);
+                self.has_requeued = true;
                 self.insert(item);
             }
         }
@@ -159,6 +163,10 @@ impl<S: Sink> MemoryQueue<S> {
             item.position.offset = self.take_offset();
             _ = self.admit(item);
         }
+        // As in RabbitMQ, a full queue drops a requeued message although a consumer is waiting.
+        if std::mem::take(&mut self.has_requeued) {
+            self.drop_excess();
+        }
         // A message with a TTL of 0 is still delivered if a consumer is waiting.
         self.expire(now_ms);
         while let Some(head) = self.ready.first_entry()
@@ -170,13 +178,17 @@ impl<S: Sink> MemoryQueue<S> {
             self.expire(now_ms);
         }
         self.expire(now_ms + 1);
+        self.drop_excess();
+        std::mem::take(&mut self.dead)
+    }
+
+    fn drop_excess(&mut self) {
         while self.settings.overflow == Overflow::DropHead
             && self.exceeds(0, 0)
             && let Some(item) = self.pop()
         {
             self.dead.push((item, Reason::MaxLength));
         }
-        std::mem::take(&mut self.dead)
     }
 
     /// When [`advance`](Self::advance) must be called even if nothing happens.

@@ -119,7 +119,8 @@ impl Exchange {
                 return Err(declaration.invalid("exchange", "x-delayed-type", reason));
             }
             _ => {
-                return Err(Code::CommandInvalid.because(format!("unknown exchange type '{kind}'")));
+                let reason = format!("unknown exchange type '{kind}'");
+                return Err(Code::PreconditionFailed.because(reason));
             }
         };
         let (alternate, kind) = (text(ALTERNATE)?.map(Str::copy_from), Str::copy_from(kind));

@@ -115,9 +115,9 @@ impl Connection {
 
     fn open_channel(&mut self, number: u16) -> Result<()> {
         let (node, channel_max) = (&self.client.node, self.terms.channel_max);
-        if number > channel_max {
-            let reason =
-                format!("channel {number} exceeds the negotiated channel_max ({channel_max})");
+        // RabbitMQ limits how many channels are open, whatever their numbers.
+        if self.channels.len() >= channel_max.into() {
+            let reason = format!("the negotiated channel_max ({channel_max}) is reached");
             return Err(Code::NotAllowed.because(reason));
         }
         if self.channels.contains_key(&number) {

@@ -14,6 +14,7 @@ use web::{Authorization, Credentials};
 use super::Ending;
 use super::socket::{Input, Output};
 use crate::account::Account;
+use crate::lock;
 use crate::queues::Client;
 use crate::server::{Accounts, Frontend, Phase};
 
@@ -21,6 +22,8 @@ use crate::server::{Accounts, Frontend, Phase};
 const CHANNEL_MAX: u16 = 2_047;
 pub(super) const FRAME_MAX: usize = 128 << 10;
 const HEARTBEAT_SECONDS: u16 = 60;
+/// How long a connection waits for a starting server. It is less than the handshake may take.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 const CAPABILITIES: [&str; 9] = [
     "publisher_confirms",
@@ -196,12 +199,24 @@ impl Handshake<'_> {
         Ok((if channel_max == 0 { CHANNEL_MAX } else { channel_max }, heartbeat))
     }
 
+    async fn await_start(&self) -> Result<(), Exception> {
+        let mut phase = self.frontend.phase.subscribe();
+        tokio::select! {
+            biased;
+            _ = phase.wait_for(|phase| *phase != Phase::Starting) => return Ok(()),
+            () = self.frontend.node.env.sleep(START_TIMEOUT) => {}
+        }
+        let reason = lock(&self.frontend.start_error).clone();
+        let reason = reason.as_deref().unwrap_or("it is waiting for the brokers");
+        Err(Code::InternalError.because(format!("the server is not ready: {reason}")))
+    }
+
     async fn open(&mut self, account: &Arc<Account>) -> Result<Client, Ending> {
         let (id, arguments) = self.receive().await?;
         let Method::ConnectionOpen { virtual_host } = Method::read(id, &arguments)? else {
             return Err(unexpected("connection.open"));
         };
-        _ = self.frontend.phase.subscribe().wait_for(|phase| *phase != Phase::Starting).await;
+        self.await_start().await?;
         let node = &self.frontend.node;
         let is_configured = node.config.virtual_hosts.iter().any(|name| name == virtual_host);
         if !is_configured && !node.catalog.read().is_imported(virtual_host) {

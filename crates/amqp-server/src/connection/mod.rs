@@ -325,9 +325,10 @@ fn connection_frame(payload: &Payload) -> Result<(), Ending> {
         Payload::Method(cause @ id::CONNECTION_UPDATE_SECRET, _) => {
             (Code::NotImplemented, "connection.update-secret", cause)
         }
-        Payload::Method(cause, _) => {
+        Payload::Method(cause, _) if cause.0 == id::CONNECTION_CLOSE.0 => {
             (Code::CommandInvalid, "unexpected method on channel 0", cause)
         }
+        Payload::Method(cause, _) => (Code::ChannelError, "a channel's method on channel 0", cause),
         _ => (Code::UnexpectedFrame, "content on channel 0", (0, 0)),
     };
     Err(Ending::Failed(code.because(reason), cause))

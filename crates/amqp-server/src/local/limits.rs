@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use amqp_core::arguments::Overflow;
@@ -13,6 +14,7 @@ use amqp_core::queue::Tail;
 use client::{Replay, StateTopic};
 
 use super::{Entry, Stored};
+use crate::account::Account;
 use crate::dead_letters::DeadLetter;
 use crate::error::{OrException, Result};
 use crate::ticket::{Outcome, Ticket};
@@ -26,6 +28,8 @@ pub(super) struct Limits {
     stored: Arc<Stored>,
     /// With a limit in bytes: the sizes so far, and the reader of the next ones.
     sizes: Option<(Tail, Replay)>,
+    /// It belongs to the node's own writer, which also trims after requeues.
+    is_system: bool,
 }
 
 /// What a queue can take, or has too much.
@@ -38,12 +42,13 @@ struct Fill {
 }
 
 impl Limits {
-    pub(super) fn of(stored: &Arc<Stored>) -> Option<Self> {
+    pub(super) fn of(stored: &Arc<Stored>, account: &Account) -> Option<Self> {
         let settings = &stored.queue.settings;
         settings.max_length.or(settings.max_length_bytes)?;
         let topic = StateTopic::new(&stored.node.system.cluster.separate(), stored.topic.clone());
         let sizes = settings.max_length_bytes.map(|limit| (Tail::new(limit), topic.replay()));
-        Some(Self { stored: Arc::clone(stored), sizes })
+        let is_system = account.id == stored.node.system.id;
+        Some(Self { stored: Arc::clone(stored), sizes, is_system })
     }
 
     async fn measure(&mut self) -> Result<Fill> {
@@ -130,6 +135,13 @@ impl Limits {
             is_admitted
         });
         admitted.count()
+    }
+
+    /// Trims the queue if [`Stored::trim_requeued`] has asked for it.
+    pub(super) async fn trim_requeued(&mut self) {
+        if self.is_system && self.stored.has_requeued.swap(false, Relaxed) {
+            self.trim().await;
+        }
     }
 
     /// Drops or dead-letters the oldest messages beyond the limit, if that is the queue's policy.

@@ -16,8 +16,8 @@ use client::{
 };
 use tokio::sync::{Notify, watch};
 
-use super::Stored;
 use super::writer::is_set;
+use super::{Local, Stored};
 use crate::account::Account;
 use crate::connection::Outlet;
 use crate::dead_letters::DeadLetter;
@@ -99,7 +99,7 @@ impl Reader {
                 (window.pending_requeues(), window.deadline_ms())
             };
             if storing.is_none() {
-                storing = requeues.map(|token| (token, self.handle.flush()));
+                storing = requeues.map(|token| (token, self.store_requeues()));
             }
             let deadline = deadline_ms.map(|ms| self.node.instant(ms));
             let stored = async {
@@ -132,6 +132,19 @@ impl Reader {
                 }
             }
             self.advance();
+        }
+    }
+
+    /// Deliveries pause until this ends, so a full queue drops a requeued message before a consumer
+    /// gets it, as in RabbitMQ.
+    fn store_requeues(&self) -> BoxFuture<'static, ()> {
+        let flushed = self.handle.flush();
+        match self.node.existing_local(self.queue.id) {
+            Some(Local::Stored(stored)) if self.queue.settings.drops_head() => {
+                let trimmed = stored.trim_requeued();
+                Box::pin(async move { _ = tokio::join!(flushed, trimmed) })
+            }
+            _ => flushed,
         }
     }
 

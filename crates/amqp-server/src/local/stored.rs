@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
@@ -36,6 +37,7 @@ pub(crate) struct Stored {
     pub(super) topic: Str,
     pub(super) roster: Mutex<Roster>,
     pub(super) deleted: watch::Sender<bool>,
+    pub(super) has_requeued: AtomicBool,
     /// By account.
     writers: Mutex<BTreeMap<u64, Writer>>,
     readers: Mutex<BTreeMap<u64, Weak<Reader>>>,
@@ -57,6 +59,7 @@ impl Stored {
             topic: topic.clone(),
             roster: Mutex::default(),
             deleted: watch::Sender::new(false),
+            has_requeued: AtomicBool::new(false),
             writers: Mutex::default(),
             readers: Mutex::default(),
         })
@@ -73,17 +76,29 @@ impl Stored {
         let ttl = ttl_ms.map(|ms| Entry::header(header::TTL_MS, ms.max(TTL_MS_MIN) + delay_ms));
         let (partition, headers) =
             (self.queue.settings.level(priority).into(), delay.into_iter().chain(ttl).collect());
+        self.write(account, Entry { message: Some(message), partition, headers, ticket });
+    }
+
+    fn write(self: &Arc<Self>, account: &Account, entry: Entry) {
         let mut writers = lock(&self.writers);
         if writers.get(&account.id).is_none_or(Writer::has_ended) {
             let (topic, deleted) = (self.topic.clone(), Some(self.deleted.subscribe()));
-            let writer =
-                Writer::start(&self.node, &account.cluster, topic, Limits::of(self), deleted);
+            let limits = Limits::of(self, account);
+            let writer = Writer::start(&self.node, &account.cluster, topic, limits, deleted);
             writers.retain(|_, writer| !writer.has_ended());
             writers.insert(account.id, writer);
         }
         if let Some(writer) = writers.get(&account.id) {
-            writer.send(Entry { message: Some(message), partition, headers, ticket });
+            writer.send(entry);
         }
+    }
+
+    /// Drops the head of a queue that requeued messages have made too long.
+    pub(super) fn trim_requeued(self: &Arc<Self>) -> impl Future<Output = Outcome> + use<> {
+        let (ticket, trimmed) = Ticket::awaited();
+        self.has_requeued.store(true, Relaxed);
+        self.write(&self.node.system, Entry::barrier(ticket));
+        trimmed
     }
 
     pub(super) fn reader(&self, account: &Arc<Account>) -> Result<Arc<Reader>> {
@@ -102,8 +117,7 @@ impl Stored {
     pub(crate) async fn flush(&self) {
         let (ticket, written) = Ticket::awaited();
         for writer in lock(&self.writers).values() {
-            let ticket = ticket.clone();
-            writer.send(Entry { message: None, partition: 0, headers: Vec::new(), ticket });
+            writer.send(Entry::barrier(ticket.clone()));
         }
         ticket.finish(Outcome::Stored);
         written.await;

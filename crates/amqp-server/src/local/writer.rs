@@ -35,6 +35,10 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
+    pub(super) fn barrier(ticket: Ticket) -> Self {
+        Self { message: None, partition: 0, headers: Vec::new(), ticket }
+    }
+
     pub(crate) fn header(name: &'static str, value: impl ToString) -> Header {
         Header { key: name.into(), value: Some(value.to_string().into()) }
     }
@@ -207,6 +211,9 @@ impl WriterTask {
             // An entry without a message must also wait for the trimming after the earlier ones.
             let messages = self.taken.iter().take_while(|it| it.message.is_some()).count();
             let Some(limits) = self.limits.as_mut().filter(|_| messages > 0) else {
+                if let Some(limits) = &mut self.limits {
+                    limits.trim_requeued().await;
+                }
                 self.send(1).await;
                 continue;
             };

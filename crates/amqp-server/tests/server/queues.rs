@@ -113,6 +113,20 @@ fn a_full_queue_drops_its_head() {
 }
 
 #[test]
+fn a_full_queue_drops_a_requeued_message() {
+    with_both_kinds(&[to_fanout(), ("x-max-length", Value::I8(1))], async |_, peer| {
+        peer.consume("q", 1).await.unwrap();
+        peer.publish("q", &["a"]).await;
+        let first = peer.next().await;
+        peer.publish("q", &["b"]).await;
+        assert_eq!(peer.counts("q").await, Ok((1, 1)));
+        peer.reject(&first, true).await;
+        assert_eq!(peer.deliveries().await, ["b"]);
+        assert_eq!(peer.drain("dead").await, ["a"]);
+    });
+}
+
+#[test]
 fn a_full_queue_rejects_publishes() {
     for limit in [("x-max-length", Value::I8(1)), ("x-max-length-bytes", Value::I8(3))] {
         with_both_kinds(
