@@ -2,7 +2,9 @@
 
 import contextlib
 import re
+import socket
 import statistics
+import struct
 import subprocess
 import sys
 import time
@@ -18,7 +20,7 @@ ERLANG_FLAGS = amqp_servers.NO_SPINNING
 #: Messages that are not yet confirmed, and not yet acknowledged.
 CONFIRM_WINDOW, PREFETCH = 500, 500
 PACED_RATE = 1000
-BACKLOG_MESSAGE_BYTES = 16
+BACKLOG_MESSAGE_BYTES, FILL_WINDOW = 16, 5000
 Figures = dict[str, float]
 
 
@@ -65,11 +67,50 @@ def traffic(cluster: Sequence[Server], count: int, paced_seconds: int) -> Figure
     return figures | {f"paced {PACED_RATE:,}/s: messages per CPU s": per_cpu_second}
 
 
+def frame(kind: int, channel: int, payload: bytes) -> bytes:
+    return struct.pack(">BHI", kind, channel, len(payload)) + payload + b"\xce"
+
+
+def fill(server: Server, queue: bytes, count: int) -> None:
+    """Publishes persistent messages with confirms, as raw frames: PerfTest would take many minutes for millions."""
+
+    def method(channel: int, class_id: int, method_id: int, arguments: bytes) -> bytes:
+        return frame(1, channel, struct.pack(">HH", class_id, method_id) + arguments)
+
+    def receive() -> bytes:
+        length = struct.unpack(">BHI", replies.read(7))[2]
+        return replies.read(length + 1)
+
+    handshake = [
+        b"AMQP\0\0\x09\x01",
+        method(0, 10, 11, b"\0\0\0\0\x05PLAIN\0\0\0\x0c\0guest\0guest\x05en_US"),
+        method(0, 10, 31, struct.pack(">HIH", 1, 131_072, 0)) + method(0, 10, 40, b"\x01/\0\0"),
+        method(1, 20, 10, b"\0"),
+        method(1, 85, 10, b"\0"),
+    ]
+    message = method(1, 60, 40, b"\0\0\0" + bytes([len(queue)]) + queue + b"\0")
+    message += frame(2, 1, struct.pack(">HHQHB", 60, 0, BACKLOG_MESSAGE_BYTES, 0x1000, 2))
+    message += frame(3, 1, bytes(BACKLOG_MESSAGE_BYTES))
+    with socket.create_connection(("127.0.0.1", server.amqp_port)) as connection, connection.makefile("rb") as replies:
+        for step in handshake:
+            connection.sendall(step)
+            receive()
+        sent = confirmed = 0
+        while confirmed < count:
+            if batch := min(count - sent, FILL_WINDOW - (sent - confirmed)):
+                connection.sendall(message * batch)
+                sent += batch
+            class_id, method_id, tag = struct.unpack_from(">HHQ", reply := receive())
+            if (class_id, method_id) != (60, 80):
+                raise RuntimeError(f"{server.name} did not confirm a message: {reply!r}")
+            confirmed = max(confirmed, tag)
+
+
 def backlog(server: Server, counts: Sequence[int]) -> Figures:
-    figures = {}
+    figures, size = {}, f"--size {BACKLOG_MESSAGE_BYTES}"
+    perf_test([server], "backlog", f"{size} --consumers 0 --pmessages 1")
     for count, earlier in zip(counts, [0, *counts], strict=False):
-        size = f"--size {BACKLOG_MESSAGE_BYTES}"
-        perf_test([server], "backlog", f"{size} --consumers 0 --pmessages {count - earlier}")
+        fill(server, b"backlog", count - earlier)
         # A consumer makes the server load what it needs to deliver.
         perf_test([server], "backlog", f"{size} --producers 0 --cmessages 1000")
         time.sleep(2)
@@ -94,7 +135,7 @@ def measure(quick: bool) -> dict[str, Figures]:
     for count, label in {1: "one node", 3: "three nodes"}.items():
         for name, figures in columns.items():
             with started(name, count) as cluster:
-                measured = traffic(cluster, 200_000 // scale, 5 if quick else 15)
+                measured = traffic(cluster, 100_000 // scale, 5 if quick else 10)
             figures |= {f"{label}, {row}": value for row, value in measured.items()}
     for name, figures in columns.items():
         counts = [1_000_000 // scale, 10_000_000 // scale]

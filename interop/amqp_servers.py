@@ -112,9 +112,7 @@ def ottla(count: int = 1, settings: Mapping[str, object] | None = None) -> Itera
     for number, node in enumerate(cluster, 1):
         node.settings |= {"node.id": number, "controller.quorum.voters": voters}
         if count > 1:
-            topics = ("default", "offsets.topic", "share.coordinator.state.topic")
-            node.settings |= {f"{topic}.replication.factor": count for topic in topics}
-            node.settings |= {"min.insync.replicas": 2, "share.coordinator.state.topic.min.isr": 2}
+            node.settings |= {"auto.replication.factor.enable": "true", "min.insync.replicas": 2}
     with running(*cluster):
         yield cluster
 

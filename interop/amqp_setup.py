@@ -78,6 +78,10 @@ def outcome(connection: Any, action: Callable[[Any], object]) -> str:
             channel.confirm_delivery()
             action(channel)
     except (ChannelClosedByBroker, ConnectionClosedByBroker) as closed:
+        # Otherwise pika raises it again while a later action waits.
+        if connection.is_open:
+            with contextlib.suppress(ChannelClosedByBroker):
+                connection.process_data_events(0)
         return str(closed.reply_code)
     return "ok"
 
@@ -245,5 +249,13 @@ def security_on_ottla() -> list[str]:
         ]
         for done in (*client.alter_user_scram_credentials(users).values(), *client.create_acls(acls).values()):
             done.result(TIMEOUT_SECONDS)
+        facts = list(use_permissions(node.amqp_port, authority))
+        tls = pika.SSLOptions(ssl.create_default_context(cafile=authority), "127.0.0.1")
+        connection = connect(node.amqp_port, "other", "other-secret", ssl_options=tls)
+        changed = admin.UserScramCredentialUpsertion("other", scram, b"changed")
+        client.alter_user_scram_credentials([changed])["other"].result(TIMEOUT_SECONDS)
         del client
-        return list(use_permissions(node.amqp_port, authority))
+        began = time.monotonic()
+        assert outcome(connection, lambda _: connection.sleep(60)) == "320", "a changed password left a connection open"
+        print(f"  a changed password closed its connection after {time.monotonic() - began:.0f} s")
+        return facts

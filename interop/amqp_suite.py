@@ -108,6 +108,7 @@ def go(cluster: Cluster) -> list[str]:
         shutil.copyfile(pathlib.Path(source) / "integration_test.go", folder / "source.txt")
 
     folder = installed(f"amqp091-go-{AMQP091_GO}", install)
+    # Of the file's 63 functions named `Test...`, one is `TestMain`.
     tests = re.findall(r"^func (Test\w+)\(t \*testing\.T\)", (folder / "source.txt").read_text(), re.MULTILINE)
     facts, environment = [], {**os.environ, "AMQP_URL": f"{cluster[0].url}/"}
     with log_of("go", cluster).open("w") as log:

@@ -1,6 +1,7 @@
 //! What dead-lettering does to a message, and how a cycle is detected.
 
 use amqp_codec::{Properties, Table, Value};
+use bytes::Bytes;
 
 use crate::Message;
 use crate::topology::Queue;
@@ -42,8 +43,8 @@ pub fn dead_letter(
     let properties = message.properties();
     let mut headers = properties.header_table().unwrap_or_default();
     let mut keys = vec![Value::text(&message.routing_key)];
-    if let Some(Value::Array(copies)) = headers.get("CC") {
-        keys.extend(copies.iter().cloned());
+    if let Some(Value::Array(copies)) = message.as_routed().properties().header("CC") {
+        keys.extend(copies);
     }
     let mut death = Table::from([
         ("count", Value::I64(1)),
@@ -57,9 +58,11 @@ pub fn dead_letter(
         death.set("original-expiration", Value::Text(expiration.to_vec()));
     }
     record(&mut headers, death);
-    if routing_key.is_some() {
-        headers.remove("CC");
-    }
+    // A new routing key replaces all keys, but consumers still see the header `CC`.
+    let routing = match routing_key {
+        Some(_) => headers.get("CC").map(|_| Bytes::new()),
+        None => message.routing.clone(),
+    };
     let fields = headers.to_fields();
     let properties = Properties { headers: Some(&fields), expiration: None, ..properties };
     Some(Message {
@@ -67,6 +70,7 @@ pub fn dead_letter(
         routing_key: routing_key.unwrap_or_else(|| message.routing_key.clone()),
         properties: properties.to_bytes().into(),
         body: message.body.clone(),
+        routing,
     })
 }
 
@@ -129,7 +133,7 @@ mod tests {
             exchange,
             routing_key,
             properties: properties.to_bytes().into(),
-            body: "b".into(),
+            ..Message::default()
         }
     }
 

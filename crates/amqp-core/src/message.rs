@@ -2,7 +2,7 @@
 //!
 //! The record's value is the body and its key the routing key. The header `amqp.exchange` has the
 //! exchange unless it is the default one, and `amqp.properties` has the properties as they were on
-//! the wire.
+//! the wire. `amqp.routing` is present only with [`Message::routing`].
 
 use amqp_codec::{Properties, SHORT_BYTES_MAX, Table, Value};
 use bytes::Bytes;
@@ -13,6 +13,9 @@ use crate::{Code, Exception};
 
 const EXCHANGE: &[u8] = b"amqp.exchange";
 const PROPERTIES: &[u8] = b"amqp.properties";
+const ROUTING: &[u8] = b"amqp.routing";
+/// The headers with further routing keys.
+pub(crate) const KEY_HEADERS: [&str; 2] = ["CC", "BCC"];
 const PERSISTENT: u8 = 2;
 /// The longest TTL or delay, as in RabbitMQ: ten years.
 pub(crate) const DURATION_MS_MAX: i64 = 315_360_000_000;
@@ -25,6 +28,8 @@ pub struct Message {
     /// Valid input for [`Properties::read`].
     pub properties: Bytes,
     pub body: Bytes,
+    /// The fields `CC` and `BCC` by which its dead letter is routed, if its headers have others.
+    pub routing: Option<Bytes>,
 }
 
 /// What decides when a message is delivered.
@@ -74,7 +79,11 @@ impl Message {
 
     /// The memory of its parts.
     pub fn size(&self) -> usize {
-        self.exchange.len() + self.routing_key.len() + self.properties.len() + self.body.len()
+        let names = self.exchange.len() + self.routing_key.len();
+        names
+            + self.properties.len()
+            + self.body.len()
+            + self.routing.as_ref().map_or(0, Bytes::len)
     }
 
     /// Returns a copy that does not keep the buffer alive from which this was read.
@@ -85,6 +94,7 @@ impl Message {
             routing_key: self.routing_key.detach(),
             properties: Bytes::copy_from_slice(&self.properties),
             body: Bytes::copy_from_slice(&self.body),
+            routing: self.routing.as_deref().map(Bytes::copy_from_slice),
         }
     }
 
@@ -96,6 +106,30 @@ impl Message {
         self.properties = Properties { headers: Some(&fields), ..properties }.to_bytes().into();
     }
 
+    /// Removes the header `BCC`, which consumers must not see, and keeps its keys for dead letters.
+    pub fn hide_blind_keys(&mut self) {
+        let mut routing = Table::default();
+        self.change_headers(|headers| {
+            let keys = headers.0.iter().filter(|(name, _)| KEY_HEADERS.contains(&name.as_str()));
+            routing.0.extend(keys.cloned());
+            headers.remove("BCC");
+        });
+        self.routing = Some(routing.to_fields().into());
+    }
+
+    /// Returns a copy whose headers `CC` and `BCC` are those that route it.
+    #[must_use]
+    pub fn as_routed(&self) -> Self {
+        let mut routed = self.clone();
+        if let Some(fields) = routed.routing.take() {
+            routed.change_headers(|headers| {
+                KEY_HEADERS.into_iter().for_each(|name| headers.remove(name));
+                headers.0.extend(Table::from_fields(&fields).unwrap_or_default().0);
+            });
+        }
+        routed
+    }
+
     /// Returns the key, the value and the headers of its record.
     pub fn into_record(self) -> (Bytes, Bytes, Vec<Header>) {
         let header = |key, value| Header { key: Bytes::from_static(key), value: Some(value) };
@@ -103,6 +137,7 @@ impl Message {
         if !self.exchange.is_empty() {
             headers.push(header(EXCHANGE, self.exchange.into_bytes()));
         }
+        headers.extend(self.routing.map(|fields| header(ROUTING, fields)));
         (self.routing_key.into_bytes(), self.body, headers)
     }
 
@@ -125,6 +160,7 @@ impl Message {
             routing_key: name(key).unwrap_or_else(|| queue.clone()),
             properties: properties.unwrap_or_else(|| foreign_properties(headers)),
             body: value.unwrap_or_default(),
+            routing: header(ROUTING),
         }
     }
 }
@@ -150,7 +186,8 @@ mod tests {
         let properties =
             Properties { priority: Some(4), ..Properties::default() }.to_bytes().into();
         let (exchange, routing_key) = ("shop".into(), Str::new());
-        let message = Message { exchange, routing_key, properties, body: "body".into() };
+        let (body, routing) = ("body".into(), Some(Bytes::new()));
+        let message = Message { exchange, routing_key, properties, body, routing };
         let (key, value, headers) = message.clone().into_record();
         assert_eq!(Message::from_record(&"q".into(), Some(key), Some(value), &headers), message);
     }

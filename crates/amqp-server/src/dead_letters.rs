@@ -75,7 +75,7 @@ pub(crate) async fn route_all(node: Arc<Node>, mut letters: mpsc::UnboundedRecei
 }
 
 fn route(node: &Node, from: &Queue, message: &Message) -> Route {
-    let topology = node.catalog.read();
+    let (topology, message) = (node.catalog.read(), message.as_routed());
     let exchange = topology.exchange(&from.vhost, &message.exchange);
     let route = exchange
         .map(|it| topology.route(&from.vhost, it, &message.routing_key, &message.properties()));

@@ -16,6 +16,8 @@ use crate::{lock, topics};
 
 const QUEUE: &str = "amqp.queue";
 const DELAY_MS: &str = "amqp.delay.ms";
+/// A client can make up reply addresses on nodes that do not exist.
+const WRITERS_MAX: usize = 1_000;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 fn topic(node: i32) -> Str {
@@ -39,6 +41,10 @@ impl Inboxes {
         headers.extend((schedule.delay_ms > 0).then(|| Entry::header(DELAY_MS, schedule.delay_ms)));
         let mut writers = lock(&self.0);
         writers.retain(|_, writer| !writer.has_ended());
+        if writers.len() >= WRITERS_MAX && !writers.contains_key(&to) {
+            drop(writers);
+            return ticket.finish(Outcome::Refused);
+        }
         let writer = writers.entry(to).or_insert_with(|| Writer::plain(node, topic(to)));
         writer.send(Entry { message: Some(message), partition: 0, headers, ticket });
     }

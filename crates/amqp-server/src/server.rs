@@ -36,8 +36,8 @@ pub struct Config {
     pub consumer_timeout: Option<Duration>,
     pub temporary_bytes_max: usize,
     pub connections_max: u32,
-    /// For all topics that the server creates.
-    pub replication_factor: i16,
+    /// For all topics that the server creates. With `None`, the controller chooses.
+    pub replication_factor: Option<i16>,
     pub min_insync_replicas: i16,
     /// The most unacknowledged messages of a queue.
     pub record_locks_max: i32,

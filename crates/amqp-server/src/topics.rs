@@ -33,7 +33,7 @@ impl Config {
 
     /// A topic of one partition for this server's records.
     pub(crate) fn topic(&self, name: &Str, own: &[(&'static str, &str)]) -> NewTopic {
-        let min_isr = self.min_insync_replicas.min(self.replication_factor).to_string();
+        let min_isr = self.min_insync_replicas.to_string();
         let all = [
             ("min.insync.replicas", &*min_isr),
             ("max.message.bytes", &self.record_bytes_max().to_string()),
@@ -43,7 +43,7 @@ impl Config {
         NewTopic {
             name: name.clone(),
             partitions: Some(1),
-            replication_factor: Some(self.replication_factor),
+            replication_factor: self.replication_factor,
             assignment: Vec::new(),
             configs: configs.collect(),
         }

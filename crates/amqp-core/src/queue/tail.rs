@@ -5,38 +5,37 @@ use std::collections::VecDeque;
 /// The most sizes that are remembered, and so the longest queue with a limit in bytes.
 const MESSAGES_MAX: usize = 1 << 22;
 
-/// The body sizes of the newest messages that together fit the limit. The messages that wait for a
-/// consumer are the newest ones, apart from requeued ones.
+/// The body sizes of a partition's newest messages that together fit the limit. The messages that
+/// wait for a consumer are the newest ones, apart from requeued ones.
 #[derive(Debug)]
 pub struct Tail {
     limit: u64,
-    sizes: VecDeque<u32>,
-    sum: u64,
+    /// For each message, the bytes of all that came before it.
+    starts: VecDeque<u64>,
+    end: u64,
 }
 
 impl Tail {
-    pub fn new(limit: i64) -> Self {
-        Self { limit: limit.unsigned_abs(), sizes: VecDeque::new(), sum: 0 }
+    pub fn new(limit: u64) -> Self {
+        Self { limit, starts: VecDeque::new(), end: 0 }
     }
 
     pub fn push(&mut self, size: usize) {
-        let size = u32::try_from(size).unwrap_or(u32::MAX);
-        self.sizes.push_back(size);
-        self.sum += u64::from(size);
-        while self.sum > self.limit || self.sizes.len() > MESSAGES_MAX {
-            self.sum -= u64::from(self.sizes.pop_front().unwrap_or(0));
+        self.starts.push_back(self.end);
+        self.end += size as u64;
+        while self.starts.len() > MESSAGES_MAX
+            || self.starts.front().is_some_and(|start| self.end - start > self.limit)
+        {
+            self.starts.pop_front();
         }
     }
 
-    /// The number of newest messages that fit.
-    pub fn fitting(&self) -> usize {
-        self.sizes.len()
-    }
-
-    /// The bytes that are left beside the newest `count` messages; `None` if those do not fit.
-    pub fn room(&self, count: usize) -> Option<u64> {
-        let older = self.sizes.len().checked_sub(count)?;
-        Some(self.limit - self.sizes.range(older..).map(|size| u64::from(*size)).sum::<u64>())
+    /// Returns how many of the newest `count` messages fit into `room` bytes, and their size.
+    pub fn newest(&self, count: u64, room: u64) -> (u64, u64) {
+        let older = self.starts.len().saturating_sub(usize::try_from(count).unwrap_or(usize::MAX));
+        let first = self.starts.partition_point(|start| self.end - start > room).max(older);
+        let size = self.starts.get(first).map_or(0, |start| self.end - start);
+        ((self.starts.len() - first) as u64, size)
     }
 }
 
@@ -48,11 +47,10 @@ mod tests {
     fn it_keeps_the_newest_messages_that_fit() {
         let mut tail = Tail::new(10);
         [6, 3, 0, 4].into_iter().for_each(|size| tail.push(size));
-        assert_eq!(
-            (tail.fitting(), tail.room(1), tail.room(3), tail.room(4)),
-            (3, Some(6), Some(3), None)
-        );
+        let found =
+            [(0, 10), (1, 10), (4, 10), (4, 6), (4, 3)].map(|(n, room)| tail.newest(n, room));
+        assert_eq!(found, [(0, 0), (1, 4), (3, 7), (2, 4), (0, 0)]);
         tail.push(11);
-        assert_eq!((tail.fitting(), tail.room(0)), (0, Some(10)));
+        assert_eq!(tail.newest(1, 10), (0, 0));
     }
 }

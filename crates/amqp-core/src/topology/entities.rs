@@ -186,10 +186,6 @@ impl Queue {
             let reason = "a quorum queue must be durable, and neither exclusive nor auto-delete";
             return Err(declaration.invalid("queue", "x-queue-type", reason));
         }
-        if !is_exclusive && settings.max_length_bytes.is_some() && settings.max_priority > 0 {
-            let reason = "only exclusive queues support it together with x-max-priority";
-            return Err(declaration.invalid("queue", "x-max-length-bytes", reason));
-        }
         Ok(Self { declaration, id, home, policy, settings })
     }
 

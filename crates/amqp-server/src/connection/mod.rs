@@ -36,6 +36,8 @@ use socket::{Input, Output};
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a closing connection waits for the client's answer, and for its last bytes to leave.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a client has to close its socket after `connection.close-ok`.
+const HANG_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often timeouts are checked.
 const TICK: Duration = Duration::from_secs(1);
 /// A client that does not read what it is sent is not read either, beyond this and one message.
@@ -113,7 +115,16 @@ pub(crate) async fn serve(
     };
     let deadline = node.env.now() + CLOSE_TIMEOUT;
     match ending {
-        Ending::Asked => output.method(0, &Method::ConnectionCloseOk),
+        Ending::Asked => {
+            output.method(0, &Method::ConnectionCloseOk);
+            output.flush();
+            // The client closes the socket: amqp091-go reports an error if the server is first.
+            tokio::select! {
+                biased;
+                () = input.discard() => {}
+                () = node.env.sleep(HANG_UP_TIMEOUT) => {}
+            }
+        }
         Ending::Lost => {}
         Ending::Failed(error, (class, method)) => {
             tracing::info!("closing the AMQP connection of {peer}: {error}");

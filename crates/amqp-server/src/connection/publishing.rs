@@ -125,13 +125,13 @@ impl Connection {
         }
         let bytes = message.properties.clone();
         let properties = Properties::read(&bytes)?;
-        self.check_user_id(&properties)?;
         let mut route = self.find_route(&message, &properties);
         if !self.publisher.is_synced && route.as_ref().map_or(true, Route::is_empty) {
             Box::pin(self.catch_up()).await?;
             route = self.find_route(&message, &properties);
         }
         let (route, schedule) = (route?, Schedule::of(&properties)?);
+        self.check_user_id(&properties)?;
         let schedule = if route.is_delayed { schedule.delayed(&properties) } else { schedule };
         if properties.reply_to == Some(names::REPLY_TO.as_bytes()) {
             let address = self.reply_address(number)?;
@@ -139,7 +139,7 @@ impl Connection {
             message.properties = Properties { reply_to, ..properties }.to_bytes().into();
         }
         if properties.header("BCC").is_some() {
-            message.change_headers(|headers| headers.remove("BCC"));
+            message.hide_blind_keys();
         }
         Ok(Routed { message, schedule, route })
     }

@@ -44,6 +44,13 @@ impl Input {
         count > 0
     }
 
+    /// Reads until the end of the connection.
+    pub(super) async fn discard(&mut self) {
+        while self.fill().await {
+            self.buffer.clear();
+        }
+    }
+
     /// Whether the client sends so much that the next read will hardly wait, and so let others run.
     pub(super) fn is_busy(&self) -> bool {
         self.read_bytes == READ_BYTES_MAX

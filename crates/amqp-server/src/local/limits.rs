@@ -10,13 +10,12 @@ use std::time::Duration;
 
 use amqp_core::arguments::Overflow;
 use amqp_core::dead_letter::Reason;
-use amqp_core::queue::Tail;
-use client::{Replay, StateTopic};
 
+use super::sizes::Sizes;
 use super::{Entry, Stored};
 use crate::account::Account;
 use crate::dead_letters::DeadLetter;
-use crate::error::{OrException, Result};
+use crate::error::Result;
 use crate::ticket::{Outcome, Ticket};
 
 /// A full queue with consumers is measured again after this time, for as long as it shrinks but at
@@ -26,8 +25,8 @@ const GRACE_ROUNDS: usize = 5;
 
 pub(super) struct Limits {
     stored: Arc<Stored>,
-    /// With a limit in bytes: the sizes so far, and the reader of the next ones.
-    sizes: Option<(Tail, Replay)>,
+    /// With a limit in bytes.
+    sizes: Option<Sizes>,
     /// It belongs to the node's own writer, which also trims after requeues.
     is_system: bool,
 }
@@ -45,8 +44,7 @@ impl Limits {
     pub(super) fn of(stored: &Arc<Stored>, account: &Account) -> Option<Self> {
         let settings = &stored.queue.settings;
         settings.max_length.or(settings.max_length_bytes)?;
-        let topic = StateTopic::new(&stored.node.system.cluster.separate(), stored.topic.clone());
-        let sizes = settings.max_length_bytes.map(|limit| (Tail::new(limit), topic.replay()));
+        let sizes = settings.max_length_bytes.map(|limit| Sizes::new(stored, limit.unsigned_abs()));
         let is_system = account.id == stored.node.system.id;
         Some(Self { stored: Arc::clone(stored), sizes, is_system })
     }
@@ -56,20 +54,13 @@ impl Limits {
         let depth = self.stored.depth().await?;
         let (ready, settings) = (depth.ready, &self.stored.queue.settings);
         let length = settings.max_length.map_or(u64::MAX, i64::unsigned_abs);
-        let (mut fitting, mut free_bytes) = (length, Some(u64::MAX));
-        if let (Some((tail, replay)), Some(offsets)) = (&mut self.sizes, depth.offsets.first()) {
-            if replay.position() < offsets.start {
-                replay.seek(offsets.start);
-            }
-            while let Some(records) = replay.next(offsets.end).await.or_exception()? {
-                records.iter().for_each(|it| tail.push(it.value.as_ref().map_or(0, |it| it.len())));
-            }
-            fitting = fitting.min(tail.fitting() as u64);
-            free_bytes = tail.room(ready as usize);
-        }
+        let (fitting, free_bytes) = match &mut self.sizes {
+            Some(sizes) => Box::pin(sizes.measure(&depth)).await?,
+            None => (ready, Some(u64::MAX)),
+        };
         Ok(Fill {
             ready,
-            excess: ready.saturating_sub(fitting),
+            excess: ready.saturating_sub(fitting.min(length)),
             free_messages: free_bytes.map_or(0, |_| length.saturating_sub(ready)),
             free_bytes: free_bytes.unwrap_or(0),
         })

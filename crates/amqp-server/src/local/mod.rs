@@ -3,6 +3,7 @@
 mod limits;
 mod memory;
 mod reader;
+mod sizes;
 mod stored;
 mod writer;
 

@@ -47,8 +47,8 @@ pub(crate) struct Stored {
 pub(super) struct Depth {
     /// The messages that wait for a consumer.
     pub(super) ready: u64,
-    /// For each partition, from the first unfinished record to the end.
-    pub(super) offsets: Vec<Range<i64>>,
+    /// For each partition: its share of those, and its offsets from the first unfinished record.
+    pub(super) levels: Vec<(u64, Range<i64>)>,
 }
 
 impl Stored {
@@ -141,13 +141,13 @@ impl Stored {
             }
             match admin.queue_stats(&self.topic, topics).await {
                 Ok(stats) if stats.len() >= self.queue.settings.levels().into() => {
-                    let ready = stats.values().map(|it| {
+                    let levels = stats.values().map(|it| {
                         let held = [it.in_flight, it.delayed, it.dead_letters_pending];
-                        (it.depth - held.into_iter().flatten().sum::<i64>()).max(0) as u64
+                        let ready = it.depth - held.into_iter().flatten().sum::<i64>();
+                        (ready.max(0) as u64, it.start_offset..it.end_offset.unwrap_or(0))
                     });
-                    let offsets =
-                        stats.values().map(|it| it.start_offset..it.end_offset.unwrap_or(0));
-                    return Ok(Depth { ready: ready.sum(), offsets: offsets.collect() });
+                    let levels: Vec<_> = levels.collect();
+                    return Ok(Depth { ready: levels.iter().map(|it| it.0).sum(), levels });
                 }
                 Err(error) if !error.may_pass() || env.now() >= deadline => {
                     return Err(error).or_exception();
@@ -168,11 +168,11 @@ impl Stored {
 
     pub(super) async fn purge(&self, account: &Arc<Account>) -> Result<u64> {
         self.flush().await;
-        let Depth { ready, offsets } = Box::pin(self.depth()).await?;
+        let Depth { ready, levels } = Box::pin(self.depth()).await?;
         if ready <= PURGE_EXACT_MAX {
             return self.remove(account, ready, None).await;
         }
-        let ends = (0..).zip(offsets).map(|(index, it)| ((self.topic.clone(), index), it.end));
+        let ends = (0..).zip(levels).map(|(index, (_, it))| ((self.topic.clone(), index), it.end));
         let deleted = self.node.system.admin.delete_records(ends.collect()).await.or_exception()?;
         deleted.into_values().try_for_each(|result| result.map(drop)).or_exception()?;
         Ok(ready)

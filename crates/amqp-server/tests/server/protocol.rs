@@ -42,6 +42,13 @@ fn errors_have_rabbitmqs_codes() {
 }
 
 #[test]
+fn a_server_that_cannot_start_tells_its_clients() {
+    run(Plan { lacks_brokers: true, ..Plan::default() }, async |world| {
+        assert_eq!(world.log_in(1, "guest", "", "/").await.err(), Some(541));
+    });
+}
+
+#[test]
 fn exclusive_queues_refuse_what_exceeds_their_memory() {
     on_one_node(async |world| {
         let mut peer = world.connect(1).await;

@@ -127,6 +127,47 @@ fn a_full_queue_drops_a_requeued_message() {
 }
 
 #[test]
+fn a_limit_in_bytes_covers_all_priorities() {
+    let arguments = [("x-max-priority", Value::I8(2)), ("x-max-length-bytes", Value::I8(6))];
+    with_both_kinds(&arguments, async |_, peer| {
+        for (body, priority) in [("aa", 0), ("bb", 2), ("cc", 1), ("dd", 0)] {
+            let properties = Properties { priority: Some(priority), ..Default::default() };
+            peer.publish_with(("", "q"), properties, body).await;
+        }
+        assert_eq!(peer.drain("q").await, ["cc", "aa", "dd"]);
+    });
+}
+
+#[test]
+fn a_dead_letter_keeps_its_further_keys_unless_it_gets_a_new_one() {
+    let keys = |key| Value::Array(vec![Value::text(key)]);
+    let headers = Table::from([("CC", keys("seen")), ("BCC", keys("blind"))]).to_fields();
+    let exchange = ("x-dead-letter-exchange", Value::text("amq.direct"));
+    let new_key = ("x-dead-letter-routing-key", Value::text("new"));
+    for (arguments, expected) in
+        [(vec![exchange.clone()], [1, 1, 0]), (vec![exchange, new_key], [0, 0, 1])]
+    {
+        with_both_kinds(&arguments, async |world, peer| {
+            peer.bind("q", "amq.topic", "#").await.unwrap();
+            for name in ["seen", "blind", "new"] {
+                peer.queue(name).await;
+                peer.bind(name, "amq.direct", name).await.unwrap();
+            }
+            let properties = Properties { headers: Some(&headers), ..Default::default() };
+            peer.publish_with(("amq.topic", "key"), properties, "a").await;
+            let received = peer.get("q", false).await.unwrap();
+            peer.reject(&received, false).await;
+            world.env.sleep(seconds(1)).await;
+            for (name, count) in ["seen", "blind", "new"].into_iter().zip(expected) {
+                let dead = peer.get(name, true).await;
+                let shown = dead.map(|it| ["CC", "BCC"].map(|name| it.properties().header(name)));
+                assert_eq!(shown, (count == 1).then(|| [Some(keys("seen")), None]), "{name}");
+            }
+        });
+    }
+}
+
+#[test]
 fn a_full_queue_rejects_publishes() {
     for limit in [("x-max-length", Value::I8(1)), ("x-max-length-bytes", Value::I8(3))] {
         with_both_kinds(

@@ -20,6 +20,8 @@ pub(crate) struct Plan {
     /// Users log in, and ACLs apply to them. Their password is their name twice.
     pub(crate) has_users: bool,
     pub(crate) definitions: Option<&'static str>,
+    /// A single node has the replication factor of a cluster.
+    pub(crate) lacks_brokers: bool,
 }
 
 pub(crate) struct World {
@@ -140,7 +142,7 @@ async fn live(env: Env, plan: Plan, id: usize) {
         consumer_timeout: Some(seconds(90)),
         temporary_bytes_max: 1 << 20,
         connections_max: 100,
-        replication_factor: if plan.is_cluster { 3 } else { 1 },
+        replication_factor: (plan.is_cluster || plan.lacks_brokers).then_some(3),
         min_insync_replicas: 2,
         record_locks_max: 4_000,
     };

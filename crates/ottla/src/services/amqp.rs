@@ -36,6 +36,17 @@ fn as_http(listener: &str) -> Result<String, StartError> {
     })
 }
 
+/// Returns the replication factor and the minimum ISR of the share state topic: a queue is as
+/// available as the state of its share group.
+fn replication(config: &ServerConfig) -> (Option<i16>, i16) {
+    let (share, min_isr) = (&config.share, config.share.state_topic_min_isr);
+    if !config.node.auto_replication_factor_enable {
+        return (Some(share.state_topic_replication_factor), min_isr);
+    }
+    // The server creates topics at its start, when the other voters may not be brokers yet.
+    ((config.quorum.voters.len() >= 3).then_some(3), min_isr.max(2))
+}
+
 fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError> {
     let (products, share) = (&config.products, &config.share);
     let path = Some(&products.amqp_definitions_file).filter(|path| !path.is_empty());
@@ -46,6 +57,7 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         parsed.map_err(|error| start_error(format!("amqp.definitions.file: {path}: {error}")))
     });
     let timeout_ms = u64::try_from(products.amqp_consumer_timeout_ms).ok().filter(|ms| *ms > 0);
+    let (replication_factor, min_insync_replicas) = replication(config);
     Ok(Config {
         node_id: config.node.node_id,
         virtual_hosts: products.amqp_virtual_hosts.clone(),
@@ -54,9 +66,8 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         consumer_timeout: timeout_ms.map(Duration::from_millis),
         temporary_bytes_max: products.amqp_temporary_max_bytes.unsigned_abs() as usize,
         connections_max: products.amqp_max_connections.unsigned_abs(),
-        // A queue is as available as the state of its share group.
-        replication_factor: share.state_topic_replication_factor,
-        min_insync_replicas: share.state_topic_min_isr,
+        replication_factor,
+        min_insync_replicas,
         record_locks_max: share.max_partition_max_record_locks,
     })
 }
