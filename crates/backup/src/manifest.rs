@@ -270,8 +270,8 @@ mod tests {
 
     #[test]
     fn a_later_format_is_not_taken_for_damage() {
-        let json = br#"{"format":2,"other":true}"#;
+        let json = br#"{"format":3,"other":true}"#;
         let line = [format!("{:08x} ", records::crc32c(json)).as_bytes(), json].concat();
-        assert_eq!(Summary::decode(&line), Err(DecodeError::Version(2)));
+        assert_eq!(Summary::decode(&line), Err(DecodeError::Version(3)));
     }
 }

@@ -19,6 +19,7 @@ fn settings(base: LogSettings) -> Arc<LogSettings> {
 
 fn dirs_with(node: &Node, keys: &[u8]) -> LogDirs {
     node.env.files().create_dir_all(&node.dir).unwrap();
+    node.env.files().sync_dir(node.dir.parent().unwrap()).unwrap();
     let path = node.dir.join("keys");
     node.write_file(&path, keys);
     let store = KeyStore::of_file(&node.env, path.to_str().unwrap());
@@ -97,8 +98,8 @@ fn it_rolls_after_a_restart_a_truncation_and_a_failed_write() {
     log.truncate_to(10, NOW).unwrap();
     fill(&mut log, 1);
     assert_eq!(log.active_segment_base_offset(), 10);
-    host(&world).disk().inject(DiskFault::full().on(".log").times(2));
     for _ in 0..2 {
+        host(&world).disk().inject(DiskFault::full().on(".log").times(1));
         let mut next = batch(2, 60, NOW);
         next.stamp(12, 0);
         assert!(log.append(&next, NOW).is_err());
