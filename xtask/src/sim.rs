@@ -260,7 +260,7 @@ fn find(program: &Path, canary: &str) -> Result<Option<u64>, Box<dyn std::error:
     let output = Command::new(program)
         .args(["--seeds", &seeds, "--until-failed"])
         .args(
-            ["--cluster", "--disks", "--queues", "--tiered"]
+            ["--cluster", "--disks", "--encrypted", "--queues", "--tiered"]
                 .iter()
                 .filter(|flag| canary.starts_with(&flag[2..])),
         )

@@ -18,7 +18,7 @@ use env::{Files, Random, SimNode, SimWrite, WriteObserver};
 use crate::history::{Event, History};
 use crate::plan::Plan;
 use crate::run::{self, Outcome};
-use crate::{cluster, tiered};
+use crate::{cluster, tiered, value};
 
 const NO_REUSE: &str = "no position of a key stream encrypts two different bytes";
 const NOTHING_CLEAR: &str = "no record reaches a disk or the store in clear";
@@ -83,11 +83,10 @@ impl Writes {
         let store = plan.store.iter().map(|it| &it.store).filter(|_| is_encrypted(plan));
         for (store, key) in store.flat_map(|it| it.keys().into_iter().map(move |key| (it, key))) {
             let object = store.object(&key).unwrap_or_default();
-            if records::batches(&object)
-                .next()
-                .is_some_and(|it| it.is_ok_and(|it| it.verify_crc().is_ok()))
-            {
-                self.violated(NOTHING_CLEAR, format!("the object {key} has a batch"));
+            let first = records::batches(&object).next();
+            let is_batch = first.is_some_and(|it| it.is_ok_and(|it| it.verify_crc().is_ok()));
+            if is_batch || value::is_in(&object) {
+                self.violated(NOTHING_CLEAR, format!("the object {key} has a record"));
             }
         }
         if let Some((invariant, what)) = self.violation() {
@@ -110,6 +109,9 @@ impl Writes {
 impl WriteObserver for Writes {
     fn written(&self, &SimWrite { path, offset, bytes, head }: &SimWrite<'_>) {
         let (name, end) = (path.to_string_lossy(), offset as usize + bytes.len());
+        if value::is_in(bytes) {
+            return self.violated(NOTHING_CLEAR, format!("{name} gets the value of a record"));
+        }
         let has_records = name.contains(".log") && !name.contains("__cluster_metadata")
             || name.contains("remote-log-cache");
         if !has_records || end <= HEADER {
@@ -207,6 +209,8 @@ mod tests {
         file.write_all_at(&[2], 150).unwrap();
         assert_eq!(writes.violation().unwrap().0, NO_REUSE);
         open("/1.log").write_all_at(&[1; 200], 0).unwrap();
+        assert_eq!(writes.violation().unwrap().0, NOTHING_CLEAR);
+        open("/other").write_all_at(&[&b"7:"[..], &[b'x'; 40]].concat(), 0).unwrap();
         assert_eq!(writes.violation().unwrap().0, NOTHING_CLEAR);
     }
 }

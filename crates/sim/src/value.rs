@@ -43,6 +43,15 @@ fn value(id: u64) -> Bytes {
     Bytes::from(value)
 }
 
+/// Whether bytes contain the beginning of a long value, which random bytes never do.
+pub(crate) fn is_in(bytes: &[u8]) -> bool {
+    const LETTERS: usize = 32;
+    let has_letters = |rest: &[u8]| {
+        rest.get(..LETTERS).is_some_and(|start| start.iter().all(u8::is_ascii_lowercase))
+    };
+    bytes.split(|byte| *byte == b':').skip(1).any(has_letters)
+}
+
 /// Returns the number that a record contains.
 pub(crate) fn number(record: &ConsumedRecord) -> Result<u64, String> {
     let header = record.headers.iter().find(|header| header.key == HEADER);
