@@ -12,6 +12,7 @@ The variable OTTLA names the binary. After a failure, the directory with the log
 
 import base64
 import contextlib
+import importlib
 import json
 import os
 import pathlib
@@ -32,9 +33,16 @@ from tiered import FAST, TIERED, Settings, create_topic, offset, use_minio_keys
 
 VAULT = "vault=2.0.1"
 MARKER = "marker-of-a-secret"
-POLICY = "".join(f'path "transit/{operation}/*" {{ capabilities = ["update"] }}\n'
+MOUNT = "teams/kafka"
+POLICY = "".join(f'path "{MOUNT}/{operation}/*" {{ capabilities = ["update"] }}\n'
                  for operation in ("datakey/plaintext", "decrypt", "rewrap"))
 EARLIEST_LOCAL = -4
+
+
+def self_signed(key: pathlib.Path, certificate: pathlib.Path) -> None:
+    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=server", "-days", 1,
+        "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE",
+        "-keyout", key, "-out", certificate)
 
 
 class Vault(servers.Server):
@@ -46,9 +54,7 @@ class Vault(servers.Server):
         if not self.binary.exists():
             install = ("micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", VAULT)
             expect("Vault is installed", lambda: run(*install) is not None, True)
-        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=vault", "-days", 1,
-            "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE",
-            "-keyout", self.folder / "key.pem", "-out", self.certificate)
+        self_signed(self.folder / "key.pem", self.certificate)
         listener = {"address": f"127.0.0.1:{self.port}", "cluster_address": f"127.0.0.1:{nodes.free_port()}",
                     "tls_cert_file": str(self.certificate), "tls_key_file": str(self.folder / "key.pem")}
         (self.folder / "vault.json").write_text(json.dumps({
@@ -81,7 +87,8 @@ class Node(nodes.Ottla):
     def __init__(self, directory: pathlib.Path, stack: contextlib.ExitStack, settings: Settings) -> None:
         self.metrics_port = nodes.free_port()
         super().__init__(directory / "node", {
-            **NO_HTTP, "metrics.listeners": f"http://127.0.0.1:{self.metrics_port}",
+            # An empty value would leave the setting out, and so choose the default port.
+            **dict.fromkeys(NO_HTTP, " "), "metrics.listeners": f"http://127.0.0.1:{self.metrics_port}",
             "encryption.key.check.interval.ms": 500, **settings})
         stack.callback(self.stop)
         self.start().wait_ready(180)
@@ -136,21 +143,39 @@ def failure(*words: object) -> str:
     raise AssertionError(f"{words} succeeds")
 
 
+def follows_token_file(directory: pathlib.Path, stack: contextlib.ExitStack, store: Settings, token: str) -> None:
+    directory.mkdir()
+    (directory / "token").write_text("expired\n")
+    node = Node(directory, stack, {**store, "encryption.vault.token.file": directory / "token"})
+    create_topic(node.bootstrap, "1", "encryption.key=k", topic="secret")
+    expect("a wrong token gets no key", lambda: "Vault answered 403" in node.log.read_text(), True)
+    (directory / "token").write_text(f"{token}\n")
+    expect("a new token needs no restart", lambda: node.metric("replicas"), 1)
+    del node.settings["encryption.vault.ssl.truststore.location"]
+    node.restart()
+    expect("an unknown certificate is rejected", lambda: "certificate" in node.log.read_text(), True)
+    assert node.metric("replicas_without_key") == 1
+
+
 def vault(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     server = Vault(directory / "vault")
     stack.callback(server.stop)
     server.start().unseal()
-    expect("transit is mounted", lambda: server.call("sys/mounts/transit", {"type": "transit"}), {})
-    server.call("transit/keys/k")
+    expect("transit is mounted", lambda: server.call(f"sys/mounts/{MOUNT}", {"type": "transit"}), {})
+    server.call(f"{MOUNT}/keys/k")
     server.call("sys/policies/acl/ottla", {"policy": POLICY})
     token = server.call("auth/token/create", {"policies": ["ottla"]})["auth"]["client_token"]
     (directory / "secrets").write_text(f"token={token}\nrack={MARKER}\n")
+    store: Settings = {"encryption.vault.url": server.url, "encryption.vault.mount": MOUNT,
+                       "encryption.vault.ssl.truststore.location": server.certificate}
+    with contextlib.ExitStack() as own:
+        follows_token_file(directory / "other", own, store, token)
     node = Node(directory, stack, {
         "config.providers": "file", "config.providers.file.param.allowed.paths": directory,
         "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
         "encryption.vault.token": f"${{file:{directory}/secrets:token}}",
         "console.cluster.name": f"${{file:{directory}/secrets:rack}}",
-        "encryption.vault.url": server.url, "encryption.vault.ssl.truststore.location": server.certificate})
+        **store})
     described = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--describe", "--all", "--broker", 1)
     assert "console.cluster.name=null sensitive=true" in described and token not in described
     create_topic(node.bootstrap, "1", "encryption.key=k", topic="secret")
@@ -180,15 +205,15 @@ def vault(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     server.call("sys/policies/acl/ottla", {"policy": "# nothing"})
     stays_online("a rejected token destroys no key")
     server.call("sys/policies/acl/ottla", {"policy": POLICY})
-    server.call("transit/keys/k/rotate")
+    server.call(f"{MOUNT}/keys/k/rotate")
     expect("the data key is rewrapped", lambda: node.metric('oldest_key_version{key="k"}'), 2)
-    server.call("transit/keys/k/config", {"min_decryption_version": 2, "deletion_allowed": True})
+    server.call(f"{MOUNT}/keys/k/config", {"min_decryption_version": 2, "deletion_allowed": True})
     node.restart()
     assert node.read("secret", 100) == lines and segments(node.folder) == before
 
-    server.call("transit/keys/k", method="DELETE")
+    server.call(f"{MOUNT}/keys/k", method="DELETE")
     expect("a destroyed key takes the partition offline", lambda: node.metric("replicas_without_key"), 1)
-    server.call("transit/keys/k")
+    server.call(f"{MOUNT}/keys/k")
     node.restart(kill=True)
     assert node.metric("replicas_without_key") == 1 and segments(node.folder) == before
     assert not holders(MARKER, node.folder) and not holders(token, node.folder)
@@ -267,24 +292,46 @@ def keeps_out(node: Node, directory: pathlib.Path, stack: contextlib.ExitStack) 
 
 
 def cost(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    node, count = Node(directory, stack, {**key_file(directory), "file.delete.delay.ms": 0}), 200_000
-    spent: dict[tuple[str, str], list[float]] = {}
-    for turn in range(3):
-        for kind, key in (("plain", ""), ("encrypted", "k")):
-            topic = ("--bootstrap-server", node.bootstrap, "--topic", f"{kind}{turn}")
-            ottla("kafka-topics", *topic, "--create", "--config", f"encryption.key={key}")
-            time.sleep(0.5)
-            for step, words in {
-                "produce": ("kafka-producer-perf-test", *topic, "--record-size", 1024, "--throughput", -1,
-                            "--command-property", "batch.size=131072"),
-                "consume": ("kafka-consumer-perf-test", *topic),
-            }.items():
-                began = node.cpu_seconds()
-                ottla(*words, "--num-records", count)
-                spent.setdefault((step, kind), []).append((node.cpu_seconds() - began) / count * 1e6)
-            ottla("kafka-topics", *topic, "--delete")
-    for (step, kind), times in sorted(spent.items()):
-        print(f"  {step} 1 KB, {kind}: {statistics.median(times):.2f} µs ({min(times):.2f} to {max(times):.2f})")
+    sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "bench"))
+    use_memory = importlib.import_module("runs").use_memory
+    port, key, certificate = nodes.free_port(), directory / "key.pem", directory / "certificate.pem"
+    self_signed(key, certificate)
+    (directory / "store.pem").write_text(key.read_text() + certificate.read_text())
+    node = Node(directory, stack, {**key_file(directory), "log.segment.delete.delay.ms": 0})
+    node.settings |= {
+        "listeners": f"PLAINTEXT://{node.bootstrap},SSL://127.0.0.1:{port},CONTROLLER://127.0.0.1:{node.controller_port}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+        "ssl.keystore.type": "PEM", "ssl.keystore.location": directory / "store.pem"}
+    node.restart()
+    (directory / "PLAINTEXT").write_text("")
+    (directory / "TLS").write_text(f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={certificate}\n")
+    for listener, address in (("PLAINTEXT", node.bootstrap), ("TLS", f"127.0.0.1:{port}")):
+        plain: list[list[float]] = []
+        encrypted: list[list[float]] = []
+        for turn in range(5):
+            for runs, name in ((plain, ""), (encrypted, "k")):
+                use_memory(1)
+                topic = ("--bootstrap-server", address, "--command-config", directory / listener,
+                         "--topic", f"{listener}{name}{turn}")
+                runs.append(cpu_per_record(node, topic, name))
+        for nth, step in enumerate(("produce", "consume", "both")):
+            columns = [[each[nth] for each in runs] for runs in (encrypted, plain)]
+            cells = " | ".join(f"{statistics.median(it):.2f} ({min(it):.2f}–{max(it):.2f})" for it in columns)
+            print(f"| {listener}: {step} | {cells} | {statistics.median(columns[0]) / statistics.median(columns[1]):.2f} |")
+
+
+def cpu_per_record(node: Node, topic: tuple[object, ...], key: str) -> list[float]:
+    """The broker's µs to take a record, to serve it, and both."""
+    count, spent = 200_000, []
+    ottla("kafka-topics", *topic, "--create", "--config", f"encryption.key={key}")
+    time.sleep(0.2)
+    for words in (("kafka-producer-perf-test", *topic, "--record-size", 1024, "--throughput", -1,
+                   "--command-property", "batch.size=131072"), ("kafka-consumer-perf-test", *topic)):
+        began = node.cpu_seconds()
+        ottla(*words, "--num-records", count)
+        spent.append((node.cpu_seconds() - began) / count * 1e6)
+    ottla("kafka-topics", *topic, "--delete")
+    return [*spent, sum(spent)]
 
 
 def main() -> None:
