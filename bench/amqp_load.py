@@ -137,9 +137,7 @@ def measure(quick: bool) -> dict[str, Figures]:
             with started(name, count) as cluster:
                 measured = traffic(cluster, 100_000 // scale, 5 if quick else 10)
             figures |= {f"{label}, {row}": value for row, value in measured.items()}
-    for name, figures in columns.items():
-        counts = [1_000_000 // scale, 10_000_000 // scale]
-        with started(name, 1) as (server,):
-            # RabbitMQ would take many minutes for the second.
-            figures |= backlog(server, counts if name == amqp_servers.Ottla.name else counts[:1])
+    # RabbitMQ would take many minutes to store them.
+    with started(amqp_servers.Ottla.name, 1) as (server,):
+        columns[server.name] |= backlog(server, [1_000_000 // scale, 10_000_000 // scale])
     return columns

@@ -43,8 +43,9 @@ PARTS: dict[str, tuple[str, str, str]] = {
              "RabbitMQ's PerfTest 2.22 against Ottla and against a quorum queue of RabbitMQ 4.2: one publisher and one consumer on the first "
              "node, persistent 1 KB messages, up to 500 unconfirmed, a prefetch of 500, and an acknowledgement for each message. CPU is the "
              "sum of all nodes, which share the cores with PerfTest; Erlang's busy waiting is off. RabbitMQ syncs a message to disk before "
-             "it confirms it; Ottla replicates it, and does not sync. Latency is from publisher to consumer, as the median of "
-             "PerfTest's figures for each second. The backlog has 16-byte messages, and its memory is the resident size without mapped files."),
+             "it confirms it, so its rate and latency depend on the disk; Ottla replicates it, and does not sync. The unpaced rows have "
+             "100,000 messages, the paced ones 10,000. Latency is from publisher to consumer, as the median of "
+             "PerfTest's figures for each second. The backlog has 16-byte messages, Ottla only, and its memory is the resident size without mapped files."),
     "sql": ("SQL server", "--sql",
             "Inside a node, Ottla only. Pull queries ask for random keys of a table of 100,000 rows over HTTP/1.1, from `wrk` on the same "
             "cores. Of the idle queries, half are filters and half aggregations; their memory includes the broker's for their topics. "
