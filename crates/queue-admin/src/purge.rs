@@ -75,7 +75,12 @@ impl Purge {
                 Err(client::Error::Refused { code: ErrorCode::NonEmptyGroup, .. }) => {
                     Err(is_active(&self.queue))
                 }
-                altered => Ok(altered?),
+                altered => {
+                    altered?;
+                    // This makes the leaders notice the reset, so that their metrics show it.
+                    _ = admin.queue_stats(&self.queue.group(), &self.queue.topic_names()).await;
+                    Ok(())
+                }
             }
         })
     }

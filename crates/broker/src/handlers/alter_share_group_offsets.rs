@@ -37,7 +37,8 @@ pub(crate) async fn handle(
         let partitions = partitions.map(|wanted| (wanted.partition_index, wanted.start_offset));
         (topic.topic_name, partitions.collect())
     });
-    let alter = AlterStates { group_id: group_id.clone(), topics: topics.collect() };
+    let is_queue = request.broker.share_settings(&group_id).is_queue;
+    let alter = AlterStates { group_id: group_id.clone(), topics: topics.collect(), is_queue };
     let (altered, begins) = match request.broker.groups.call(&group_id, alter).await {
         Ok(Ok(altered)) => altered,
         Ok(Err(error)) => return refused(error_map::group(&error), error_map::about_group(&error)),

@@ -31,7 +31,8 @@ impl Broker {
         begin: &BeginStates,
     ) -> BTreeMap<(Uuid, i32), StateRefusal> {
         let BeginStates { group_id, state_epoch, partitions } = begin;
-        if partitions.iter().any(|(.., offset)| *offset != FROM_LEADER) {
+        let is_reset = partitions.iter().any(|(.., offset)| *offset != FROM_LEADER);
+        if is_reset {
             self.forget_shares(group_id);
         }
         let start_offsets: BTreeMap<ShareKey, i64> = partitions
@@ -67,6 +68,10 @@ impl Broker {
                 );
                 failed.insert((topic_id, partition), (error, text));
             }
+        }
+        // A queue is loaded again at once, perhaps still with its old state.
+        if is_reset && self.share_settings(group_id).is_queue {
+            self.forget_shares(group_id);
         }
         // If the group has moved away, it tries again where it is loaded next.
         let _ = self.groups.call(group_id, told).await;

@@ -104,6 +104,9 @@ pub struct AlterStates {
     pub group_id: Str,
     /// Topics by name, and partitions with their offsets.
     pub topics: Vec<(Str, Vec<(i32, i64)>)>,
+    /// The group is a queue. Its share partitions stay loaded without members, and only a new state
+    /// epoch tells them of the reset.
+    pub is_queue: bool,
 }
 
 /// The result for a topic of [`AlterStates`].

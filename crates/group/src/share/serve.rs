@@ -201,7 +201,12 @@ fn altered(state: &State, request: &AlterStates, ctx: &mut Context<'_>) -> Alter
         }
         Err(error) => return Err(error),
     };
-    let (topics, begin, parts) = group.alter_states(&request.topics, &**ctx.cluster, ctx.now_ms);
+    let (topics, mut begin, mut parts) =
+        group.alter_states(&request.topics, &**ctx.cluster, ctx.now_ms);
+    if request.is_queue && !begin.partitions.is_empty() {
+        begin.state_epoch = begin.state_epoch.saturating_add(1);
+        parts.push(Part::Epoch(Some(Epoch { epoch: begin.state_epoch, ..group.epoch })));
+    }
     ctx.out.records.extend(parts.into_iter().map(|part| group.record(part)));
     Ok((topics, begin))
 }

@@ -412,7 +412,7 @@ impl Words {
                         _ => topics.push((name, vec![(index, offset)])),
                     }
                 }
-                AlterStates { group_id, topics }.into()
+                AlterStates { group_id, topics, is_queue: false }.into()
             }
             // Without topics all of them, because the group is to be deleted.
             "delete-states" => {
