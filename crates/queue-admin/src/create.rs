@@ -137,12 +137,25 @@ async fn build(admin: &Admin, new: &NewQueue, created: &mut Vec<Str>) -> Result<
     // The group gets its start offsets before its settings make brokers read the topic.
     let (group, starts) =
         (Str::copy_from(&new.name), starts(admin, topic, from_beginning, created).await?);
-    admin.cluster().retrying(|| admin.alter_share_group_offsets(&group, &starts)).await?;
+    let started = admin.cluster().retrying(|| admin.alter_share_group_offsets(&group, &starts));
+    started.await.map_err(explained)?;
     let written = settings::write(admin, &new.name, &changes).await;
     if written.is_err() {
         _ = admin.delete_group(&group).await;
     }
     written
+}
+
+/// Clients never talk to a share coordinator, so the broker's text would mislead.
+fn explained(error: client::Error) -> Error {
+    match error {
+        client::Error::Refused { code: ErrorCode::NotCoordinator, .. } => Error::Rejected(
+            "no share coordinator is available; check that the cluster has as many brokers as \
+             share.coordinator.state.topic.replication.factor"
+                .to_owned(),
+        ),
+        error => error.into(),
+    }
 }
 
 async fn create_topic(

@@ -63,7 +63,9 @@ impl SharedPartition {
         }
         let is_scanning = scan(self, served, count)? == Scan::More;
         let (machine, visibility) = (&mut served.machine, served.settings.visibility);
-        let mut offsets = machine.select(count);
+        // The rest of the window may hold a higher priority.
+        let is_undecided = is_scanning && machine.settings().has_header_priority;
+        let mut offsets = machine.select(if is_undecided { 0 } else { count });
         let picked = self.pick(&offsets, visibility, wanted.bytes, wanted.at_least_one_batch)?;
         offsets.truncate(picked.count);
         if wanted.takes_whole_batches {

@@ -13,6 +13,7 @@ use share::queue::Status;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use super::Served;
+use super::scan::scan;
 use crate::request::Request;
 use crate::share::partition::{Access, Phase};
 
@@ -40,7 +41,12 @@ pub(crate) fn record_states(
         if let Phase::Active(machine) = &shared.lock().phase {
             return Some(machine.runs().map(of_share_group).collect());
         }
-        match shared.with_queue(&request.broker, |served| of_queue(served)) {
+        let scanned = |served: &mut Served| {
+            // Without consumers, nothing else may have looked at the records yet.
+            _ = scan(&shared, served, RECORDS_MAX);
+            of_queue(served)
+        };
+        match shared.with_queue(&request.broker, scanned) {
             Access::Done(ranges) => Some(ranges),
             Access::Loading | Access::Refused(_) => None,
         }

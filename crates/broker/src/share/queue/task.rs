@@ -1,5 +1,5 @@
 //! The task of a queue's share partition. It keeps the timers, stores changes, and looks at new
-//! records if they can expire.
+//! records if they can expire or are delayed.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -193,6 +193,8 @@ impl SharedPartition {
 
 /// How many records the task wants to be ready, if it should scan.
 fn wanted(served: &Served) -> Option<usize> {
-    let count = if served.machine.settings().can_expire() { LOOKAHEAD } else { 0 };
+    let settings = served.machine.settings();
+    // Only scanned records are counted as delayed.
+    let count = if settings.can_expire() || settings.delay_ms > 0 { LOOKAHEAD } else { 0 };
     served.machine.wants_scan(count).then_some(count)
 }
