@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client::{AcknowledgeType, ConsumerConfig, ShareEvent, ShareStream, Str};
-use queue_admin::{Changes, Deletion, Peeked, Purge, Redrive, Source};
+use queue_admin::{Changes, Deletion, PartitionDepth, Peeked, Purge, Redrive, Source};
 
 use crate::support::{SECOND, World, changes, run};
 
@@ -60,10 +60,24 @@ fn peek_shows_only_unfinished_records_and_purge_works_under_a_consumer() {
         let purge = Purge::plan(admin, &queue).await.expect("a plan");
         world.produce("jobs", 6..7, 1).await;
         purge.execute(admin).await.expect("a purge");
+        // The record in flight stays with its consumer, but gets no further attempt.
+        world.settle("jobs", 2, 1).await;
+        stream.handle().acknowledge(&jobs, 0, 0, AcknowledgeType::Release);
         world.settle("jobs", 1, 1).await;
         let purge = Purge::plan_dead_letters(admin, &queue).await.expect("a plan");
         purge.execute(admin).await.expect("a purge");
         world.settle("jobs", 1, 0).await;
+    });
+}
+
+#[test]
+fn peek_knows_the_states_of_records_before_any_consumer_has_fetched() {
+    run(6, 1, async |world| {
+        world.create("jobs", OWN, changes(&[("queue.order", "key")])).await.expect("a queue");
+        world.env.sleep(5 * SECOND).await;
+        world.produce("jobs", 0..3, 2).await;
+        let peeked = queue_admin::peek(&world.admin, &world.queue("jobs").await, 3).await;
+        assert_eq!(lines(peeked), ["0 ready 0", "1 ready 0", "2 behind its key 0"]);
     });
 }
 
@@ -122,6 +136,36 @@ fn queues_that_share_a_topic_never_delete_its_records() {
         let queues = queue_admin::list(admin).await.expect("a list");
         let depths: Vec<_> = queues.iter().map(|it| (it.name.as_str(), it.depth)).collect();
         assert_eq!(depths, [("all", Some(7)), ("new", Some(2))]);
+    });
+}
+
+#[test]
+fn each_reset_reaches_the_leaders_of_a_queue_without_consumers() {
+    run(5, 3, async |world| {
+        let (admin, jobs) = (&world.admin, Str::from_static("jobs"));
+        let kept = Source::NewTopic { partitions: Some(3), retention_ms: Some(3_600_000) };
+        world.create("jobs", kept, changes(&[("queue.ttl.ms", "60000")])).await.expect("a queue");
+        for _ in 0..2 {
+            world.produce("jobs", 0..30, 30).await;
+            world.env.sleep(5 * SECOND).await;
+            let purge = Purge::plan(admin, &world.queue("jobs").await).await.expect("a plan");
+            assert_eq!(purge.records, 30);
+            purge.execute(admin).await.expect("a purge");
+            assert_eq!(world.queue("jobs").await.depth, Some(0));
+        }
+        // Nobody asks the leaders after this reset, and they still have the records.
+        world.produce("jobs", 0..30, 30).await;
+        world.env.sleep(5 * SECOND).await;
+        let queue = world.queue("jobs").await;
+        let at = |it: &PartitionDepth| ((jobs.clone(), it.partition), it.start_offset + it.depth);
+        let ends = queue.partitions.iter().map(at).collect();
+        admin.alter_share_group_offsets(&jobs, &ends).await.expect("a reset");
+        world.env.sleep(70 * SECOND).await;
+        world.settle("jobs", 0, 0).await;
+
+        let starts = ends.into_keys().map(|partition| (partition, 0)).collect();
+        admin.alter_share_group_offsets(&jobs, &starts).await.expect("a reset");
+        world.settle("jobs", 0, 90).await;
     });
 }
 

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use client::{ConfigChange, Str};
+use queue_admin::Source;
 
-use crate::support::{Call, SECOND, World, changes, run};
+use crate::support::{Call, SECOND, URL, World, changes, run};
 
 const SHORT: Duration = Duration::from_millis(20);
 
@@ -17,6 +18,15 @@ fn most_at_once(calls: &[Call]) -> usize {
 async fn reach(world: &World, state: &str) -> Option<String> {
     world.until(state, async || world.status().await.is_some_and(|it| it.state == state)).await;
     world.status().await?.error
+}
+
+async fn update(world: &World, pairs: &[(&str, &str)]) -> Result<(), queue_admin::Error> {
+    queue_admin::update(&world.admin, &world.queue("jobs").await, changes(pairs)).await
+}
+
+async fn set_for_brokers(world: &World, name: &'static str, change: ConfigChange) {
+    let change = vec![(Str::from_static(name), change)];
+    world.admin.alter_configs(4, &Str::new(), change).await.expect("a setting");
 }
 
 #[test]
@@ -115,21 +125,15 @@ fn nothing_is_sent_while_paused_or_not_allowed() {
     run(7, 1, async |world| {
         let target = world.target(|_, _| (SHORT, 204));
         world.pushed_queue(1, &[("push.paused", "true")]).await;
-        let update = async |pairs: &[(&str, &str)]| {
-            queue_admin::update(&world.admin, &world.queue("jobs").await, changes(pairs)).await
-        };
-        let allow = async |change: ConfigChange| {
-            let change = vec![(Str::from_static("push.allowed.urls"), change)];
-            world.admin.alter_configs(4, &Str::new(), change).await.expect("a setting");
-        };
-        let error = update(&[("push.url", "http://target/admin")]).await.unwrap_err();
+        let allow = async |change| set_for_brokers(world, "push.allowed.urls", change).await;
+        let error = update(world, &[("push.url", "http://target/admin")]).await.unwrap_err();
         assert!(error.to_string().contains("push.allowed.urls"), "{error}");
-        let error = update(&[("push.topic", "other")]).await.unwrap_err();
+        let error = update(world, &[("push.topic", "other")]).await.unwrap_err();
         assert!(error.to_string().contains("must be set together"), "{error}");
         world.produce("jobs", 0..3, 3).await;
         reach(world, "paused").await;
         allow(ConfigChange::Set(Str::from_static("http://target/other"))).await;
-        update(&[("push.paused", "false")]).await.expect("a change");
+        update(world, &[("push.paused", "false")]).await.expect("a change");
         assert!(reach(world, "blocked").await.is_some_and(|it| it.contains("push.allowed.urls")));
         world.env.sleep(5 * SECOND).await;
         assert!(target.calls().is_empty());
@@ -166,5 +170,64 @@ fn no_record_is_lost_when_each_broker_is_killed_in_turn() {
                 target.calls().iter().map(|it| it.number).filter(|it| it % 10 == key).is_sorted()
             );
         }
+    });
+}
+
+#[test]
+fn the_format_of_a_running_subscription_can_be_changed() {
+    run(9, 1, async |world| {
+        let target = world.target(|_, _| (SHORT, 204));
+        world.pushed_queue(1, &[]).await;
+        world.produce("jobs", 0..1, 1).await;
+        world.settle("jobs", 0, 0).await;
+        update(world, &[("push.format", "raw")]).await.expect("a change");
+        world.env.sleep(SECOND).await;
+        world.produce("jobs", 1..2, 1).await;
+        world.settle("jobs", 0, 0).await;
+        let calls = Vec::from_iter(target.calls().iter().map(|it| (it.number, it.is_raw)));
+        assert_eq!(calls, [(0, false), (1, true)]);
+    });
+}
+
+#[test]
+fn a_subscription_beyond_the_limit_waits_and_displaces_none() {
+    run(10, 1, async |world| {
+        let target = world.target(|_, _| (SHORT, 204));
+        set_for_brokers(world, "push.max.subscriptions", ConfigChange::Set("1".into())).await;
+        let secret = queue_admin::new_secret(world.admin.cluster());
+        let source = Source::NewTopic { partitions: Some(1), retention_ms: None };
+        let settings = changes(&[("push.url", URL), ("push.secret", &secret)]);
+        // It is created first, and its name comes second.
+        world.create("older", source, settings).await.expect("a queue");
+        world.env.sleep(SECOND).await;
+        world.pushed_queue(1, &[]).await;
+        assert!(reach(world, "blocked").await.is_some_and(|it| it.contains("subscriptions (1)")));
+        world.produce("jobs", 0..1, 1).await;
+        world.produce("older", 1..2, 1).await;
+        world.env.sleep(5 * SECOND).await;
+        assert_eq!(target.accepted(), [1]);
+        set_for_brokers(world, "push.max.subscriptions", ConfigChange::Delete).await;
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(target.accepted(), [0, 1]);
+    });
+}
+
+#[test]
+fn the_acls_of_the_principal_and_its_host_apply() {
+    run(11, 1, async |world| {
+        let target = world.target(|_, _| (SHORT, 204));
+        let as_ann = |host| {
+            [("push.url", URL), ("push.principal", "User:ann"), ("push.principal.host", host)]
+        };
+        world.pushed_queue(1, &as_ann("192.0.2.1")).await;
+        world.produce("jobs", 0..1, 1).await;
+        world.allow_read("User:ann", "192.0.2.2", "jobs").await;
+        world.env.sleep(5 * SECOND).await;
+        let error = reach(world, "blocked").await;
+        assert_eq!(error.as_deref(), Some("User:ann is denied Read on topic jobs"));
+        assert!(target.calls().is_empty());
+        update(world, &as_ann("192.0.2.2")).await.expect("a change");
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(target.accepted(), [0]);
     });
 }

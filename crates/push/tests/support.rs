@@ -7,7 +7,8 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use client::{
-    Admin, BoxFuture, ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord, Str,
+    AclRule, Admin, BoxFuture, ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord,
+    ResourcePattern, Str,
 };
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Instant, ListenOptions, Sim, SimNode};
@@ -102,6 +103,8 @@ impl World {
             ("share.coordinator.state.topic.replication.factor", &factor),
             ("share.coordinator.state.topic.min.isr", "1"),
             ("push.allowed.urls", "http://target/hooks"),
+            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+            ("super.users", "User:ANONYMOUS"),
         ] {
             settings.set(name, value, Origin::CommandLine);
         }
@@ -139,6 +142,18 @@ impl World {
         settings.extend(changes(more));
         let source = Source::NewTopic { partitions: Some(partitions), retention_ms: None };
         self.create("jobs", source, settings).await.expect("a queue");
+    }
+
+    /// Lets a principal read the topic and the group of a queue from one host.
+    pub(crate) async fn allow_read(&self, principal: &str, host: &str, name: &str) {
+        let (topic, group, literal, read, allow) = (2, 3, 3, 3, 3);
+        let (principal, host) = (Str::copy_from(principal), Str::copy_from(host));
+        let rules = [AclRule { principal, host, operation: read, permission: allow }];
+        for resource_type in [topic, group] {
+            let name = Str::copy_from(name);
+            let pattern = ResourcePattern { resource_type, name, pattern_type: literal };
+            self.admin.create_acls(&pattern, &rules).await.expect("an ACL");
+        }
     }
 
     pub(crate) async fn queue(&self, name: &str) -> Queue {
@@ -198,6 +213,7 @@ pub(crate) struct Call {
     pub(crate) began: Instant,
     pub(crate) ends: Instant,
     pub(crate) status: u16,
+    pub(crate) is_raw: bool,
 }
 
 #[derive(Clone)]
@@ -222,17 +238,27 @@ impl Target {
     }
 }
 
+/// The value and the attempt.
+fn unwrap_envelope(body: &[u8]) -> (Vec<u8>, u64) {
+    let envelope: serde_json::Value = serde_json::from_slice(body).expect("JSON");
+    let data = BASE64_STANDARD.decode(envelope["message"]["data"].as_str().expect("data"));
+    (data.expect("Base64"), envelope["deliveryAttempt"].as_u64().expect("an attempt"))
+}
+
 impl Handler for Target {
     fn answer(&self, request: Request) -> Answering {
         let target = self.clone();
         Box::pin(async move {
+            let raw_attempt = request.header("ottla-delivery-attempt").map(str::parse::<u64>);
             let Ok(body) = request.body.read(1 << 20).await else { return Response::text(400, "") };
-            let envelope: serde_json::Value = serde_json::from_slice(&body).expect("JSON");
-            let data = BASE64_STANDARD.decode(envelope["message"]["data"].as_str().expect("data"));
-            let number = serde_json::from_slice(&data.expect("Base64")).expect("a number");
-            let attempt = envelope["deliveryAttempt"].as_u64().expect("an attempt");
+            let is_raw = raw_attempt.is_some();
+            let (value, attempt) = match raw_attempt {
+                Some(attempt) => (body.to_vec(), attempt.expect("an attempt")),
+                None => unwrap_envelope(&body),
+            };
+            let number = serde_json::from_slice(&value).expect("a number");
             let ((delay, status), began) = ((target.respond)(number, attempt), target.env.now());
-            let call = Call { number, attempt, began, ends: began + delay, status };
+            let call = Call { number, attempt, began, ends: began + delay, status, is_raw };
             target.calls.lock().expect("a lock").push(call);
             target.env.sleep(delay).await;
             Response { status, ..Response::empty() }
