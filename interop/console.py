@@ -201,6 +201,8 @@ def run(kind, browser):
     model = console_chat.start_model()
     if kind == "ottla":
         settings |= model | {"connect.services": "shop", "connect.services.shop.url": f"postgres://app:hunter2@127.0.0.1:{nodes.free_port()}/shop"}
+        settings |= {"share.coordinator.state.topic.num.partitions": 1, "share.coordinator.state.topic.replication.factor": 1,
+                     "share.coordinator.state.topic.min.isr": 1}
         settings |= {"remote.log.storage.url": (FOLDER / kind / "tier").as_uri(), "remote.log.manager.task.interval.ms": 500,
                      "remote.log.metadata.topic.num.partitions": 1, "backup.url": (FOLDER / kind / "backups").as_uri()}
     node = (nodes.Ottla if kind == "ottla" else nodes.Apache)(nodes.fresh(FOLDER / kind), settings)

@@ -139,6 +139,8 @@ class World:
             **dict.fromkeys([*NO_HTTP, "ksql.listeners"], " "),
             "offsets.topic.num.partitions": 3,
             "share.coordinator.state.topic.num.partitions": 3,
+            "share.coordinator.state.topic.replication.factor": 1,
+            "share.coordinator.state.topic.min.isr": 1,
             "push.allowed.urls": f"{self.target.url}/hooks",
         }
         node = nodes.Ottla(self.directory / name, defaults | {k.replace("_", "."): v for k, v in settings.items()})
@@ -321,6 +323,7 @@ def kills(world: World) -> None:
     for node in cluster:
         node.settings |= {f"{name}.replication.factor": 3 for name in factors}
         node.settings |= {"controller.quorum.voters": voters, "min.insync.replicas": 2}
+        node.settings["share.coordinator.state.topic.min.isr"] = 2
         node.start()
 
     def is_in_sync() -> bool:

@@ -71,6 +71,7 @@ SCENARIOS = {
     "transactions": java_scenario("Transactions"),
     "consumer_groups": java_scenario("ConsumerGroups"),
     "consumer_group_requests": java_scenario("ConsumerGroupRequests"),
+    "share_groups": java_scenario("ShareGroups"),
     "telemetry": java_scenario("Telemetry"),
     "streams": java_scenario("Streams"),
     "kcat": (["kcat"], lambda: None, lambda b: [HERE / "kcat" / "scenario.sh", b]),
@@ -84,12 +85,19 @@ CONSUMER_GROUPS = {
     "group.consumer.heartbeat.interval.ms": 200, "group.consumer.min.session.timeout.ms": 1000,
     "group.consumer.session.timeout.ms": 20000,
 }
+SHARE_GROUPS = {
+    "share.coordinator.state.topic.num.partitions": 1, "share.coordinator.state.topic.replication.factor": 1,
+    "share.coordinator.state.topic.min.isr": 1, "group.share.min.record.lock.duration.ms": 1000,
+    "group.share.min.heartbeat.interval.ms": 100, "group.share.heartbeat.interval.ms": 200,
+}
 
 
 def settings(name, node_class, folder):
     """What a node is started with besides what all nodes are."""
     if name.startswith("consumer_group"):
         return CONSUMER_GROUPS
+    if name == "share_groups":
+        return SHARE_GROUPS
     if name != "telemetry":
         return {}
     received = folder / "telemetry"

@@ -36,6 +36,11 @@ REPLICATED: Settings = {
 PHASE_SECONDS = 10
 
 
+def java(*words: str) -> list[str]:
+    """The command for java/Queues.java, without the clients' log."""
+    return [word.replace("log4j2.properties", "silent.yaml") for word in nodes.java_program("Queues", *words)]
+
+
 def start_alone(directory: pathlib.Path, stack: contextlib.ExitStack) -> nodes.Ottla:
     node = nodes.Ottla(directory, SETTINGS)
     stack.callback(node.stop, kill=True)
@@ -45,7 +50,7 @@ def start_alone(directory: pathlib.Path, stack: contextlib.ExitStack) -> nodes.O
 
 def features(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     node = start_alone(directory, stack)
-    subprocess.run(nodes.java_program("Queues", "features", node.bootstrap), check=True, timeout=900)
+    subprocess.run(java("features", node.bootstrap), check=True, timeout=900)
 
 
 def faults(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
@@ -57,7 +62,7 @@ def faults(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
         node.start()
     for node in cluster:
         node.wait_ready()
-    command = nodes.java_program("Queues", "faults", ",".join(node.bootstrap for node in cluster))
+    command = java("faults", ",".join(node.bootstrap for node in cluster))
     client = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     stack.callback(client.kill)
     assert client.stdout is not None
@@ -75,7 +80,7 @@ def backlog(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     memory = []
     for records in (1_000_000, 10_000_000):
         node = start_alone(directory / str(records), stack)
-        subprocess.run(nodes.java_program("Queues", "backlog", node.bootstrap, str(records)), check=True, timeout=900)
+        subprocess.run(java("backlog", node.bootstrap, str(records)), check=True, timeout=900)
         memory.append(node.resident_mib())
         print(f"  {records:,} records: {memory[-1]:.1f} MiB resident", flush=True)
         node.stop()
