@@ -6,8 +6,6 @@ use records::Compression;
 
 use super::*;
 
-const TOPIC_RESOURCE: i8 = 2;
-
 /// The values of dead letters, with their causes and delivery counts.
 fn causes(letters: &[ConsumedRecord]) -> Vec<(&str, &str, &str)> {
     let text = |letter, name| header(letter, name).expect("a header");
@@ -158,5 +156,20 @@ fn settings_that_cannot_work_are_rejected() {
             let error = world.alter(GROUP_RESOURCE, &GROUP, settings).await.expect_err(message);
             assert!(error.to_string().contains(message), "{error}");
         }
+    });
+}
+
+#[test]
+fn the_prefix_of_dead_letter_topics_can_be_changed() {
+    with_queue(1, &[COPY, ("queue.topics", "t"), ("queue.ttl.ms", "0")], async |world| {
+        let prefix = "errors.deadletterqueue.topic.name.prefix";
+        set_for_all_brokers(&world.cluster, prefix, "failed-").await;
+        let error = world.alter(GROUP_RESOURCE, &GROUP, &[TO_DLQ]).await.expect_err("a prefix");
+        assert!(error.to_string().contains("must start with 'failed-'"), "{error}");
+        world.create("failed-t", 1, &[TAKES_DEAD_LETTERS]).await;
+        world.set(&[(TO_DLQ.0, "failed-t")]).await;
+        world.send_values(&["a"]).await;
+        world.env.sleep(seconds(5)).await;
+        assert_eq!(values(&world.read("failed-t").await), ["a"]);
     });
 }

@@ -154,7 +154,7 @@ fn a_queue_without_consumers_follows_resets_and_deletions() {
         world.send_values(&["0", "1", "2", "3"]).await;
         world.env.sleep(seconds(5)).await;
         let stats = world.stats().await;
-        assert_eq!(stats.depth, 4);
+        assert_eq!((stats.depth, stats.delayed), (4, Some(4)));
         assert!(
             stats.oldest_timestamp.is_some_and(|time| (sent_ms..sent_ms + 100).contains(&time))
         );
@@ -184,5 +184,45 @@ fn finished_records_are_deleted_unless_another_queue_has_the_topic() {
         world.alter(GROUP_RESOURCE, "other", &[("queue.topics", "")]).await.expect("valid");
         world.env.sleep(seconds(25)).await;
         assert_eq!(values(&world.read(&TOPIC).await), ["1", "2"]);
+    });
+}
+
+#[test]
+fn a_priority_overtakes_a_window_that_takes_several_scans() {
+    with_queue(1, &[("queue.priority", "header")], async |world| {
+        let large = "0".repeat(100_000);
+        world.send((0..100).map(|_| record(&large, &[]))).await;
+        world.send([record("urgent", &[(PRIORITY, "1")])]).await;
+        assert_eq!(world.worker(1).take().await[0].offset, 100);
+    });
+}
+
+#[test]
+fn a_hot_key_holds_up_other_keys_only_beyond_the_window() {
+    with_queue(1, &[("queue.order", "key")], async |world| {
+        let hot = |count| (0..count).map(|_| record("hot:", &[]));
+        world.send(hot(9_000).chain([record("near:", &[])])).await;
+        world.send(hot(4_000).chain([record("far:", &[])])).await;
+        let mut worker = world.worker(10);
+        let held = worker.take().await;
+        assert_eq!(values(&held), ["hot:", "near:"]);
+        worker.answer(&held[1..], Accept).await;
+        assert_eq!(worker.take().await, []);
+        assert_eq!(world.stats().await.depth, 13_001);
+        world.set(&[("queue.order", "none")]).await;
+        assert_eq!(worker.take().await[0].offset, 1);
+    });
+}
+
+#[test]
+fn with_log_append_time_the_clock_of_a_producer_does_not_count() {
+    with_queue(1, &[("queue.delay.ms", "10000"), ("queue.ttl.ms", "15000")], async |world| {
+        let append_time = [("message.timestamp.type", "LogAppendTime")];
+        world.alter(TOPIC_RESOURCE, &TOPIC, &append_time).await.expect("valid");
+        let sent_ms = world.env.clock().wall_ms();
+        let skewed = |ms: i64| ProducerRecord { timestamp: Some(sent_ms + ms), ..record("", &[]) };
+        world.send([skewed(-600_000), skewed(600_000)]).await;
+        assert_eq!(world.worker(10).take().await.len(), 2);
+        assert_eq!((world.env.clock().wall_ms() - sent_ms) / 1_000, 10);
     });
 }

@@ -26,6 +26,7 @@ const SETTINGS: &[(&str, &str)] = &[
     ("transaction.state.log.min.isr", "1"),
 ];
 const GROUP: Str = Str::from_static("g");
+const TOPIC_RESOURCE: i8 = 2;
 const GROUP_RESOURCE: i8 = 32;
 const DLQ: &str = "dlq.t";
 const TO_DLQ: (&str, &str) = ("errors.deadletterqueue.topic.name", DLQ);

@@ -19,11 +19,12 @@ const SMALL_TOPICS: Settings = &[
 
 impl World {
     /// Acquires and accepts records up to the one with the number `last`, and returns their numbers.
-    async fn share(&self, isolation: &'static str, last: i64) -> Vec<i64> {
+    async fn share(&self, isolation: &'static str, more: Settings, last: i64) -> Vec<i64> {
         let settings =
             [("share.auto.offset.reset", "earliest"), ("share.isolation.level", isolation)];
-        let changes = settings.map(|(name, value)| (name.into(), ConfigChange::Set(value.into())));
-        self.admin.alter_configs(GROUP_RESOURCE, &"g".into(), changes.into()).await.unwrap();
+        let changes = settings.iter().chain(more);
+        let changes = changes.map(|&(name, value)| (name.into(), ConfigChange::Set(value.into())));
+        self.admin.alter_configs(GROUP_RESOURCE, &"g".into(), changes.collect()).await.unwrap();
         let (topic_id, _) = crate::share_members::join(&self.cluster, &self.env, "m").await;
         let (connection, mut found) = (self.leader(0).await, Vec::new());
         let mut acknowledgement_batches = Vec::new();
@@ -75,6 +76,15 @@ impl World {
 
 #[test]
 fn a_share_group_gets_each_record_of_both_tiers_once() {
+    each_record_of_both_tiers_comes_once(&[]);
+}
+
+#[test]
+fn a_queue_gets_each_record_of_both_tiers_once() {
+    each_record_of_both_tiers_comes_once(&[("queue.order", "key")]);
+}
+
+fn each_record_of_both_tiers_comes_once(settings: Settings) {
     let committed = [vec![102], numbers(0..26)].concat();
     let all = [vec![101, 102], numbers(0..12), vec![103], numbers(12..26)].concat();
     for (isolation, expected) in [("read_committed", committed), ("read_uncommitted", all)] {
@@ -91,7 +101,7 @@ fn a_share_group_gets_each_record_of_both_tiers_once() {
             world.produce(25..26).await;
             world.until(async || world.local_segments(1).len() == 1).await;
             world.store.inject(Operation::Read, Fault::Slow(Duration::from_millis(50)), 100);
-            assert_eq!(world.share(isolation, 25).await, expected);
+            assert_eq!(world.share(isolation, settings, 25).await, expected);
         });
     }
 }
