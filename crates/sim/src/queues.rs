@@ -25,6 +25,8 @@ pub struct QueuePlan {
     pub(crate) backoff_ms: i64,
     pub(crate) delay_ms: i64,
     pub(crate) ttl_ms: Option<i64>,
+    /// The dead letter topic refuses records until the run stops, so failovers find some owed.
+    pub(crate) holds_dead_letters_back: bool,
 }
 
 impl QueuePlan {
@@ -85,5 +87,6 @@ fn draw(random: &Random) -> QueuePlan {
         backoff_ms: one_of(random, &[0, 200, 700]),
         delay_ms: one_of(random, &[0, 0, 1_500]),
         ttl_ms: (workers == 0 || random.chance(1, 3)).then(|| one_of(random, &[4_000, 15_000])),
+        holds_dead_letters_back: has_dead_letters && random.chance(1, 3),
     }
 }

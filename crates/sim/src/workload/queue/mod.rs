@@ -6,9 +6,10 @@ mod worker;
 
 use std::time::Duration;
 
-use client::queue::header;
+use client::queue::{DEAD_LETTER_ENABLE, header};
 use client::{
     Admin, ConfigChange, Error, Header, NewTopic, Producer, ProducerConfig, ProducerRecord,
+    TOPIC_RESOURCE,
 };
 use env::watch;
 use wire::{ErrorCode, Str};
@@ -39,6 +40,9 @@ pub(super) async fn run(client: Client, plan: QueuePlan) {
     };
     let workers: Vec<_> = (0..plan.workers).map(spawn).collect();
     Box::pin(produce(&client, &plan)).await;
+    if plan.holds_dead_letters_back {
+        Box::pin(allow_dead_letters(&client)).await;
+    }
     if Box::pin(drain(&client, &plan)).await {
         Box::pin(audit::read_all(&client, &plan)).await;
     }
@@ -66,7 +70,7 @@ async fn create(client: &Client, plan: &QueuePlan) -> Result<(), Error> {
         topic(
             DEAD_LETTER_TOPIC,
             DEAD_LETTER_PARTITIONS,
-            (client::queue::DEAD_LETTER_ENABLE, "true"),
+            (DEAD_LETTER_ENABLE, if plan.holds_dead_letters_back { "false" } else { "true" }),
         ),
     ];
     for (_, created) in admin.create_topics(topics).await? {
@@ -92,6 +96,15 @@ async fn create(client: &Client, plan: &QueuePlan) -> Result<(), Error> {
     ];
     let changes = settings.map(|(name, value)| (name.into(), ConfigChange::Set(value.into())));
     admin.alter_configs(GROUP_RESOURCE, &GROUP, changes.to_vec()).await
+}
+
+async fn allow_dead_letters(client: &Client) {
+    let admin = Admin::new(&client.cluster);
+    let change = || vec![(DEAD_LETTER_ENABLE.into(), ConfigChange::Set("true".into()))];
+    while let Err(error) = admin.alter_configs(TOPIC_RESOURCE, &DEAD_LETTER_TOPIC, change()).await {
+        client.add(Event::Note(format!("allowing dead letters: {error}")));
+        client.env.sleep(Duration::from_millis(300)).await;
+    }
 }
 
 /// Sends records until the run stops. The audit finds out which of them were stored.
