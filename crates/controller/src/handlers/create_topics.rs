@@ -96,7 +96,8 @@ fn check_for_tenant(context: &RequestContext, topic: &CreatableTopic) -> Result<
     if !topic.assignments.is_empty() {
         return Err(no_manual_assignment());
     }
-    let mut configs = topic.configs.iter();
+    // A tenant may repeat the key that its topic gets anyway, which the machine checks.
+    let mut configs = topic.configs.iter().filter(|it| *it.name != *config::ENCRYPTION_KEY);
     configs.try_for_each(|config| check_setting(context, ResourceType::Topic, &config.name))
 }
 

@@ -1,6 +1,7 @@
 //! Tenants: their isolation, their users and their limits.
 
 mod conversation;
+mod erasure;
 mod isolation;
 mod limits;
 mod users;

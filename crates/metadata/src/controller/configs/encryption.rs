@@ -23,8 +23,8 @@ impl Controller {
         let own = key_of(configs.get(ENCRYPTION_KEY));
         let default =
             Some(&*self.settings.server.encryption.default_key).filter(|it| !it.is_empty());
-        let of_tenant = topic.split_once('.').and_then(|(tenant, _)| {
-            let setting = format!("tenant.{tenant}.{ENCRYPTION_KEY}");
+        let of_tenant = tenant_of_topic(topic).and_then(|tenant| {
+            let setting = config::tenant::setting_name(tenant, ENCRYPTION_KEY);
             key_of(self.image.configs.value(ResourceType::Broker, "", &setting))
         });
         let Some(key) = of_tenant.or(own).or(default) else { return Ok(()) };
@@ -33,6 +33,14 @@ impl Controller {
                 "The topics of this tenant are encrypted with the key {key}; {ENCRYPTION_KEY} \
                  cannot name another."
             )));
+        }
+        if of_tenant.is_none() && default != Some(key) && self.image.tenants.owner(topic).is_some()
+        {
+            let text = format!(
+                "The topics of a tenant cannot choose their {ENCRYPTION_KEY}. The cluster's \
+                 operator sets one for the whole tenant."
+            );
+            return Err(Error::new(Reason::PolicyViolation, text));
         }
         self.check_usable(ENCRYPTION_KEY, key)?;
         let key = Str::copy_from(key);
@@ -111,8 +119,7 @@ impl Controller {
     fn check_topics_of_tenant(&self, tenant: &str, key: &str) -> Result<()> {
         let other = self.image.topics.iter().find(|topic| {
             let own = || self.image.configs.value(ResourceType::Topic, &topic.name, ENCRYPTION_KEY);
-            topic.name.split_once('.').is_some_and(|(prefix, _)| prefix == tenant)
-                && key_of(own()) != Some(key)
+            tenant_of_topic(&topic.name) == Some(tenant) && key_of(own()) != Some(key)
         });
         match other {
             Some(topic) => Err(invalid_config(format!(
@@ -127,6 +134,12 @@ impl Controller {
 
 fn key_of(value: Option<&Str>) -> Option<&str> {
     value.map(|value| value.trim()).filter(|value| !value.is_empty())
+}
+
+/// The tenant whose data a topic would hold, which includes the one with its schemas.
+fn tenant_of_topic(topic: &str) -> Option<&str> {
+    let of_schemas = topic.strip_prefix(&config::tenant::schemas_topic(""));
+    of_schemas.or_else(|| Some(topic.split_once('.')?.0))
 }
 
 /// The tenant of the setting `tenant.NAME.encryption.key`.
