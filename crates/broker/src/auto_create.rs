@@ -24,7 +24,7 @@ use crate::state::Broker;
 pub(crate) const CREATE_TOPICS_VERSION: i16 = 7;
 
 /// Names and values of topic settings.
-type Settings = &'static [(&'static str, &'static str)];
+type Settings = [(&'static str, Str)];
 
 /// The topics that are being created: the controller is asked once, however many clients need a
 /// topic.
@@ -37,14 +37,14 @@ impl AutoCreation {
     /// Has the controller create topics, in the background, except those that it creates already.
     /// The task ends once this broker shows the new topics.
     pub(crate) fn start(broker: &Arc<Broker>, names: &[Str]) -> Option<Task<()>> {
-        Self::start_with(broker, names, &[])
+        Self::start_with(broker, names, Vec::new())
     }
 
     /// The same, with more settings for the topics.
     pub(crate) fn start_with(
         broker: &Arc<Broker>,
         names: &[Str],
-        settings: Settings,
+        settings: Vec<(&'static str, Str)>,
     ) -> Option<Task<()>> {
         let new: Vec<Str> = {
             let mut under_way = lock(&broker.auto_creation);
@@ -55,7 +55,7 @@ impl AutoCreation {
         }
         let creator = Arc::clone(broker);
         let work = async move {
-            create(&creator, &new, settings).await;
+            create(&creator, &new, &settings).await;
             let mut under_way = lock(&creator.auto_creation);
             new.iter().for_each(|name| {
                 under_way.remove(name);
@@ -76,7 +76,7 @@ fn lock(creation: &AutoCreation) -> std::sync::MutexGuard<'_, BTreeSet<Str>> {
     creation.under_way.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-async fn create(broker: &Broker, names: &[Str], settings: Settings) {
+async fn create(broker: &Broker, names: &[Str], settings: &Settings) {
     let config = broker.config();
     let is_automatic = config.node.auto_replication_factor_enable;
     let automatic = is_automatic.then(|| broker.image().cluster.automatic_replicas());
@@ -120,7 +120,7 @@ fn creatable(
     config: &ServerConfig,
     name: &Str,
     automatic: Option<i16>,
-    more: Settings,
+    more: &Settings,
 ) -> CreatableTopic {
     // Of three replicas two must have a record before it counts.
     let min_isr = |configured: i32| match automatic {
@@ -172,7 +172,7 @@ fn creatable(
         }
     };
     let replicas = if replicas == -1 { -1 } else { automatic.unwrap_or(replicas) };
-    let more = more.iter().map(|(name, value)| (*name, (*value).to_owned()));
+    let more = more.iter().map(|(name, value)| (*name, value.to_string()));
     let settings = settings.into_iter().chain(more).map(|(name, value)| CreatableTopicConfig {
         name: Str::from(name),
         value: Some(Str::from(value)),

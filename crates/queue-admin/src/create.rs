@@ -111,7 +111,7 @@ async fn build(admin: &Admin, new: &NewQueue, created: &mut Vec<Str>) -> Result<
             // Delays and the TTL then do not depend on the clocks of producers.
             let configs =
                 [("message.timestamp.type", "LogAppendTime"), ("retention.ms", &retention)];
-            created.push(create_topic(admin, new, &new.name, *partitions, configs).await?);
+            created.push(create_topic(admin, new, &new.name, *partitions, &configs).await?);
             if retention_ms.is_none() {
                 set(queue::TRIM, "true");
             }
@@ -119,10 +119,13 @@ async fn build(admin: &Admin, new: &NewQueue, created: &mut Vec<Str>) -> Result<
         }
         Source::Existing { topic, from_beginning } => (topic, *from_beginning),
     };
+    let starts = starts(admin, topic, from_beginning, created).await?;
     if new.has_dead_letters {
         let name = format!("dlq.{}", new.name);
-        let configs = [(queue::DEAD_LETTER_ENABLE, "true"), ("retention.ms", "-1")];
-        created.push(create_topic(admin, new, &name, Some(1), configs).await?);
+        let encryption = admin.encryption_of(&[Str::copy_from(topic)]).await?;
+        let mut configs = vec![(queue::DEAD_LETTER_ENABLE, "true"), ("retention.ms", "-1")];
+        configs.extend(encryption.iter().map(|(name, key)| (name.as_str(), key.as_str())));
+        created.push(create_topic(admin, new, &name, Some(1), &configs).await?);
         set(queue::DEAD_LETTER_TOPIC, &name);
         set(queue::DEAD_LETTER_COPY, "true");
     }
@@ -135,8 +138,7 @@ async fn build(admin: &Admin, new: &NewQueue, created: &mut Vec<Str>) -> Result<
     }
     changes.extend(new.settings.clone());
     // The group gets its start offsets before its settings make brokers read the topic.
-    let (group, starts) =
-        (Str::copy_from(&new.name), starts(admin, topic, from_beginning, created).await?);
+    let group = Str::copy_from(&new.name);
     let started = admin.cluster().retrying(|| admin.alter_share_group_offsets(&group, &starts));
     started.await.map_err(explained)?;
     let written = settings::write(admin, &new.name, &changes).await;
@@ -163,11 +165,11 @@ async fn create_topic(
     new: &NewQueue,
     name: &str,
     partitions: Option<i32>,
-    configs: [(&str, &str); 2],
+    configs: &[(&str, &str)],
 ) -> Result<Str, Error> {
     // The broker's defaults could compact the topic, or limit its size.
     let configs =
-        configs.into_iter().chain([("cleanup.policy", "delete"), ("retention.bytes", "-1")]);
+        configs.iter().copied().chain([("cleanup.policy", "delete"), ("retention.bytes", "-1")]);
     let topic = NewTopic {
         name: Str::copy_from(name),
         partitions,

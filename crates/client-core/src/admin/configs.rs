@@ -8,7 +8,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str};
 
-use super::Admin;
+use super::{Admin, TOPIC_RESOURCE};
 use crate::CallFuture;
 use crate::connection::Connection;
 use crate::error::{Error, check};
@@ -59,6 +59,8 @@ pub struct ConfigResource {
 const BROKER: i8 = 4;
 const BROKER_LOGGER: i8 = 8;
 
+const ENCRYPTION_KEY: &str = "encryption.key";
+
 /// The configurations of one resource, or why it has none.
 type DescribedConfigs = Result<Vec<ConfigEntry>, Error>;
 
@@ -87,7 +89,7 @@ impl Admin {
     }
 
     /// Returns the configurations of resources of one type, such as
-    /// [`TOPIC_RESOURCE`](super::TOPIC_RESOURCE).
+    /// [`TOPIC_RESOURCE`].
     ///
     /// # Errors
     /// The whole request failed.
@@ -99,6 +101,32 @@ impl Admin {
         Box::pin(async move {
             let connection = self.cluster.control().await?;
             ask(&connection, resource_type, names, false).await
+        })
+    }
+
+    /// Returns the setting that encrypts a new topic like the first of these existing ones that is
+    /// encrypted at rest. A topic whose settings the client may not describe does not count.
+    ///
+    /// # Errors
+    /// The request failed, or a topic does not exist.
+    pub fn encryption_of<'a>(&'a self, topics: &'a [Str]) -> CallFuture<'a, Option<(Str, Str)>> {
+        let describe = move || async move {
+            for (_, entries) in self.describe_configs(TOPIC_RESOURCE, topics).await? {
+                let entries = match entries {
+                    Err(Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) => {
+                        continue;
+                    }
+                    entries => entries?,
+                };
+                let entry = entries.into_iter().find(|entry| *entry.name == *ENCRYPTION_KEY);
+                if let Some(key) = entry.and_then(|it| it.value).filter(|key| !key.is_empty()) {
+                    return Ok(Some((Str::from_static(ENCRYPTION_KEY), key)));
+                }
+            }
+            Ok(None)
+        };
+        Box::pin(async move {
+            if topics.is_empty() { Ok(None) } else { self.cluster.retrying(describe).await }
         })
     }
 

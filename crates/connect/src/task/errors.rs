@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use client::{Cluster, NewTopic, Producer, ProducerRecord, StateTopic};
+use client::{Admin, Cluster, NewTopic, Producer, ProducerRecord, StateTopic};
 use connector::{
     Error, Errors, Original, Refused, SettingError, Settings, SinkRecord, TopicPartition,
 };
@@ -147,8 +147,19 @@ impl ErrorPolicy {
         let queue = StateTopic::new(cluster, topic.clone());
         if !queue.exists().await.unwrap_or(false) {
             let replication_factor = Some(factor).filter(|factor| *factor > 0);
-            let new = NewTopic { partitions: Some(1), replication_factor, ..NewTopic::default() };
-            queue.create(new).await.map_err(|error| {
+            let is_consumed = super::topic_filter(settings)?;
+            // It is encrypted at rest like the topics whose records it gets.
+            let create = async {
+                let admin = Admin::new(cluster);
+                let all = admin.list_topics().await?.into_iter().filter_map(|topic| topic.name);
+                let sources: Vec<Str> = all.filter(|topic| is_consumed(topic)).collect();
+                let configs = Vec::from_iter(admin.encryption_of(&sources).await?);
+                let partitions = Some(1);
+                let new =
+                    NewTopic { partitions, replication_factor, configs, ..Default::default() };
+                queue.create(new).await
+            };
+            create.await.map_err(|error| {
                 Error::Failed(format!("cannot create dead letter queue topic {topic}: {error}"))
             })?;
         }

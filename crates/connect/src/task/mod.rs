@@ -291,18 +291,25 @@ pub(crate) fn topics_regex(settings: &Settings) -> Result<Regex, SettingError> {
     regex.map_err(|error| SettingError::new(TOPICS_REGEX.name, error.to_string()))
 }
 
+/// Returns whether a sink consumes a topic.
+fn topic_filter(settings: &Settings) -> Result<impl Fn(&str) -> bool + use<>, Error> {
+    let topics: Vec<String> = settings.list(&TOPICS)?.into_iter().map(str::to_owned).collect();
+    let regex = topics.is_empty().then(|| topics_regex(settings)).transpose()?;
+    Ok(move |topic: &str| match &regex {
+        None => topics.iter().any(|it| it == topic),
+        Some(regex) => regex.matches(topic).unwrap_or_else(|error| {
+            tracing::error!("topic {topic} is not consumed: topics.regex: {error}");
+            false
+        }),
+    })
+}
+
 fn subscribe(consumer: &mut Consumer, settings: &Settings) -> Result<(), Error> {
     let topics: Vec<Str> = settings.list(&TOPICS)?.into_iter().map(Str::copy_from).collect();
     if !topics.is_empty() {
         consumer.subscribe(&topics);
         return Ok(());
     }
-    let regex = topics_regex(settings)?;
-    consumer.subscribe_matching(move |topic| {
-        regex.matches(topic).unwrap_or_else(|error| {
-            tracing::error!("topic {topic} is not consumed: topics.regex: {error}");
-            false
-        })
-    });
+    consumer.subscribe_matching(topic_filter(settings)?);
     Ok(())
 }

@@ -254,7 +254,9 @@ type Configs = BTreeMap<Str, Option<Str>>;
 fn changes(wanted: Configs, current: &[ConfigEntry]) -> Vec<(Str, ConfigChange)> {
     let change = |(name, value): (Str, Option<Str>)| {
         let set = current.iter().find(|it| it.name == name && it.config_source == TOPIC_CONFIG);
-        let differs = set.and_then(|it| it.value.as_ref()) != value.as_ref();
+        // The target may have encrypted the topic by default, and cannot undo that.
+        let is_kept = value.is_none() && *name == *"encryption.key";
+        let differs = !is_kept && set.and_then(|it| it.value.as_ref()) != value.as_ref();
         differs.then(|| (name, value.map_or(ConfigChange::Delete, ConfigChange::Set)))
     };
     wanted.into_iter().filter_map(change).collect()

@@ -65,6 +65,25 @@ fn a_dead_letter_waits_until_its_topic_takes_it() {
 }
 
 #[test]
+fn records_of_an_encrypted_topic_go_only_to_an_encrypted_one() {
+    let settings = [TO_DLQ, COPY, ("queue.topics", "t"), ("queue.ttl.ms", "0")];
+    with_queue_on(1, &[("encryption.key", "k")], &settings, async |world| {
+        world.create(DLQ, 1, &[TAKES_DEAD_LETTERS]).await;
+        world.send_values(&["k:secret"]).await;
+        world.env.sleep(seconds(30)).await;
+        assert_eq!(world.read(DLQ).await, []);
+        world.assert_metric("ottla_queue_dead_letters_pending{group=\"g\",topic=\"t\"} 1").await;
+        world.admin.delete_topics(&[DLQ.into()]).await.expect("an answer");
+        let creates = "errors.deadletterqueue.auto.create.topics.enable";
+        set_for_all_brokers(&world.cluster, creates, "true").await;
+        world.env.sleep(seconds(30)).await;
+        assert_eq!(values(&world.read(DLQ).await), ["k:secret"]);
+        let segment = world.broker.files().read("/data/dlq.t-0/00000000000000000000.log");
+        assert!(segment.expect("a segment").starts_with(b"OTTLAENC"));
+    });
+}
+
+#[test]
 fn records_expire_without_consumers() {
     let settings = [
         TO_DLQ,

@@ -24,6 +24,7 @@ const SETTINGS: &[(&str, &str)] = &[
     ("share.coordinator.state.topic.num.partitions", "2"),
     ("transaction.state.log.replication.factor", "1"),
     ("transaction.state.log.min.isr", "1"),
+    ("encryption.key.file", "/keys"),
 ];
 const GROUP: Str = Str::from_static("g");
 const TOPIC_RESOURCE: i8 = 2;
@@ -50,12 +51,24 @@ struct World<'a> {
 
 /// Runs a test with the topic `t` and the group `g`, which starts at the earliest offset.
 fn with_queue(partitions: i32, settings: Pairs<'_>, test: impl AsyncFnOnce(World<'_>)) {
+    with_queue_on(partitions, &[], settings, test);
+}
+
+/// The same with settings of the topic, which may name the key `k`.
+fn with_queue_on(
+    partitions: i32,
+    configs: Pairs<'_>,
+    settings: Pairs<'_>,
+    test: impl AsyncFnOnce(World<'_>),
+) {
     on_a_node(1, async |host, user| {
         let (broker, env) = (host.start(), user.start());
+        let keys = b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+        broker.files().write_atomically("/keys", keys).expect("a key file");
         std::mem::forget(start_with(&broker, SETTINGS).await);
         let cluster = client(&env);
         let world = World { host, broker, env, admin: Admin::new(&cluster), cluster };
-        world.create(&TOPIC, partitions, &[]).await;
+        world.create(&TOPIC, partitions, configs).await;
         world.set(&[&[("share.auto.offset.reset", "earliest")], settings].concat()).await;
         test(world).await;
     });

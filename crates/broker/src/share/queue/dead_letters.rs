@@ -79,7 +79,8 @@ impl SharedPartition {
         settings: &QueueSettings,
         dead: &[DeadLetter],
     ) -> Result<(), Error> {
-        let target = Target::find(broker, topic, self.key.partition)?;
+        let source = (&**self.replica.topic(), self.key.partition);
+        let target = Target::find(broker, topic, source, settings.copies_records)?;
         let route = Route {
             group: &self.key.group_id,
             topic: self.replica.topic(),

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::ServerConfig;
+use config::{ENCRYPTION_KEY, ServerConfig};
 use metadata::{ConfigMap, Image, ResourceType};
 use peers::Purpose;
 use records::ProducedBatch;
@@ -37,6 +37,8 @@ pub(super) enum Error {
     NotEnabled,
     #[error("the topic is compacted or validates schemas, and so would not keep every record")]
     Unsuitable,
+    #[error("the topic has no {ENCRYPTION_KEY}, and would store encrypted records in clear")]
+    NotEncrypted,
     #[error("the record at offset {0} exceeds the topic's max.message.bytes")]
     TooLarge(i64),
     #[error("cannot read the records: {0}")]
@@ -78,27 +80,33 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// The partition for the dead letters of `source_partition`. Has a missing topic created, if
+    /// The partition for the dead letters of a source partition. Has a missing topic created, if
     /// that is allowed.
     pub(super) fn find(
         broker: &Arc<Broker>,
         name: &Str,
-        source_partition: i32,
+        (source, source_partition): (&str, i32),
+        copies_records: bool,
     ) -> Result<Self, Error> {
         let (image, config) = (broker.image(), broker.config());
         check_dead_letter_topic(&config, name).map_err(Error::Name)?;
+        let key_of = |topic: &str| {
+            let key = image.configs.value(ResourceType::Topic, topic, ENCRYPTION_KEY);
+            key.filter(|key| !key.trim().is_empty()).cloned()
+        };
         let Some(topic) = image.topics.by_name(name) else {
             if config.share.dead_letter_auto_create {
-                AutoCreation::start_with(
-                    broker,
-                    std::slice::from_ref(name),
-                    &[(queue::DEAD_LETTER_ENABLE, "true")],
-                );
+                let mut settings = vec![(queue::DEAD_LETTER_ENABLE, Str::from_static("true"))];
+                settings.extend(key_of(source).map(|key| (ENCRYPTION_KEY, key)));
+                AutoCreation::start_with(broker, std::slice::from_ref(name), settings);
             }
             return Err(Error::Missing);
         };
         if !takes_dead_letters(&image, name) {
             return Err(Error::NotEnabled);
+        }
+        if copies_records && key_of(source).is_some() && key_of(name).is_none() {
+            return Err(Error::NotEncrypted);
         }
         let none = ConfigMap::new();
         let own = image.configs.of(ResourceType::Topic, name).map_or(&none, |own| &**own);
