@@ -78,6 +78,9 @@ fn a_topic_gets_its_key_when_it_is_created_and_keeps_it() {
         assert_eq!(change(&cluster, (TOPIC_RESOURCE, "a"), "encryption.key", Some("k")).await, "");
 
         let all = (BROKER_RESOURCE, "");
+        for state in ["tenant.old.state", "tenant.acme.state"] {
+            assert_eq!(change(&cluster, all, state, Some("active")).await, "");
+        }
         let error = change(&cluster, all, "tenant.old.encryption.key", Some("k")).await;
         assert!(error.contains("old.plain is not encrypted"), "{error}");
         assert_eq!(change(&cluster, all, "tenant.acme.encryption.key", Some("acme")).await, "");

@@ -14,6 +14,10 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .doc("Allow the tenant's users to access its resources that have no ACLs."),
     limit("consumer_byte_rate", 1).doc("Fetch quota of the tenant, in bytes/s per broker."),
+    string("encryption.key", "").cluster_wide().own().works().doc(
+        "The key that encrypts all of the tenant's topics. It can only be set while the tenant has \
+         no topic with another key or without one.",
+    ),
     limit("max.acls", 0).doc("Maximum number of ACLs."),
     limit("max.connections", 0).doc("Maximum number of connections per broker."),
     limit("max.message.bytes", 0).doc("Upper bound for the `max.message.bytes` of a topic."),
