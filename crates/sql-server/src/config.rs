@@ -39,6 +39,12 @@ settings! {
     CONNECT_URL "ksql.connect.url" ""
         "Kafka Connect for connector statements. If empty, the node's own, or \
          `http://localhost:8083` for a standalone server.";
+    ENCRYPTED_STATE_BYTES "ksql.query.encrypted.state.max.bytes" "1073741824"
+        "Maximum size of the state that one query of an encrypted topic keeps in memory on a \
+         server. Not in ksqlDB.";
+    ENCRYPTED_STATE_ON_DISK "ksql.query.encrypted.state.on.disk" "false"
+        "Whether queries of encrypted topics keep their state on disk, where it is not encrypted. \
+         Not in ksqlDB.";
     EXTENSION_DIR "ksql.extension.dir" ""
         "Directory of the WebAssembly modules with user-defined functions.";
     FUNCTION_FUEL "ksql.functions.wasm.fuel" "10000000"
@@ -223,6 +229,8 @@ pub struct Config {
     pub(crate) postgres_connections_max: u32,
     pub(crate) function_limits: sql_wasm::Limits,
     pub(crate) denylist: Vec<String>,
+    pub(crate) encrypted_state_bytes_max: u64,
+    pub(crate) is_encrypted_state_on_disk: bool,
     pub(crate) errors_max: usize,
     pub(crate) persistent_queries_max: usize,
     pub(crate) standby_reads: bool,
@@ -386,6 +394,8 @@ impl Config {
                 memory_bytes: values.get(FUNCTION_MEMORY)?,
             },
             denylist: values.list(DENYLIST).map(str::to_owned).collect(),
+            encrypted_state_bytes_max: values.get(ENCRYPTED_STATE_BYTES)?,
+            is_encrypted_state_on_disk: values.get(ENCRYPTED_STATE_ON_DISK)?,
             errors_max: values.get(ERRORS_MAX)?,
             persistent_queries_max: values.get(PERSISTENT_QUERIES_MAX)?,
             standby_reads: values.get(STANDBY_READS)?,

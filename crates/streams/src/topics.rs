@@ -201,8 +201,15 @@ fn coordinator_order(parts: &[Subtopology]) -> Vec<&Subtopology> {
     ordered
 }
 
-async fn create(instance: &Instance, topics: Vec<NewTopic>) -> Result<(), Fault> {
-    for (name, result) in Admin::new(&instance.cluster).create_topics(topics).await? {
+/// Internal topics hold the records of the sources, and so are encrypted at rest like them.
+async fn create(instance: &Instance, mut topics: Vec<NewTopic>) -> Result<(), Fault> {
+    let admin = Admin::new(&instance.cluster);
+    let sources: Vec<_> = external(instance).map(|topic| Str::copy_from(topic)).collect();
+    if let Some(encryption) = admin.encryption_of(&sources).await? {
+        let is_open = |topic: &&mut NewTopic| topic.configs.iter().all(|it| it.0 != encryption.0);
+        topics.iter_mut().filter(is_open).for_each(|topic| topic.configs.push(encryption.clone()));
+    }
+    for (name, result) in admin.create_topics(topics).await? {
         match result {
             Ok(_) | Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {}
             Err(error) if error.may_pass() => return Err(error.into()),

@@ -1,5 +1,6 @@
 //! Queries: the persistent ones of the catalog, and those that run while a client reads.
 
+mod encrypted;
 mod feed;
 mod hooks;
 mod local;

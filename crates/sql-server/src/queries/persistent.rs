@@ -5,11 +5,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use metrics::Counter;
-use ottla_streams::{Embedding, ErrorResponse, KafkaStreams, Mode, StreamsConfig};
+use ottla_streams::{Embedding, ErrorResponse, KafkaStreams, LocalState, Mode, StreamsConfig};
 use serde::{Deserialize, Serialize};
 use sql::PersistentQuery;
 use tokio::sync::watch;
 
+use super::encrypted;
 use super::hooks::hooks;
 use super::topics::Dependencies;
 use crate::authors::AuthorCheck;
@@ -232,18 +233,15 @@ impl Running {
         server: &Server,
         (query, origin): (&PersistentQuery, &Origin),
     ) -> Result<(), String> {
-        let application = Arc::new(self.build(server, query).await?);
-        {
-            let mut status = lock(&self.status);
-            if status.is_paused {
-                application.pause();
-            }
-            status.application = Some(Arc::clone(&application));
-        }
+        let mut application = self.install(self.build(server, query, false).await?);
         // Only now, because terminating the query needs the application for its internal topics.
         self.author.check(server, query, origin).await?;
         let mut dependencies = Dependencies::new(server, query);
         dependencies.check().await?;
+        let in_memory = encrypted::needs_memory(server, query).await?;
+        if in_memory {
+            application = self.install(self.build(server, query, true).await?);
+        }
         lock(&self.status).has_failed = false;
         let running = async {
             application.start()?;
@@ -257,15 +255,25 @@ impl Running {
             result = running => result.map_err(|error| error.to_string()),
             denial = self.author.denied(server, query, origin) => Err(denial),
             problem = dependencies.lost() => Err(problem),
+            problem = encrypted::outgrown(server, &application), if in_memory => Err(problem),
         };
         _ = application.close().await;
         result
+    }
+
+    fn install(&self, application: KafkaStreams) -> Arc<KafkaStreams> {
+        let mut status = lock(&self.status);
+        if status.is_paused {
+            application.pause();
+        }
+        Arc::clone(status.application.insert(Arc::new(application)))
     }
 
     async fn build(
         &self,
         server: &Server,
         query: &PersistentQuery,
+        in_memory: bool,
     ) -> Result<KafkaStreams, String> {
         let workers = server.workers().await.map_err(|error| error.message)?;
         let hooks = hooks(server, &server.own, &self.log);
@@ -290,7 +298,8 @@ impl Running {
             hooks.log_production_error(error);
             if skips { ErrorResponse::Continue } else { ErrorResponse::Fail }
         });
-        let (cluster, state) = (workers.cluster.clone(), workers.state.clone());
+        let state = if in_memory { LocalState::in_memory() } else { workers.state.clone() };
+        let cluster = workers.cluster.clone();
         KafkaStreams::embedded(topology, config, Embedding { cluster, state, mode: Mode::Group })
             .map_err(|error| error.to_string())
     }

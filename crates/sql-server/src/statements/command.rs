@@ -16,6 +16,7 @@ use super::entity;
 use crate::commands::{Accepted, Action, Entry, Origin, Snapshot};
 use crate::error::{ApiError, Code, Result};
 use crate::queries::written_topics;
+use crate::server::Server;
 use crate::session::{Parsed, Session};
 use crate::user::User;
 use crate::{facts, processing_log};
@@ -116,7 +117,7 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
             }
             continue;
         }
-        create_topics(user, &plan).await?;
+        create_topics(server, user, &plan).await?;
         for registration in &plan.register {
             plan.command.set_schema_id(&registration.subject, register(user, registration).await?);
         }
@@ -201,15 +202,19 @@ fn permissions(plan: &CommandPlan) -> Vec<(Operation, &String)> {
     reads.chain(writes).collect()
 }
 
-async fn create_topics(user: &User, plan: &CommandPlan) -> Result<()> {
+/// A query's sink and dead letter topic are encrypted at rest like its sources.
+async fn create_topics(server: &Server, user: &User, plan: &CommandPlan) -> Result<()> {
+    let exists = |name: &&String| plan.create_topics.iter().all(|new| new.name != **name);
+    let sources: Vec<_> = plan.reads.iter().filter(exists).map(|it| Str::copy_from(it)).collect();
     for topic in &plan.create_topics {
+        let encryption = Admin::new(&server.own.cluster).encryption_of(&sources).await?;
         let configs =
             topic.configs.iter().map(|(name, value)| (Str::copy_from(name), Str::copy_from(value)));
         let new = NewTopic {
             name: Str::copy_from(&topic.name),
             partitions: Some(topic.partitions),
             replication_factor: topic.replicas,
-            configs: configs.collect(),
+            configs: configs.chain(encryption).collect(),
             ..NewTopic::default()
         };
         let name = new.name.clone();

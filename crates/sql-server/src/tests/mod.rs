@@ -2,6 +2,7 @@
 
 mod cluster;
 mod deletions;
+mod encrypted;
 mod limits;
 mod queries;
 mod statements;
@@ -43,11 +44,14 @@ fn simulate(test: impl AsyncFnOnce(&World)) {
         ("controller.listener.names", "CONTROLLER"),
         ("controller.quorum.bootstrap.servers", "broker:9093"),
         ("log.dirs", "/data"),
+        ("encryption.key.file", "/keys"),
         ("offsets.topic.replication.factor", "1"),
         ("offsets.topic.num.partitions", "1"),
     ] {
         settings.set(name, value, Origin::CommandLine);
     }
+    let keys = b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+    broker.files().write_atomically("/keys", keys).unwrap();
     let config = ServerConfig::new(settings).unwrap();
     let options =
         NodeOptions { config, cluster_id: None, data_threads: 1, loggers: Loggers::none() };

@@ -1,0 +1,39 @@
+//! The state of queries whose sources are encrypted at rest. The database on the disk is not
+//! encrypted, so it stays in memory, within a bound.
+
+use std::time::Duration;
+
+use client::Admin;
+use ottla_streams::KafkaStreams;
+use sql::PersistentQuery;
+use wire::Str;
+
+use crate::config::{ENCRYPTED_STATE_BYTES, ENCRYPTED_STATE_ON_DISK};
+use crate::server::Server;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Whether a query, whose sources exist, must keep its state off the disk.
+pub(super) async fn needs_memory(server: &Server, query: &PersistentQuery) -> Result<bool, String> {
+    if server.config.is_encrypted_state_on_disk {
+        return Ok(false);
+    }
+    let sources: Vec<_> = query.sources.iter().map(|it| Str::copy_from(&it.topic)).collect();
+    match Admin::new(&server.own.cluster).encryption_of(&sources).await {
+        Ok(encryption) => Ok(encryption.is_some()),
+        Err(error) => Err(format!("Cannot tell whether its sources are encrypted: {error}")),
+    }
+}
+
+/// Returns the error of a query once its state in memory exceeds the bound.
+pub(super) async fn outgrown(server: &Server, application: &KafkaStreams) -> String {
+    let bytes_max = server.config.encrypted_state_bytes_max;
+    while application.metrics().state_memory_bytes <= bytes_max {
+        server.env.sleep(CHECK_INTERVAL).await;
+    }
+    format!(
+        "Its state is in memory because a source is encrypted, and exceeds {} ({bytes_max}). Raise \
+         that, or set {}=true to keep it on disk without encryption",
+        ENCRYPTED_STATE_BYTES.name, ENCRYPTED_STATE_ON_DISK.name
+    )
+}

@@ -1,0 +1,47 @@
+//! Queries of topics that are encrypted at rest.
+
+use client::{Admin, Str};
+
+use super::{VISITS, simulate};
+
+#[test]
+fn the_topics_of_a_query_are_encrypted_like_its_source() {
+    simulate(async |world| {
+        world.create("visits", 4, &[("encryption.key", "k")]).await;
+        let api = world.start("a", &[]);
+        let more = "CREATE TABLE lengths WITH (DEAD_LETTER_TOPIC='dead')
+            AS SELECT seconds, COUNT(*) AS n FROM visits GROUP BY seconds;";
+        api.execute(&format!("{VISITS} {more}")).await;
+        world.settle().await;
+        let mut topics = world.topics().await;
+        topics.retain(|it| !it.ends_with("command_topic") && !it.ends_with("processing_log"));
+        for part in ["TOTALS", "dead", "changelog", "repartition"] {
+            assert!(topics.iter().any(|topic| topic.ends_with(part)), "{topics:?}");
+        }
+        for topic in topics {
+            let names = [Str::copy_from(&topic)];
+            let encryption = Admin::new(&world.cluster).encryption_of(&names).await.unwrap();
+            assert_eq!(encryption.map(|it| it.1).as_deref(), Some("k"), "{topic}");
+        }
+    });
+}
+
+#[test]
+fn its_state_is_in_bounded_memory_unless_the_disk_is_allowed() {
+    for (key, on_disk, state) in
+        [("k", "false", "ERROR"), ("k", "true", "RUNNING"), ("", "false", "RUNNING")]
+    {
+        simulate(async |world| {
+            world.create("visits", 4, &[("encryption.key", key)]).await;
+            let settings = [
+                ("ksql.query.encrypted.state.max.bytes", "1"),
+                ("ksql.query.encrypted.state.on.disk", on_disk),
+            ];
+            let api = world.start("a", &settings);
+            api.execute(&format!("{VISITS} INSERT INTO visits VALUES ('home', 2);")).await;
+            world.settle().await;
+            let found = api.state().await;
+            assert!(found.contains(state), "{found}");
+        });
+    }
+}
