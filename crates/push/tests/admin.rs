@@ -170,6 +170,22 @@ fn each_reset_reaches_the_leaders_of_a_queue_without_consumers() {
 }
 
 #[test]
+fn a_dead_letter_topic_is_encrypted_like_the_topic_of_its_queue() {
+    run(5, 1, async |world| {
+        let keys = b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+        world.brokers[0].disk().files().write_atomically("/keys", keys).expect("a key file");
+        let encryption = (Str::from("encryption.key"), Str::from("k"));
+        let configs = vec![encryption.clone()];
+        let topic = client::NewTopic { name: "secret".into(), configs, ..Default::default() };
+        world.admin.create_topics(vec![topic]).await.expect("a topic");
+        world.env.sleep(SECOND).await;
+        world.create("jobs", existing("secret", true), Changes::new()).await.expect("a queue");
+        let found = world.admin.encryption_of(&["dlq.jobs".into()]).await.expect("a topic");
+        assert_eq!(found, Some(encryption));
+    });
+}
+
+#[test]
 fn a_rejected_creation_leaves_nothing_behind() {
     run(4, 1, async |world| {
         world.create("jobs", OWN, Changes::new()).await.expect("a queue");

@@ -102,6 +102,7 @@ impl World {
             ("share.coordinator.state.topic.num.partitions", "1"),
             ("share.coordinator.state.topic.replication.factor", &factor),
             ("share.coordinator.state.topic.min.isr", "1"),
+            ("encryption.key.file", "/keys"),
             ("push.allowed.urls", "http://target/hooks"),
             ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
             ("super.users", "User:ANONYMOUS"),
