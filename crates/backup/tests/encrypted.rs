@@ -66,8 +66,9 @@ fn a_branch_is_encrypted_if_its_parent_is_or_its_name_demands_it() {
         set_keys(world, &site, &[V1]);
         site.create("secret", 1, &[("encryption.key", "k")]).await;
         site.create("plain", 1, &[]).await;
-        let key = ("tenant.acme.encryption.key".into(), client::ConfigChange::Set("k".into()));
-        site.admin().alter_configs(4, &"".into(), vec![key]).await.expect("a setting");
+        let tenant = [("tenant.acme.state", "active"), ("tenant.acme.encryption.key", "k")]
+            .map(|(name, value)| (name.into(), client::ConfigChange::Set(value.into())));
+        site.admin().alter_configs(4, &"".into(), tenant.into()).await.expect("a setting");
         for (parent, name) in [("secret", "copy"), ("plain", "acme.copy")] {
             fill(&site.producer(None), parent, 20, 20, 100).await;
             let progress = Progress::default();

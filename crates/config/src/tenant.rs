@@ -11,7 +11,8 @@ pub const PREFIX: &str = "tenant.";
 const NAME_LEN_MAX: usize = 40;
 
 /// Settings whose values are topic names, separated by commas.
-const NAMING_TOPICS: [&str; 2] = ["errors.deadletterqueue.topic.name", "queue.topics"];
+const NAMING_TOPICS: [&str; 3] =
+    ["errors.deadletterqueue.topic.name", "push.topic", "queue.topics"];
 
 /// The beginnings of Ottla's own topic and group settings that tenants may change. All others are
 /// closed to them, since a setting can make the node act with its own permissions.

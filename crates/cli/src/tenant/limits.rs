@@ -1,4 +1,4 @@
-//! The flags for the limits of a tenant.
+//! The flags for the limits and the encryption key of a tenant.
 
 use super::Changes;
 use crate::backup::duration;
@@ -40,6 +40,10 @@ pub struct Limits {
     /// The largest `max.message.bytes` that a topic can be given.
     #[arg(long, value_name = "BYTES", value_parser = bytes)]
     message_size: Option<Limit>,
+    /// Encrypts all its topics with this key of the brokers' key store. It must have no other
+    /// topics yet.
+    #[arg(long, value_name = "KEY", value_parser = key)]
+    encryption_key: Option<Limit>,
 }
 
 /// The value of a setting; `None` is unlimited.
@@ -65,6 +69,11 @@ fn count(text: &str) -> Result<Limit, String> {
     })
 }
 
+fn key(text: &str) -> Result<Limit, String> {
+    config::check_key_name("--encryption-key", text).map_err(|error| error.to_string())?;
+    Ok(Limit(Some(text.to_owned())))
+}
+
 impl Limits {
     pub(super) fn changes(self) -> Changes {
         let all = [
@@ -79,6 +88,7 @@ impl Limits {
             ("max.acls", self.acls),
             ("max.retention.ms", self.retention),
             ("max.message.bytes", self.message_size),
+            (config::ENCRYPTION_KEY, self.encryption_key),
         ];
         all.into_iter().filter_map(|(key, limit)| Some((key.to_owned(), limit?.0))).collect()
     }

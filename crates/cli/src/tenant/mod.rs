@@ -32,7 +32,7 @@ pub enum TenantCommand {
     ///
     /// Example: ottla tenant create acme --partitions 500 --produce-rate 50MB
     Create(Create),
-    /// Changes the limits of a tenant.
+    /// Changes the limits of a tenant, or gives it an encryption key.
     ///
     /// Example: ottla tenant set acme --storage 500GB --partitions unlimited
     Set {

@@ -142,6 +142,7 @@ impl Controller {
                 let exceeded = bounds(tenant)
                     .find(|(name, _, bound)| is_changed(name) && self.exceeds(all, name, *bound));
                 let Some((name, limit, bound)) = exceeded else { return Ok(()) };
+                // `Admin::create_topic_within_limits` reads this text.
                 let text = format!("{name} must be within the tenant's limit {limit}={bound}.");
                 Err(Error::new(Reason::PolicyViolation, text))
             }
