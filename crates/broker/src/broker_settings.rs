@@ -3,12 +3,11 @@
 use std::collections::{HashMap, HashSet};
 
 use config::{Change, Operation, RequestError, ServerConfig, check_changes};
-use metadata::ResourceType;
+use metadata::{Image, ResourceType};
 use wire::{ErrorCode, Str, queue};
 
-use crate::share::check_dead_letter_topic;
-
 use crate::request::Request;
+use crate::share::check_dead_letter_topic;
 
 /// The error code and text for a change that is refused.
 pub(crate) type Refused = (ErrorCode, String);
@@ -21,11 +20,15 @@ pub(crate) fn refused(error: RequestError) -> Refused {
 }
 
 /// Checks the settings of a group that depend on those of the broker.
-pub(crate) fn check_group(config: &ServerConfig, changes: &[Change<'_>]) -> Result<(), Refused> {
+pub(crate) fn check_group(
+    image: &Image,
+    config: &ServerConfig,
+    changes: &[Change<'_>],
+) -> Result<(), Refused> {
     let sets = changes.iter().filter(|change| change.operation == Operation::Set);
     let mut targets =
         sets.filter(|set| set.name == queue::DEAD_LETTER_TOPIC).filter_map(|set| set.value);
-    let checked = targets.try_for_each(|name| check_dead_letter_topic(config, name));
+    let checked = targets.try_for_each(|name| check_dead_letter_topic(image, config, name));
     checked.map_err(|text| (ErrorCode::InvalidConfig, text))
 }
 

@@ -35,8 +35,13 @@ pub struct TenantUse {
 }
 
 impl Broker {
-    /// The message for a produce request of a tenant that has reached its storage limit.
-    pub(crate) fn storage_limit_reached(&self, image: &Image, tenant: &Tenant) -> Option<Str> {
+    /// The message for a write to a topic whose tenant has reached its storage limit. It holds for
+    /// every sender, since nodes write dead letters on a tenant's behalf.
+    pub(crate) fn storage_limit_reached(&self, image: &Image, topic: &str) -> Option<Str> {
+        if image.tenants.is_empty() {
+            return None;
+        }
+        let tenant = image.tenants.owner(topic)?;
         let limit = tenant.limits.storage_bytes?;
         let (now, TenantStorage { measured, measuring }) = (self.env.now(), &self.tenant_storage);
         let is_new = |at: Instant| now.saturating_duration_since(at) < MEASUREMENT_AGE_MAX;

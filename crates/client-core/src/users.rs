@@ -226,15 +226,18 @@ impl<T: Clone> Users<T> {
         }
     }
 
-    /// Returns when the brokers no longer accept the password or token of a user who has logged in.
+    /// Returns when the brokers no longer accept the password or token of a user who has logged in,
+    /// or when that user has moved into, out of or between tenants.
     pub async fn revoked(&self, authorization: &Authorization) {
+        let key = Key::of(authorization);
+        let tenant = || self.lock().get(&key).map(|user| user.tenant.clone());
+        let first = tenant();
         loop {
             self.env.sleep(REVOCATION_POLL).await;
-            if matches!(
-                self.log_in(authorization).await,
-                Err(LoginError::Refused | LoginError::Tenant(_))
-            ) {
-                return;
+            match self.log_in(authorization).await {
+                Err(LoginError::Refused | LoginError::Tenant(_)) => return,
+                Ok(_) if first.as_ref().zip(tenant()).is_some_and(|(was, is)| *was != is) => return,
+                _ => {}
             }
         }
     }

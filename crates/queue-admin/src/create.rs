@@ -167,6 +167,9 @@ async fn create_topic(
     partitions: Option<i32>,
     configs: &[(&str, &str)],
 ) -> Result<Str, Error> {
+    // A tenant's longest retention takes the place of "forever", but not of a chosen one.
+    let is_forever = configs.contains(&("retention.ms", "-1"));
+    let flexible: &[&str] = if is_forever { &["retention.ms"] } else { &[] };
     // The broker's defaults could compact the topic, or limit its size.
     let configs =
         configs.iter().copied().chain([("cleanup.policy", "delete"), ("retention.bytes", "-1")]);
@@ -179,19 +182,19 @@ async fn create_topic(
             .map(|(name, value)| (Str::copy_from(name), Str::copy_from(value)))
             .collect(),
     };
-    match admin.create_topics(vec![topic]).await?.pop() {
-        Some((_, Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }))) => {
+    match admin.create_topic_within_limits(topic, flexible).await {
+        Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {
             let advice = match name == new.name {
                 true => format!("to make a queue of it, add --topic {name}"),
                 false => "delete it, or choose another name for the queue".to_owned(),
             };
             Err(Error::Rejected(format!("topic {name} already exists; {advice}")))
         }
-        Some((_, Err(error))) if error.is_denial() => {
+        Err(error) if error.is_denial() => {
             Err(Error::Rejected(format!("not authorized to create topic {name}")))
         }
-        Some((_, Err(error))) => Err(error.into()),
-        _ => Ok(Str::copy_from(name)),
+        Err(error) => Err(error.into()),
+        Ok(_) => Ok(Str::copy_from(name)),
     }
 }
 

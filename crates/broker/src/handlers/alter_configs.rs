@@ -28,8 +28,10 @@ pub(crate) async fn handle(
         let named = (resource.resource_type, &resource.resource_name);
         let sets = sets(resource);
         let resource_type = broker_settings::check_resource(named, &sets, &repeated)?;
-        if resource_type == ResourceType::Broker {
-            broker_settings::check_sender(&request, &sets)?;
+        match resource_type {
+            ResourceType::Broker => broker_settings::check_sender(&request, &sets)?,
+            ResourceType::Group => broker_settings::check_group(&request.image, &config, &sets)?,
+            _ => {}
         }
         check_resource(&config, resource_type, &resource.resource_name, &sets)
     };
@@ -88,8 +90,7 @@ fn check_resource(
                 .collect();
             config.check_broker_replacement(name, settings)
         }
-        ResourceType::Group => return broker_settings::check_group(config, sets),
-        ResourceType::Topic => Ok(()),
+        ResourceType::Group | ResourceType::Topic => Ok(()),
     };
     checked.map_err(broker_settings::refused)
 }

@@ -47,7 +47,9 @@ pub(crate) async fn handle(
                 Some(of_process(&request, resource, || report(&request, storage::report)))
             }
             Some(ResourceType::Group) if asks_for(resource, PUSH_STATUS) => {
-                let report = request.broker.push_report.get();
+                // Subscriptions are the operator's, and their errors have stored names.
+                let is_shown = request.access.tenant().is_none();
+                let report = request.broker.push_report.get().filter(|_| is_shown);
                 let entries = report.map(|report| report(&resource.resource_name));
                 Some(of_group(resource, entries.unwrap_or_default()))
             }

@@ -38,8 +38,10 @@ pub(crate) async fn handle(
                 check_broker(&config, resource)
             }
             ResourceType::ClientMetrics => check_subscription(resource),
-            ResourceType::Group => broker_settings::check_group(&config, &any_changes(resource))
-                .and_then(|()| crate::push::check_url(&request, resource)),
+            ResourceType::Group => {
+                broker_settings::check_group(&request.image, &config, &any_changes(resource))
+                    .and_then(|()| crate::push::check_url(&request, resource))
+            }
             ResourceType::Topic => Ok(()),
         });
         if done.is_ok() && resource.resource_type != ResourceType::BrokerLogger.code() {

@@ -261,8 +261,6 @@ struct Produce<'a> {
     hints: LeaderHints,
     now_ms: i64,
     unfit: Unfit,
-    /// Why the sender's tenant may not store more.
-    storage_limit: Option<Str>,
 }
 
 impl<'a> Produce<'a> {
@@ -280,10 +278,6 @@ impl<'a> Produce<'a> {
             hints: LeaderHints::default(),
             now_ms: request.broker.env.clock().wall_ms(),
             unfit,
-            storage_limit: request
-                .access
-                .tenant()
-                .and_then(|tenant| request.broker.storage_limit_reached(&request.image, tenant)),
         }
     }
 
@@ -320,9 +314,10 @@ impl<'a> Produce<'a> {
         if topic_name::is_internal(topic) && *self.request.client_id != *ADMIN_CLIENT {
             return error_response(index, ErrorCode::InvalidTopicException);
         }
-        if let Some(message) = &self.storage_limit {
+        if let Some(message) = self.request.broker.storage_limit_reached(&self.request.image, topic)
+        {
             let refusal = error_response(index, ErrorCode::PolicyViolation);
-            return PartitionProduceResponse { error_message: Some(message.clone()), ..refusal };
+            return PartitionProduceResponse { error_message: Some(message), ..refusal };
         }
         if let Some(refusal) =
             self.unfit.refusal(position, index, self.request.version >= RECORD_ERRORS)

@@ -34,7 +34,7 @@ pub(crate) async fn handle(
     if !serves_streams(&request) {
         return refused(ErrorCode::UnsupportedVersion, None);
     }
-    if let Some(text) = message.topology.as_ref().and_then(wrong_names) {
+    if let Some(text) = message.topology.as_ref().and_then(|it| wrong_names(&request, it)) {
         return refused(ErrorCode::StreamsInvalidTopology, Some(text));
     }
     if !may_describe_all(&request, message.topology.iter().flat_map(topic_names)) {
@@ -85,19 +85,20 @@ fn check_settings(request: &Request, topology: &ask::Topology) -> Result<(), Err
 }
 
 /// The error for invalid topic names in a topology (kafka-semantics 172).
-fn wrong_names(topology: &ask::Topology) -> Option<String> {
+fn wrong_names(request: &Request, topology: &ask::Topology) -> Option<String> {
     let mut seen = HashSet::new();
     let names: Vec<&str> =
         topic_names(topology).map(Str::as_str).filter(|name| seen.insert(*name)).collect();
-    let among = |is_wrong: fn(&str) -> bool| {
+    let is_internal = |name: &str| request.local_name(name).is_some_and(topic_name::is_internal);
+    let among = |is_wrong: &dyn Fn(&str) -> bool| {
         let wrong: Vec<&str> = names.iter().copied().filter(|name| is_wrong(name)).collect();
         (!wrong.is_empty()).then(|| wrong.join(","))
     };
-    let internal = among(topic_name::is_internal).map(|names| {
+    let internal = among(&is_internal).map(|names| {
         format!("Use of Kafka internal topics {names} in a Kafka Streams topology is prohibited.")
     });
     internal.or_else(|| {
-        among(|name| !topic_name::is_valid(name))
+        among(&|name| !topic_name::is_valid(name))
             .map(|names| format!("Topic names {names} are not valid topic names."))
     })
 }

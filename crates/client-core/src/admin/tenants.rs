@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use wire::Str;
+use wire::{ErrorCode, Str, Uuid};
 
-use super::Admin;
-use crate::CallFuture;
+use super::{Admin, NewTopic};
+use crate::{CallFuture, Error};
 
 const BROKER: i8 = 4;
 
@@ -22,7 +22,41 @@ pub struct TenantDescription {
     pub partitions: usize,
 }
 
+/// The topic setting and the tenant's upper bound for it, if that is what an error is about.
+fn exceeded_bound(error: &Error) -> Option<(&str, &str)> {
+    let Error::Refused { code: ErrorCode::PolicyViolation, message } = error else { return None };
+    let (setting, limit) = message.split_once(" must be within the tenant's limit ")?;
+    Some((setting.rsplit(' ').next()?, limit.split_once('=')?.1.trim_end_matches('.')))
+}
+
 impl Admin {
+    /// Creates a topic. Each of the `flexible` settings is lowered to its tenant's limit if it
+    /// exceeds that. The limits come from the errors, since most users may not describe them.
+    ///
+    /// # Errors
+    /// The topic is not created.
+    pub fn create_topic_within_limits<'a>(
+        &'a self,
+        mut topic: NewTopic,
+        flexible: &'a [&str],
+    ) -> CallFuture<'a, Uuid> {
+        Box::pin(async move {
+            loop {
+                let created = self.create_topics(vec![topic.clone()]).await?.pop();
+                let error = match created.ok_or_else(super::groups::nothing)?.1 {
+                    Ok(id) => return Ok(id),
+                    Err(error) => error,
+                };
+                let bound = exceeded_bound(&error).filter(|(name, _)| flexible.contains(name));
+                let Some((name, bound)) = bound else { return Err(error) };
+                match topic.configs.iter_mut().find(|it| it.0 == *name && it.1 != *bound) {
+                    Some((_, value)) => *value = Str::copy_from(bound),
+                    None => return Err(error),
+                }
+            }
+        })
+    }
+
     /// Describes all tenants, sorted by name.
     ///
     /// # Errors

@@ -56,7 +56,9 @@ pub(super) fn lasting(names: &Names) -> Vec<Request> {
 fn records(names: &Names) -> Vec<Request> {
     let (t, id) = (names.of("t"), names.topic_id);
     let mut batch = BatchBuilder::new(0);
-    batch.push_key_value(-1, None, Some(b"value"));
+    // A tenant that uses another's prefix creates a topic of its own, and reads these back.
+    let value = if names.prefix.is_empty() { b"value" } else { b"other" };
+    batch.push_key_value(-1, None, Some(value));
     let batch = Some(Records::Bytes(batch.build()));
     requests! {
         ApiVersionsRequest |r| (r.client_software_name, r.client_software_version) = ("a".into(), "1".into());

@@ -18,7 +18,7 @@ use super::{
 use crate::support::{FETCH, LIMIT, PRODUCE, http};
 
 /// Produces a record of that size to `t`; returns the error code and whether it was throttled.
-async fn produce(by: &Admin, bytes: usize) -> (i16, bool) {
+pub(super) async fn produce(by: &Admin, bytes: usize) -> (i16, bool) {
     let mut batch = BatchBuilder::new(0);
     batch.push_key_value(-1, None, Some(&vec![b'x'; bytes]));
     let records = Some(Records::Bytes(batch.build()));

@@ -4,6 +4,7 @@ mod conversation;
 mod erasure;
 mod isolation;
 mod limits;
+mod queues;
 mod users;
 
 use std::time::Duration;

@@ -163,3 +163,27 @@ fn a_broker_that_knows_no_tenants_and_a_tenant_exclude_each_other() {
         assert_refused(result, ErrorCode::PolicyViolation, "Broker 2 does not support tenants");
     });
 }
+
+#[test]
+fn roles_and_their_members_stay_in_their_tenant() {
+    const USER: i8 = 7;
+    const READ: i8 = 3;
+    with_tenants(AUTHORIZER, async |world| {
+        let admins = ["acme/admin", "globex/admin", "node"].map(|name| world.user(name));
+        for admin in &admins {
+            for name in ["own", "shared"] {
+                create(admin, topic(name, 1)).await.expect("a topic");
+            }
+            allow(admin, "DeveloperRead@Role:team", READ, (TOPIC, "shared")).await.expect("a role");
+        }
+        allow(&admins[0], "DeveloperRead@User:ann", READ, (TOPIC, "own")).await.expect("a role");
+        for member in ["User:ann", "User:bob", "User:globex/ann", "User:*"] {
+            allow(&admins[0], member, READ, (USER, "Role:team")).await.expect("a member");
+        }
+        allow(&admins[2], "User:globex/ann", READ, (USER, "Role:team")).await.expect("a member");
+        assert_eq!(topics(&world.user("acme/ann")).await, ["own", "shared"]);
+        for outsider in ["globex/ann", "bob"] {
+            assert_eq!(topics(&world.user(outsider)).await, [""; 0]);
+        }
+    });
+}

@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use env::{Backoff, Instant};
+use metadata::Image;
 use records::{BatchBuilder, Compression, Record};
 use share::queue::DeadLetter;
 use wire::{Bytes, Str};
@@ -81,12 +82,14 @@ impl SharedPartition {
     ) -> Result<(), Error> {
         let source = (&**self.replica.topic(), self.key.partition);
         let target = Target::find(broker, topic, source, settings.copies_records)?;
+        let stored = [&self.key.group_id, self.replica.topic(), topic].map(Str::as_str);
+        let [group, source, target_name] = names_in_headers(&broker.image(), stored);
         let route = Route {
-            group: &self.key.group_id,
-            topic: self.replica.topic(),
+            group,
+            topic: source,
             partition: self.key.partition,
             is_chained: takes_dead_letters(&broker.image(), self.replica.topic()),
-            target: topic,
+            target: target_name,
             copies_records: settings.copies_records,
             now_ms: broker.env.clock().wall_ms(),
         };
@@ -110,7 +113,7 @@ impl SharedPartition {
             if counts.cycles == 0 && cycles > 0 {
                 tracing::warn!(
                     "share group {} drops dead letters that cycle through {topic}",
-                    route.group
+                    self.key.group_id
                 );
             }
             counts.dead_letters += written;
@@ -149,6 +152,15 @@ impl SharedPartition {
             }
         }
         Ok((picked.count, sources))
+    }
+}
+
+/// A tenant's own names if all of them are that tenant's, and otherwise the stored ones.
+fn names_in_headers<'a>(image: &Image, stored: [&'a str; 3]) -> [&'a str; 3] {
+    let tenant = image.tenants.owner(stored[0]);
+    match stored.map(|name| tenant?.local(name)) {
+        [Some(group), Some(source), Some(target)] => [group, source, target],
+        _ => stored,
     }
 }
 

@@ -31,6 +31,9 @@ pub(crate) fn record_states(
 ) -> Option<Vec<(&'static str, String)>> {
     let [key] = group.configuration_keys.as_deref()? else { return None };
     let (partition, topic) = key.strip_prefix(PREFIX)?.split_once(':')?;
+    // No mapping knows that this key has a topic in it.
+    let stored = request.access.tenant().map(|tenant| tenant.stored(topic));
+    let topic = stored.as_deref().unwrap_or(topic);
     let ranges = || {
         request.may_unlogged(Operation::Describe, Resource::Topic(topic)).then_some(())?;
         let shared = request.broker.shares.get(&ShareKey {

@@ -51,10 +51,15 @@ fn refused(error: impl ToString) -> Error {
     Error::Refused(error.to_string())
 }
 
-/// Checks the name of a dead letter topic; an empty one stands for none.
-pub(crate) fn check_dead_letter_topic(config: &ServerConfig, name: &str) -> Result<(), String> {
+/// Checks the name of a dead letter topic; an empty one stands for none. In a tenant, the rule is
+/// for the tenant's own name.
+pub(crate) fn check_dead_letter_topic(
+    image: &Image,
+    config: &ServerConfig,
+    name: &str,
+) -> Result<(), String> {
     let (name, prefix) = (name.trim(), &config.share.dead_letter_topic_prefix);
-    match name.is_empty() || name.starts_with(prefix.as_str()) {
+    match name.is_empty() || image.tenants.local_name(name).starts_with(prefix.as_str()) {
         true => Ok(()),
         false => Err(format!(
             "The name of the dead letter topic {name} must start with '{prefix}' \
@@ -89,7 +94,7 @@ impl Target {
         copies_records: bool,
     ) -> Result<Self, Error> {
         let (image, config) = (broker.image(), broker.config());
-        check_dead_letter_topic(&config, name).map_err(Error::Name)?;
+        check_dead_letter_topic(&image, &config, name).map_err(Error::Name)?;
         let key_of = |topic: &str| {
             let key = image.configs.value(ResourceType::Topic, topic, ENCRYPTION_KEY);
             key.filter(|key| !key.trim().is_empty()).cloned()
@@ -131,6 +136,9 @@ impl Target {
         if self.leader != broker.node_id {
             let request = RemoteDeadLetters { target: self.clone(), batch };
             return broker.ask_broker(self.leader, request).await.flatten().map_err(refused);
+        }
+        if let Some(message) = broker.storage_limit_reached(&broker.image(), &self.topic) {
+            return Err(refused(message));
         }
         let replica = broker.replicas.get(&self.topic, self.partition).map_err(refused)?;
         let (rules, now_ms) = (replica.produce_rules(), broker.env.clock().wall_ms());

@@ -75,7 +75,7 @@ fn the_console_and_the_rest_proxy_show_a_tenant_its_own_topics() {
         assert_eq!(world.send("rest", ACME, "GET /topics").await.1, r#"["t"]"#);
         let pages = "overview topics topics/t topics/t/settings topics/t/records groups flow brokers \
                      brokers/1/settings mirrors storage history metrics topic-policies access \
-                     assistants registry/subjects moves";
+                     assistants registry/subjects moves queues";
         for page in pages.split(' ') {
             let (status, body) = world.send("console", ACME, &format!("GET /api/{page}")).await;
             let leaks = ["secret", "globex", "acme."].iter().any(|word| body.contains(word));
