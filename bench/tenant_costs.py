@@ -1,8 +1,9 @@
 """What tenants cost: CPU per request and record, memory when idle, and latency beside a flood.
 
-tenant_costs.py [--without BINARY]
+tenant_costs.py [--without BINARY] [--write]
 
 --without BINARY  also compares a user without a tenant with a build from before tenants
+--write           writes the section "Tenants" of docs/benchmarks.md
 """
 
 import argparse
@@ -20,12 +21,22 @@ from collections.abc import Iterator
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "interop"))
 
 import nodes
+import page
 from nodes import CACHE, Ottla
 from requests_by_hand import checksum, read_answers
 from tenants import AUTHORIZER, PLAIN, log_in, ottla, running
 
 ROUNDS = 25
 FLOOD_RATE = 5_000_000
+ORIGIN = (
+    "`python3 bench/tenant_costs.py --without BINARY`, release builds. The build without tenants runs as a second node, "
+    "and differs in more than tenants."
+)
+METHOD = (
+    "One node with an authorizer, and super users who send raw produce requests with records of 100 bytes. CPU is the "
+    f"broker's; each ratio is the median of {ROUNDS} alternating rounds, with 1,000 idle tenants in the cluster. The "
+    "latency is that of single records, about 1 ms apart, on the same cores as the broker and the flooding client."
+)
 
 
 def produce_request(records: int) -> bytes:
@@ -64,7 +75,7 @@ def connect(node: Ottla, user: str) -> socket.socket:
     return link
 
 
-def cpu_ratios(senders: dict[str, tuple[Ottla, str]], records: int) -> str:
+def cpu_ratios(senders: dict[str, tuple[Ottla, str]], records: int) -> dict[str, float]:
     """The broker's CPU for each sender divided by that for the first, as medians of alternating rounds."""
     request, links = produce_request(records), {name: connect(*sender) for name, sender in senders.items()}
     seconds: dict[str, list[float]] = {name: [] for name in senders}
@@ -76,8 +87,7 @@ def cpu_ratios(senders: dict[str, tuple[Ottla, str]], records: int) -> str:
                 read_answers(links[name], "t", 5)
             seconds[name].append(node.cpu_seconds() - before)
     first, *others = seconds
-    ratios = {name: statistics.median(it / base for it, base in zip(seconds[name], seconds[first], strict=True)) for name in others}
-    return ", ".join(f"{name} {ratio:.3f}" for name, ratio in ratios.items()) + f" times {first}"
+    return {name: statistics.median(it / base for it, base in zip(seconds[name], seconds[first], strict=True)) for name in others}
 
 
 def p99_ms(link: socket.socket) -> float:
@@ -114,18 +124,21 @@ def idle_mib(node: Ottla) -> float:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--without", metavar="BINARY")
-    without = arguments.parse_args().without
+    arguments.add_argument("--write", action="store_true")
+    options = arguments.parse_args()
+    without, rows = options.without, {}
     with start("with") as node, contextlib.ExitStack() as stack:
         for tenant, limits in (("a", []), ("b", ["--produce-rate", str(FLOOD_RATE)])):
             ottla("tenant", "create", tenant, *limits, "--server", node.bootstrap)
             ottla("topic", "create", f"{tenant}.t", "--partitions", 1, "--server", node.bootstrap)
-        print(f"1,000 idle tenants: {idle_mib(node):.1f} MiB", flush=True)
+        rows["memory of 1,000 idle tenants, MiB"] = idle_mib(node)
         senders = {"no tenant": (node, "bob"), "a tenant": (node, "a/admin")}
         if without:
             os.environ["OTTLA"] = without
             senders["the build without tenants"] = (stack.enter_context(start("without")), "bob")
         for records in (1, 150):
-            print(f"CPU with {records} records per request: {cpu_ratios(senders, records)}", flush=True)
+            for name, ratio in cpu_ratios(senders, records).items():
+                rows[f"CPU at {records} per request: {name} ÷ no tenant"] = ratio
         link, done = connect(node, "a/admin"), threading.Event()
         alone, flooding = p99_ms(link), threading.Thread(target=flood, args=(node, done))
         flooding.start()
@@ -133,7 +146,12 @@ def main() -> None:
         beside = p99_ms(link)
         done.set()
         flooding.join()
-        print(f"produce p99 of a tenant: {alone:.2f} ms alone, {beside:.2f} ms while another is throttled to {FLOOD_RATE} bytes/s")
+    rows["produce p99 of a tenant alone, ms"] = alone
+    rows[f"the same while another floods up to its quota of {FLOOD_RATE // 10**6} MB/s, ms"] = beside
+    table = "\n".join(["| | Ottla |", "|---|---:|", *(f"| {name} | {value:.3f} |" for name, value in rows.items())])
+    print(table)
+    if options.write:
+        page.write_section("Tenants", f"{ORIGIN}\n\n{METHOD}\n\n{table}")
 
 
 if __name__ == "__main__":
