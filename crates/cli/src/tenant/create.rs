@@ -1,5 +1,7 @@
 //! `ottla tenant create`.
 
+use std::time::Duration;
+
 use client::Error as ClientError;
 use kafka_tools::error::Error;
 use wire::ErrorCode;
@@ -8,6 +10,9 @@ use super::{Contents, DELETED, Limits, alter, find, state};
 use crate::Context;
 use crate::rights::super_users;
 use crate::user::{NewPassword, check_name};
+
+const METADATA_POLL: Duration = Duration::from_millis(50);
+const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A new tenant.
 #[derive(Debug, clap::Args)]
@@ -45,10 +50,10 @@ impl Create {
         // Apache Kafka stores any broker setting, but does not show one that it does not know.
         let created = alter(context, name, changes).await;
         let found = match created {
-            Ok(()) => find(context, name).await,
+            Ok(()) => await_active(context, name).await,
             Err(error) => Err(error),
         };
-        if let Err(error) = found.and_then(|found| found.ok_or_else(unsupported)) {
+        if let Err(error) = found {
             password.discard(context);
             return Err(error);
         }
@@ -83,6 +88,19 @@ impl Create {
         };
         Err(Error::Refused(format!("cannot create tenant {name}: {problem}")))
     }
+}
+
+/// Waits until a broker shows the tenant, which can be after the controller's response.
+async fn await_active(context: &Context<'_>, name: &str) -> Result<(), Error> {
+    let env = context.admin.cluster().env();
+    let deadline = env.now() + METADATA_TIMEOUT;
+    while find(context, name).await?.is_none_or(|tenant| tenant.state != "active") {
+        if env.now() >= deadline {
+            return Err(unsupported());
+        }
+        env.sleep(METADATA_POLL).await;
+    }
+    Ok(())
 }
 
 fn unsupported() -> Error {
