@@ -298,6 +298,28 @@ fn records_that_cannot_be_read_are_dead_letters() {
     });
 }
 
+#[test]
+fn dead_letters_are_encrypted_like_their_topic() {
+    let sim = Sim::new(4);
+    let (broker, node) = (sim.node("broker"), sim.node("one"));
+    sim.block_on(async {
+        let (env, keys) = (broker.start(), b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=");
+        env.files().write_atomically("/keys", keys).expect("a file");
+        let settings = [BROKER, &[("encryption.key.file", "/keys")]].concat();
+        let _broker = support::start_with(&env, &settings).await;
+        let worker = worker(&node, "one", &[("offset.storage.file.filename", "/offsets")]).await;
+        let admin = client::Admin::new(&support::client(&worker.env));
+        let configs = vec![("encryption.key".into(), "k".into())];
+        let lines = client::NewTopic { name: "lines".into(), configs, ..Default::default() };
+        admin.create_topics(vec![lines]).await.expect("a topic");
+        let letters = r#","file":"/out","errors.deadletterqueue.topic.name":"dead","errors.deadletterqueue.topic.replication.factor":"1""#;
+        let sink = json_sink("snk", "FileStreamSink", letters);
+        assert!(worker.ask("POST /connectors", &sink).await.starts_with("201 "));
+        let encryption = admin.encryption_of(&["dead".into()]).await.expect("the topic");
+        assert_eq!(encryption.map(|it| it.1).as_deref(), Some("k"));
+    });
+}
+
 /// The lines of a source that writes each of them once.
 const LINES: usize = 1_500;
 const ONCE: &str = r#"{"name":"src","config":{"connector.class":"FileStreamSource","file":"/in","topic":"lines","batch.size":"7","value.converter":"org.apache.kafka.connect.storage.StringConverter"}}"#;

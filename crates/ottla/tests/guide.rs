@@ -15,8 +15,15 @@ struct Node(Process, Vec<Process>);
 
 impl Node {
     fn start(page: &str) -> Self {
-        let sql = if page.starts_with("sql") { "ksql.listeners=http://127.0.0.1:0\n" } else { "" };
-        Self::with(Process::start_with(&format!("guide-{page}"), sql), Vec::new())
+        let name = format!("guide-{page}");
+        let more = match page {
+            "encryption" => {
+                format!("encryption.key.file={}/{name}/ottla.keys\n", env!("CARGO_TARGET_TMPDIR"))
+            }
+            _ if page.starts_with("sql") => "ksql.listeners=http://127.0.0.1:0\n".to_owned(),
+            _ => String::new(),
+        };
+        Self::with(Process::start_with(&name, &more), Vec::new())
     }
 
     fn with(node: Process, others: Vec<Process>) -> Self {
