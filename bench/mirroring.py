@@ -66,7 +66,7 @@ class Distance:
 @contextlib.contextmanager
 def pair() -> Iterator[tuple[Any, Any, Distance]]:
     """A source, whose listener FAR is behind a proxy, and a target."""
-    quiet = {**dict.fromkeys(NO_HTTP, " "), "ksql.listeners": " ", "offsets.topic.num.partitions": 1}
+    quiet = {**NO_HTTP, "offsets.topic.num.partitions": 1}
     with tempfile.TemporaryDirectory(prefix="ottla-bench-mirror-") as folder, contextlib.ExitStack() as stack:
         source, target = (nodes.Ottla(pathlib.Path(folder) / name, dict(quiet)) for name in "ab")
         distance = Distance(nodes.free_port())

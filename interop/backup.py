@@ -57,7 +57,7 @@ class Site:
         for number, node in enumerate(self.nodes, 1):
             node.settings = {
                 # An empty value would be left out of the file.
-                **dict.fromkeys(NO_HTTP, " "), "ksql.listeners": " ", "node.id": number,
+                **NO_HTTP, "node.id": number,
                 "controller.quorum.voters": voters, "offsets.topic.num.partitions": 3,
                 "transaction.state.log.num.partitions": 3, "offsets.topic.replication.factor": size,
                 "transaction.state.log.replication.factor": size, **(settings or {}),

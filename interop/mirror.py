@@ -48,7 +48,7 @@ class World:
 
     def node(self, name: str, kind: Any = nodes.Ottla, settings: dict[str, object] | None = None) -> Any:
         # An empty value would be left out of the file.
-        quiet = {**dict.fromkeys(NO_HTTP, " "), "ksql.listeners": " "} if kind is nodes.Ottla else {}
+        quiet = NO_HTTP if kind is nodes.Ottla else {}
         small = {"offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 2}
         node = kind(self.directory / name, {**quiet, **small, **(settings or {})})
         self.stack.callback(node.stop, kill=True)

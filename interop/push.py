@@ -136,7 +136,7 @@ class World:
     def node(self, name: str = "node", **settings: object) -> Any:
         # An empty value would be left out of the file.
         defaults = {
-            **dict.fromkeys([*NO_HTTP, "ksql.listeners"], " "),
+            **NO_HTTP,
             "offsets.topic.num.partitions": 3,
             "share.coordinator.state.topic.num.partitions": 3,
             "share.coordinator.state.topic.replication.factor": 1,

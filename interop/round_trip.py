@@ -35,7 +35,8 @@ import secure_cluster  # noqa: E402
 TIMEOUT_SECONDS = 180
 MINIO = "minio-server=2025.01.20.14.49.07"
 SERVICES = ("metrics", "schema.registry", "rest.proxy", "console", "connect", "ksql")
-NO_HTTP = {f"{name}.listeners": "" for name in SERVICES}
+#: A space, because nodes.py leaves out the line of an empty value, and the default port would apply.
+NO_HTTP = {f"{name}.listeners": " " for name in SERVICES}
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 

@@ -22,8 +22,7 @@ from round_trip import NO_HTTP
 
 Settings = dict[str, object]
 SETTINGS: Settings = {
-    # An empty value would leave the line out.
-    **dict.fromkeys(NO_HTTP, " "), "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 1,
+    **NO_HTTP, "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 1,
     "share.coordinator.state.topic.num.partitions": 3, "share.coordinator.state.topic.replication.factor": 1,
     "share.coordinator.state.topic.min.isr": 1, "group.share.min.record.lock.duration.ms": 1000,
     "group.share.min.heartbeat.interval.ms": 500, "group.share.heartbeat.interval.ms": 500,
