@@ -39,7 +39,7 @@ pub(super) enum Error {
     Unsuitable,
     #[error("the topic has no {ENCRYPTION_KEY}, and would store encrypted records in clear")]
     NotEncrypted,
-    #[error("the record at offset {0} exceeds the topic's max.message.bytes")]
+    #[error("the record at offset {0} exceeds the topic's max.message.bytes or segment.bytes")]
     TooLarge(i64),
     #[error("cannot read the records: {0}")]
     Unreadable(String),
@@ -80,7 +80,7 @@ pub(super) struct Target {
     topic_id: Uuid,
     partition: i32,
     leader: i32,
-    /// `max.message.bytes`.
+    /// `max.message.bytes`, or `segment.bytes` if that is less: a batch must fit into a segment.
     pub(super) batch_bytes_max: usize,
 }
 
@@ -127,7 +127,8 @@ impl Target {
             topic_id: topic.id,
             partition,
             leader: led.ok_or_else(|| refused(ErrorCode::LeaderNotAvailable))?.leader,
-            batch_bytes_max: usize::try_from(log.max_message_bytes).unwrap_or(0),
+            batch_bytes_max: usize::try_from(log.max_message_bytes.min(log.segment_size()))
+                .unwrap_or(0),
         })
     }
 
