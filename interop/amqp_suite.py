@@ -7,6 +7,7 @@ malformed    the errors for malformed and misplaced frames
 generated    seeded sequences of operations
 definitions  definitions.json, exported from RabbitMQ and imported
 security     TLS, users and permissions
+tenants      pika in two tenants at once, with the same names
 abuse        mutated frames, consumers that never acknowledge or read, poison messages, dead-letter cycles
 crash        three nodes under kill -9 lose no confirmed message
 
@@ -143,7 +144,7 @@ COMPARED: dict[str, Scenario] = {
     "celery-quorum": python("celery-quorum", "with_celery.py", "quorum"),
     "malformed": ([HERE / "amqp_malformed.py"], malformed),
 }
-SCENARIOS = [*COMPARED, "generated", "definitions", "security", "abuse", "crash"]
+SCENARIOS = [*COMPARED, "generated", "definitions", "security", "tenants", "abuse", "crash"]
 
 
 def compare(scenario: str, expected: list[str], found: list[str]) -> None:
@@ -177,6 +178,8 @@ class Suite:
         import amqp_generated
         import amqp_setup
 
+        if name == "tenants":
+            return self.expected("pika")
         if name in COMPARED:
             sources, play = COMPARED[name]
             return recorded(name, sources, lambda: play(self.rabbitmq()))
@@ -197,11 +200,15 @@ class Suite:
     def check(self, name: str, expected: Any) -> None:
         import amqp_faults
         import amqp_setup
+        import amqp_tenants
 
         if name == "definitions":
             compare(name, expected[0], amqp_setup.definitions_on_ottla(expected[1], self.options.nodes))
         elif name == "security":
             compare(name, expected, amqp_setup.security_on_ottla())
+        elif name == "tenants":
+            for found in amqp_tenants.facts(self.options.nodes):
+                compare("pika", expected, found)
         elif name == "crash":
             amqp_faults.crash(self.options.rounds)
         elif name == "abuse":

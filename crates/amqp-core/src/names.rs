@@ -8,6 +8,9 @@ use wire::{Str, Uuid};
 /// The pseudo-queue of direct reply-to.
 pub const REPLY_TO: &str = "amq.rabbitmq.reply-to";
 
+/// What the virtual host of a tenant begins with.
+const TENANT_HOST: &str = "tenant:";
+
 /// What is kept of a virtual host's and of a queue's name. A topic name has at most 249 characters.
 const VHOST_CHARS_MAX: usize = 40;
 const NAME_CHARS_MAX: usize = 160;
@@ -30,10 +33,25 @@ pub fn resource_with_hash(vhost: &str, name: &str) -> Str {
 
 fn qualified(vhost: &str, name: &str, with_hash: bool) -> Str {
     let name = escaped(name, "-._", NAME_CHARS_MAX, with_hash);
-    match vhost {
-        "/" => format!("amqp.{name}").into(),
+    match (vhost, tenant_of(vhost)) {
+        ("/", _) => format!("amqp.{name}").into(),
+        (_, Some(tenant)) => format!("{tenant}.amqp.{name}").into(),
         _ => format!("amqp-{}.{name}", escaped(vhost, "-", VHOST_CHARS_MAX, false)).into(),
     }
+}
+
+/// The virtual host of a tenant. Its topics are inside the tenant, where they have the names that
+/// those of `/` have outside.
+pub fn tenant_host(tenant: &str) -> Str {
+    format!("{TENANT_HOST}{tenant}").into()
+}
+
+/// The inverse of [`tenant_host`].
+pub fn tenant_of(vhost: &str) -> Option<&str> {
+    let is_legal = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
+    vhost.strip_prefix(TENANT_HOST).filter(|tenant| {
+        (1..=VHOST_CHARS_MAX).contains(&tenant.len()) && tenant.bytes().all(is_legal)
+    })
 }
 
 fn escaped(name: &str, allowed: &str, chars_max: usize, with_hash: bool) -> String {
@@ -53,6 +71,16 @@ fn escaped(name: &str, allowed: &str, chars_max: usize, with_hash: bool) -> Stri
 /// Whether only the server may declare this name.
 pub fn is_reserved(name: &str) -> bool {
     name.starts_with("amq.")
+}
+
+/// Returns the ID of a direct reply-to consumer. The second half of `random` is replaced with a hash
+/// that ties it to its virtual host, so that an address is of no use in another.
+pub fn reply_id(vhost: &str, random: Uuid) -> Uuid {
+    let (mut id, mut hasher) = (random.0, SipHasher24::new());
+    hasher.write(&id[..8]);
+    hasher.write(vhost.as_bytes());
+    id[8..].copy_from_slice(&hasher.finish().to_be_bytes());
+    Uuid(id)
 }
 
 /// Returns the address for replies to the consumer `id` on a node.
@@ -76,6 +104,7 @@ mod tests {
     fn plain_names_stay_readable() {
         assert_eq!(resource("/", "task_queue.v-2"), "amqp.task_queue.v-2");
         assert_eq!(resource("prod", ""), "amqp-prod.amq.default");
+        assert_eq!(resource(&tenant_host("acme"), "q"), "acme.amqp.q");
         // Topics are found again by this name, so the hash must never change.
         assert_eq!(resource("/", "Shop:Order"), "amqp.Shop-Order-41a57989a5627bb3");
     }
@@ -86,7 +115,7 @@ mod tests {
         let (long, longer) = ("x".repeat(254), "x".repeat(255));
         let names = ["a:b", "a-b", "a b", "a.b", "b", "ü", "ö", &forged, &long, &longer];
         let mut seen = BTreeSet::new();
-        for vhost in ["/", "a", "a.a", "a-a", "/a", &long] {
+        for vhost in ["/", "a", "a.a", "a-a", "/a", "tenant:a", "tenant:a.a", "tenant:", &long] {
             for name in names {
                 let topic = resource(vhost, name);
                 assert!(topic.len() <= 249, "{topic}");

@@ -34,6 +34,7 @@ pub(crate) struct Account {
     pub(crate) cluster: Cluster,
     /// For requests that must not wait behind produce requests.
     pub(crate) admin: Admin,
+    pub(crate) tenant: Option<Str>,
     permissions: Mutex<BTreeMap<Str, (i32, Instant)>>,
 }
 
@@ -43,8 +44,15 @@ impl Account {
             id: cluster.env().random().u64(),
             cluster: cluster.clone(),
             admin: Admin::new(&cluster.separate()),
+            tenant: cluster.known_tenant().cloned(),
             permissions: Mutex::default(),
         })
+    }
+
+    /// The name by which this account's client knows a stored topic or group.
+    pub(crate) fn name(&self, stored: &Str) -> Str {
+        let local = |tenant: &Str| stored.strip_prefix(&**tenant)?.strip_prefix('.');
+        self.tenant.as_ref().and_then(local).map_or_else(|| stored.clone(), Str::copy_from)
     }
 
     /// Checks the ACLs of the topic name that stands for a queue or an exchange. The topic need not
@@ -56,7 +64,7 @@ impl Account {
         vhost: &str,
         name: &str,
     ) -> Result<()> {
-        let (resource, now) = (names::resource(vhost, name), self.cluster.env().now());
+        let (resource, now) = (self.name(&names::resource(vhost, name)), self.cluster.env().now());
         let allows = |operations: i32| operations & (1 << operation as u8) != 0;
         let known = lock(&self.permissions).get(&resource).copied();
         if known.is_some_and(|(operations, until)| allows(operations) && now < until) {

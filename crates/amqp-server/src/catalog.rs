@@ -3,8 +3,8 @@
 use std::sync::{OnceLock, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use amqp_core::Code;
 use amqp_core::topology::{Change, Topology};
+use amqp_core::{Code, names};
 use client::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
     ProducerRecord, StateTopic, Str,
@@ -18,6 +18,8 @@ pub(crate) const TOPIC: Str = Str::from_static("_ottla_amqp");
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The size of all records in force, beyond which nothing more is declared or bound.
 const BYTES_MAX: usize = 64 << 20;
+/// The same for one tenant, so that it cannot take the room of the others.
+const TENANT_BYTES_MAX: usize = 2 << 20;
 
 pub(crate) struct Catalog {
     topology: RwLock<Topology>,
@@ -93,7 +95,11 @@ impl Catalog {
 
     /// # Errors
     /// The topology has reached its limit.
-    pub(crate) fn check_room(&self) -> Result<()> {
+    pub(crate) fn check_room(&self, vhost: &str) -> Result<()> {
+        if names::tenant_of(vhost).is_some() && self.read().bytes_of(vhost) >= TENANT_BYTES_MAX {
+            let reason = "the tenant's exchanges, queues and bindings have reached 2 MiB";
+            return Err(Code::PreconditionFailed.because(reason));
+        }
         if self.read().bytes() >= BYTES_MAX {
             let reason = "the definitions of exchanges, queues and bindings have reached 64 MiB";
             return Err(Code::PreconditionFailed.because(reason));

@@ -1,7 +1,7 @@
 //! Routes messages to their queue's dead-letter exchange.
 //!
 //! A node routes what it rejects or drops itself. What the brokers expire, or give up after too many
-//! deliveries, they write to one transit topic, which all nodes read as a share group. Either way a
+//! deliveries, they write to a transit topic, which all nodes read as a share group. Either way a
 //! message is accepted only after its dead letter is stored.
 
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use amqp_core::arguments::Settings;
 use amqp_core::dead_letter::{Reason, dead_letter, is_cycle};
 use amqp_core::topology::{Queue, Route};
-use amqp_core::{Message, Schedule};
+use amqp_core::{Message, Schedule, names};
 use client::{AcknowledgeType, ConsumedRecord, ShareEvent, ShareHandle, ShareStream, Str};
 use tokio::sync::mpsc;
 use wire::queue::{self, header};
@@ -33,13 +33,19 @@ pub(crate) struct DeadLetter {
     pub(crate) ticket: Ticket,
 }
 
-/// Creates the transit topic and its group.
-pub(crate) async fn open(node: &Node) -> Result<()> {
-    let (admin, mut topic) = (&node.system.admin, node.config.queue_topic(&TOPIC));
+/// The stored name of the transit topic for a virtual host. A tenant has its own, so that its
+/// messages stay under its limits and its encryption key.
+pub(crate) fn transit_topic(vhost: &str) -> Str {
+    names::tenant_of(vhost).map_or(TOPIC, |tenant| format!("{tenant}.{TOPIC}").into())
+}
+
+/// Creates a transit topic and its group.
+pub(crate) async fn open(node: &Node, name: &Str) -> std::result::Result<(), client::Error> {
+    let (admin, mut topic) = (&node.system.admin, node.config.queue_topic(name));
     topic.configs.push((queue::DEAD_LETTER_ENABLE.into(), "true".into()));
     let settings = Settings { retry_delay_ms: Some((1_000, 30_000)), ..Settings::default() };
-    topics::configure_group(admin, &node.config, &TOPIC, Some(&settings)).await.or_exception()?;
-    topics::ensure(admin, topic, 1).await.map(drop).or_exception()
+    topics::configure_group(admin, &node.config, name, Some(("", &settings))).await?;
+    topics::ensure(admin, topic, 1).await.map(drop)
 }
 
 pub(crate) async fn route_all(node: Arc<Node>, mut letters: mpsc::UnboundedReceiver<DeadLetter>) {
@@ -82,17 +88,18 @@ fn route(node: &Node, from: &Queue, message: &Message) -> Route {
     route.and_then(Result::ok).unwrap_or_default()
 }
 
-/// Reads the transit topic.
-pub(crate) async fn read_transit(node: Arc<Node>) {
+/// Reads a transit topic.
+pub(crate) async fn read_transit(node: Arc<Node>, topic: Str) {
     loop {
-        let Err(error) = read_stream(&node).await;
-        tracing::warn!("cannot read {TOPIC}: {error}");
+        let Err(error) = read_stream(&node, &topic).await;
+        tracing::warn!("cannot read {topic}: {error}");
         node.env.sleep(RETRY_DELAY).await;
     }
 }
 
-async fn read_stream(node: &Node) -> Result<std::convert::Infallible> {
-    let stream = ShareStream::open(&node.system.cluster, stream_config(&TOPIC), &[TOPIC]);
+async fn read_stream(node: &Node, topic: &Str) -> Result<std::convert::Infallible> {
+    let stream =
+        ShareStream::open(&node.system.cluster, stream_config(topic), std::slice::from_ref(topic));
     let mut stream = stream.or_exception()?;
     let handle = stream.handle();
     handle.set_limit(IN_FLIGHT_MAX);
@@ -111,15 +118,20 @@ fn text<'a>(record: &'a ConsumedRecord, name: &str) -> Option<&'a str> {
 }
 
 fn source(node: &Node, record: &ConsumedRecord) -> Option<Arc<Queue>> {
-    node.catalog.read().queue_by_topic(&Str::copy_from(text(record, header::TOPIC)?)).cloned()
+    // A tenant can write any header, but this keeps it inside its prefix.
+    let prefix = record.topic.strip_suffix(&*TOPIC)?;
+    let topic = Str::from(format!("{prefix}{}", text(record, header::TOPIC)?));
+    let queue = node.catalog.read().queue_by_topic(&topic).cloned();
+    queue.filter(|queue| transit_topic(&queue.vhost) == record.topic)
 }
 
 fn forward(node: &Node, handle: &ShareHandle, mut record: ConsumedRecord) {
     let (handle, partition, offset) = (handle.clone(), record.partition, record.offset);
+    let topic = record.topic.clone();
     let ticket = Ticket::new(move |outcome| {
         let has_failed = matches!(outcome, Outcome::Failed(_));
         let kind = if has_failed { AcknowledgeType::Release } else { AcknowledgeType::Accept };
-        handle.acknowledge(&TOPIC, partition, offset, kind);
+        handle.acknowledge(&topic, partition, offset, kind);
     });
     // The messages of a deleted queue are gone with it.
     let Some(queue) = source(node, &record) else { return ticket.finish(Outcome::Stored) };

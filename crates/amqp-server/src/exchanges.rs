@@ -74,7 +74,7 @@ impl Client {
             self.check_exchange(Operation::Read, &name).await?;
             self.check_exchange(Operation::Write, alternate).await?;
         }
-        catalog.check_room()?;
+        catalog.check_room(&self.vhost)?;
         let policy = catalog.read().policy(&declared, Subject::Exchange);
         let exchange = Exchange::new(declared.declaration, kind, internal, policy)?;
         catalog.write(vec![Change::exchange(&exchange)]).await
@@ -107,7 +107,7 @@ impl Client {
         if catalog.read().has_key(&change) {
             return Ok(());
         }
-        catalog.check_room()?;
+        catalog.check_room(&self.vhost)?;
         catalog.write(vec![change]).await
     }
 

@@ -14,7 +14,7 @@ use wire::Uuid;
 use crate::error::{OrException, Result, is_code};
 use crate::local::Local;
 use crate::node::Node;
-use crate::{lock, topics};
+use crate::{lock, tenants, topics};
 
 const TICK: Duration = Duration::from_millis(250);
 /// In ticks: how often nodes and retired groups are looked at, and how often everything else.
@@ -76,6 +76,7 @@ impl Janitor {
             }
             if tick % SWEEP_PERIOD == 0 {
                 log(self.sweep().await);
+                log(tenants::sweep(&self.node).await);
             }
         }
     }
@@ -188,9 +189,14 @@ impl Janitor {
         while let Some(group) = self.removed.last() {
             let queue = catalog.read().queue_by_topic(group).cloned();
             if let Some(queue) = queue {
-                topics::configure_group(admin, config, group, Some(&queue.settings))
-                    .await
-                    .or_exception()?;
+                topics::configure_group(
+                    admin,
+                    config,
+                    group,
+                    Some((&queue.vhost, &queue.settings)),
+                )
+                .await
+                .or_exception()?;
             }
             self.removed.pop();
         }

@@ -19,6 +19,7 @@ mod queues;
 mod server;
 mod statistics;
 mod subscriptions;
+mod tenants;
 mod ticket;
 mod topics;
 

@@ -22,6 +22,7 @@ use crate::local::{Local, Memory, Stored};
 use crate::lock;
 use crate::server::Config;
 use crate::statistics::Statistics;
+use crate::tenants::Transits;
 use crate::ticket::{Outcome, Ticket};
 
 const NAME_LOCKS: usize = 64;
@@ -37,6 +38,7 @@ pub(crate) struct Node {
     pub(crate) budget: Arc<Budget>,
     pub(crate) inboxes: Inboxes,
     pub(crate) chores: Chores,
+    pub(crate) transits: Transits,
     /// Bounded by the budget and the record locks, which its messages hold on to.
     pub(crate) dead_letters: mpsc::UnboundedSender<DeadLetter>,
     /// Lock it before the catalog, never after.
@@ -61,6 +63,7 @@ impl Node {
             budget: Budget::new(config.temporary_bytes_max),
             inboxes: Inboxes::default(),
             chores: Chores::default(),
+            transits: Transits::default(),
             dead_letters,
             locals: Mutex::default(),
             name_locks: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
@@ -127,12 +130,13 @@ impl Node {
     }
 
     /// Acts on a replayed record about a queue or its consumers.
-    pub(crate) fn queue_changed(&self, id: Uuid) {
+    pub(crate) fn queue_changed(self: &Arc<Self>, id: Uuid) {
         let queue = self.catalog.read().queue_by_id(id).cloned();
         match queue {
             None => self.close_local(id),
             Some(queue) => {
                 self.chores.used(self, &queue);
+                self.transits.serve(self, &queue);
                 self.existing_local(id).into_iter().for_each(|local| local.elect(self));
             }
         }

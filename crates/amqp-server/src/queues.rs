@@ -13,7 +13,7 @@ use crate::account::{Account, Operation};
 use crate::error::{OrException, Result, is_code, not_found};
 use crate::local::Local;
 use crate::node::Node;
-use crate::topics;
+use crate::{dead_letters, topics};
 
 /// A user in a virtual host, on one connection.
 pub(crate) struct Client {
@@ -93,7 +93,7 @@ impl Client {
 
     async fn create(&self, Queue { declaration, id, home, settings, .. }: Queue) -> Result<()> {
         let node = &self.node;
-        node.catalog.check_room()?;
+        node.catalog.check_room(&self.vhost)?;
         if let Some(exchange) = &settings.dead_letter_exchange {
             self.check_queue(Operation::Read, &declaration.name).await?;
             self.check_exchange(Operation::Write, exchange).await?;
@@ -135,11 +135,23 @@ impl Client {
         topic: &Str,
     ) -> std::result::Result<Uuid, client::Error> {
         let Node { system, config, chores, .. } = &*self.node;
-        topics::configure_group(&system.admin, config, topic, Some(&queue.settings)).await?;
-        let partitions = queue.settings.levels().into();
-        let created =
-            topics::ensure(&self.account.admin, config.queue_topic(topic), partitions).await;
-        created.inspect_err(|_| chores.retire(&self.node, topic))
+        if queue.settings.dead_letter_exchange.is_some() && names::tenant_of(&self.vhost).is_some()
+        {
+            dead_letters::open(&self.node, &dead_letters::transit_topic(&self.vhost)).await?;
+        }
+        let settings = Some((&*self.vhost, &queue.settings));
+        topics::configure_group(&system.admin, config, topic, settings).await?;
+        let (account, partitions) = (&self.account, queue.settings.levels().into());
+        let created = async {
+            let own = config.queue_topic(&account.name(topic));
+            if account.tenant.is_none() || partitions == 1 {
+                return topics::ensure(&account.admin, own, partitions).await;
+            }
+            // A tenant may not choose the replicas of further partitions.
+            topics::ensure(&account.admin, own, 1).await?;
+            topics::ensure(&system.admin, config.queue_topic(topic), partitions).await
+        };
+        created.await.inspect_err(|_| chores.retire(&self.node, topic))
     }
 
     /// Returns the number of messages that were waiting. A missing queue is no error.

@@ -91,7 +91,7 @@ impl Server {
             }
             Access::Users(client, logins) => {
                 let users = Users::new(env, bounded(client), logins, |it, _| Account::new(it));
-                Accounts::Users(Box::new(users))
+                Accounts::Users(Box::new(users.with_tenants()))
             }
         };
         let (sender, letters) = mpsc::unbounded_channel();
@@ -129,7 +129,10 @@ impl Server {
             node.env.sleep(backoff.next(node.env.random())).await;
         };
         self.spawn("amqp inbox", inbox::run(Arc::clone(node), inbox));
-        self.spawn("amqp transit", dead_letters::read_transit(Arc::clone(node)));
+        self.spawn(
+            "amqp transit",
+            dead_letters::read_transit(Arc::clone(node), dead_letters::TOPIC),
+        );
         self.0.phase.send_replace(Phase::Serving);
         janitor.run().await;
     }
@@ -145,7 +148,7 @@ impl Server {
                 node.catalog.apply(records).into_iter().for_each(|id| node.queue_changed(id));
             }
         });
-        dead_letters::open(node).await?;
+        dead_letters::open(node, &dead_letters::TOPIC).await.or_exception()?;
         node.catalog.sync().await?;
         janitor.bury_nodes().await?;
         if let Some(definitions) = &node.config.definitions {
@@ -197,6 +200,7 @@ impl Server {
             () = node.env.sleep(STOP_TIMEOUT) => {}
         }
         lock(tasks).drain(..).for_each(|task| task.abort());
+        node.transits.stop();
         node.all_locals().iter().for_each(|local| node.close_local(local.queue().id));
     }
 

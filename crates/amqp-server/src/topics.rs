@@ -22,6 +22,8 @@ const RECORD_MARGIN: usize = 1 << 20;
 const SEGMENT_BYTES: usize = 128 << 20;
 /// A shorter TTL could pass while the message is replicated, although a consumer is waiting.
 pub(crate) const TTL_MS_MIN: i64 = 50;
+/// The topic settings for which a tenant's lower limit is taken.
+const BOUNDED_BY_TENANT: [&str; 2] = ["retention.ms", "max.message.bytes"];
 /// How a broker's metadata is polled for a change that the controller has made.
 const METADATA_POLL: Duration = Duration::from_millis(2);
 const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,7 +68,7 @@ impl Config {
 fn group_settings(
     config: &Config,
     topic: &Str,
-    of: &Settings,
+    (vhost, of): (&str, &Settings),
 ) -> Vec<(&'static str, Option<String>)> {
     let text = |text: &str| Some(text.to_owned());
     let has_exchange = of.dead_letter_exchange.is_some();
@@ -82,19 +84,24 @@ fn group_settings(
         ("queue.backoff.ms", of.retry_delay_ms.map(|(first, _)| first.to_string())),
         ("queue.backoff.max.ms", of.retry_delay_ms.map(|(_, longest)| longest.to_string())),
         (queue::PRIORITY, text("partition").filter(|_| of.max_priority > 0)),
-        (queue::DEAD_LETTER_TOPIC, text(&dead_letters::TOPIC).filter(|_| has_exchange)),
+        (
+            queue::DEAD_LETTER_TOPIC,
+            text(&dead_letters::transit_topic(vhost)).filter(|_| has_exchange),
+        ),
         (queue::DEAD_LETTER_COPY, text("true").filter(|_| has_exchange)),
     ]
 }
 
-/// Sets up the share group of a queue's topic, or with `None` removes its settings.
+/// Sets up the share group of a queue's topic from its virtual host and settings, or with `None`
+/// removes its settings.
 pub(crate) async fn configure_group(
     admin: &Admin,
     config: &Config,
     topic: &Str,
-    settings: Option<&Settings>,
+    settings: Option<(&str, &Settings)>,
 ) -> Result<(), Error> {
-    let all = group_settings(config, topic, &settings.cloned().unwrap_or_default());
+    let none = Settings::default();
+    let all = group_settings(config, topic, settings.unwrap_or(("", &none)));
     let change = |(name, value): (&'static str, Option<String>)| {
         let value = value.filter(|_| settings.is_some());
         (Str::from(name), value.map_or(ConfigChange::Delete, |it| ConfigChange::Set(it.into())))
@@ -111,12 +118,10 @@ pub(crate) async fn ensure(
     partitions: usize,
 ) -> Result<Uuid, Error> {
     let (cluster, name) = (admin.cluster(), &topic.name);
-    let create = || async {
-        admin.create_topics(vec![topic.clone()]).await?.pop().map(|it| it.1).transpose()
-    };
+    let create = || admin.create_topic_within_limits(topic.clone(), &BOUNDED_BY_TENANT);
     let created = match cluster.retrying(create).await {
         Err(error) if is_code(&error, ErrorCode::TopicAlreadyExists) => None,
-        created => created?,
+        created => Some(created?),
     };
     let found = describe(admin, name, |it| created.is_none_or(|id| id == it.topic_id)).await?;
     if let (Some(first), present) = (found.partitions.first(), found.partitions.len())

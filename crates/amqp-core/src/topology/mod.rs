@@ -51,6 +51,8 @@ static NO_HOST: LazyLock<VirtualHost> = LazyLock::new(VirtualHost::default);
 #[derive(Debug, Default)]
 struct VirtualHost {
     is_imported: bool,
+    /// The size of the records of its exchanges, queues and bindings.
+    bytes: usize,
     policies: BTreeMap<Str, Policy>,
     exchanges: BTreeMap<Str, Exchange>,
     /// The first of a name counts. Others have lost a race, and are about to be removed.
@@ -78,10 +80,16 @@ impl Topology {
     /// The record cannot be read; nothing has changed.
     pub fn apply(&mut self, change: &Change) -> Result<Option<Uuid>, Unreadable> {
         let (entry, key) = (change.decode()?, Bytes::copy_from_slice(&change.key));
-        self.bytes -= self.sizes.remove(&key).unwrap_or(0);
+        let before = self.sizes.remove(&key).unwrap_or(0);
+        self.bytes -= before;
         if let Some(value) = &change.value {
             self.bytes += key.len() + value.len();
             self.sizes.insert(key.clone(), key.len() + value.len());
+        }
+        if let Some(vhost) = self.vhost_of(&entry) {
+            let after = self.sizes.get(&key).copied().unwrap_or(0);
+            let host = self.host_mut(&vhost);
+            host.bytes = (host.bytes + after).saturating_sub(before);
         }
         match entry {
             Entry::VirtualHost(name, exists) => self.host_mut(&name).is_imported = exists,
@@ -107,6 +115,16 @@ impl Topology {
             }
         }
         Ok(None)
+    }
+
+    fn vhost_of(&self, entry: &Entry) -> Option<Str> {
+        match entry {
+            Entry::Exchange(vhost, ..) => Some(vhost.clone()),
+            Entry::Binding(binding, _) => Some(binding.vhost.clone()),
+            Entry::Queue(_, Some(queue)) => Some(queue.vhost.clone()),
+            Entry::Queue(id, None) => self.queues.get(id).map(|queue| queue.vhost.clone()),
+            Entry::VirtualHost(..) | Entry::Policy(..) | Entry::Presence(..) => None,
+        }
     }
 
     fn put_queue(&mut self, id: Uuid, queue: Option<Arc<Queue>>) {
@@ -149,6 +167,17 @@ impl Topology {
     /// The size of the records that make up the topology.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// The part of [`bytes`](Self::bytes) that the clients of a virtual host have declared.
+    pub fn bytes_of(&self, vhost: &str) -> usize {
+        self.host(vhost).bytes
+    }
+
+    /// The virtual hosts that have exchanges or bindings, but no queue.
+    pub fn hosts_without_queues(&self) -> impl Iterator<Item = &Str> {
+        let hosts = self.hosts.iter();
+        hosts.filter(|(_, host)| host.bytes > 0 && host.queues.is_empty()).map(|(name, _)| name)
     }
 
     /// Whether what the key of this record names exists.

@@ -83,6 +83,15 @@ impl Topology {
         cascade.finish()
     }
 
+    /// Removes all exchanges and bindings of a virtual host.
+    pub fn routing_removal(&self, vhost: &str) -> Vec<Change> {
+        let host = self.host(vhost);
+        let mut cascade = Cascade::new(host);
+        host.by_destination.keys().for_each(|destination| cascade.bindings_to(destination));
+        host.exchanges.keys().for_each(|name| cascade.exchange(name));
+        cascade.finish()
+    }
+
     pub fn queue_removal(&self, queue: &Queue) -> Vec<Change> {
         let mut cascade = Cascade::new(self.host(&queue.vhost));
         cascade.bindings_to(&Destination::Queue(queue.id));

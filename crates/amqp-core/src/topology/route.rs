@@ -77,7 +77,8 @@ impl Topology {
             let mut is_matched = false;
             if current.name.is_empty() {
                 route.queues.extend(keys().filter_map(|key| self.queue(vhost, key)).cloned());
-                route.replies.extend(keys().filter_map(names::parse_reply_address));
+                let replies = keys().filter_map(names::parse_reply_address);
+                route.replies.extend(replies.filter(|(_, id)| names::reply_id(vhost, *id) == *id));
             }
             host.matching(current, keys(), properties, &mut |binding| {
                 is_matched = true;

@@ -185,7 +185,7 @@ impl Connection {
         let (node, vhost) = (&self.client.node, self.client.vhost.clone());
         let declaration =
             Declaration { vhost, name: names::REPLY_TO.into(), ..Declaration::default() };
-        let id = Uuid(node.env.random().uuid());
+        let id = names::reply_id(&declaration.vhost, Uuid(node.env.random().uuid()));
         let queue = Queue::new(declaration, id, self.client.own_memory(), Table::default())?;
         Ok(Local::Memory(node.add_memory(&Arc::new(queue))))
     }

@@ -8,7 +8,7 @@ use amqp_codec::{
 };
 use amqp_core::{Code, Exception};
 use bytes::{Buf, Bytes};
-use client::{LoginError, Str};
+use client::LoginError;
 use web::{Authorization, Credentials};
 
 use super::Ending;
@@ -218,12 +218,8 @@ impl Handshake<'_> {
         };
         self.await_start().await?;
         let node = &self.frontend.node;
-        let is_configured = node.config.virtual_hosts.iter().any(|name| name == virtual_host);
-        if !is_configured && !node.catalog.read().is_imported(virtual_host) {
-            let reason = format!("vhost {virtual_host} not found; see amqp.virtual.hosts");
-            return Err(Code::NotAllowed.because(reason).into());
-        }
+        let vhost = crate::tenants::virtual_host(node, account, virtual_host)?;
         self.output.method(0, &Method::ConnectionOpenOk);
-        Ok(Client::new(node, account, Str::copy_from(virtual_host)))
+        Ok(Client::new(node, account, vhost))
     }
 }

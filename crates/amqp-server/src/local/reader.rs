@@ -70,15 +70,16 @@ fn position(partition: i32, offset: i64) -> Position {
 
 impl Reader {
     pub(super) fn open(stored: &Stored, account: &Account) -> Result<Arc<Self>> {
-        let topics = std::slice::from_ref(&stored.topic);
-        let stream = ShareStream::open(&account.cluster, stream_config(&stored.topic), topics);
+        let topic = account.name(&stored.topic);
+        let topics = std::slice::from_ref(&topic);
+        let stream = ShareStream::open(&account.cluster, stream_config(&topic), topics);
         let stream = stream.or_exception()?;
         let state = State { window: Window::new(&stored.queue.settings), limit: 0, end: None };
         let reader = Arc::new(Self {
             id: stored.node.next_id(),
             node: Arc::clone(&stored.node),
             queue: Arc::clone(&stored.queue),
-            topic: stored.topic.clone(),
+            topic,
             handle: stream.handle(),
             state: Mutex::new(state),
             wake: Arc::default(),

@@ -82,7 +82,7 @@ impl Stored {
     fn write(self: &Arc<Self>, account: &Account, entry: Entry) {
         let mut writers = lock(&self.writers);
         if writers.get(&account.id).is_none_or(Writer::has_ended) {
-            let (topic, deleted) = (self.topic.clone(), Some(self.deleted.subscribe()));
+            let (topic, deleted) = (account.name(&self.topic), Some(self.deleted.subscribe()));
             let limits = Limits::of(self, account);
             let writer = Writer::start(&self.node, &account.cluster, topic, limits, deleted);
             writers.retain(|_, writer| !writer.has_ended());

@@ -5,4 +5,5 @@ mod cluster;
 mod peer;
 mod protocol;
 mod queues;
+mod tenants;
 mod world;

@@ -87,7 +87,8 @@ fn node_config(plan: &Plan, id: usize) -> ServerConfig {
     let advertised =
         format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093,SASL_PLAINTEXT://n{id}:9094");
     let users = "org.apache.kafka.common.security.plain.PlainLoginModule required \
-                 user_ann=\"annann\" user_bob=\"bobbob\";";
+                 user_ann=\"annann\" user_bob=\"bobbob\" \
+                 \"user_acme/admin\"=pw \"user_acme/ann\"=pw \"user_globex/admin\"=pw;";
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT";
     let mut settings = StaticConfig::new();
