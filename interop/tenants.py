@@ -4,8 +4,8 @@ tenants.py [NAME ...]
 
 The scenarios of run.py know no login. Each tenant therefore has a listener behind a proxy, which
 logs in as the tenant's administrator and then copies bytes. A scenario runs in both tenants of one
-node at once. Both must print Apache Kafka's recorded results, and no response may contain the name
-of either tenant.
+node at once. Both must print Apache Kafka's recorded results, apart from what is closed to tenants,
+and no response may contain the name of either tenant.
 
 NAME is a scenario of run.py, or one of:
 commands  `ottla tenant` and Kafka's tools, on a broker whose controller is another process
@@ -16,6 +16,7 @@ import contextlib
 import difflib
 import json
 import pathlib
+import re
 import socket
 import struct
 import subprocess
@@ -38,6 +39,29 @@ AUTHORIZER = {
 }
 #: It reads the files of the node's telemetry receiver, which is the operator's.
 LEFT_OUT = ("telemetry",)
+
+#: The facts that are not compared, because they are about what COMPAT.md lists for the user of a tenant.
+OF_OPERATORS = {
+    # The steps `configs` and `cluster` end at their first request that only the operator may send.
+    "java": (
+        "create unknown replica|elect |reassign to|cancel nothing|(config )?(BROKER|CLIENT_METRICS)|config TOPIC: retention.ms=|"
+        "config resources|configs: FAILED|produce internal|cluster:|quorum|log dirs|producers:|"
+        "offset (earliest|latest|max|time|local|tiered):|delete records|update feature|unregister absent"
+    ),
+    "transactions": (
+        "aborted by admin|after abort by admin|raw .*empty id|raw commit no group|raw describe v0|raw brokers |raw marker |"
+        "raw bump (add by broker|commit v5|commit repeated|abort of commit repeated|add old epoch)"
+    ),
+    "streams": "raw no group|raw describe unknown",
+    # The last step reads `__consumer_offsets`.
+    "consumer_group_requests": r"no group|blank group|describe empty id|listed \[(consumer)?\]:|record of ",
+}
+#: These exit with an error because of that.
+CUT_SHORT = ("java", "consumer_group_requests")
+
+
+def compared(name: str, lines: list[str]) -> list[str]:
+    return [line for line in lines if ": " in line and not (name in OF_OPERATORS and re.match(OF_OPERATORS[name], line))]
 
 
 def log_in(link: socket.socket, user: str) -> None:
@@ -117,16 +141,16 @@ def scenario(name: str) -> list[str]:
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,T0:SASL_PLAINTEXT,T1:SASL_PLAINTEXT",
         **{f"listener.name.{key.lower()}.plain.sasl.jaas.config": f"{PLAIN}{users};" for key in proxies},
     }
-    expected = (run.EXPECTED / f"{name}.txt").read_text().splitlines()
+    expected = compared(name, (run.EXPECTED / f"{name}.txt").read_text().splitlines())
 
     def play(proxy: Proxy, command: Sequence[object]) -> list[str]:
         place = folder / str(proxy.port)
         place.mkdir()
         with (place / "scenario.err").open("wb") as errors:
             done = subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, stderr=errors, timeout=400, cwd=place, check=False)
-        found = [line for line in done.stdout.decode().splitlines() if ": " in line]
+        found = compared(name, done.stdout.decode().splitlines())
         wrong = list(difflib.unified_diff(expected, found, "Apache Kafka", proxy.tenant, lineterm="", n=0))
-        wrong += [f"exit: {done.returncode}"] if done.returncode else []
+        wrong += [f"exit: {done.returncode}"] if done.returncode and name not in CUT_SHORT else []
         return wrong + [f"a response contains {leak!r}" for leak in sorted(proxy.leaks)]
 
     with running(node), ThreadPoolExecutor() as pool:
@@ -141,7 +165,9 @@ def scenario(name: str) -> list[str]:
 def cluster(folder: pathlib.Path, *kinds: type[Node]) -> list[Node]:
     """A controller of Ottla and brokers of these kinds, each with a SCRAM listener at its `controller_port`."""
     controller = Ottla(folder / "0")
+    (folder / "keys").write_text(f"key-1:1={'A' * 43}=\n")
     voters = {"controller.quorum.voters": f"9@127.0.0.1:{controller.controller_port}", **AUTHORIZER}
+    voters["encryption.key.file"] = str(folder / "keys")
     controller.settings = {
         **voters, "node.id": 9, "process.roles": "controller", "listeners": f"CONTROLLER://127.0.0.1:{controller.controller_port}",
     }
@@ -162,6 +188,8 @@ def commands() -> list[str]:
     operator, login = ["--server", broker.bootstrap], f"127.0.0.1:{broker.controller_port}"
     admin, ann = (["--server", login, "--config", str(folder / name)] for name in ("admin", "ann"))
     tools = ["--bootstrap-server", login, "--command-config", str(folder / "admin")]
+    (folder / "passphrase").write_text("a passphrase of the backup")
+    backup = [(folder / "backup").as_uri(), "--passphrase-file", str(folder / "passphrase"), *operator]
     steps: list[tuple[list[object], str]] = [
         (["topic", "create", "acme.old", *operator], "acme.old"),
         (["tenant", "create", "acme", *operator], "failed: ottla: cannot create tenant acme: the topic acme.old"),
@@ -182,10 +210,25 @@ def commands() -> list[str]:
         (["backup", "create", folder / "no", *admin], "not available to the users of tenant acme"),
         (["tenant", "set", "acme", "--topics", "unlimited", "--storage", "1GB", *operator], "changed"),
         (["tenant", *operator], "max.retention.ms=86400000 max.storage.bytes=1000000000 super.users=User:admin"),
+        (["role", "grant", "SystemAdmin", "--to", "Role:ops", *admin], ""),
+        (["role", "add-member", "ops", "User:ann", *admin], ""),
+        (["why-denied", "ann", "read", "old", *admin], "allowed: role SystemAdmin of Role:ops"),
+        (["topic", *ann], "\nold"),
+        (["role", "remove-member", "ops", "User:ann", *admin], ""),
+        (["queue", "create", "jobs", "--ttl", "1ms", *admin], ""),
+        (["record", "write", "jobs", "late", *admin], ""),
+        (["queue", "show", "jobs", *admin], "dlq.jobs"),
+        (["config", "show", "topic", "dlq.jobs", *admin], "86400000"),
+        (["queue", "create", "longer", "--retention", "2d", *admin], "max.retention.ms=86400000"),
+        (["tenant", "set", "acme", "--encryption-key", "key-1", *operator], "is not encrypted with it"),
+        (["tenant", "create", "vault", "--encryption-key", "key-1", *operator], ""),
+        (["topic", "create", "vault.t", *operator], ""),
+        (["config", "get", "topic", "vault.t", "encryption.key", *operator], "key-1"),
+        (["tenant", "delete", "vault", "--with-topics", *operator], "deleted tenant vault"),
         (["tenant", "suspend", "acme", *operator], "suspended"),
         (["topic", *admin], "tenant acme is not active"),
         (["tenant", "resume", "acme", *operator], "resumed"),
-        (["backup", "create", folder / "backup", *operator], ""),
+        (["backup", "create", *backup], ""),
         (["tenant", "delete", "acme", *operator], "add --with-topics"),
         (["tenant", "delete", "acme", "--with-topics", *operator], "deleted tenant acme"),
         (["tenant", "create", "acme", *operator], "was deleted"),
@@ -203,7 +246,7 @@ def commands() -> list[str]:
     for node in (controller, broker):
         nodes.fresh(node.folder)
     with running(controller, broker):
-        take([(["backup", "restore", folder / "backup", *operator], ""), (["topic", *ann], "\nteam.t"), (["tenant", *operator], "acme")])
+        take([(["backup", "restore", "--execute", *backup], ""), (["topic", *ann], "\nteam.t"), (["tenant", *operator], "acme")])
     print(f"commands: {len(steps) + 3} steps")
     return wrong
 
