@@ -59,6 +59,7 @@ def check_kafka_clients(node: Ottla) -> None:
             for _ in range(2):
                 producer.produce("amqp.shared", tenant.encode())
             assert producer.flush(TIMEOUT_SECONDS) == 0
+            del producer
             assert channel.basic_get("shared", auto_ack=True)[2] == tenant.encode()
         for vhost in (other, f"tenant:{other}"):
             try:

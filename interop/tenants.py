@@ -111,7 +111,7 @@ class Proxy:
 def ottla(*words: object) -> str:
     """What a command prints, after `failed: ` if it fails."""
     done = subprocess.run([Ottla.binary(), *map(str, words)], capture_output=True, text=True, timeout=120, check=False)
-    return ("" if done.returncode == 0 else "failed: ") + (done.stdout or done.stderr).strip()
+    return ((done.stdout or done.stderr) if done.returncode == 0 else f"failed: {done.stderr}{done.stdout}").strip()
 
 
 @contextlib.contextmanager
@@ -165,6 +165,7 @@ def scenario(name: str) -> list[str]:
 def cluster(folder: pathlib.Path, *kinds: type[Node]) -> list[Node]:
     """A controller of Ottla and brokers of these kinds, each with a SCRAM listener at its `controller_port`."""
     controller = Ottla(folder / "0")
+    folder.mkdir(parents=True, exist_ok=True)
     (folder / "keys").write_text(f"key-1:1={'A' * 43}=\n")
     voters = {"controller.quorum.voters": f"9@127.0.0.1:{controller.controller_port}", **AUTHORIZER}
     voters["encryption.key.file"] = str(folder / "keys")
@@ -175,6 +176,7 @@ def cluster(folder: pathlib.Path, *kinds: type[Node]) -> list[Node]:
     for number, broker in enumerate(brokers, 1):
         broker.settings = {
             **voters, "node.id": number, "process.roles": "broker", "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+            "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1,
             "listeners": f"PLAINTEXT://127.0.0.1:{broker.port},LOGIN://127.0.0.1:{broker.controller_port}",
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LOGIN:SASL_PLAINTEXT",
             "listener.name.login.scram-sha-512.sasl.jaas.config": SCRAM,
