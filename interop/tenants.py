@@ -248,7 +248,7 @@ def commands() -> list[str]:
     for node in (controller, broker):
         nodes.fresh(node.folder)
     with running(controller, broker):
-        take([(["backup", "restore", "--execute", *backup], ""), (["topic", *ann], "\nteam.t"), (["tenant", *operator], "acme")])
+        take([(["backup", "restore", "--execute", *backup], ""), (["topic", *ann], "\nteam.t"), (["tenant", *operator], "max.retention.ms=86400000")])
     print(f"commands: {len(steps) + 3} steps")
     return wrong
 

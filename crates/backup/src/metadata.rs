@@ -186,15 +186,32 @@ pub(crate) async fn restore_credentials(
     Ok(())
 }
 
-/// Restores what [`read`] reads, and returns warnings.
-pub(crate) async fn restore(cluster: &Cluster, contents: &Contents) -> Result<Vec<String>, Error> {
+fn is_tenant_limit(name: &str) -> bool {
+    config::tenant::split(name).is_some_and(|(_, setting)| setting.starts_with("max."))
+}
+
+/// Restores the limits of tenants. They come last: what a tenant has may exceed a limit that was
+/// lowered, and topics have no retention while they are filled.
+pub(crate) async fn restore_limits(cluster: &Cluster, contents: &Contents) -> Result<(), Error> {
+    restore_configs(cluster, contents, is_tenant_limit).await.map(drop)
+}
+
+async fn restore_configs(
+    cluster: &Cluster,
+    contents: &Contents,
+    is_wanted: fn(&str) -> bool,
+) -> Result<Vec<String>, Error> {
     let (admin, mut warnings) = (Admin::new(cluster), Vec::new());
     for Configs { resource_type, name, values } in &contents.configs {
+        if !values.keys().any(|key| is_wanted(key)) {
+            continue;
+        }
         let name = Str::copy_from(name);
         let now = describe(cluster, *resource_type, std::slice::from_ref(&name)).await?;
         let now = now.iter().flat_map(|(_, entries)| entries);
         let now: Vec<_> = now.filter(|it| SET_FOR_RESOURCE.contains(&it.config_source)).collect();
         let missing = values.iter().filter(|(key, _)| !now.iter().any(|it| *it.name == ***key));
+        let missing = missing.filter(|(key, _)| is_wanted(key));
         let set = |(key, value): (&String, &String)| {
             (Str::copy_from(key), ConfigChange::Set(Str::copy_from(value)))
         };
@@ -209,6 +226,13 @@ pub(crate) async fn restore(cluster: &Cluster, contents: &Contents) -> Result<Ve
             result => result?,
         }
     }
+    Ok(warnings)
+}
+
+/// Restores what [`read`] reads, except for the limits of tenants, and returns warnings.
+pub(crate) async fn restore(cluster: &Cluster, contents: &Contents) -> Result<Vec<String>, Error> {
+    let mut warnings = restore_configs(cluster, contents, |name| !is_tenant_limit(name)).await?;
+    let admin = Admin::new(cluster);
     let existing = quotas(&admin).await?;
     for quota in
         contents.quotas.iter().filter(|it| existing.iter().all(|now| now.entity != it.entity))

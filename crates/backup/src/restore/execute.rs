@@ -76,6 +76,9 @@ impl Plan {
         self.open_gates(&data).await?;
         self.fill(&services, progress).await?;
         self.open_gates(&services).await?;
+        if self.is_whole {
+            metadata::restore_limits(cluster, &self.manifest.contents).await?;
+        }
         Ok(warnings)
     }
 
