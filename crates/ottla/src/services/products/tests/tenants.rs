@@ -65,12 +65,12 @@ fn each_tenant_has_its_own_schemas_and_ids() {
 #[test]
 fn the_console_and_the_rest_proxy_show_a_tenant_its_own_topics() {
     with_tenants(async |world| {
-        for (user, name) in [(NODE, "secret"), (NODE, "t"), (GLOBEX, "secret"), (ACME, "t")] {
+        for (user, name) in [(NODE, "zebra"), (NODE, "t"), (GLOBEX, "zebra"), (ACME, "t")] {
             let request = format!(r#"POST /api/topics {{"name":"{name}","partitions":1}}"#);
             let (status, body) = world.send("console", user, &request).await;
             assert!(status < 300, "{body}");
         }
-        let record = r#"POST /api/topics/t/records {"value":{"text":"secret"}}"#;
+        let record = r#"POST /api/topics/t/records {"value":{"text":"zebra"}}"#;
         assert_eq!(world.send("console", NODE, record).await.0, 200);
         assert_eq!(world.send("rest", ACME, "GET /topics").await.1, r#"["t"]"#);
         let pages = "overview topics topics/t topics/t/settings topics/t/records groups flow brokers \
@@ -78,7 +78,7 @@ fn the_console_and_the_rest_proxy_show_a_tenant_its_own_topics() {
                      assistants registry/subjects moves queues";
         for page in pages.split(' ') {
             let (status, body) = world.send("console", ACME, &format!("GET /api/{page}")).await;
-            let leaks = ["secret", "globex", "acme."].iter().any(|word| body.contains(word));
+            let leaks = ["zebra", "globex", "acme."].iter().any(|word| body.contains(word));
             assert!(status == 200 && !leaks, "{page}: {status} {body}");
         }
         for page in ["tenants", "alerts", "connect/connectors", "sql/query?sql=SHOW%20TOPICS;"] {
