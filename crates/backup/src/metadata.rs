@@ -99,9 +99,10 @@ pub(crate) async fn read(cluster: &Cluster, contents: &mut Contents) -> Result<(
         for (name, entries) in describe(cluster, resource_type, &names).await? {
             let is_set = |entry: &ConfigEntry| SET_FOR_RESOURCE.contains(&entry.config_source);
             let hidden = entries.iter().filter(|entry| is_set(entry) && entry.value.is_none());
-            contents
-                .omitted
-                .extend(hidden.map(|entry| format!("the broker setting {}", entry.name)));
+            contents.omitted.extend(hidden.map(|entry| match resource_type {
+                GROUP_RESOURCE => format!("the setting {} of group {name}", entry.name),
+                _ => format!("the broker setting {}", entry.name),
+            }));
             let (name, values) = (name.to_string(), values(&entries, &is_set));
             contents.configs.extend((!values.is_empty()).then_some(Configs {
                 resource_type,
@@ -186,23 +187,37 @@ pub(crate) async fn restore_credentials(
     Ok(())
 }
 
-fn is_tenant_limit(name: &str) -> bool {
-    config::tenant::split(name).is_some_and(|(_, setting)| setting.starts_with("max."))
+/// When a setting is restored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    BeforeRecords,
+    /// A queue or a push subscription starts with its group's settings, and would handle finished
+    /// records again.
+    AfterOffsets,
+    /// What a tenant has may exceed a limit that was lowered, and topics have no retention while
+    /// they are filled.
+    Last,
 }
 
-/// Restores the limits of tenants. They come last: what a tenant has may exceed a limit that was
-/// lowered, and topics have no retention while they are filled.
-pub(crate) async fn restore_limits(cluster: &Cluster, contents: &Contents) -> Result<(), Error> {
-    restore_configs(cluster, contents, is_tenant_limit).await.map(drop)
+impl Stage {
+    fn of(resource_type: i8, name: &str) -> Self {
+        match config::tenant::split(name) {
+            _ if resource_type == GROUP_RESOURCE => Self::AfterOffsets,
+            Some((_, setting)) if setting.starts_with("max.") => Self::Last,
+            _ => Self::BeforeRecords,
+        }
+    }
 }
 
-async fn restore_configs(
+/// Restores the settings of one stage, and returns warnings.
+pub(crate) async fn restore_configs(
     cluster: &Cluster,
     contents: &Contents,
-    is_wanted: fn(&str) -> bool,
+    stage: Stage,
 ) -> Result<Vec<String>, Error> {
     let (admin, mut warnings) = (Admin::new(cluster), Vec::new());
     for Configs { resource_type, name, values } in &contents.configs {
+        let is_wanted = |key: &str| Stage::of(*resource_type, key) == stage;
         if !values.keys().any(|key| is_wanted(key)) {
             continue;
         }
@@ -229,9 +244,9 @@ async fn restore_configs(
     Ok(warnings)
 }
 
-/// Restores what [`read`] reads, except for the limits of tenants, and returns warnings.
+/// Restores what [`read`] reads, except for the settings of later stages, and returns warnings.
 pub(crate) async fn restore(cluster: &Cluster, contents: &Contents) -> Result<Vec<String>, Error> {
-    let mut warnings = restore_configs(cluster, contents, |name| !is_tenant_limit(name)).await?;
+    let mut warnings = restore_configs(cluster, contents, Stage::BeforeRecords).await?;
     let admin = Admin::new(cluster);
     let existing = quotas(&admin).await?;
     for quota in

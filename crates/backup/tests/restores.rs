@@ -333,3 +333,25 @@ fn one_broker_takes_the_scheduled_backups_and_another_takes_over() {
         assert!(status.failures > 0 && status.error.is_some_and(|error| error.contains("Full")));
     });
 }
+
+#[test]
+fn a_group_gets_its_settings_only_after_its_offsets() {
+    run(9, async |world| {
+        let old = world.site("old", 1, SECURED).await;
+        populate(&old).await;
+        world.backup(&old).await;
+        old.destroy();
+
+        let (new, options) = (world.site("new", 1, SECURED).await, RestoreOptions::default());
+        let slow = object_storage::Fault::Slow(SECOND);
+        world.bucket.inject(object_storage::Operation::Read, slow, 100);
+        let watch = async {
+            let reset = || new.setting(GROUP_RESOURCE, "workers", "share.auto.offset.reset");
+            world.until("the setting is restored", async || reset().await == "earliest").await;
+            new.admin().share_group_offsets(&Str::from("workers")).await.expect("offsets").len()
+        };
+        let (restored, partitions) = tokio::join!(world.restore(&new, &options), watch);
+        restored.expect("a restore");
+        assert_eq!(partitions, 1);
+    });
+}

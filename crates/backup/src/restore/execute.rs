@@ -11,7 +11,7 @@ use super::{Plan, TargetState, TopicPlan};
 use crate::brokers::{self, LATEST, Layout, retrying};
 use crate::import::Importer;
 use crate::manifest::Chunk;
-use crate::metadata::TopicSettings;
+use crate::metadata::{Stage, TopicSettings};
 use crate::repository::{damaged, pack_key, try_all};
 use crate::{Error, Progress, gate, groups, metadata, topics};
 
@@ -72,14 +72,20 @@ impl Plan {
         self.close_gates(&data).await?;
         self.fill(&data, progress).await?;
         warnings.append(&mut self.commit_offsets(&data).await?);
+        warnings.append(&mut self.restore_configs(Stage::AfterOffsets).await?);
         self.close_gates(&services).await?;
         self.open_gates(&data).await?;
         self.fill(&services, progress).await?;
         self.open_gates(&services).await?;
-        if self.is_whole {
-            metadata::restore_limits(cluster, &self.manifest.contents).await?;
-        }
+        warnings.append(&mut self.restore_configs(Stage::Last).await?);
         Ok(warnings)
+    }
+
+    async fn restore_configs(&self, stage: Stage) -> Result<Vec<String>, Error> {
+        match self.is_whole {
+            true => metadata::restore_configs(&self.cluster, &self.manifest.contents, stage).await,
+            false => Ok(Vec::new()),
+        }
     }
 
     async fn close_gates(&self, topics: &[&TopicPlan]) -> Result<(), Error> {
