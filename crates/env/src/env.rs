@@ -17,7 +17,7 @@ use crate::task::{Blocking, Task};
 use crate::termination::{self, Termination};
 use crate::threads::{OsThreads, start_background_thread};
 use crate::usage::{self, Usage};
-use crate::{Clock, Files, Instant, Network, Random};
+use crate::{AllowedHosts, Clock, Files, Instant, Network, Random};
 use crate::{memory, open_files};
 
 /// A node's only access to the outside world: clock, random numbers, files, network, threads and
@@ -31,7 +31,7 @@ struct Inner {
     random: Random,
     files: Files,
     network: Network,
-    tasks: Tasks,
+    tasks: Arc<Tasks>,
     /// The name of the first task on the control runtime that panicked.
     broken: watch::Sender<Option<&'static str>>,
 }
@@ -89,7 +89,7 @@ impl Env {
         let (clock, random, files) = (Clock::os(), Random::os(), Files::os());
         let network = Network::os();
         let broken = watch::Sender::new(None);
-        Self(Arc::new(Inner { clock, random, files, network, tasks, broken }))
+        Self(Arc::new(Inner { clock, random, files, network, tasks: tasks.into(), broken }))
     }
 
     /// Creates a simulated environment with a single node, with virtual time and a seed. For
@@ -107,7 +107,7 @@ impl Env {
         process: Arc<SimProcess>,
     ) -> Self {
         let (tasks, broken) = (Tasks::Sim(process), watch::Sender::new(None));
-        Self(Arc::new(Inner { clock, random, files, network, tasks, broken }))
+        Self(Arc::new(Inner { clock, random, files, network, tasks: tasks.into(), broken }))
     }
 
     #[must_use]
@@ -150,7 +150,7 @@ impl Env {
     /// on this thread, too. Tasks that are still running at the end are not stopped: see
     /// [`shutdown`](Self::shutdown).
     pub fn block_on<F: Future>(&self, main: F) -> F::Output {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(threads) => threads.control().block_on(main),
             Tasks::Sim(process) => process.block_on(main),
         }
@@ -167,7 +167,7 @@ impl Env {
             let _reporter = reporter;
             future.await
         };
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(threads) => Task::new(name, threads.control().spawn(future)),
             Tasks::Sim(process) => process.spawn(name, future),
         }
@@ -194,7 +194,7 @@ impl Env {
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(threads) => Blocking::new(threads.control().spawn_blocking(work)),
             Tasks::Sim(process) => process.blocking(work),
         }
@@ -206,7 +206,7 @@ impl Env {
     /// # Errors
     /// A thread or an event queue cannot be created.
     pub fn data_threads(&self, count: usize) -> io::Result<Vec<Executor>> {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(threads) => (0..count.max(1))
                 .map(|_| threads.start_data_thread().map(|handle| Executor(Kind::Os(handle))))
                 .collect(),
@@ -221,7 +221,7 @@ impl Env {
     /// # Errors
     /// A thread or an event queue cannot be created.
     pub fn worker(&self, name: &str) -> io::Result<Worker> {
-        Ok(match &self.0.tasks {
+        Ok(match &*self.0.tasks {
             Tasks::Os(_) => {
                 let (handle, stop) = start_background_thread(name.to_owned(), || ())?;
                 Worker { executor: Executor(Kind::Os(handle)), _stop: Some(stop) }
@@ -253,8 +253,22 @@ impl Env {
         self.on_own_thread(name, true)
     }
 
+    /// Returns the same environment with a network that connects only to `hosts`. Errors name the
+    /// `setting` that lists them. This does not restrict a library that opens its own sockets.
+    #[must_use]
+    pub fn restricted(&self, hosts: AllowedHosts, setting: &'static str) -> Self {
+        Self(Arc::new(Inner {
+            clock: self.0.clock.clone(),
+            random: self.0.random.clone(),
+            files: self.0.files.clone(),
+            network: self.0.network.restricted(hosts, setting),
+            tasks: Arc::clone(&self.0.tasks),
+            broken: self.0.broken.clone(),
+        }))
+    }
+
     fn on_own_thread(&self, name: &str, is_urgent: bool) -> io::Result<Self> {
-        let tasks = match &self.0.tasks {
+        let tasks = match &*self.0.tasks {
             // A new thread inherits the priority of the one that starts it.
             Tasks::Os(_) => Tasks::Os(OsThreads::start_separate(name, is_urgent)?),
             Tasks::Sim(process) => Tasks::Sim(Arc::clone(process)),
@@ -262,14 +276,14 @@ impl Env {
         let (clock, random) = (self.0.clock.clone(), self.0.random.clone());
         let (files, network) = (self.0.files.clone(), self.0.network.clone());
         let broken = watch::Sender::new(None);
-        Ok(Self(Arc::new(Inner { clock, random, files, network, tasks, broken })))
+        Ok(Self(Arc::new(Inner { clock, random, files, network, tasks: tasks.into(), broken })))
     }
 
     /// Lets waiting threads use the processor. Long work must call this regularly: a kernel may let
     /// a thread use its time slice of several milliseconds before it runs a thread that serves
     /// requests.
     pub fn give_way(&self) {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(_) => std::thread::yield_now(),
             Tasks::Sim(_) => {}
         }
@@ -279,7 +293,7 @@ impl Env {
     /// group limits it. In a simulation it is one gigabyte.
     #[must_use]
     pub fn memory(&self) -> u64 {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(_) => memory::os(),
             Tasks::Sim(_) => 1 << 30,
         }
@@ -288,7 +302,7 @@ impl Env {
     /// Raises the limit of open files and connections as far as the system allows, and returns it.
     #[must_use]
     pub fn raise_open_files_limit(&self) -> u64 {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(_) => open_files::raise(),
             Tasks::Sim(_) => u64::MAX,
         }
@@ -298,7 +312,7 @@ impl Env {
     /// of the kernel.
     #[must_use]
     pub fn usage(&self) -> Usage {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(_) => usage::os(),
             Tasks::Sim(_) => Usage::default(),
         }
@@ -307,7 +321,7 @@ impl Env {
     /// Returns the other processes of this machine that this user may see; none in a simulation.
     #[must_use]
     pub fn processes(&self) -> Vec<Process> {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(_) => processes::all(),
             Tasks::Sim(_) => Vec::new(),
         }
@@ -319,7 +333,7 @@ impl Env {
     /// # Errors
     /// It does not start. In a simulation there are no other programs.
     pub fn run_program(&self, path: &Path, variables: &[(&str, OsString)]) -> io::Result<Program> {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(_) => Program::start(path, variables),
             Tasks::Sim(_) => Err(io::ErrorKind::Unsupported.into()),
         }
@@ -328,7 +342,7 @@ impl Env {
     /// Tells whether everything runs on one simulated thread.
     #[must_use]
     pub fn is_sim(&self) -> bool {
-        matches!(self.0.tasks, Tasks::Sim(_))
+        matches!(*self.0.tasks, Tasks::Sim(_))
     }
 
     /// Waits for a request to end the process: SIGTERM, SIGINT, or the simulation's
@@ -338,7 +352,7 @@ impl Env {
     /// # Errors
     /// The signal handlers cannot be installed.
     pub async fn termination(&self) -> io::Result<Termination> {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(_) => termination::signal().await,
             Tasks::Sim(process) => Ok(process.terminated().await),
         }
@@ -348,7 +362,7 @@ impl Env {
     /// threads get at most `timeout` to end. Must not be called within a task. This is not needed
     /// before the process ends.
     pub fn shutdown(&self, timeout: Duration) {
-        match &self.0.tasks {
+        match &*self.0.tasks {
             Tasks::Os(threads) => threads.shutdown(timeout),
             Tasks::Sim(process) => process.abort_tasks(),
         }

@@ -37,8 +37,8 @@ pub use files::{
     OpenOptions, SimDisk, SimWrite, Space, TempDir, WriteObserver,
 };
 pub use network::{
-    Datagrams, DetachedSocket, Layer, ListenError, ListenOptions, Listener, Network, Port,
-    SimNetwork, Socket, SocketReader, SocketWriter, layered,
+    AllowedHosts, Datagrams, DetachedSocket, Layer, ListenError, ListenOptions, Listener, Network,
+    Port, SimNetwork, Socket, SocketReader, SocketWriter, layered,
 };
 pub use processes::Process;
 pub use program::Program;

@@ -202,7 +202,8 @@ type Driver = Option<Pin<Box<http1::Connection<Connection, Full>>>>;
 impl Client {
     /// Talks to `host:port`, with TLS if it is given. No answer may take longer than `limit`.
     pub fn new(env: Env, host: &str, port: u16, tls: Option<Connector>, limit: Duration) -> Self {
-        let proxy = match env.is_sim() {
+        // A proxy would connect to hosts that a restricted network does not allow.
+        let proxy = match env.is_sim() || env.network().is_restricted() {
             true => Ok(None),
             false => Proxy::from_variables(&format!("{}:{port}", bracketed(host)), tls.is_some()),
         };

@@ -1,5 +1,6 @@
 //! Listening and connecting.
 
+mod allowed_hosts;
 mod datagrams;
 mod layer;
 mod listen;
@@ -10,7 +11,10 @@ mod socket;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 
+pub use allowed_hosts::AllowedHosts;
+use allowed_hosts::Restriction;
 pub use datagrams::Datagrams;
 pub use layer::{Layer, layered};
 pub use listen::{ListenError, ListenOptions, Listener, Port};
@@ -19,7 +23,7 @@ pub use socket::{DetachedSocket, Socket, SocketReader, SocketWriter};
 
 /// The network of a node. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Network(Kind);
+pub struct Network(Kind, Option<Arc<Restriction>>);
 
 #[derive(Clone, Debug)]
 enum Kind {
@@ -29,11 +33,21 @@ enum Kind {
 
 impl Network {
     pub(crate) fn os() -> Self {
-        Self(Kind::Os)
+        Self(Kind::Os, None)
     }
 
     pub(crate) fn sim(host: sim::SimHost) -> Self {
-        Self(Kind::Sim(host))
+        Self(Kind::Sim(host), None)
+    }
+
+    pub(crate) fn restricted(&self, hosts: AllowedHosts, setting: &'static str) -> Self {
+        Self(self.0.clone(), Some(Arc::new(Restriction::new(hosts, setting))))
+    }
+
+    /// Whether it connects only to the hosts of an allow list.
+    #[must_use]
+    pub fn is_restricted(&self) -> bool {
+        self.1.is_some()
     }
 
     /// Binds a port; 0 chooses a free one. No connection is accepted before [`Port::listen`].
@@ -70,6 +84,7 @@ impl Network {
     /// # Errors
     /// Refused, unreachable, or another network error.
     pub async fn connect(&self, address: SocketAddr) -> io::Result<Socket> {
+        self.1.as_ref().map_or(Ok(()), |it| it.check_address(address))?;
         match &self.0 {
             Kind::Os => os::connect(address).await,
             Kind::Sim(host) => host.connect(address).await,
@@ -81,6 +96,7 @@ impl Network {
     /// # Errors
     /// The name is unknown, or the resolver failed.
     pub async fn resolve(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        self.1.as_ref().map_or(Ok(()), |it| it.check_name(host, port))?;
         let addresses: Vec<SocketAddr> = match &self.0 {
             Kind::Os => match tokio::net::lookup_host((host, port)).await {
                 Ok(found) => found.collect(),
@@ -97,6 +113,7 @@ impl Network {
                 format!("{host} does not resolve to any address"),
             ));
         }
+        self.1.as_ref().map_or(Ok(()), |it| it.admit(host, &addresses))?;
         Ok(addresses)
     }
 
