@@ -26,7 +26,7 @@ pub struct BrokerHandler {
 /// What the broker keeps for each connection.
 #[derive(Debug)]
 pub(crate) struct ConnectionState {
-    client: ClientConnection,
+    pub(crate) client: ClientConnection,
     pub(crate) telemetry: Session,
     pub(crate) last_asked: LastAsked,
     /// Made for connections that write to topics with schemas.

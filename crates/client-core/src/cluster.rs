@@ -65,6 +65,13 @@ impl ClientConfig {
             security: Security::default(),
         })
     }
+
+    /// The same client acting as a user of a tenant, by its stored name such as `acme/ann`. The
+    /// client's own user needs the ClusterAction permission.
+    #[must_use]
+    pub fn impersonating(&self, user: &str) -> Self {
+        Self { security: self.security.clone().impersonating(Some(user)), ..self.clone() }
+    }
 }
 
 fn parse_address(text: &str) -> Result<(String, u16), Error> {
@@ -169,6 +176,11 @@ impl Cluster {
     /// the name that the user logs in with: LDAP spells it, and a tenant adds its prefix.
     pub(crate) fn known_principal(&self) -> Option<&Str> {
         self.0.sender.get()?.principal.as_ref()
+    }
+
+    /// The name of the user inside the [known tenant](Cluster::known_tenant).
+    pub fn known_tenant_user(&self) -> Option<&str> {
+        self.known_principal()?.strip_prefix(&**self.known_tenant()?)?.strip_prefix('/')
     }
 
     /// The "authorized operations" on the cluster that the user sees: for the user of a tenant, on

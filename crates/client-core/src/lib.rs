@@ -8,6 +8,7 @@ mod consumer;
 mod error;
 mod foreign;
 mod group_session;
+mod impersonation;
 mod import;
 mod kerberos;
 mod membership;
@@ -36,6 +37,7 @@ pub use consumer::{
 };
 pub use error::{Error, check};
 pub use foreign::{Speaks, probe};
+pub use impersonation::impersonating;
 pub use membership::{
     Assignment, GroupChange, GroupConfig, GroupProtocol, JoinedMember, JoinedMembers, Membership,
     remove_member,

@@ -15,6 +15,7 @@ use wire::{ErrorCode, Str};
 
 use crate::connection::Connection;
 use crate::error::{Error, check};
+use crate::impersonation;
 use crate::kerberos::KerberosLogin;
 use crate::tokens::Tokens;
 
@@ -26,6 +27,7 @@ const NONCE_BYTES: usize = 18;
 pub struct Security {
     tls: Option<Arc<Connector>>,
     proof: Option<Arc<SaslCredentials>>,
+    impersonated: Option<Arc<Str>>,
 }
 
 /// What a client proves its name with.
@@ -128,16 +130,20 @@ impl Security {
         };
         let tls = has_tls.then(|| Arc::new(Connector::new(tls)));
         if !has_login {
-            return Ok(Self { tls, proof: None });
+            return Ok(Self { tls, ..Self::default() });
         }
-        Ok(Self { tls, proof: Some(Arc::new(SaslCredentials::new(sasl)?)) })
+        Ok(Self { tls, proof: Some(Arc::new(SaslCredentials::new(sasl)?)), impersonated: None })
     }
 
     /// With OAUTHBEARER and a user's token. `protocol` is one with SASL.
     pub(crate) fn with_token(protocol: &str, tls: tls::Settings, token: BearerToken) -> Self {
         let has_tls = !protocol.eq_ignore_ascii_case("SASL_PLAINTEXT");
         let tls = has_tls.then(|| Arc::new(Connector::new(tls)));
-        Self { tls, proof: Some(Arc::new(SaslCredentials::Bearer(token))) }
+        Self { tls, proof: Some(Arc::new(SaslCredentials::Bearer(token))), impersonated: None }
+    }
+
+    pub(crate) fn impersonating(self, user: Option<&str>) -> Self {
+        Self { impersonated: user.map(|user| Arc::new(Str::copy_from(user))), ..self }
     }
 
     /// The same with what `get` knows of the properties of a client. Whether connections are
@@ -157,7 +163,7 @@ impl Security {
             }
             own => own.clone(),
         };
-        Ok(Self { tls, proof })
+        Ok(Self { tls, proof, impersonated: self.impersonated.clone() })
     }
 
     /// Connects, with TLS if the settings say so.
@@ -180,6 +186,14 @@ impl Security {
         env: &Env,
         connection: &Connection,
     ) -> Result<Option<Duration>, Error> {
+        let lifetime = self.log_in(env, connection).await?;
+        if let Some(user) = &self.impersonated {
+            impersonation::begin(connection, user).await?;
+        }
+        Ok(lifetime)
+    }
+
+    async fn log_in(&self, env: &Env, connection: &Connection) -> Result<Option<Duration>, Error> {
         let login = match self.proof.as_deref() {
             None => return Ok(None),
             Some(SaslCredentials::Kerberos(login)) => {

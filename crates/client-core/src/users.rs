@@ -13,6 +13,7 @@ use wire::Str;
 
 use crate::cluster::{ClientConfig, Cluster};
 use crate::error::Error;
+use crate::impersonation;
 use crate::security::Security;
 
 /// Users that are known at a time. Each has connections of their own.
@@ -270,16 +271,17 @@ impl<T: Clone> Users<T> {
     ) -> Result<Accepted<'_>, LoginError> {
         let mut mechanisms: Vec<&str> = self.logins.mechanisms.iter().map(String::as_str).collect();
         mechanisms.sort_by_key(|mechanism| Some(*mechanism) != first);
+        let (own_name, impersonated) = impersonation::split(&user.name);
         for mechanism in mechanisms {
-            let line = login_line(mechanism, &user.name, &user.password);
+            let line = login_line(mechanism, own_name, &user.password);
             let UserLogins { protocol, tls, .. } = &self.logins;
             let security =
                 Security::new(protocol, tls.clone(), mechanism, "the login", Some(&line));
             let Ok(security) = security else { continue };
-            match self.connect(security).await {
+            match self.connect(security.impersonating(impersonated)).await {
                 Err(LoginError::Refused) => {}
                 connected => {
-                    let (name, authorization) = (user.name.clone(), user.clone().into());
+                    let (name, authorization) = (own_name.to_owned(), user.clone().into());
                     let login = UserLogin { name, authorization };
                     return Ok(Accepted { cluster: connected?, login, mechanism, grant: None });
                 }

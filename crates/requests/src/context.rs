@@ -16,7 +16,7 @@ use crate::login::Login;
 use crate::logins::Logins;
 use crate::quotas::{ClientLimits, Quotas};
 use crate::received::Received;
-use crate::tenant::Member;
+use crate::tenant::{Impersonated, Member, is_service_user};
 
 /// How a client has proven its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,6 +45,8 @@ pub struct ClientConnection {
     known_limits: Mutex<Option<KnownLimits>>,
     /// Set with the first request of a tenant's user. From then on there is no way out of the tenant.
     member: OnceLock<Box<Mutex<Option<Member>>>>,
+    /// Once set, it replaces the client's own principal for good.
+    impersonated: OnceLock<Box<Impersonated>>,
 }
 
 /// The quotas that held for the last request, and what they depend on.
@@ -71,6 +73,7 @@ impl ClientConnection {
             listener: Str::copy_from(listener),
             known_limits: Mutex::default(),
             member: OnceLock::new(),
+            impersonated: OnceLock::new(),
         }
     }
 
@@ -112,11 +115,12 @@ impl ClientConnection {
     /// The context of a request that came over this connection.
     pub fn context(&self, received: &Received) -> RequestContext {
         let (principal, proof) = self.principal();
+        let groups = self.groups.as_ref().filter(|_| self.impersonated.get().is_none());
         RequestContext {
             api: Some(received.api()),
             version: received.version(),
             access: self.access.clone(),
-            groups: self.groups.as_ref().map_or(Groups::NONE, |groups| groups.of(&principal)),
+            groups: groups.map_or(Groups::NONE, |groups| groups.of(&principal)),
             principal,
             proof,
             client_id: received.client_id(),
@@ -126,6 +130,20 @@ impl ClientConnection {
             is_forwarded: false,
             is_of_this_process: false,
         }
+    }
+
+    /// Makes all further requests those of a tenant's user, by its stored name.
+    ///
+    /// # Errors
+    /// The sender may not do that, or there is no such user.
+    pub fn impersonate(
+        &self,
+        context: &RequestContext,
+        (image, logins): (&Image, &Logins),
+        user: &str,
+    ) -> Result<(), String> {
+        let user = Box::new(Impersonated::new(context, (image, logins), user)?);
+        self.impersonated.set(user).map_err(|_| "the connection already acts as a user".to_owned())
     }
 
     /// Confines a request to the tenant of its sender, if that has one.
@@ -140,8 +158,18 @@ impl ClientConnection {
         image: &Image,
         context: &mut RequestContext,
     ) -> Result<(), net::Reply> {
-        if self.member.get().is_none() && image.tenants.of_user(&context.principal.name).is_none() {
+        if self.member.get().is_none()
+            && self.impersonated.get().is_none()
+            && image.tenants.of_user(&context.principal.name).is_none()
+        {
             return Ok(());
+        }
+        match self.impersonated.get() {
+            Some(user) => user.check_exists(image).map_err(net::Reply::close)?,
+            None if is_service_user(&context.principal.name) => {
+                return Err(net::Reply::close(format!("{} is reserved", context.principal)));
+            }
+            None => {}
         }
         let member = self.member.get_or_init(Box::default);
         let mut member = member.lock().unwrap_or_else(PoisonError::into_inner);
@@ -190,6 +218,9 @@ impl ClientConnection {
     }
 
     fn principal(&self) -> (Principal, Proof) {
+        if let Some(user) = self.impersonated.get() {
+            return (user.principal.clone(), Proof::Login);
+        }
         let proven = match &self.login {
             Some(login) => login.proven(),
             None => self.certified.get().map(|name| (name, Proof::Certificate)),

@@ -13,8 +13,8 @@ use kerberos::{Acceptor, Identity, KerberosError};
 use ldap::Directory;
 use metadata::Image;
 use security::{
-    BadToken, JaasError, KerberosContext, LoginModule, Mechanism, Proven, ScramCredential,
-    ScramHash, TokenSecrets, UnknownMechanism, Users,
+    BadToken, JaasError, KerberosContext, LoginModule, Mechanism, PlainMessage, Proven,
+    ScramCredential, ScramHash, TokenSecrets, UnknownMechanism, Users,
 };
 use wire::Str;
 
@@ -171,6 +171,14 @@ impl Logins {
     /// The secrets of delegation tokens, if the settings allow any.
     pub fn token_secrets(&self) -> Option<&TokenSecrets> {
         self.token_secrets.as_deref()
+    }
+
+    /// Whether the settings of any listener have a user for PLAIN.
+    pub(crate) fn has_plain_user(&self, name: &str) -> bool {
+        self.listeners.values().any(|offer| {
+            let known = Known(offer, Mechanism::Plain);
+            known.plain().is_some_and(|users| PlainMessage::password_of(users, name).is_some())
+        })
     }
 
     /// What the clients of a listener have to log in with; `None` if they do not have to.

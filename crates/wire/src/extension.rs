@@ -21,7 +21,8 @@ pub const INITIAL_LEADER_EPOCH: &str = "ottla.initial.leader.epoch";
 pub const TENANT_TAG: u32 = 10_144;
 
 /// A tagged field of DescribeCluster. Empty in a request, it asks for the name of the sender's
-/// principal, which the response has under the same tag.
+/// principal, which the response has under the same tag. With the stored name of a tenant's user, it
+/// makes the connection that user's; this requires ClusterAction.
 pub const PRINCIPAL_TAG: u32 = 10_145;
 
 /// Set in the IDs of imported producers. No controller allocates such an ID.

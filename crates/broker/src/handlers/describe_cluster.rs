@@ -10,6 +10,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str};
 
 use super::metadata::cluster_operations;
+use crate::connection::ConnectionState;
 use crate::request::Request;
 
 /// `EndpointType`: brokers.
@@ -64,15 +65,31 @@ pub(crate) async fn handle(
         ..DescribeClusterResponse::default()
     };
     add_tenant(&request, &message, &mut response);
-    if asks_for(&message, PRINCIPAL_TAG) {
-        let name = request.principal.name.clone();
-        response.unknown_tagged_fields.push(PRINCIPAL_TAG, name.into_bytes());
+    match tagged(&message, PRINCIPAL_TAG).map(|wanted| principal(&request, wanted)) {
+        None => {}
+        Some(Ok(name)) => response.unknown_tagged_fields.push(PRINCIPAL_TAG, name.into_bytes()),
+        Some(Err(reason)) => {
+            response.error_code = ErrorCode::SaslAuthenticationFailed.code();
+            response.error_message = Some(Str::from(reason));
+        }
     }
     response
 }
 
-fn asks_for(message: &DescribeClusterRequest, tag: u32) -> bool {
-    message.unknown_tagged_fields.as_slice().iter().any(|(asked, _)| *asked == tag)
+fn tagged(message: &DescribeClusterRequest, tag: u32) -> Option<&[u8]> {
+    let mut tags = message.unknown_tagged_fields.as_slice().iter();
+    tags.find(|(asked, _)| *asked == tag).map(|(_, value)| &value[..])
+}
+
+/// Returns the name of the connection's principal, after it has become the `wanted` one, if any.
+fn principal(request: &Request, wanted: &[u8]) -> Result<Str, String> {
+    if wanted.is_empty() {
+        return Ok(request.principal.name.clone());
+    }
+    let user = str::from_utf8(wanted).map_err(|_| "the user name is not valid UTF-8")?;
+    let state = request.connection.state::<ConnectionState>().ok_or("unknown connection")?;
+    state.client.impersonate(request, (&request.image, &request.broker.logins), user)?;
+    Ok(Str::copy_from(user))
 }
 
 /// Only a client that asks for its tenant gets its operations within it. Any other would take them
@@ -82,7 +99,7 @@ fn add_tenant(
     message: &DescribeClusterRequest,
     response: &mut DescribeClusterResponse,
 ) {
-    let asks = asks_for(message, TENANT_TAG);
+    let asks = tagged(message, TENANT_TAG).is_some();
     let Some(tenant) = request.access.tenant().filter(|_| asks) else { return };
     response.unknown_tagged_fields.push(TENANT_TAG, tenant.name.clone().into_bytes());
     if message.include_cluster_authorized_operations {

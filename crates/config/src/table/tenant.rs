@@ -13,6 +13,10 @@ pub(super) const ROWS: &[Setting] = &[
         .own()
         .works()
         .doc("Allow the tenant's users to access its resources that have no ACLs."),
+    string("connector.hosts", "").cluster_wide().own().works().doc(
+        "The hosts that the tenant's connectors may connect to, separated by commas: `HOST:PORT`, \
+         `*.DOMAIN:PORT` or `HOST:*`. Empty allows none.",
+    ),
     limit("consumer_byte_rate", 1).doc("Fetch quota of the tenant, in bytes/s per broker."),
     string("encryption.key", "").cluster_wide().own().works().doc(
         "The key that encrypts all of the tenant's topics. It can only be set while the tenant has \
@@ -20,6 +24,12 @@ pub(super) const ROWS: &[Setting] = &[
     ),
     limit("max.acls", 0).doc("Maximum number of ACLs."),
     limit("max.connections", 0).doc("Maximum number of connections per broker."),
+    long("max.connector.tasks", 20)
+        .at_least(0)
+        .cluster_wide()
+        .own()
+        .works()
+        .doc("Upper bound for the sum of `tasks.max` of all connectors. Each task has a thread."),
     limit("max.message.bytes", 0).doc("Upper bound for the `max.message.bytes` of a topic."),
     limit("max.partitions", 0).doc("Maximum number of partitions of all topics."),
     limit("max.retention.ms", 0).doc("Upper bound for the `retention.ms` of a topic."),

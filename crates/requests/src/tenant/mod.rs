@@ -11,12 +11,14 @@
 mod connections;
 mod consumer_protocol;
 mod generated;
+mod impersonation;
 mod names;
 mod settings;
 mod tenancy;
 
 pub(crate) use connections::{Member, TenantConnections};
 pub(crate) use generated::{is_open, rejection};
+pub(crate) use impersonation::{Impersonated, is_service_user};
 pub use names::{Mapped, Names};
 pub use settings::check_setting;
 pub(crate) use settings::visible_broker_setting;

@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use config::tenant::SERVICE_USER;
 use metadata::{Acl, AclsImage, Tenant};
 use security::{AclRules, Asked, Authorizer, Decision, Operation, Principal, Resource};
 use wire::Str;
@@ -40,7 +41,10 @@ impl TenantRules {
 impl Tenancy {
     pub(crate) fn new(tenant: &Arc<Tenant>, stored: &Principal) -> Self {
         let name = Str::copy_from(tenant.local_user(&stored.name).unwrap_or_default());
-        let authorizer = Authorizer::new(&tenant.super_users, tenant.allows_without_acls);
+        let authorizer = match &*name {
+            SERVICE_USER => Authorizer::new(&format!("User:{SERVICE_USER}"), false),
+            _ => Authorizer::new(&tenant.super_users, tenant.allows_without_acls),
+        };
         Self {
             tenant: Arc::clone(tenant),
             principal: Principal { kind: stored.kind.clone(), name },

@@ -136,10 +136,9 @@ fn key_of(value: Option<&Str>) -> Option<&str> {
     value.map(|value| value.trim()).filter(|value| !value.is_empty())
 }
 
-/// The tenant whose data a topic would hold, which includes the one with its schemas.
+/// The tenant whose data a topic would hold, which includes those of its services.
 fn tenant_of_topic(topic: &str) -> Option<&str> {
-    let of_schemas = topic.strip_prefix(&config::tenant::schemas_topic(""));
-    of_schemas.or_else(|| Some(topic.split_once('.')?.0))
+    config::tenant::of_service_topic(topic).or_else(|| Some(topic.split_once('.')?.0))
 }
 
 /// The tenant of the setting `tenant.NAME.encryption.key`.
