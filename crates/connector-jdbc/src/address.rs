@@ -179,6 +179,26 @@ impl Address {
     }
 }
 
+/// Checks that a URL names no file, and that its connections go through the connector's `Env`.
+///
+/// # Errors
+/// It is invalid, is not one of PostgreSQL, or names a certificate file.
+pub fn check_untrusted_url(url: &str) -> Result<(), String> {
+    const URL: Setting = Setting::string("url", "");
+    const UNSET: Setting = Setting::string("unset", "").or_nothing();
+    let address = Address::read(&Settings::from_iter([(URL.name, url)]), &URL, &UNSET, &UNSET);
+    match address.map_err(|error| error.reason)? {
+        Address::Postgres(Server { tls: Tls::Authority(Some(_)) | Tls::Full(Some(_)), .. }) => {
+            Err("has sslrootcert, but files on the node are not available to tenants".to_owned())
+        }
+        Address::Postgres(_) => Ok(()),
+        Address::Mysql(_) | Address::Sqlite(_) => {
+            Err("is for a database that is not available to tenants; use jdbc:postgresql:"
+                .to_owned())
+        }
+    }
+}
+
 /// Returns the hosts, database and properties from what follows the driver's name.
 fn place(rest: &str) -> Result<String, String> {
     const MODES: [&str; 6] =

@@ -36,6 +36,7 @@ use connector::{
 };
 use env::Env;
 
+pub use crate::address::check_untrusted_url;
 use crate::settings::{CONFLUENT, Config, DEBEZIUM, Flavor};
 use crate::task::Task;
 

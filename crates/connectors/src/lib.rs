@@ -1,11 +1,13 @@
 //! The catalogue of built-in connectors, and its reference page.
 
 mod reference;
+mod tenants;
 
 use connector::Plugin;
 use env::Env;
 
 pub use reference::reference_page;
+pub use tenants::{check_tenant_setting, is_open_to_tenants};
 
 /// Returns every built-in connector, sources first. A new connector crate is one line here.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
