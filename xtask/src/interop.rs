@@ -41,6 +41,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--streams", "interop/streams/oracle.py"),
     ("--streams-runtime", "interop/streams/runtime.py"),
     ("--syslog", "interop/syslog.py"),
+    ("--tenant-services", "interop/tenant_services.py"),
     ("--tenants", "interop/tenants.py"),
     ("--push", "interop/push.py"),
     ("--tiered", "interop/tiered.py"),

@@ -20,6 +20,7 @@ use web::{Answering, Handler, HeaderMap, Method, Request, Response};
 use crate::error::ApiError;
 use crate::group::{ALGORITHM_HEADER, SIGNATURE_HEADER};
 use crate::herder::Herder;
+use crate::tenancy::Caller;
 
 pub(crate) const JSON: &str = "application/json";
 /// A longer request is refused.
@@ -29,11 +30,37 @@ const JOIN_MAX: Duration = Duration::from_secs(60);
 
 /// Answers requests about connectors.
 #[derive(Clone)]
-pub struct Api(Arc<Herder>);
+pub struct Api(Arc<Herder>, Option<Caller>);
 
 impl Api {
     pub fn new(herder: &Herder) -> Self {
-        Api(Arc::new(herder.clone()))
+        Api(Arc::new(herder.clone()), None)
+    }
+
+    /// The same for a user of the worker's tenant. Without one, a tenant's worker must only be given
+    /// the requests that workers sign.
+    #[must_use]
+    pub fn for_caller(&self, caller: Option<Caller>) -> Self {
+        Api(Arc::clone(&self.0), caller)
+    }
+
+    /// A user of a tenant gets to its own connectors only, and not to the node's loggers.
+    fn authorize(&self, path: &[String]) -> Result<(), ApiError> {
+        let Some(caller) = &self.1 else { return Ok(()) };
+        let path: Vec<&str> = path.iter().map(String::as_str).collect();
+        let denial = match path[..] {
+            ["admin", ..] => "the node's loggers are not available to tenants".to_owned(),
+            ["metrics"] if !caller.is_administrator => {
+                "the metrics require the Alter permission on the cluster".to_owned()
+            }
+            ["connectors", name, ..]
+                if self.0.existing(name).is_ok_and(|it| !caller.manages(&it)) =>
+            {
+                format!("connector {name} belongs to another user")
+            }
+            _ => return Ok(()),
+        };
+        Err(ApiError::new(403, denial))
     }
 
     async fn serve(self, request: Request) -> Result<Response, ApiError> {
@@ -64,9 +91,10 @@ impl Api {
             let request = (request.method, request.path.as_str(), query);
             return forward(&self.0, &url, request, (forwarded_headers, body)).await;
         }
+        self.authorize(&path)?;
         let signature = request.headers.get(SIGNATURE_HEADER);
         let signature = signature.and_then(|value| value.to_str().ok()).map(str::to_owned);
-        let context = Context { herder: self.0, forwarded_headers, signature };
+        let context = Context { herder: self.0, caller: self.1, forwarded_headers, signature };
         action(Call { context, arguments, query, body }).await
     }
 }

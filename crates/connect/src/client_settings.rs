@@ -83,6 +83,11 @@ impl<'a> ClientSettings<'a> {
         let untold = |error: client::SecurityError| {
             SettingError::new("security.protocol", error.to_string())
         };
+        if let (Some(tenancy), Some(connector)) = (&self.worker.tenancy, self.connector) {
+            let way = self.worker.way_to_brokers.as_ref().ok_or_else(|| wrong(&"is not set"))?;
+            let as_owner = way.impersonating(&tenancy.owner(connector)?);
+            return Ok(ClientConfig { client_id: client_id.to_owned(), ..as_owner });
+        }
         let client_id = self.get("client.id").unwrap_or(client_id);
         let is_told = ["bootstrap.servers", "security.protocol"].map(|name| self.get(name));
         let mut config = match (&self.worker.way_to_brokers, is_told) {

@@ -22,7 +22,7 @@ pub(crate) fn conflict(
     let (other, ..) = others.find(|(_, stored, _)| {
         let class = stored.get("connector.class").map_or("", |class| class.trim());
         worker.catalogue().connector(class).is_some_and(|plugin| {
-            let resolved = worker.providers().resolve(stored, Some(plugin)).ok();
+            let resolved = worker.resolve(stored, plugin).ok();
             resolved.and_then(|it| claim(plugin, &it)).is_some_and(|(_, _, theirs)| theirs == own)
         })
     })?;

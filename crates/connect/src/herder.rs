@@ -7,10 +7,11 @@ mod reconcile;
 mod views;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use connector::{Plugin, Record, Report, SettingError, Settings};
+use env::Task;
 use tokio::sync::Mutex;
 
 pub(crate) use fencing::Ownership;
@@ -27,6 +28,7 @@ pub(crate) use crate::store::Restart;
 use crate::store::{State, Target, TaskId};
 use crate::task::Counts;
 use crate::task::Pipeline;
+use crate::tenancy::check_owner;
 use crate::validate::{Depth, Validation, validate};
 use crate::worker::Worker;
 use reconcile::Running;
@@ -47,6 +49,8 @@ struct Inner {
     /// Held by who stores tasks as the leader, or fences earlier ones.
     leading: Mutex<()>,
     levels: Changed,
+    /// What keeps it in its group.
+    member_tasks: OnceLock<[Task<()>; 2]>,
 }
 
 impl Herder {
@@ -61,7 +65,9 @@ impl Herder {
         };
         let (worker, running) = (worker.clone(), Mutex::default());
         let (leading, levels) = (Mutex::default(), Changed::default());
-        let herder = Herder(Arc::new(Inner { worker, group, running, leading, levels }));
+        let member_tasks = OnceLock::new();
+        let herder =
+            Herder(Arc::new(Inner { worker, group, running, leading, levels, member_tasks }));
         herder.join_group()?;
         Ok(herder)
     }
@@ -120,16 +126,34 @@ impl Herder {
         if !known && let Some(conflict) = self.conflict(name, &settings) {
             return Err(ApiError::bad(format!("Connector configuration is invalid: {conflict}")));
         }
-        self.worker().configs().put_connector(name, settings, target).await?;
+        self.store(name, settings, target).await?;
         // In a group its tasks are made later, perhaps by another worker.
         let of_group = self.0.group.is_some().then(|| self.info(name)).transpose()?;
         self.reconcile().await;
         Ok((!known, of_group.map_or_else(|| self.info(name), Ok)?))
     }
 
+    async fn store(
+        &self,
+        name: &str,
+        settings: Properties,
+        target: Option<Target>,
+    ) -> Result<(), ApiError> {
+        let (worker, configs) = (self.worker(), self.worker().configs());
+        let of_tenant = worker.settings().tenancy.as_ref();
+        let Some((tenancy, owner)) = of_tenant.zip(worker.as_owner(worker.env(), &settings)) else {
+            return configs.put_connector(name, settings, target).await;
+        };
+        check_owner(&owner).await.map_err(|error| ApiError::bad(error.to_string()))?;
+        // Concurrent requests must not exceed the limit together.
+        let _leading = self.0.leading.lock().await;
+        tenancy.check_room(&configs.state(), (name, &settings))?;
+        configs.put_connector(name, settings, target).await
+    }
+
     fn conflict(&self, name: &str, settings: &Properties) -> Option<SettingError> {
         let plugin = self.plugin(settings)?;
-        let resolved = self.worker().providers().resolve(settings, Some(plugin)).ok()?;
+        let resolved = self.worker().resolve(settings, plugin).ok()?;
         conflict(self.worker(), name, (plugin, &resolved))
     }
 
@@ -150,7 +174,7 @@ impl Herder {
         let plugin = self.plugin(settings);
         let plugin =
             plugin.ok_or_else(|| ApiError::bad(format!("unknown connector class {class:?}")))?;
-        let resolved = self.worker().providers().resolve(settings, Some(plugin));
+        let resolved = self.worker().resolve(settings, plugin);
         let resolved = resolved.map_err(|error| ApiError::bad(error.to_string()))?;
         let mut report = Report::default();
         let mut named = settings.clone();
@@ -264,6 +288,13 @@ impl Herder {
     pub(crate) async fn running_tasks(&self) -> Vec<(TaskId, Arc<Counts>)> {
         let running = self.0.running.lock().await;
         running.tasks.iter().map(|(id, task)| (id.clone(), Arc::clone(&task.counts))).collect()
+    }
+
+    /// Stops everything that runs here and takes no more part in the group, while the process goes on.
+    pub async fn leave(&self) {
+        self.0.member_tasks.get().into_iter().flatten().for_each(Task::abort);
+        self.0.group.iter().for_each(Group::leave);
+        self.shut_down().await;
     }
 
     /// Stops everything that runs here, when the process ends.

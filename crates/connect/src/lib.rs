@@ -27,6 +27,7 @@ mod services;
 mod settings;
 mod store;
 mod task;
+mod tenancy;
 mod validate;
 mod worker;
 
@@ -41,6 +42,7 @@ pub use loggers::Loggers;
 pub use providers::resolve_worker_settings;
 pub use rest_address::RestAddress;
 pub use settings::{Mode, WorkerSettings};
+pub use tenancy::{Caller, CheckSetting, TENANT_HEADER, Tenancy};
 pub use worker::Worker;
 
 /// Settings of a connector as people wrote them, in their order.

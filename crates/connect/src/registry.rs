@@ -3,7 +3,7 @@
 use connector::Settings;
 use convert::{SchemaRequest, SchemaResponse, SchemaType};
 use env::Env;
-use schema_client::{Client, NewSchema, RequestError};
+use schema_client::{Client, NewSchema, RequestError, SchemaRegistry};
 
 use crate::settings::{SCHEMA_REGISTRY, WorkerSettings};
 
@@ -17,9 +17,19 @@ impl Registry {
     /// The address is none.
     pub(crate) fn new(
         env: &Env,
-        converter: &Settings,
+        (connector, converter): (&Settings, &Settings),
         worker: &WorkerSettings,
     ) -> Result<Self, String> {
+        if let Some(tenancy) = &worker.tenancy {
+            let owner = tenancy.owner(connector).map_err(|error| error.to_string())?;
+            let at = worker.schema_registry.clone().ok_or("the node runs no Schema Registry")?;
+            let login = at.credentials.as_ref().and_then(|own| client::impersonating(own, &owner));
+            let login = login.ok_or("the node has no password for its Schema Registry")?;
+            return Ok(Registry(Client::new(
+                env,
+                SchemaRegistry { credentials: Some(login), ..at },
+            )));
+        }
         // The worker's login is for the worker's registry only.
         let names_own = converter.given(SCHEMA_REGISTRY.name).is_some();
         let get = |name: &str| {

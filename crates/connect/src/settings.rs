@@ -8,6 +8,7 @@ use connector::{Importance, Setting, SettingError, Settings};
 use schema_client::SchemaRegistry;
 
 use crate::rest_address::RestAddress;
+use crate::tenancy::Tenancy;
 
 pub(crate) const BOOTSTRAP: Setting =
     Setting::list("bootstrap.servers", "Bootstrap servers of the Kafka cluster, as host:port,...")
@@ -157,6 +158,9 @@ pub struct WorkerSettings {
     pub(crate) fences_leaders: bool,
     /// The registry for converters, unless settings name one.
     pub schema_registry: Option<SchemaRegistry>,
+    /// The tenant that the worker serves. Then `way_to_brokers` and the login of `schema_registry`
+    /// are the node's, and each connector uses them to act as its owner.
+    pub tenancy: Option<Tenancy>,
     /// Everything that was given: converters and clients have settings of their own in it.
     pub(crate) all: Settings,
 }
@@ -218,6 +222,7 @@ impl WorkerSettings {
             tracks_topics: all.boolean(&TOPIC_TRACKING)?,
             may_reset_topics: all.boolean(&TRACKING_RESET)?,
             schema_registry: None,
+            tenancy: None,
             all,
         })
     }

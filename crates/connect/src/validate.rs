@@ -136,7 +136,7 @@ pub(crate) async fn validate(
     }
     let plugin =
         worker.catalogue().connector(class).ok_or_else(|| unknown(worker.catalogue(), class))?;
-    let resolved = match worker.providers().resolve(given, Some(plugin)) {
+    let resolved = match worker.resolve(given, plugin) {
         Ok(resolved) => resolved,
         Err(error) => return Err(ApiError::bad(error.to_string())),
     };

@@ -5,9 +5,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client::{Cluster, ProducerConfig};
+use connector::{Plugin, SettingError, Settings};
 use env::Env;
 use wire::Str;
 
+use crate::Properties;
 use crate::catalogue::Catalogue;
 use crate::client_settings::{ClientSettings, Purpose};
 use crate::error::ApiError;
@@ -47,7 +49,7 @@ impl Worker {
         settings: WorkerSettings,
         catalogue: Catalogue,
     ) -> Result<Self, ApiError> {
-        let wrong = |error: connector::SettingError| ApiError::bad(error.to_string());
+        let wrong = |error: SettingError| ApiError::bad(error.to_string());
         let providers = Providers::new(env, &settings.all).map_err(wrong)?;
         let memory = |apply| ready(Ok(Log::in_memory(apply)));
         let (configs, statuses, offsets) = match &settings.mode {
@@ -72,6 +74,8 @@ impl Worker {
                 let producer = ProducerConfig {
                     block_max: STORE_TIME_MAX,
                     delivery_timeout: STORE_TIME_MAX,
+                    // The last statuses of a deleted tenant must not bring its topics back.
+                    may_create_topics: settings.tenancy.is_none(),
                     ..client.producer().map_err(wrong)?
                 };
                 let cluster = Cluster::new(env, config);
@@ -129,6 +133,33 @@ impl Worker {
 
     pub(crate) fn providers(&self) -> &Providers {
         &self.0.providers
+    }
+
+    /// Replaces the placeholders in a connector's settings. No plugin gets settings in another way,
+    /// so this is also where those of a tenant are checked.
+    pub(crate) fn resolve(
+        &self,
+        given: &Properties,
+        plugin: &Plugin,
+    ) -> Result<Settings, SettingError> {
+        let Some(tenancy) = &self.settings().tenancy else {
+            return self.providers().resolve(given, Some(plugin));
+        };
+        let settings = Settings::from_iter(given);
+        tenancy.check(self.catalogue(), plugin, &settings).map(|()| settings)
+    }
+
+    /// A client that acts as the owner of a tenant's connector; `None` on other workers.
+    pub(crate) fn as_owner(
+        &self,
+        env: &Env,
+        given: &Properties,
+    ) -> Option<Result<Cluster, SettingError>> {
+        let (worker, connector) = (self.settings(), Settings::from_iter(given));
+        let client =
+            ClientSettings { worker, connector: Some(&connector), purpose: Purpose::Administrate };
+        let connect = |_| Ok(Cluster::new(env, client.cluster("connect-owner")?));
+        worker.tenancy.as_ref().map(connect)
     }
 
     pub(crate) fn configs(&self) -> &ConfigStore {

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client::{ClientConfig, Cluster, Producer, ProducerConfig};
@@ -67,6 +67,14 @@ struct Inner {
     chats: Arc<Chats>,
     settings: Settings,
     is_of_tenant: bool,
+    shared: OnceLock<SharedWithTenants>,
+}
+
+/// Which of the other servers keep tenants apart, so that a tenant's console may use them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SharedWithTenants {
+    pub connect: bool,
+    pub sql: bool,
 }
 
 const CLIENT_ID: &str = "console";
@@ -116,7 +124,11 @@ impl Console {
         settings.connect_login = Some(login);
         let own = self::cluster(cluster.env(), &settings);
         match cluster.known_tenant() {
-            Some(tenant) => Self::of_tenant(own, settings, tenant),
+            Some(tenant) => {
+                let console = Self::of_tenant(own, settings, tenant);
+                console.share_with_tenants(self.0.shared.get().copied().unwrap_or_default());
+                console
+            }
             None => {
                 let (keeper, chats) = (Arc::clone(&self.0.keeper), Arc::clone(&self.0.chats));
                 Self::with_keeper(own, settings, keeper, chats, false)
@@ -131,6 +143,19 @@ impl Console {
         let settings = Settings { folder: None, chat: None, cluster_name, ..settings };
         let keeper = Arc::new(Keeper::new(cluster.env(), None, None));
         Self::with_keeper(cluster, settings, keeper, Arc::default(), true)
+    }
+
+    /// By default tenants get neither. Only the first call has an effect.
+    pub fn share_with_tenants(&self, shared: SharedWithTenants) {
+        _ = self.0.shared.set(shared);
+    }
+
+    /// The servers that this console's user may get to.
+    pub(crate) fn reachable(&self) -> SharedWithTenants {
+        match self.0.is_of_tenant {
+            true => self.0.shared.get().copied().unwrap_or_default(),
+            false => SharedWithTenants { connect: true, sql: true },
+        }
     }
 
     pub(crate) fn is_of_tenant(&self) -> bool {
@@ -168,6 +193,7 @@ impl Console {
             cluster,
             settings,
             is_of_tenant,
+            shared: OnceLock::new(),
         }))
     }
 
@@ -193,7 +219,7 @@ impl Console {
 
     /// All connectors; `None` if Kafka Connect does not respond.
     pub(crate) async fn connectors(&self) -> Option<Arc<[Connector]>> {
-        if self.is_of_tenant() {
+        if !self.reachable().connect {
             return None;
         }
         self.0.connectors.latest(self).await

@@ -28,6 +28,6 @@ mod words;
 mod writers;
 
 pub use chat::{ChatEndpoint, ChatEndpointError};
-pub use console::{Console, Settings};
+pub use console::{Console, Settings, SharedWithTenants};
 pub use mcp::Assistant;
 pub use sign_on::{SignOn, SignOnSettings};

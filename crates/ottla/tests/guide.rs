@@ -174,7 +174,7 @@ fn commands_of_the_guide_work() {
         let name = page.file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
         let node = match &*name {
             "cluster" | "scaling" | "upgrades" => Node::start_three(&read("cluster.md")),
-            "security" | "authorization" | "roles" | "tenants" => {
+            "security" | "authorization" | "roles" | "tenants" | "tenant-services" => {
                 Node::start_secure(&read("security.md"))
             }
             "disaster-recovery" | "migration-by-mirror" => {

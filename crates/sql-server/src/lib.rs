@@ -21,6 +21,7 @@ mod queries;
 mod server;
 mod session;
 mod statements;
+mod tenancy;
 #[cfg(test)]
 mod tests;
 mod topic_watch;
@@ -32,6 +33,7 @@ pub use authors::IsDenied;
 pub use config::{Config, SETTINGS, Setting};
 pub use error::StartError;
 pub use server::{Endpoint, MakeRegistry, Options, SqlServer};
+pub use tenancy::{TenantNames, TenantRouter};
 
 /// No lock here guards an invariant that a panic could break.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

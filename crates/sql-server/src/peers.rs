@@ -1,7 +1,7 @@
 //! Requests to the other servers of the service. Each carries its user's credentials, so the other
 //! server checks the permissions again.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -24,6 +24,9 @@ const SUSPICION: Duration = Duration::from_secs(5);
 /// Host and port.
 pub(crate) type Address = (String, u16);
 
+/// Addresses as `host:port`.
+pub(crate) type Servers = Arc<Mutex<HashSet<String>>>;
+
 pub(crate) fn address_text((host, port): &Address) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
@@ -32,6 +35,9 @@ pub(crate) struct Peers {
     env: Env,
     tls: Option<Arc<tls::Connector>>,
     own: OnceLock<Address>,
+    /// The only addresses that requests go to. A tenant's user can join the group of a query, and so
+    /// make up the address of a member.
+    trusted: Option<Servers>,
     known: Mutex<HashMap<Address, Peer>>,
 }
 
@@ -42,8 +48,12 @@ struct Peer {
 }
 
 impl Peers {
-    pub(crate) fn new(env: &Env, tls: Option<Arc<tls::Connector>>) -> Self {
-        Self { env: env.clone(), tls, own: OnceLock::new(), known: Mutex::default() }
+    pub(crate) fn new(
+        env: &Env,
+        tls: Option<Arc<tls::Connector>>,
+        trusted: Option<Servers>,
+    ) -> Self {
+        Self { env: env.clone(), tls, trusted, own: OnceLock::new(), known: Mutex::default() }
     }
 
     pub(crate) fn set_own(&self, address: Address) {
@@ -67,6 +77,10 @@ impl Peers {
         user: &User,
         body: Bytes,
     ) -> Result<T> {
+        if self.trusted.as_ref().is_some_and(|it| !lock(it).contains(&address_text(address))) {
+            let message = format!("{} is not a server of this cluster", address_text(address));
+            return Err(ApiError::new(Code::NotReady, message));
+        }
         let idle = lock(&self.known).get_mut(address).and_then(|peer| peer.idle.pop());
         let mut client = idle.unwrap_or_else(|| {
             let tls = self.tls.as_deref().cloned();

@@ -18,10 +18,11 @@ use crate::config::Config;
 use crate::error::{ApiError, Code, Result, StartError};
 use crate::http::Counters;
 use crate::limits::Limits;
-use crate::peers::Peers;
+use crate::peers::{Peers, address_text};
 use crate::processing_log::LogWriter;
 use crate::queries::Queries;
 use crate::session::Session;
+use crate::tenancy::{self, TenantNames, TenantRouter};
 use crate::user::User;
 
 /// How often an unused server looks whether another one has created the command topic, and a used
@@ -45,6 +46,7 @@ pub type MakeRegistry = Arc<
 >;
 
 /// What a server is given by the program that hosts it.
+#[derive(Clone)]
 pub struct Options {
     pub config: Config,
     /// The server's own connections, for the command topic and persistent queries.
@@ -86,7 +88,11 @@ pub(crate) struct Server {
     pub(crate) peers: Peers,
     pub(crate) log: Arc<LogWriter>,
     pub(crate) counters: Counters,
-    users: Option<Users<Arc<User>>>,
+    pub(crate) is_of_tenant: bool,
+    /// Whether the users of tenants log in here, and are served by the servers of `router`.
+    is_host: bool,
+    router: OnceLock<TenantRouter>,
+    users: Option<Arc<Users<Arc<User>>>>,
     state_dirs: Vec<PathBuf>,
     workers: OnceCell<Workers>,
     cluster_id: OnceLock<String>,
@@ -106,54 +112,36 @@ impl SqlServer {
     /// # Errors
     /// The settings of Schema Registry are invalid.
     pub fn new(env: &Env, options: Options) -> Result<Self, StartError> {
-        let Options {
-            config,
-            client,
-            logins,
-            is_denied,
-            realm,
-            registry,
-            connect,
-            peer_tls,
-            state_dirs,
-        } = options;
-        let own = User::new(
-            None,
-            Cluster::new(env, client),
-            registry(env, None).map_err(StartError::Invalid)?,
-        );
-        let make_registry = Arc::clone(&registry);
-        let users = logins.map(|(client, logins)| {
-            Users::new(env, client, logins, move |cluster, login| {
-                let registry = registry(cluster.env(), Some(&login.authorization)).ok().flatten();
-                User::new(Some(login.clone()), cluster.clone(), registry)
-            })
-            .of_same_tenant(&own.cluster)
-        });
-        let host = crate::queries::host(env, crate::extensions::functions(env.files(), &config)?);
-        let cluster = config.queries_file().is_none().then_some(&own.cluster);
-        Ok(Self(Arc::new(Server {
-            env: env.clone(),
-            commands: CommandLog::new(cluster, &config, &host),
-            command_lock: Mutex::new(()),
-            queries: Queries::new(&config),
-            limits: Limits::new(env, &config),
-            peers: Peers::new(env, peer_tls),
-            log: LogWriter::new(&own.cluster, config.log.clone()),
-            counters: Counters::default(),
-            workers: OnceCell::new(),
-            cluster_id: OnceLock::new(),
-            is_stopping: AtomicBool::new(false),
-            config,
-            host,
-            own,
-            realm,
-            make_registry,
-            is_denied,
-            connect,
-            users,
-            state_dirs,
-        })))
+        Server::new(env, options, Role::Plain).map(|server| Self(Arc::new(server)))
+    }
+
+    /// A server that also lets in the users of tenants, with this Schema Registry. They are served
+    /// once [`route_tenants`](Self::route_tenants) is called.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn hosting_tenants(
+        env: &Env,
+        options: Options,
+        registry: MakeRegistry,
+    ) -> Result<Self, StartError> {
+        Server::new(env, options, Role::Host(registry)).map(|server| Self(Arc::new(server)))
+    }
+
+    /// Only the first call has an effect.
+    pub fn route_tenants(&self, router: TenantRouter) {
+        _ = self.0.router.set(router);
+    }
+
+    /// Makes the server of a tenant, for the router. The client of `options` is the node's own.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn for_tenant(&self, names: TenantNames, options: Options) -> Result<Self, StartError> {
+        let is_denied = Some(tenancy::is_denied(&self.0.env, &options.client));
+        let server =
+            Server::new(&self.0.env, Options { is_denied, ..options }, Role::Tenant(names))?;
+        Ok(Self(Arc::new(Server { users: self.0.users.clone(), ..server })))
     }
 
     /// Follows the command topic once it exists, and runs its queries. Never returns. `address` is
@@ -171,7 +159,7 @@ impl SqlServer {
                     _ = snapshots.changed().await;
                 }
             };
-            tokio::join!(reconciling, server.watch_command_topic());
+            tokio::join!(reconciling, server.watch_command_topic(), server.announce());
         })
     }
 
@@ -200,7 +188,91 @@ impl SqlServer {
     }
 }
 
+/// What a server has to do with tenants.
+enum Role {
+    Plain,
+    Host(MakeRegistry),
+    Tenant(TenantNames),
+}
+
+fn users(
+    (client, logins): (ClientConfig, UserLogins),
+    own: &Cluster,
+    (registry, role): (&MakeRegistry, &Role),
+) -> Arc<Users<Arc<User>>> {
+    let of_tenants = if let Role::Host(it) = role { Some(Arc::clone(it)) } else { None };
+    let (registry, is_host) = (Arc::clone(registry), of_tenants.is_some());
+    let users = Users::new(own.env(), client, logins, move |cluster, login| {
+        let registry = cluster.known_tenant().and(of_tenants.as_ref()).unwrap_or(&registry);
+        let registry = registry(cluster.env(), Some(&login.authorization)).ok().flatten();
+        User::new(Some(login.clone()), cluster.clone(), registry)
+    });
+    Arc::new(if is_host { users.with_tenants() } else { users.of_same_tenant(own) })
+}
+
 impl Server {
+    fn new(env: &Env, options: Options, role: Role) -> Result<Self, StartError> {
+        let Options { config, client, logins, registry, .. } = options;
+        let host = crate::queries::host(env, crate::extensions::functions(env.files(), &config)?);
+        let of_host = Cluster::new(env, client);
+        let (cluster, command_topic, is_of_tenant) = match &role {
+            Role::Tenant(TenantNames { command_topic, service_user }) => {
+                let inside = of_host.config().impersonating(service_user);
+                (Cluster::new(env, inside), command_topic.clone(), true)
+            }
+            Role::Plain | Role::Host(_) => (of_host.clone(), config.command_topic(), false),
+        };
+        let own = User::new(None, cluster, registry(env, None).map_err(StartError::Invalid)?);
+        let cluster = config.queries_file().is_none().then_some(&of_host);
+        let commands = CommandLog::new((cluster, command_topic), &config, &host);
+        Ok(Self {
+            env: env.clone(),
+            command_lock: Mutex::new(()),
+            queries: Queries::new(&config),
+            limits: Limits::new(env, &config),
+            peers: Peers::new(env, options.peer_tls, is_of_tenant.then(|| commands.servers())),
+            log: LogWriter::new(&own.cluster, config.log.clone()),
+            counters: Counters::default(),
+            workers: OnceCell::new(),
+            cluster_id: OnceLock::new(),
+            is_stopping: AtomicBool::new(false),
+            users: logins.map(|logins| users(logins, &own.cluster, (&registry, &role))),
+            router: OnceLock::new(),
+            is_host: matches!(role, Role::Host(_)),
+            is_of_tenant,
+            commands,
+            config,
+            host,
+            own,
+            realm: options.realm,
+            make_registry: registry,
+            is_denied: options.is_denied,
+            connect: options.connect,
+            state_dirs: options.state_dirs,
+        })
+    }
+
+    /// Begins a session on the server that serves the user.
+    pub(crate) async fn session(self: &Arc<Self>, user: Arc<User>) -> Result<Session> {
+        let Some(tenant) = user.cluster.known_tenant().filter(|_| self.is_host) else {
+            return Ok(Session::new(self, user));
+        };
+        let not_ready = |reason: String| ApiError::new(Code::NotReady, reason);
+        let route = self.router.get().ok_or_else(|| not_ready("The server is starting".into()))?;
+        let server = route(tenant.to_string()).await.map_err(not_ready)?;
+        Ok(Session::new(&server.0, user))
+    }
+
+    /// Tells the other servers of a tenant that they can trust this one's address.
+    async fn announce(&self) {
+        let Some(address) = self.peers.own().filter(|_| self.is_of_tenant) else { return };
+        _ = self.commands.subscribe().wait_for(|_| self.commands.is_replayed()).await;
+        while let Err(error) = self.commands.announce(&address_text(address)).await {
+            tracing::warn!("cannot store the address of the SQL server: {error}");
+            self.env.sleep(POLL_INTERVAL).await;
+        }
+    }
+
     async fn watch_command_topic(&self) {
         let mut retry = RETRY_INTERVAL;
         while !self.commands.is_replayed() {

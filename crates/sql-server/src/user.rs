@@ -37,7 +37,18 @@ pub(crate) struct User {
     grants: Mutex<HashMap<String, (i32, Instant)>>,
 }
 
-fn allows(operations: i32, operation: Operation) -> bool {
+/// Asks for the authorized operations on a topic.
+pub(crate) fn topic_metadata(topic: &str) -> MetadataRequest {
+    let name = Some(Str::copy_from(topic));
+    MetadataRequest {
+        topics: Some(vec![MetadataRequestTopic { name, ..MetadataRequestTopic::default() }]),
+        allow_auto_topic_creation: false,
+        include_topic_authorized_operations: true,
+        ..MetadataRequest::default()
+    }
+}
+
+pub(crate) fn allows(operations: i32, operation: Operation) -> bool {
     operations != i32::MIN && operations >> operation.code() & 1 == 1
 }
 
@@ -112,14 +123,7 @@ impl User {
     }
 
     async fn operations_on(&self, topic: &str) -> Result<i32> {
-        let name = Some(Str::copy_from(topic));
-        let request = MetadataRequest {
-            topics: Some(vec![MetadataRequestTopic { name, ..MetadataRequestTopic::default() }]),
-            allow_auto_topic_creation: false,
-            include_topic_authorized_operations: true,
-            ..MetadataRequest::default()
-        };
-        let response = self.cluster.call(&request).await?;
+        let response = self.cluster.call(&topic_metadata(topic)).await?;
         let denials = [ErrorCode::TopicAuthorizationFailed, ErrorCode::UnknownTopicOrPartition];
         match response.topics.first() {
             Some(found) if !denials.iter().any(|denial| denial.code() == found.error_code) => {
@@ -130,10 +134,10 @@ impl User {
         }
     }
 
-    /// Fails unless the user may alter the cluster.
-    pub(crate) async fn require_administrator(&self, action: &str) -> Result<()> {
-        if self.credentials.is_none() {
-            return Ok(());
+    /// A user that a tenant has adopted since its login gets none.
+    async fn cluster_operations(&self) -> Result<i32> {
+        if self.cluster.known_tenant().is_some() {
+            return Ok(self.cluster.own_cluster_operations().await?);
         }
         let request = DescribeClusterRequest {
             include_cluster_authorized_operations: true,
@@ -141,7 +145,15 @@ impl User {
         };
         let response = self.cluster.call(&request).await?;
         check(response.error_code, response.error_message.as_deref())?;
-        if allows(response.cluster_authorized_operations, Operation::Alter) {
+        Ok(response.cluster_authorized_operations)
+    }
+
+    /// Fails unless the user may alter the cluster, or its tenant.
+    pub(crate) async fn require_administrator(&self, action: &str) -> Result<()> {
+        if self.credentials.is_none() {
+            return Ok(());
+        }
+        if allows(self.cluster_operations().await?, Operation::Alter) {
             return Ok(());
         }
         let message = format!("{action} requires the Alter permission on the cluster");

@@ -1,6 +1,7 @@
 //! Everything in a cluster that has the prefix of a tenant.
 
 use client::{ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ScramChange};
+use config::tenant::of_service_topic;
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 
@@ -24,7 +25,7 @@ pub(super) struct Contents {
 
 impl Contents {
     pub(super) async fn read(context: &Context<'_>, tenant: &str) -> Result<Self, Error> {
-        let (admin, schemas) = (&context.admin, config::tenant::schemas_topic(tenant));
+        let admin = &context.admin;
         let (prefix, user_prefix) = (format!("{tenant}."), format!("{tenant}/"));
         let is_own = |name: &Str| name.starts_with(&prefix);
         let is_own_user = |name: &str| name.starts_with(&user_prefix);
@@ -41,7 +42,9 @@ impl Contents {
             parts.any(|(kind, name)| kind == "user" && name.as_deref().is_some_and(is_own_user))
         });
         Ok(Self {
-            topics: topics.filter(|name| is_own(name) || **name == *schemas).collect(),
+            topics: topics
+                .filter(|name| is_own(name) || of_service_topic(name) == Some(tenant))
+                .collect(),
             groups: groups.filter(is_own).collect(),
             configured_groups: configured.into_iter().map(|it| it.name).filter(is_own).collect(),
             users: users.filter(|(user, _)| is_own_user(user)).collect(),

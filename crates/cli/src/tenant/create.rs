@@ -31,7 +31,7 @@ pub struct Create {
     #[arg(long)]
     adopt: bool,
     #[command(flatten)]
-    limits: Limits,
+    limits: Box<Limits>,
 }
 
 impl Create {

@@ -4,7 +4,7 @@ use super::Changes;
 use crate::backup::duration;
 use crate::user::parse_bytes;
 
-/// The limits of a tenant. Each also accepts `unlimited`, which is the default.
+/// The limits of a tenant. Each number also accepts `unlimited`, which is the default of most.
 #[derive(Debug, clap::Args)]
 pub struct Limits {
     /// The produce quota of all its users together, per broker, in bytes per second, such as 50MB.
@@ -44,6 +44,13 @@ pub struct Limits {
     /// topics yet.
     #[arg(long, value_name = "KEY", value_parser = key)]
     encryption_key: Option<Limit>,
+    /// The hosts that its connectors may connect to: HOST:PORT, *.DOMAIN:PORT or HOST:*, separated by
+    /// commas. By default there are none.
+    #[arg(long, value_name = "HOSTS", value_parser = hosts)]
+    connector_hosts: Option<Limit>,
+    /// The maximum number of tasks of all its connectors. The default is 20.
+    #[arg(long, value_name = "COUNT", value_parser = tasks)]
+    connector_tasks: Option<Limit>,
 }
 
 /// The value of a setting; `None` is unlimited.
@@ -74,6 +81,15 @@ fn key(text: &str) -> Result<Limit, String> {
     Ok(Limit(Some(text.to_owned())))
 }
 
+fn hosts(text: &str) -> Result<Limit, String> {
+    text.parse::<env::AllowedHosts>().map(|_| Limit((!text.is_empty()).then(|| text.to_owned())))
+}
+
+/// Without the setting its default would hold.
+fn tasks(text: &str) -> Result<Limit, String> {
+    count(text).map(|Limit(count)| Limit(count.or_else(|| Some(u32::MAX.to_string()))))
+}
+
 impl Limits {
     pub(super) fn changes(self) -> Changes {
         let all = [
@@ -89,6 +105,8 @@ impl Limits {
             ("max.retention.ms", self.retention),
             ("max.message.bytes", self.message_size),
             (config::ENCRYPTION_KEY, self.encryption_key),
+            (config::tenant::CONNECTOR_HOSTS, self.connector_hosts),
+            (config::tenant::CONNECTOR_TASKS, self.connector_tasks),
         ];
         all.into_iter().filter_map(|(key, limit)| Some((key.to_owned(), limit?.0))).collect()
     }

@@ -40,7 +40,7 @@ pub enum TenantCommand {
         name: String,
         /// The limits.
         #[command(flatten)]
-        limits: Limits,
+        limits: Box<Limits>,
     },
     /// Disconnects the users of a tenant and keeps them out. Its data stays.
     Suspend {

@@ -8,12 +8,15 @@ use web::api::CallError;
 
 use crate::error::ApiError;
 use crate::herder::Herder;
+use crate::tenancy::Caller;
 
 pub(crate) type Call = web::api::Call<Context, Bytes>;
 pub(crate) type Action = web::api::Action<Context, Bytes>;
 
 pub(crate) struct Context {
     pub(crate) herder: Arc<Herder>,
+    /// `None` unless the worker serves a tenant.
+    pub(crate) caller: Option<Caller>,
     /// The headers to send along if the request is forwarded to another worker.
     pub(crate) forwarded_headers: HeaderMap,
     /// Another worker's signature of the body.

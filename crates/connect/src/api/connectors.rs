@@ -28,7 +28,10 @@ struct Expanded {
 }
 
 pub(super) async fn list(call: Call) -> Answer {
-    let names = call.herder.names();
+    let mut names = call.herder.names();
+    if let Some(caller) = &call.caller {
+        names.retain(|name| call.herder.existing(name).is_ok_and(|it| caller.manages(&it)));
+    }
     let expand: Vec<&str> = call.query.all("expand").collect();
     if expand.is_empty() {
         return json(200, &names);
@@ -55,10 +58,19 @@ struct New {
     initial_state: Option<String>,
 }
 
+/// Gives the config of a tenant's connector its owner.
+fn owned(call: &Call, name: &str, mut config: Properties) -> Result<Properties, ApiError> {
+    if let Some(caller) = &call.caller {
+        caller.set_owner(&mut config, call.herder.existing(name).ok().as_deref())?;
+    }
+    Ok(config)
+}
+
 pub(super) async fn create(call: Call) -> Answer {
     let New { name, config: JsonConfig(config), initial_state } = call.json()?;
     let name = name.or_else(|| config.get("name").cloned()).unwrap_or_default();
     let target = target_of(initial_state.as_deref())?;
+    let config = owned(&call, &name, config)?;
     let (_, info) = call.herder.put(&name, config, (target, false), Depth::Connect).await?;
     created(format!("/connectors/{}", encode(&name)), &info)
 }
@@ -73,8 +85,8 @@ pub(super) async fn config(call: Call) -> Answer {
 
 pub(super) async fn put_config(call: Call) -> Answer {
     let name = call.argument(0);
-    let (is_new, info) =
-        call.herder.put(name, call.json::<JsonConfig>()?.0, (None, true), Depth::Connect).await?;
+    let config = owned(&call, name, call.json::<JsonConfig>()?.0)?;
+    let (is_new, info) = call.herder.put(name, config, (None, true), Depth::Connect).await?;
     if is_new { created(format!("/connectors/{}", encode(name)), &info) } else { json(200, &info) }
 }
 
@@ -88,6 +100,7 @@ pub(super) async fn patch_config(call: Call) -> Answer {
             None => _ = config.shift_remove(&setting),
         }
     }
+    let config = owned(&call, name, config)?;
     json(200, &call.herder.put(name, config, (None, true), Depth::Connect).await?.1)
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::Cluster;
+use config::tenant::SERVICE_USER;
 use connector::{Data, Description, Outcome, Report, Setting, Settings};
 use convert::{CONVERTERS, PREDICATES};
 use serde::Serialize;
@@ -40,6 +41,11 @@ pub(super) async fn server(call: Call) -> Answer {
     };
     let config =
         client.cluster("connect").map_err(|error| ApiError::internal(error.to_string()))?;
+    // Each tenant has its own cluster ID.
+    let config = match worker.settings().tenancy.as_ref() {
+        Some(tenancy) => config.impersonating(&format!("{}/{SERVICE_USER}", tenancy.name)),
+        None => config,
+    };
     let metadata = Cluster::new(worker.env(), config).metadata(Some(&[])).await?;
     let kafka_cluster_id = metadata.cluster_id.unwrap_or_default().to_string();
     json(200, &Server { version: KAFKA, commit: env!("CARGO_PKG_VERSION"), kafka_cluster_id })

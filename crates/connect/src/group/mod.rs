@@ -57,6 +57,10 @@ impl Group {
         }
     }
 
+    pub(crate) fn leave(&self) {
+        self.standing.send_replace(MemberStatus::default());
+    }
+
     /// Lets all workers share anew.
     pub(crate) fn rejoin(&self) {
         self.rejoin.notify_one();

@@ -18,6 +18,7 @@ use crate::group::{
     Unit, Units, take_part,
 };
 use crate::settings::Mode;
+use crate::tenancy::TENANT_HEADER;
 
 const PROTOCOL: Setting =
     Setting::string("connect.protocol", "The newest rebalance protocol that the worker uses.")
@@ -88,8 +89,10 @@ impl Herder {
             Cluster::new(self.worker().env(), client.cluster("connect-group").map_err(wrong)?);
         let member = take_part(self.clone(), group.clone(), cluster, settings);
         let env = self.worker().env();
-        drop(env.spawn("connect group", member));
-        drop(env.spawn("connect settings", self.clone().follow_settings(group.clone())));
+        _ = self.0.member_tasks.set([
+            env.spawn("connect group", member),
+            env.spawn("connect settings", self.clone().follow_settings(group.clone())),
+        ]);
         Ok(())
     }
 
@@ -220,6 +223,10 @@ impl Herder {
         let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
         let port = port.parse().map_err(|_| wrong())?;
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        let tenant = self.worker().settings().tenancy.as_ref();
+        if let Some(tenant) = tenant.and_then(|it| HeaderValue::from_str(&it.name).ok()) {
+            headers.insert(TENANT_HEADER, tenant);
+        }
         let question = ClientRequest { method, target, headers, body };
         let reply = ask(self.worker().env(), (host, port), question, LIMIT).await;
         let reply = reply.map_err(|error| {

@@ -11,6 +11,7 @@ use crate::Properties;
 use crate::connector_settings::TASKS_MAX;
 use crate::store::{ConfigState, State, Status, Target, TaskId};
 use crate::task::{Assignment, Command, RunningTask};
+use crate::tenancy::OWNER;
 
 /// What runs on this worker.
 #[derive(Default)]
@@ -137,7 +138,7 @@ impl Herder {
         let class = settings.get("connector.class").map(String::as_str).unwrap_or_default();
         let plugin = self.plugin(settings);
         let plugin = plugin.ok_or_else(|| format!("unknown connector class {class}"))?;
-        let resolved = self.worker().providers().resolve(settings, Some(plugin));
+        let resolved = self.worker().resolve(settings, plugin);
         let resolved = resolved.map_err(|error| error.to_string())?;
         let most = resolved.integer(&TASKS_MAX).map_err(|error| error.to_string())?;
         let most = usize::try_from(most).unwrap_or(1);
@@ -146,6 +147,7 @@ impl Herder {
         let tasks = tasks.into_iter().take(most).map(|task| {
             let mut task = as_written(settings, &resolved, &task);
             task.insert("task.class".to_owned(), task_class.clone());
+            task.extend(settings.get(OWNER).map(|owner| (OWNER.to_owned(), owner.clone())));
             task
         });
         Ok(tasks.collect())

@@ -35,6 +35,7 @@ use crate::herder::Ownership;
 use crate::review::review;
 use crate::settings::Mode;
 use crate::store::{State, Status, TaskId};
+use crate::tenancy::check_owner;
 use crate::worker::Worker;
 use commands::Commands;
 use errors::ErrorPolicy;
@@ -48,6 +49,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), RETRY_PAUSE_MAX);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// How long work waits until others know its state.
 const STATUS_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
+const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// What a task is made of.
 pub(crate) struct Assignment {
@@ -94,7 +96,13 @@ impl RunningTask {
             is_retrying: AtomicBool::new(false),
         };
         let given = Arc::clone(&settings);
-        let running = async move { run(&context, (commands, ownership), &given).await };
+        let running = async move {
+            tokio::select! {
+                biased;
+                error = context.owner_lost(&given) => Err(error.into()),
+                result = run(&context, (commands, ownership), &given) => result,
+            }
+        };
         let mut running = AbortOnDrop(env.spawn("connector task", running));
         let worker = worker.clone();
         // It watches from outside, so that a task that panics is told of, too. It also holds the
@@ -162,6 +170,19 @@ async fn tell(
 }
 
 impl Context {
+    /// Returns when the task is a tenant's, and its owner no longer exists.
+    async fn owner_lost(&self, given: &Properties) -> SettingError {
+        let Some(cluster) = self.worker.as_owner(&self.env, given) else {
+            return std::future::pending().await;
+        };
+        loop {
+            if let Err(error) = check_owner(&cluster).await {
+                return error;
+            }
+            self.env.sleep(OWNER_CHECK_INTERVAL).await;
+        }
+    }
+
     async fn tell(&self, state: State, trace: Option<String>) {
         tell(&self.worker, &self.id, self.generation, (state, trace)).await;
     }
@@ -220,7 +241,7 @@ async fn run(
     let plugin = catalogue.connector(class).ok_or_else(|| {
         Error::Failed(format!("connector class {class} is not available on this worker"))
     })?;
-    let settings = worker.providers().resolve(given, Some(plugin))?;
+    let settings = worker.resolve(given, plugin)?;
     reject_unsupported(worker, plugin, &settings)?;
     let pipeline = Pipeline::new(&catalogue, (worker.settings(), &settings), &context.env)?;
     let class = plugin.connector().description().class;

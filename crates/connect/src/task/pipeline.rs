@@ -263,7 +263,7 @@ impl Conversion {
             class: plugin.class,
             stage,
             converter: (plugin.make)(&own, side).map_err(named)?,
-            registry: Registry::new(env, &convert::registry_settings(&own), worker),
+            registry: Registry::new(env, (connector, &convert::registry_settings(&own)), worker),
         })
     }
 

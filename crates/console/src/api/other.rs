@@ -71,7 +71,7 @@ pub(crate) async fn pass_on(
     path: &[String],
     request: Request,
 ) -> Result<Response, Error> {
-    if server == Server::Connect && console.is_of_tenant() {
+    if server == Server::Connect && !console.reachable().connect {
         return Err(Error::closed_to_tenants(server.name()));
     }
     let segments = path.iter().skip(2);

@@ -45,7 +45,7 @@ pub(crate) struct Catalog {
 }
 
 fn session(console: &Console) -> Result<Session, Error> {
-    if console.is_of_tenant() {
+    if !console.reachable().sql {
         return Err(Error::closed_to_tenants("SQL"));
     }
     let ((host, port), login) = (console.settings().sql.clone(), &console.settings().connect_login);

@@ -6,9 +6,9 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::Cluster;
+use client::{ClientConfig, Cluster};
 use config::ServerConfig;
-use connect::{Api, Attached, Herder, Mode, Worker, WorkerSettings};
+use connect::{Api, Attached, Caller, Catalogue, Herder, Mode, Worker, WorkerSettings};
 use connector_exec::Programs;
 use env::Env;
 use node::StartError;
@@ -19,11 +19,13 @@ use web::{Answering, Handler, Method, Request, Response};
 use wire::Str;
 
 use crate::services::connect_loggers::ConnectLoggers;
-use crate::services::connect_users::{is_signed, with_login};
+use crate::services::connect_tenants::ConnectTenants;
+use crate::services::connect_users::{Tenants, is_signed, with_login};
 use crate::services::connect_worker::catalogue;
 use crate::services::embedded::{Host, Service};
 use crate::services::http_access::Access;
 use crate::services::products::{Running, start_error};
+use crate::services::tenant_instances::TenantInstances;
 
 const LISTENERS: &str = "connect.listeners";
 const CLIENT_ID: &str = "connect";
@@ -64,24 +66,29 @@ pub(crate) fn topics(config: &ServerConfig) -> Vec<String> {
     defaults.map(topic).into()
 }
 
-/// The worker of a node.
-struct Beside {
+/// How other workers call those of this node; known once it listens.
+pub(crate) type WorkerId = Arc<OnceLock<String>>;
+/// Makes the plugins of a worker for the thread that it runs on.
+pub(crate) type Plugins = Arc<dyn Fn(&Env) -> Catalogue + Send + Sync>;
+
+/// The worker of a node, or of one of its tenants.
+pub(crate) struct Beside {
     env: Env,
-    /// How other workers call this one; known once it listens.
-    id: OnceLock<String>,
+    id: WorkerId,
     settings: WorkerSettings,
-    loggers: Arc<ConnectLoggers>,
+    loggers: Option<Arc<ConnectLoggers>>,
     /// The topic that exists once there has been a connector.
     topic: Str,
     cluster: Cluster,
-    programs: Programs,
+    plugins: Plugins,
     /// Answers until there is a connector.
     idle: Api,
-    active: OnceCell<Active>,
+    /// `None` if the worker was stopped before it started.
+    active: OnceCell<Option<Active>>,
 }
 
 /// A worker with connectors, on a thread of its own.
-struct Active {
+pub(crate) struct Active {
     env: Env,
     herder: Herder,
     api: Api,
@@ -93,7 +100,6 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let listeners: &[String] = &config.products.connect_listeners;
     let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
     let access = access.await.map_err(start_error)?;
-    let loggers = ConnectLoggers::new(loggers);
     let mut values: BTreeMap<String, String> =
         DEFAULTS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let own = config.static_config().iter().filter_map(|(name, value)| {
@@ -101,55 +107,41 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
         Some((name.to_owned(), value.to_owned()))
     });
     values.extend(own);
-    let (way, users) = match access {
+    let (client, users) = match access {
         Access::Open(client) => (client, None),
         Access::Users { own, users, logins } => (own, Some((users, logins))),
     };
-    let settings = |values| {
-        let mut read = WorkerSettings::new(values).map_err(start_error)?;
-        read.way_to_brokers = Some(way.clone());
-        read.schema_registry = schemas_here(config, schemas);
-        Ok::<_, StartError>(read)
-    };
-    let mut alone = values.clone();
-    alone.remove("group.id");
-    let (alone, settings) = (settings(alone)?, settings(values.clone())?);
-    let Mode::Distributed(group) = &settings.mode else {
-        return Err(StartError::Unsupported("connect.group.id is empty".to_owned()));
-    };
-    let topic = Str::copy_from(&group.configs.name);
+    let (id, schema_registry) = (WorkerId::default(), schemas_here(config, schemas));
+    let adapt =
+        |settings: &mut WorkerSettings| settings.schema_registry.clone_from(&schema_registry);
     let programs = Programs::for_worker(env, &values).await;
-    let idle = Worker::new(env, String::new(), alone, catalogue(env, &programs)).await;
-    let idle = idle.map_err(start_error)?.with_loggers(loggers.clone());
-    let idle = Api::new(&Herder::start(&idle).await.map_err(start_error)?);
-    let beside = Arc::new(Beside {
-        env: env.clone(),
-        id: OnceLock::new(),
-        settings,
-        loggers,
-        topic,
-        cluster: Cluster::new(env, way),
-        programs,
-        idle,
-        active: OnceCell::new(),
-    });
+    let plugins: Plugins = Arc::new(move |env| catalogue(env, &programs));
+    let loggers = Some(ConnectLoggers::new(loggers));
+    let beside = Beside::new(env, (&id, &client), (values.clone(), adapt), plugins, loggers).await;
+    let beside = beside.map_err(start_error)?;
     let mut running = Running::in_node(host);
     let served: Arc<dyn Handler> = Arc::new(Served(Arc::clone(&beside)));
     let served = Attached::to(env, served, &beside.settings.attached);
-    let handler = match users {
+    let routed = Tenants::default();
+    let handler = match users.clone() {
         None => served,
-        Some((users, logins)) => with_login(env, (users, logins), served),
+        Some(users) => with_login(env, users, served, &routed),
     };
     running.listen_at(env, (LISTENERS, listeners), (&[], &[]), &handler).await?;
     let port = running.addresses.first().map(SocketAddr::port).unwrap_or_default();
-    _ = beside.id.set(advertised(&values, listeners, port));
+    _ = id.set(advertised(&values, listeners, port));
     running.also(env.spawn("connect", look(Arc::clone(&beside))));
     // Stopping the connectors commits their offsets.
     running.on_stop(|| async move {
-        if let Some(active) = beside.active.get() {
+        if let Some(Some(active)) = beside.active.get() {
             active.herder.shut_down().await;
         }
     });
+    if let Some(view) = host.view.filter(|_| users.is_some()) {
+        let service =
+            ConnectTenants { env: env.clone(), id, of_node: values, client, schema_registry };
+        _ = routed.set(TenantInstances::start(env, view, service, &mut running));
+    }
     *started = running;
     Ok(())
 }
@@ -187,73 +179,123 @@ async fn look(beside: Arc<Beside>) {
 }
 
 impl Beside {
+    /// Starts no thread and sends no request. `adapt` completes the settings that `values` give.
+    pub(crate) async fn new(
+        env: &Env,
+        (id, client): (&WorkerId, &ClientConfig),
+        (values, adapt): (BTreeMap<String, String>, impl Fn(&mut WorkerSettings)),
+        plugins: Plugins,
+        loggers: Option<Arc<ConnectLoggers>>,
+    ) -> Result<Arc<Self>, String> {
+        let settings = |values| {
+            let mut read = WorkerSettings::new(values).map_err(|error| error.to_string())?;
+            read.way_to_brokers = Some(client.clone());
+            adapt(&mut read);
+            Ok::<_, String>(read)
+        };
+        let mut alone = values.clone();
+        alone.remove("group.id");
+        let (alone, settings) = (settings(alone)?, settings(values)?);
+        let Mode::Distributed(group) = &settings.mode else {
+            return Err("connect.group.id is empty".to_owned());
+        };
+        let topic = Str::copy_from(&group.configs.name);
+        let idle = start_herder(env, (String::new(), alone), &plugins, loggers.clone()).await?;
+        Ok(Arc::new(Beside {
+            env: env.clone(),
+            id: Arc::clone(id),
+            settings,
+            loggers,
+            topic,
+            cluster: Cluster::new(env, client.clone()),
+            plugins,
+            idle: Api::new(&idle),
+            active: OnceCell::new(),
+        }))
+    }
+
     async fn has_connectors(&self) -> bool {
         let found = self.cluster.metadata(Some(std::slice::from_ref(&self.topic))).await;
         found.is_ok_and(|found| found.topics.iter().any(|topic| topic.error_code == 0))
     }
 
-    async fn active(&self) -> Result<&Active, String> {
-        self.active
-            .get_or_try_init(|| async {
-                let env = self.env.separate("connect").map_err(|error| error.to_string())?;
-                let (settings, loggers) = (self.settings.clone(), Arc::clone(&self.loggers));
-                let (own, id) = (env.clone(), self.id.get().cloned().unwrap_or_default());
-                let programs = self.programs.clone();
-                // It is built on its own thread, whose timers and sockets it uses.
-                let started = env.spawn("connect", async move {
-                    let worker =
-                        Worker::new(&own, id, settings, catalogue(&own, &programs)).await?;
-                    Herder::start(&worker.with_loggers(loggers)).await
-                });
-                let herder = started.await.map_err(|error| error.to_string())?;
-                let herder = herder.map_err(|error| error.to_string())?;
-                let api = Api::new(&herder);
-                Ok(Active { env, herder, api })
-            })
-            .await
+    pub(crate) async fn active(&self) -> Result<&Active, String> {
+        let start = async || {
+            let env = self.env.separate("connect").map_err(|error| error.to_string())?;
+            let settings = (self.id.get().cloned().unwrap_or_default(), self.settings.clone());
+            let (own, plugins, loggers) =
+                (env.clone(), Arc::clone(&self.plugins), self.loggers.clone());
+            // It is built on its own thread, whose timers and sockets it uses.
+            let started = async move { start_herder(&own, settings, &plugins, loggers).await };
+            let herder =
+                env.spawn("connect", started).await.map_err(|error| error.to_string())??;
+            let api = Api::new(&herder);
+            Ok::<_, String>(Some(Active { env, herder, api }))
+        };
+        let active = self.active.get_or_try_init(start).await?;
+        active.as_ref().ok_or_else(|| "the worker has stopped".to_owned())
+    }
+
+    /// Stops the worker for good, while the node goes on.
+    pub(crate) async fn leave(&self) {
+        if let Some(active) = self.active.get_or_init(async || None).await {
+            active.herder.leave().await;
+        }
+    }
+
+    /// Answers requests: those that need no connector at once, all others on the worker's thread.
+    pub(crate) async fn answer(&self, request: Request, caller: Option<Caller>) -> Response {
+        let reads = request.method == Method::GET || request.method == Method::HEAD;
+        // A request that only a worker can sign starts nothing: it may come from anybody.
+        let may_be_idle = reads || is_signed(&request.method, &request.path);
+        if self.active.get().is_none() && may_be_idle && !self.has_connectors().await {
+            return self.idle.for_caller(caller).answer(request).await;
+        }
+        let is_change = request.path.starts_with("/connectors");
+        if self.active.get().is_none() && !reads && !is_change {
+            return self.aside(self.idle.for_caller(caller).answer(request)).await;
+        }
+        match self.active().await {
+            Ok(active) => {
+                let answering = active.api.for_caller(caller).answer(request);
+                let answered = active.env.spawn("connect request", answering).await;
+                answered.unwrap_or_else(|error| Response::error(500, &error.to_string()))
+            }
+            Err(error) => Response::error(500, &format!("Kafka Connect failed to start: {error}")),
+        }
+    }
+
+    /// Validates or tests before there is a connector, on a thread that ends with the answer:
+    /// connectors may take their time.
+    async fn aside(&self, answering: Answering) -> Response {
+        let env = match self.env.separate("connect test") {
+            Ok(env) => env,
+            Err(error) => return Response::error(500, &error.to_string()),
+        };
+        let answered = env.spawn("connect request", answering).await;
+        answered.unwrap_or_else(|error| Response::error(500, &error.to_string()))
     }
 }
 
-/// Answers requests: those that need no connector at once, all others on the worker's thread.
+async fn start_herder(
+    env: &Env,
+    (id, settings): (String, WorkerSettings),
+    plugins: &Plugins,
+    loggers: Option<Arc<ConnectLoggers>>,
+) -> Result<Herder, String> {
+    let mut worker = Worker::new(env, id, settings, plugins(env)).await.map_err(|it| it.message)?;
+    if let Some(loggers) = loggers {
+        worker = worker.with_loggers(loggers);
+    }
+    Herder::start(&worker).await.map_err(|error| error.message)
+}
+
+/// The node's own worker.
 struct Served(Arc<Beside>);
 
 impl Handler for Served {
     fn answer(&self, request: Request) -> Answering {
         let beside = Arc::clone(&self.0);
-        Box::pin(async move {
-            let reads = request.method == Method::GET || request.method == Method::HEAD;
-            // A request that only a worker can sign starts nothing: it may come from anybody.
-            let may_be_idle = reads || is_signed(&request.method, &request.path);
-            if beside.active.get().is_none() && may_be_idle && !beside.has_connectors().await {
-                return beside.idle.answer(request).await;
-            }
-            let is_change = request.path.starts_with("/connectors");
-            if beside.active.get().is_none() && !reads && !is_change {
-                return beside.aside(request).await;
-            }
-            match beside.active().await {
-                Ok(active) => {
-                    let api = active.api.clone();
-                    let answered = active.env.spawn("connect request", api.answer(request));
-                    answered.await.unwrap_or_else(|error| Response::error(500, &error.to_string()))
-                }
-                Err(error) => {
-                    Response::error(500, &format!("Kafka Connect failed to start: {error}"))
-                }
-            }
-        })
-    }
-}
-
-impl Beside {
-    /// Validates or tests before there is a connector, on a thread that ends with the answer:
-    /// connectors may take their time.
-    async fn aside(&self, request: Request) -> Response {
-        let env = match self.env.separate("connect test") {
-            Ok(env) => env,
-            Err(error) => return Response::error(500, &error.to_string()),
-        };
-        let answered = env.spawn("connect request", self.idle.answer(request)).await;
-        answered.unwrap_or_else(|error| Response::error(500, &error.to_string()))
+        Box::pin(async move { beside.answer(request, None).await })
     }
 }

@@ -9,7 +9,7 @@ use clap::Args;
 use client::{ClientConfig, Cluster, Security, UserLogin, Users};
 use config::endpoint::HostPort;
 use config::{Password, ServerConfig, StaticConfig};
-use console::{ChatEndpoint, Console, Settings, SignOn, SignOnSettings};
+use console::{ChatEndpoint, Console, Settings, SharedWithTenants, SignOn, SignOnSettings};
 use env::Env;
 use node::StartError;
 use node::http_address::address;
@@ -169,15 +169,16 @@ fn address_of(
     setting: &str,
     url: &str,
 ) -> Result<(String, u16), StartError> {
+    own_address(host, own, setting).map_or_else(|| server(setting, url), Ok)
+}
+
+/// The address of the node's own service, unless `setting` names another.
+fn own_address(host: Host<'_>, own: &Running, setting: &str) -> Option<(String, u16)> {
     let is_set = host.config.static_config().get(setting).is_some();
-    let plain = own.urls.iter().filter_map(|url| url.strip_prefix("http://"));
-    match plain.filter_map(|address| address.parse::<SocketAddr>().ok()).next() {
-        Some(own) if !is_set => {
-            let ip = if own.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { own.ip() };
-            Ok((ip.to_string(), own.port()))
-        }
-        _ => server(setting, url),
-    }
+    let mut plain = own.urls.iter().filter_map(|url| url.strip_prefix("http://"));
+    let own = plain.find_map(|address| address.parse::<SocketAddr>().ok()).filter(|_| !is_set)?;
+    let ip = if own.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { own.ip() };
+    Some((ip.to_string(), own.port()))
 }
 
 /// Starts the console of a node, on a thread of its own.
@@ -222,6 +223,10 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         }
         Access::Users { own: client, users, logins } => {
             let console = open(client, own_credentials(config));
+            console.share_with_tenants(SharedWithTenants {
+                connect: own_address(host, host.connect, CONNECT).is_some(),
+                sql: own_address(host, host.sql, SQL).is_some(),
+            });
             let shared = console.clone();
             let make = move |cluster: &Cluster, login: &UserLogin| {
                 shared.of_user(cluster, login.authorization.clone())

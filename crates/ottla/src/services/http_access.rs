@@ -20,6 +20,7 @@ const SUBJECT_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
 const NONE: &str = "NONE";
 
 /// The way to brokers.
+#[expect(clippy::large_enum_variant, reason = "each service makes one, at its start")]
 pub(crate) enum Access {
     /// Nobody logs in: whatever is asked for has the rights of this client.
     Open(ClientConfig),

@@ -128,7 +128,7 @@ pub(crate) struct Running {
     pub(crate) streaming: bool,
     audit: HttpAudit,
     tasks: Vec<Task<()>>,
-    on_stop: Option<OnStop>,
+    on_stop: Vec<OnStop>,
 }
 
 type OnStop = Box<dyn FnOnce() -> BoxFuture<'static, ()> + Send + Sync>;
@@ -184,19 +184,19 @@ impl Running {
         self.tasks.push(task);
     }
 
-    /// Sets what [`stop`](Self::stop) does after the listeners are closed.
+    /// Adds to what [`stop`](Self::stop) does after the listeners are closed.
     pub(crate) fn on_stop<F>(&mut self, finish: impl FnOnce() -> F + Send + Sync + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.on_stop = Some(Box::new(|| Box::pin(finish())));
+        self.on_stop.push(Box::new(|| Box::pin(finish())));
     }
 
     /// Closes the listeners, then lets the service finish its work.
     pub(crate) async fn stop(mut self) {
-        let on_stop = self.on_stop.take();
+        let on_stop = std::mem::take(&mut self.on_stop);
         drop(self);
-        if let Some(finish) = on_stop {
+        for finish in on_stop {
             finish().await;
         }
     }

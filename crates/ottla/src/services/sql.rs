@@ -22,6 +22,7 @@ use crate::services::http_access::Access;
 use crate::services::products::{ProductArguments, REALM, Running, run_alone, start_error, tls_of};
 use crate::services::rest_proxy::{is_here, schemas_here};
 use crate::services::sql_authors::is_denied;
+use crate::services::sql_tenants::{self, SqlTenants};
 
 const CLIENT_ID: &str = "ksql";
 const BESIDE_BROKER: &str = "ksql.listeners";
@@ -297,7 +298,7 @@ fn attach(env: &Env, server: SqlServer, address: Option<(String, u16)>, running:
 
 /// Starts the server of a node, on a thread of its own with low priority.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
-    let Host { env, config: node, addresses, schemas, connect, .. } = host;
+    let Host { env, config: node, addresses, schemas, .. } = host;
     let (listeners, statics): (&[String], _) = (&node.products.sql_listeners, node.static_config());
     let given = statics.iter().filter(|(name, _)| name.starts_with("ksql."));
     let config = read_config(SMALL_FETCHES.into_iter().chain(given))?;
@@ -316,16 +317,9 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let access = Access::beside_broker(env, node, addresses, CLIENT_ID, listeners).await;
     let (client, logins) = clients(access.map_err(start_error)?);
     let own = env.separate("sql").map_err(start_error)?;
-    let connect = match (config.connect_url(), connect.addresses.first().zip(connect.urls.first()))
-    {
-        (Some(url), _) => Some(endpoint(url, || own_connector(node, false))?),
-        (None, Some((address, url))) if address.ip().is_unspecified() => Some(endpoint(
-            &url.replace(&address.to_string(), &format!("127.0.0.1:{}", address.port())),
-            || own_connector(node, true),
-        )?),
-        (None, found) => {
-            found.map(|(_, url)| endpoint(url, || own_connector(node, true))).transpose()?
-        }
+    let connect = match config.connect_url() {
+        Some(url) => Some(endpoint(url, || own_connector(node, false))?),
+        None => connect_here(host)?,
     };
     // Apache Kafka does not start on a log directory with a foreign folder in it.
     let beside_logs =
@@ -346,13 +340,43 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         state_dirs: config.state_dir().map_or_else(defaults, |dir| vec![dir]),
         config,
     };
-    let server = SqlServer::new(&own, options).map_err(start_error)?;
+    let of_tenants = options.logins.is_some().then(|| options_of_tenants(host, &options));
+    let server = SqlServer::hosting_tenants(&own, options, registry_here(node, schemas));
+    let server = server.map_err(start_error)?;
     let of_brokers =
         node.listeners.advertised.iter().find(|it| it.listener == node.listeners.inter_broker);
     let host_name = of_brokers.and_then(|it| it.host.as_deref()).filter(|host| !host.is_empty());
     *running = Running::in_node(host);
     let listen = Listen { setting: BESIDE_BROKER, listeners, origins: &[], advertised, host_name };
     let address = listen.start(&own, &server, running).await?;
-    attach(&own, server, address, running);
+    attach(&own, server.clone(), address.clone(), running);
+    if let (Some(options), Some(view)) = (of_tenants.transpose()?, host.view) {
+        let credentials = own_credentials(node);
+        SqlTenants { env: own, of_node: server, options, credentials, address }
+            .start(view, running);
+    }
     Ok(())
+}
+
+/// The Kafka Connect of this node, if it runs.
+fn connect_here(Host { config, connect, .. }: Host<'_>) -> Result<Option<Endpoint>, StartError> {
+    let found = connect.addresses.first().zip(connect.urls.first());
+    let url = found.map(|(address, url)| match address.ip().is_unspecified() {
+        true => url.replace(&address.to_string(), &format!("127.0.0.1:{}", address.port())),
+        false => url.clone(),
+    });
+    url.map(|url| endpoint(&url, || own_connector(config, true))).transpose()
+}
+
+/// Tenants get the node's own Schema Registry and Kafka Connect: no others keep them apart.
+fn options_of_tenants(host: Host<'_>, of_node: &Options) -> Result<Options, StartError> {
+    let given = SMALL_FETCHES.into_iter().chain(host.config.static_config().iter());
+    Ok(Options {
+        config: sql_tenants::config(given).map_err(start_error)?,
+        logins: None,
+        is_denied: None,
+        registry: registry_here(host.config, host.schemas),
+        connect: connect_here(host)?,
+        ..of_node.clone()
+    })
 }

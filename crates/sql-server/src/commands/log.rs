@@ -16,12 +16,16 @@ use super::{Entry, Snapshot};
 use crate::config::Config;
 use crate::error::{ApiError, Code, Result};
 use crate::lock;
+use crate::peers::Servers;
 use crate::topic_watch::{TopicState, TopicWatch};
 
 /// How long an append, or catching up with the topic, may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The newest commands that `/status` knows.
 const HISTORY_MAX: usize = 1_000;
+/// Begins the key of a record with which a tenant's server announces its address. The key of a
+/// command is a JSON string.
+const SERVER_KEY: &str = "server:";
 
 /// A command that was accepted.
 #[derive(Clone, Debug)]
@@ -53,6 +57,7 @@ struct State {
     host: sql::Host,
     snapshot: watch::Sender<Arc<Snapshot>>,
     history: Mutex<VecDeque<Accepted>>,
+    servers: Servers,
     /// Why no more records are applied. Skipping one would give this server another catalog.
     fault: Mutex<Option<String>>,
 }
@@ -63,6 +68,11 @@ impl State {
         for record in records.unwrap_or_default() {
             if lock(&self.fault).is_some() {
                 return;
+            }
+            let key = record.key.as_deref().unwrap_or_default();
+            if let Some(address) = key.strip_prefix(SERVER_KEY.as_bytes()) {
+                lock(&self.servers).insert(String::from_utf8_lossy(address).into_owned());
+                continue;
             }
             let entry = Entry::parse(record.value.as_deref().unwrap_or_default());
             if let Err(reason) = entry.and_then(|entry| self.apply(&entry, record.offset)) {
@@ -100,8 +110,11 @@ impl State {
 
 impl CommandLog {
     /// Sends no request yet. Without a cluster there is no topic.
-    pub(crate) fn new(cluster: Option<&Cluster>, config: &Config, host: &sql::Host) -> Self {
-        let name = config.command_topic();
+    pub(crate) fn new(
+        (cluster, name): (Option<&Cluster>, String),
+        config: &Config,
+        host: &sql::Host,
+    ) -> Self {
         Self {
             topic: cluster.map(|cluster| StateTopic::new(cluster, Str::copy_from(&name))),
             replication_factor: config.internal_replicas,
@@ -114,10 +127,23 @@ impl CommandLog {
                 host: host.clone(),
                 snapshot: watch::Sender::new(Arc::new(Snapshot::empty(&config.settings))),
                 history: Mutex::default(),
+                servers: Servers::default(),
                 fault: Mutex::default(),
             }),
             follower: OnceCell::new(),
         }
+    }
+
+    /// The servers that have announced themselves.
+    pub(crate) fn servers(&self) -> Servers {
+        Arc::clone(&self.state.servers)
+    }
+
+    /// Adds an address to those, once the topic is replayed.
+    pub(crate) async fn announce(&self, address: &str) -> Result<(), client::Error> {
+        let is_known = lock(&self.state.servers).contains(address);
+        let Some(topic) = self.topic.as_ref().filter(|_| !is_known) else { return Ok(()) };
+        topic.append(format!("{SERVER_KEY}{address}").into(), None, TIMEOUT).await.map(drop)
     }
 
     /// The state as far as this server has read.

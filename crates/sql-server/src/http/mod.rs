@@ -142,7 +142,7 @@ async fn respond(
         _ => server.log_in(request.authorization()).await?,
     };
     *name = user.name().map(str::to_owned);
-    let session = Session::new(server, user);
+    let session = server.session(user).await?;
     match route {
         Route::Query | Route::QueryStream => {
             query::respond(session, request, route == Route::Query).await

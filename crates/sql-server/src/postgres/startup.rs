@@ -115,7 +115,7 @@ async fn log_in(frontend: &Frontend, wire: &mut Wire, startup: &Startup) -> Resu
     let refused = format!("password authentication failed for user \"{name}\"");
     let credentials = Credentials { name, password: message.into_password()?.password };
     match server.log_in(Some(credentials.into())).await {
-        Ok(user) => Ok(Session::new(server, user)),
+        Ok(user) => Ok(server.session(user).await?),
         Err(error) if error.code == Code::Unauthorized => {
             Err(PgError::new(INVALID_PASSWORD, refused))
         }

@@ -7,7 +7,7 @@ use client::{Admin, NewTopic};
 use schema_client::NewSchema;
 use security::Operation;
 use serde_json::{Value as Json, json};
-use sql::{Catalog, CommandPlan, Plan, Registration};
+use sql::{Catalog, CommandPlan, PersistentQuery, Plan, Registration};
 use sql_syntax::{Position, QueryAction, Statement, StatementText};
 use web::Method;
 use wire::{ErrorCode, Str};
@@ -97,10 +97,7 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
         let mut after = snapshot.catalog.clone();
         after.apply(&plan.command, &server.host)?;
         // A property can name a dead letter topic too, not only the statement.
-        let started = after.queries().filter(|query| {
-            snapshot.catalog.query(&query.id).is_none_or(|old| !Arc::ptr_eq(old, query))
-        });
-        for topic in started.flat_map(|query| written_topics(query)) {
+        for topic in started_by(&snapshot.catalog, &after).into_iter().flat_map(written_topics) {
             server.check_writable("write to", topic)?;
             plan.writes.push(topic.clone());
         }
@@ -110,6 +107,9 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
         check_topics(user, &plan).await?;
         let new: Vec<_> =
             after.queries().filter(|it| snapshot.catalog.query(&it.id).is_none()).collect();
+        for query in started_by(&snapshot.catalog, &after) {
+            server.check_author(user, query).await?;
+        }
         if let Err(error) = server.check_no_old_state(&new).await {
             // The topics may be those of another server's statement, which was first.
             if server.commands.latest().await?.version == snapshot.version {
@@ -142,6 +142,14 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
         server.env.sleep(Duration::from_millis(server.env.random().below(1 + 10 * attempt))).await;
     }
     Err(ApiError::new(Code::TooManyRequests, "Other servers keep changing the catalog; try again"))
+}
+
+/// The queries that a change of the catalog creates or replaces.
+fn started_by<'a>(before: &Catalog, after: &'a Catalog) -> Vec<&'a PersistentQuery> {
+    let started = after
+        .queries()
+        .filter(|new| before.query(&new.id).is_none_or(|old| !Arc::ptr_eq(old, new)));
+    started.map(|query| &**query).collect()
 }
 
 fn check_limit(session: &Session, before: &Catalog, after: &Catalog) -> Result<()> {

@@ -2,6 +2,7 @@
 
 mod bearer;
 mod permissions;
+mod tenant_services;
 mod tenants;
 
 use client::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern, Security};

@@ -75,13 +75,14 @@ fn the_console_and_the_rest_proxy_show_a_tenant_its_own_topics() {
         assert_eq!(world.send("rest", ACME, "GET /topics").await.1, r#"["t"]"#);
         let pages = "overview topics topics/t topics/t/settings topics/t/records groups flow brokers \
                      brokers/1/settings mirrors storage history metrics topic-policies access \
-                     assistants registry/subjects moves queues";
+                     assistants registry/subjects moves queues connect/connectors \
+                     sql/query?sql=SHOW%20TOPICS;";
         for page in pages.split(' ') {
             let (status, body) = world.send("console", ACME, &format!("GET /api/{page}")).await;
             let leaks = ["zebra", "globex", "acme."].iter().any(|word| body.contains(word));
             assert!(status == 200 && !leaks, "{page}: {status} {body}");
         }
-        for page in ["tenants", "alerts", "connect/connectors", "sql/query?sql=SHOW%20TOPICS;"] {
+        for page in ["tenants", "alerts"] {
             let (status, body) = world.send("console", ACME, &format!("GET /api/{page}")).await;
             assert!(status == 403 && body.contains("not available to tenants"), "{page}: {body}");
         }
@@ -90,16 +91,5 @@ fn the_console_and_the_rest_proxy_show_a_tenant_its_own_topics() {
             listed.contains("\"name\":\"globex\"") && listed.contains("\"topics\":1"),
             "{listed}"
         );
-    });
-}
-
-#[test]
-fn services_that_act_as_the_node_reject_tenants() {
-    with_tenants(async |world| {
-        let statement = r#"POST /ksql {"ksql":"SHOW TOPICS;"}"#;
-        for (service, request) in [("connect", "GET /connectors"), ("sql", statement)] {
-            let (status, body) = world.send(service, ACME, request).await;
-            assert!(status == 403 && body.contains("users of tenant acme"), "{service}: {body}");
-        }
     });
 }

@@ -1,0 +1,113 @@
+//! The Kafka Connect workers of a node's tenants.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use client::ClientConfig;
+use config::tenant::{CONNECTOR_HOSTS, CONNECTOR_TASKS, service_name, setting_name};
+use connect::{Catalogue, Tenancy, WorkerSettings};
+use env::{AllowedHosts, Env};
+use metadata::{Image, ResourceType};
+use schema_client::SchemaRegistry;
+
+use crate::services::connect_beside::{Beside, WorkerId};
+use crate::services::tenant_instances::TenantService;
+
+/// The settings of the node's worker that those of tenants have too. Others may name secrets.
+const INHERITED: &[&str] = &[
+    "config.storage.replication.factor",
+    "heartbeat.interval.ms",
+    "offset.flush.interval.ms",
+    "offset.flush.timeout.ms",
+    "offset.storage.replication.factor",
+    "rebalance.timeout.ms",
+    "scheduled.rebalance.max.delay.ms",
+    "session.timeout.ms",
+    "status.storage.replication.factor",
+    "task.shutdown.graceful.timeout.ms",
+];
+
+pub(crate) struct ConnectTenants {
+    pub(crate) env: Env,
+    pub(crate) id: WorkerId,
+    /// The settings of the node's worker.
+    pub(crate) of_node: BTreeMap<String, String>,
+    pub(crate) client: ClientConfig,
+    /// The node's own registry, with the node's login.
+    pub(crate) schema_registry: Option<SchemaRegistry>,
+}
+
+/// What the operator allows a tenant's connectors.
+#[derive(PartialEq)]
+pub(crate) struct Limits {
+    hosts: String,
+    tasks_max: u64,
+}
+
+impl TenantService for ConnectTenants {
+    type Instance = Arc<Beside>;
+    type Settings = Limits;
+    const TITLE: &'static str = "Kafka Connect";
+    const TOPIC: &'static str = "_connect-configs";
+
+    fn settings(image: &Image, tenant: &str) -> Limits {
+        let settings = image.configs.of(ResourceType::Broker, "");
+        let text = |key| {
+            let name = setting_name(tenant, key);
+            let given =
+                settings.and_then(|all| all.get(name.as_str())).map(|it| it.trim().to_owned());
+            given
+                .or_else(|| {
+                    Some(config::Value::default_of(config::tenant::row(&name)?)?.to_string())
+                })
+                .unwrap_or_default()
+        };
+        Limits {
+            hosts: text(CONNECTOR_HOSTS),
+            tasks_max: text(CONNECTOR_TASKS).parse().unwrap_or(0),
+        }
+    }
+
+    async fn create(&self, tenant: &str, limits: &Limits) -> Result<Arc<Beside>, String> {
+        let hosts = limits.hosts.parse().unwrap_or_else(|error| {
+            tracing::error!("{} allows no host: {error}", setting_name(tenant, CONNECTOR_HOSTS));
+            AllowedHosts::default()
+        });
+        let mut values = self.of_node.clone();
+        values.retain(|name, _| INHERITED.contains(&name.as_str()));
+        let own = [
+            ("group.id", service_name("_connect", tenant)),
+            ("config.storage.topic", service_name(Self::TOPIC, tenant)),
+            ("offset.storage.topic", service_name("_connect-offsets", tenant)),
+            ("status.storage.topic", service_name("_connect-status", tenant)),
+            ("offset.storage.partitions", "1".to_owned()),
+            ("status.storage.partitions", "1".to_owned()),
+        ];
+        values.extend(own.map(|(name, value)| (name.to_owned(), value)));
+        let adapt = |settings: &mut WorkerSettings| {
+            settings.schema_registry.clone_from(&self.schema_registry);
+            settings.tenancy = Some(Tenancy {
+                name: tenant.to_owned(),
+                tasks_max: limits.tasks_max,
+                is_open: connectors::is_open_to_tenants,
+                check_setting: connectors::check_tenant_setting,
+            });
+        };
+        let plugins = Arc::new(move |env: &Env| catalogue(env, &hosts));
+        Beside::new(&self.env, (&self.id, &self.client), (values, adapt), plugins, None).await
+    }
+
+    async fn resume(&self, worker: &Arc<Beside>) -> Result<(), String> {
+        worker.active().await.map(drop)
+    }
+
+    async fn stop(&self, worker: Arc<Beside>) {
+        worker.leave().await;
+    }
+}
+
+fn catalogue(env: &Env, hosts: &AllowedHosts) -> Catalogue {
+    let mut plugins = connectors::plugins(&env.restricted(hosts.clone(), "tenant.connector.hosts"));
+    plugins.retain(|it| connectors::is_open_to_tenants(it.connector().description().class));
+    Catalogue::new(plugins, &[])
+}

@@ -1,0 +1,119 @@
+//! The SQL servers of a node's tenants.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use client::impersonating;
+use env::{Env, Task};
+use metadata::Image;
+use node::BrokerView;
+use sql_server::{Config, MakeRegistry, Options, SqlServer, TenantNames};
+use web::Authorization;
+
+use crate::services::products::Running;
+use crate::services::tenant_instances::{TenantInstances, TenantService};
+
+/// The beginnings of the node's settings that the servers of tenants have too: limits and tuning.
+/// Others name the node's files and servers.
+const INHERITED: &[&str] = &[
+    "ksql.internal.topic.",
+    "ksql.max.push.queries",
+    "ksql.properties.overrides.denylist",
+    "ksql.query.encrypted.state.",
+    "ksql.query.persistent.active.limit",
+    "ksql.query.pull.",
+    "ksql.query.push.",
+    "ksql.query.retry.",
+    "ksql.server.command.",
+    "ksql.streams.cache.max.bytes.buffering",
+    "ksql.streams.commit.interval.ms",
+    "ksql.streams.fetch.max.bytes",
+    "ksql.streams.max.partition.fetch.bytes",
+    "ksql.streams.num.standby.replicas",
+    "ksql.streams.processing.guarantee",
+    "ksql.streams.replication.factor",
+    "ksql.streams.state.memory.",
+];
+
+/// The settings of a tenant's server, given those of the node. Its queries share one thread.
+pub(crate) fn config<'a>(
+    of_node: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Result<Config, sql_server::StartError> {
+    let inherited = of_node.filter(|(name, _)| INHERITED.iter().any(|it| name.starts_with(it)));
+    Config::new(inherited).map(|(config, _)| config)
+}
+
+pub(crate) struct SqlTenants {
+    pub(crate) env: Env,
+    pub(crate) of_node: SqlServer,
+    /// What the servers of all tenants have in common.
+    pub(crate) options: Options,
+    /// The node's own login for its registry.
+    pub(crate) credentials: Option<Authorization>,
+    /// Where other servers reach this node's.
+    pub(crate) address: Option<(String, u16)>,
+}
+
+impl SqlTenants {
+    /// Lets the node's server hand the users of tenants to their own.
+    pub(crate) fn start(self, view: &BrokerView, running: &mut Running) {
+        let (env, of_node) = (self.env.clone(), self.of_node.clone());
+        let instances = TenantInstances::start(&env, view, self, running);
+        let instances = Arc::downgrade(&instances);
+        of_node.route_tenants(Arc::new(move |tenant| {
+            let instances = instances.upgrade();
+            Box::pin(async move {
+                let instances = instances.ok_or("The server is shutting down")?;
+                Ok(instances.get(&tenant).await?.0.clone())
+            })
+        }));
+    }
+
+    fn state_dirs(&self, tenant: &str) -> Vec<PathBuf> {
+        self.options.state_dirs.iter().map(|dir| dir.join(format!("tenant-{tenant}"))).collect()
+    }
+}
+
+impl TenantService for SqlTenants {
+    type Instance = Arc<(SqlServer, Task<()>)>;
+    type Settings = ();
+    const TITLE: &'static str = "the SQL server";
+    const TOPIC: &'static str = "_sql-commands";
+
+    fn settings(_: &Image, _: &str) {}
+
+    async fn create(&self, tenant: &str, (): &()) -> Result<Self::Instance, String> {
+        let names = TenantNames {
+            command_topic: config::tenant::service_name(Self::TOPIC, tenant),
+            service_user: format!("{tenant}/{}", config::tenant::SERVICE_USER),
+        };
+        let own = self.credentials.as_ref().and_then(|own| impersonating(own, &names.service_user));
+        let of_node = Arc::clone(&self.options.registry);
+        // Without a login it would use the node's.
+        let registry: MakeRegistry = Arc::new(move |env, user| {
+            user.or(own.as_ref()).map_or(Ok(None), |login| of_node(env, Some(login)))
+        });
+        let options =
+            Options { registry, state_dirs: self.state_dirs(tenant), ..self.options.clone() };
+        let server = self.of_node.for_tenant(names, options).map_err(|it| it.to_string())?;
+        let running = self.env.spawn("sql", server.run(self.address.clone()));
+        Ok(Arc::new((server, running)))
+    }
+
+    async fn stop(&self, instance: Self::Instance) {
+        instance.1.abort();
+        instance.0.stop().await;
+    }
+
+    async fn erase(&self, tenant: &str) {
+        let (files, dirs) = (self.env.files().clone(), self.state_dirs(tenant));
+        let erase = move || {
+            for dir in dirs.iter().filter(|dir| files.exists(dir).unwrap_or(false)) {
+                if let Err(error) = files.remove_dir_all(dir) {
+                    tracing::warn!("cannot remove {}: {error}", dir.display());
+                }
+            }
+        };
+        self.env.blocking(erase).await;
+    }
+}

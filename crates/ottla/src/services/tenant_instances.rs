@@ -1,0 +1,200 @@
+//! Runs one more instance of a service for each tenant that uses it.
+//!
+//! An instance starts with the tenant's first request. Once it has created its internal topic, it
+//! runs on every node, and again after a restart, for as long as the tenant is active.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use env::{Env, Instant};
+use metadata::{Image, TenantState};
+use node::BrokerView;
+
+use crate::services::products::Running;
+
+/// An instance without an internal topic is dropped after this time without a request.
+const IDLE_MAX: Duration = Duration::from_mins(10);
+/// While there are instances, how often they are checked without a change of the metadata.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A service that can run for a tenant.
+pub(crate) trait TenantService: Send + Sync + 'static {
+    type Instance: Clone + Send + Sync;
+    /// What it takes from the tenant's settings. The instance restarts when this changes.
+    type Settings: PartialEq + Send + Sync;
+    /// Its name in messages.
+    const TITLE: &'static str;
+    /// The kind of the internal topic that exists once a tenant has stored something.
+    const TOPIC: &'static str;
+
+    fn settings(image: &Image, tenant: &str) -> Self::Settings;
+
+    fn create(
+        &self,
+        tenant: &str,
+        settings: &Self::Settings,
+    ) -> impl Future<Output = Result<Self::Instance, String>> + Send;
+
+    /// Runs what the tenant has stored, unless that runs already.
+    fn resume(&self, _: &Self::Instance) -> impl Future<Output = Result<(), String>> + Send {
+        std::future::ready(Ok(()))
+    }
+
+    fn stop(&self, instance: Self::Instance) -> impl Future<Output = ()> + Send;
+
+    /// Removes the files that this node has for a deleted tenant.
+    fn erase(&self, _: &str) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
+}
+
+struct Entry<S: TenantService> {
+    instance: S::Instance,
+    settings: S::Settings,
+    last_used: Instant,
+}
+
+/// Locked while its instance starts or stops, so that a tenant never has two.
+type Slot<S> = Arc<tokio::sync::Mutex<Option<Entry<S>>>>;
+
+pub(crate) struct TenantInstances<S: TenantService> {
+    env: Env,
+    view: BrokerView,
+    service: S,
+    /// `None` once the node stops.
+    slots: Mutex<Option<BTreeMap<String, Slot<S>>>>,
+}
+
+impl<S: TenantService> TenantInstances<S> {
+    /// Follows the cluster's tenants until `running` stops.
+    pub(crate) fn start(
+        env: &Env,
+        view: &BrokerView,
+        service: S,
+        running: &mut Running,
+    ) -> Arc<Self> {
+        let slots = Mutex::new(Some(BTreeMap::new()));
+        let instances = Arc::new(Self { env: env.clone(), view: view.clone(), service, slots });
+        let stopped = Arc::clone(&instances);
+        running.also(env.spawn("tenant services", Arc::clone(&instances).follow()));
+        running.on_stop(move || stopped.stop());
+        instances
+    }
+
+    /// Returns the instance of a tenant, for a request of one of its users.
+    pub(crate) async fn get(&self, tenant: &str) -> Result<S::Instance, String> {
+        let slot = self.slot(tenant).ok_or("the node is shutting down")?;
+        let mut slot = slot.lock().await;
+        self.settle(tenant, &mut slot, true).await?;
+        let entry = slot.as_ref().ok_or_else(|| format!("tenant {tenant} is not active"))?;
+        Ok(entry.instance.clone())
+    }
+
+    /// Returns an instance only if it exists: the request may come from anybody.
+    pub(crate) async fn existing(&self, tenant: &str) -> Option<S::Instance> {
+        let slot = self.with_slots(|slots| slots.get(tenant).cloned())??;
+        slot.lock().await.as_ref().map(|entry| entry.instance.clone())
+    }
+
+    /// Stops all instances at the same time.
+    async fn stop(self: Arc<Self>) {
+        let slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let stop = |slot: Slot<S>| {
+            let own = Arc::clone(&self);
+            self.env.spawn("tenant service", async move {
+                if let Some(entry) = slot.lock().await.take() {
+                    own.service.stop(entry.instance).await;
+                }
+            })
+        };
+        for task in slots.unwrap_or_default().into_values().map(stop).collect::<Vec<_>>() {
+            _ = task.await;
+        }
+    }
+
+    fn with_slots<T>(&self, look: impl FnOnce(&mut BTreeMap<String, Slot<S>>) -> T) -> Option<T> {
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner).as_mut().map(look)
+    }
+
+    fn slot(&self, tenant: &str) -> Option<Slot<S>> {
+        self.with_slots(|slots| Arc::clone(slots.entry(tenant.to_owned()).or_default()))
+    }
+
+    fn has_topic(image: &Image, tenant: &str) -> bool {
+        image.topics.by_name(&config::tenant::service_name(S::TOPIC, tenant)).is_some()
+    }
+
+    /// Stops, creates or keeps the instance of a tenant. Returns whether it has stored anything.
+    async fn settle(
+        &self,
+        tenant: &str,
+        slot: &mut Option<Entry<S>>,
+        is_requested: bool,
+    ) -> Result<bool, String> {
+        let Some(image) = self.view.image() else { return Ok(false) };
+        let (has_topic, now) = (Self::has_topic(&image, tenant), self.env.now());
+        let is_recent = |it: &Entry<S>| now.saturating_duration_since(it.last_used) < IDLE_MAX;
+        let is_wanted = image.tenants.get(tenant).is_some_and(|it| it.is_active())
+            && (is_requested || has_topic || slot.as_ref().is_some_and(is_recent));
+        let settings = S::settings(&image, tenant);
+        if let Some(entry) = slot.take_if(|entry| !is_wanted || entry.settings != settings) {
+            self.service.stop(entry.instance).await;
+        }
+        match slot {
+            Some(entry) if is_requested => entry.last_used = now,
+            None if is_wanted => {
+                let instance = self.service.create(tenant, &settings).await?;
+                *slot = Some(Entry { instance, settings, last_used: now });
+            }
+            _ => {}
+        }
+        Ok(has_topic)
+    }
+
+    async fn follow(self: Arc<Self>) {
+        let (mut changes, mut erased) = (self.view.changes.clone(), Vec::new());
+        while let Some(image) = self.view.image() {
+            let is_empty = |slot: &Slot<S>| slot.try_lock().is_ok_and(|it| it.is_none());
+            self.with_slots(|all| all.retain(|_, it| Arc::strong_count(it) > 1 || !is_empty(it)));
+            let mut due: Vec<String> =
+                self.with_slots(|all| all.keys().cloned().collect()).unwrap_or_default();
+            for tenant in image.tenants.iter() {
+                let is_running = self.with_slots(|all| all.contains_key(&*tenant.name));
+                if is_running != Some(false) {
+                    continue;
+                }
+                if tenant.is_active() && Self::has_topic(&image, &tenant.name) {
+                    due.push(tenant.name.to_string());
+                } else if tenant.state == TenantState::Deleted && !erased.contains(&tenant.name) {
+                    self.service.erase(&tenant.name).await;
+                    erased.push(tenant.name.clone());
+                }
+            }
+            drop(image);
+            let has_instances = !due.is_empty();
+            due.into_iter().for_each(|tenant| self.check(tenant));
+            tokio::select! {
+                biased;
+                changed = changes.changed() => if changed.is_err() { return },
+                () = self.env.sleep(CHECK_INTERVAL), if has_instances => {}
+            }
+        }
+    }
+
+    /// Settles a tenant in the background, so that a slow one delays no other.
+    fn check(self: &Arc<Self>, tenant: String) {
+        let Some(Ok(mut slot)) = self.slot(&tenant).map(|it| it.try_lock_owned()) else { return };
+        let own = Arc::clone(self);
+        drop(self.env.spawn("tenant service", async move {
+            let settled = own.settle(&tenant, &mut slot, false).await;
+            let started = match (settled, slot.as_ref()) {
+                (Ok(true), Some(entry)) => own.service.resume(&entry.instance).await,
+                (settled, _) => settled.map(drop),
+            };
+            if let Err(error) = started {
+                tracing::error!("cannot start {} of tenant {tenant}: {error}", S::TITLE);
+            }
+        }));
+    }
+}
