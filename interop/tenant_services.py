@@ -20,6 +20,7 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
@@ -55,21 +56,37 @@ class Rig:
         self.ports = [{service: nodes.free_port() for service in SETTINGS} for _ in self.nodes]
         self.passwords = {"node": "pw"}
         (folder / "secret.properties").write_text("password=of-the-node\n")
-        (folder / "node").write_text(f'security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={PLAIN} username=node password=pw;\n')
+        (folder / "node").write_text(
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
+            f"sasl.jaas.config={PLAIN} username=node password=pw;\n"
+        )
         controller = f"127.0.0.1:{self.nodes[0].controller_port}"
         for index, node in enumerate(self.nodes):
             node.settings = {
-                "node.id": index + 1, "process.roles": "broker" if index else "broker,controller", "controller.quorum.voters": f"1@{controller}",
+                "node.id": index + 1,
+                "process.roles": "broker" if index else "broker,controller",
+                "controller.quorum.voters": f"1@{controller}",
                 "listeners": f"LOGIN://{node.bootstrap}" + ("" if index else f",CONTROLLER://{controller}"),
-                "listener.security.protocol.map": "LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "inter.broker.listener.name": "LOGIN",
-                "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+                "listener.security.protocol.map": "LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+                "inter.broker.listener.name": "LOGIN",
+                "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512",
+                "sasl.mechanism.inter.broker.protocol": "PLAIN",
                 "listener.name.login.plain.sasl.jaas.config": f"{PLAIN} username=node password=pw user_node=pw;",
-                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:node;User:ANONYMOUS",
-                "connect.config.providers": "file", "connect.config.providers.file.class": "FileConfigProvider",
-                "connect.offset.flush.interval.ms": 500, "connect.scheduled.rebalance.max.delay.ms": 0,
-                "ksql.query.retry.backoff.initial.ms": 1000, "ksql.query.retry.backoff.max.ms": 2000, "ksql.streams.commit.interval.ms": 200,
-                "rest.proxy.listeners": " ", "amqp.listeners": " ",
-                **{f"{SETTINGS[service]}.listeners": f"http://127.0.0.1:{port}" for service, port in self.ports[index].items()},
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "super.users": "User:node;User:ANONYMOUS",
+                "connect.config.providers": "file",
+                "connect.config.providers.file.class": "FileConfigProvider",
+                "connect.offset.flush.interval.ms": 500,
+                "connect.scheduled.rebalance.max.delay.ms": 0,
+                "ksql.query.retry.backoff.initial.ms": 1000,
+                "ksql.query.retry.backoff.max.ms": 2000,
+                "ksql.streams.commit.interval.ms": 200,
+                "rest.proxy.listeners": " ",
+                "amqp.listeners": " ",
+                **{
+                    f"{SETTINGS[service]}.listeners": f"http://127.0.0.1:{port}"
+                    for service, port in self.ports[index].items()
+                },
             }
 
     def start(self) -> None:
@@ -98,8 +115,12 @@ class Rig:
     def ask(self, user: str, service: str, request: str, body: object = None, node: int = 0) -> tuple[int, Any]:
         method, path = request.split()
         login = base64.b64encode(f"{user}:{self.passwords[user]}".encode()).decode()
-        sent = urllib.request.Request(f"http://127.0.0.1:{self.ports[node][service]}{path}", None if body is None else json.dumps(body).encode(),
-                                      {"Authorization": f"Basic {login}", "Content-Type": "application/json"}, method=method)
+        sent = urllib.request.Request(
+            f"http://127.0.0.1:{self.ports[node][service]}{path}",
+            None if body is None else json.dumps(body).encode(),
+            {"Authorization": f"Basic {login}", "Content-Type": "application/json"},
+            method=method,
+        )
         try:
             response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sent, timeout=120)
         except urllib.error.HTTPError as error:
@@ -110,42 +131,98 @@ class Rig:
         except ValueError:
             return response.status, text
 
-    def expect(self, status: int, text: str, user: str, service: str, request: str, body: object = None, node: int = 0) -> Any:
+    def expect(
+        self, status: int, text: str, user: str, service: str, request: str, body: object = None, node: int = 0
+    ) -> Any:
         for _ in range(60):
             found = self.ask(user, service, request, body, node)
             # Workers answer 409 during a rebalance.
             if found[0] != 409:
                 break
             time.sleep(0.5)
-        assert found[0] == status and text in str(found[1]), f"{user}: {request} {body}: expected {status} {text!r}, got {found}"
+        assert found[0] == status and text in str(found[1]), (
+            f"{user}: {request} {body}: expected {status} {text!r}, got {found}"
+        )
         return found[1]
 
     def sql(self, user: str, text: str, status: int = 200, expected: str = "", node: int = 0) -> Any:
-        return self.expect(status, expected, user, "sql", "POST /ksql", {"ksql": text, "streamsProperties": {"auto.offset.reset": "earliest"}}, node)
+        return self.expect(
+            status,
+            expected,
+            user,
+            "sql",
+            "POST /ksql",
+            {"ksql": text, "streamsProperties": {"auto.offset.reset": "earliest"}},
+            node,
+        )
 
     def psql(self, database: str, text: str) -> list[str]:
-        line = ["psql", "-h", "127.0.0.1", "-p", str(self.database.port), "-U", "postgres", "-d", database, "-qAtc", text]
+        line = [
+            "psql",
+            "-h",
+            "127.0.0.1",
+            "-p",
+            str(self.database.port),
+            "-U",
+            "postgres",
+            "-d",
+            database,
+            "-qAtc",
+            text,
+        ]
         return subprocess.run(line, capture_output=True, text=True, check=False).stdout.split()
 
     def jdbc(self, tenant: str, kind: str) -> dict[str, str]:
-        own = {"table.whitelist": "orders", "mode": "incrementing", "incrementing.column.name": "id", "topic.prefix": "team.", "poll.interval.ms": "300"}
+        own = {
+            "table.whitelist": "orders",
+            "mode": "incrementing",
+            "incrementing.column.name": "id",
+            "topic.prefix": "team.",
+            "poll.interval.ms": "300",
+        }
         if kind == "Sink":
-            own = {"topics": "team.loud", "table.name.format": "copy", "auto.create": "true", "consumer.override.group.id": "team.sink"}
+            own = {
+                "topics": "team.loud",
+                "table.name.format": "copy",
+                "auto.create": "true",
+                "consumer.override.group.id": "team.sink",
+            }
         url = f"jdbc:postgresql://127.0.0.1:{self.database.port}/{tenant}"
-        return {"connector.class": f"io.confluent.connect.jdbc.Jdbc{kind}Connector", "connection.url": url, "connection.user": "postgres", **AVRO, **own}
+        return {
+            "connector.class": f"io.confluent.connect.jdbc.Jdbc{kind}Connector",
+            "connection.url": url,
+            "connection.user": "postgres",
+            **AVRO,
+            **own,
+        }
 
     def insert(self, tenant: str, word: str) -> None:
         self.psql(tenant, f"INSERT INTO orders (item) VALUES ('{tenant}-{word}')")
 
     def copied(self, tenant: str, *words: str) -> None:
         expected = {f"{tenant}-{word}".upper() for word in words}
-        wait(f"{tenant} has copied exactly {words}", lambda: set(self.psql(tenant, 'SELECT "ITEM" FROM copy')) == expected)
+        wait(
+            f"{tenant} has copied exactly {words}",
+            lambda: set(self.psql(tenant, 'SELECT "ITEM" FROM copy')) == expected,
+        )
+
+    def has_schema(self, user: str) -> bool:
+        return bool(self.ask(user, "schemas", "GET /subjects")[1] == ["team.orders-value"])
+
+    def delete(self, tenant: str) -> bool:
+        """It fails until the sessions of the tenant's consumers have expired."""
+        return "failed" not in self.command("node", "tenant", "delete", tenant, "--with-topics")
 
     def task(self, tenant: str, connector: str) -> str:
         return str(self.ask(f"{tenant}/admin", "connect", f"GET /connectors/{connector}/status")[1])
 
     def client(self) -> contextlib.closing[Consumer]:
-        login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "node", "sasl.password": "pw"}
+        login = {
+            "security.protocol": "SASL_PLAINTEXT",
+            "sasl.mechanism": "PLAIN",
+            "sasl.username": "node",
+            "sasl.password": "pw",
+        }
         return contextlib.closing(Consumer({"bootstrap.servers": self.nodes[0].bootstrap, "group.id": "test", **login}))
 
     def topics(self) -> str:
@@ -159,11 +236,24 @@ class Rig:
 
     def threads(self) -> int:
         """Those of Kafka Connect's workers and tasks."""
-        tasks = [task for node in self.nodes if node.process for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()]
-        return sum(subprocess.run(["cat", task / "comm"], capture_output=True, check=False).stdout.startswith(b"connect") for task in tasks)
+        tasks = [
+            task
+            for node in self.nodes
+            if node.process
+            for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
+        ]
+        return sum(
+            subprocess.run(["cat", task / "comm"], capture_output=True, check=False).stdout.startswith(b"connect")
+            for task in tasks
+        )
 
     def connections(self, tenant: str) -> int:
-        return int(self.psql("postgres", f"SELECT count(*) FROM pg_stat_activity WHERE datname = '{tenant}' AND application_name = 'ottla'")[0])
+        return int(
+            self.psql(
+                "postgres",
+                f"SELECT count(*) FROM pg_stat_activity WHERE datname = '{tenant}' AND application_name = 'ottla'",
+            )[0]
+        )
 
 
 def pipelines(rig: Rig) -> None:
@@ -180,31 +270,61 @@ def pipelines(rig: Rig) -> None:
     assert rig.threads() == 0 and ".tenant." not in rig.topics(), "reading starts something"
     for node, tenant in enumerate(TENANTS):
         ann = f"{tenant}/ann"
-        rig.expect(400, "is not in tenant.connector.hosts", ann, "connect", "PUT /connectors/in/config", rig.jdbc(tenant, "Source"), node)
+        rig.expect(
+            400,
+            "is not in tenant.connector.hosts",
+            ann,
+            "connect",
+            "PUT /connectors/in/config",
+            rig.jdbc(tenant, "Source"),
+            node,
+        )
         printed = rig.command("node", "tenant", "set", tenant, "--connector-hosts", f"127.0.0.1:{rig.database.port}")
         assert "changed" in printed, printed
         rig.command(ann, "topic", "create", "team.orders", "--partitions", 4)
         time.sleep(1)
-        rig.expect(201, "'ottla.owner': 'ann'", ann, "connect", "PUT /connectors/in/config", rig.jdbc(tenant, "Source"), node)
-        wait(f"{tenant} has its schema", lambda user=ann: rig.ask(user, "schemas", "GET /subjects")[1] == ["team.orders-value"])
-        rig.sql(ann, "CREATE STREAM orders WITH (KAFKA_TOPIC='team.orders', VALUE_FORMAT='AVRO');"
-                     "CREATE STREAM loud WITH (KAFKA_TOPIC='team.loud') AS SELECT UCASE(item) AS item FROM orders;"
-                     "CREATE TABLE counts WITH (KAFKA_TOPIC='team.counts') AS SELECT item, COUNT(*) AS n FROM orders GROUP BY item;", node=node)
+        rig.expect(
+            201, "'ottla.owner': 'ann'", ann, "connect", "PUT /connectors/in/config", rig.jdbc(tenant, "Source"), node
+        )
+        wait(f"{tenant} has its schema", partial(rig.has_schema, ann))
+        rig.sql(
+            ann,
+            "CREATE STREAM orders WITH (KAFKA_TOPIC='team.orders', VALUE_FORMAT='AVRO');"
+            "CREATE STREAM loud WITH (KAFKA_TOPIC='team.loud') AS SELECT UCASE(item) AS item FROM orders;"
+            "CREATE TABLE counts WITH (KAFKA_TOPIC='team.counts') "
+            "AS SELECT item, COUNT(*) AS n FROM orders GROUP BY item;",
+            node=node,
+        )
         rig.expect(201, "", ann, "connect", "PUT /connectors/out/config", rig.jdbc(tenant, "Sink"), 1 - node)
     for tenant in TENANTS:
         rig.copied(tenant, "a")
         for node in (0, 1):
+
             def pulled(tenant: str = tenant, node: int = node) -> bool:
                 rows = str(rig.ask(f"{tenant}/ann", "sql", "POST /query", {"ksql": "SELECT * FROM counts;"}, node))
                 return re.findall(r"\w+-a\b", rows) == [f"{tenant}-a"]
+
             wait(f"node {node} answers a pull query of {tenant}", pulled)
-    workers = {found for tenant in TENANTS for name in ("in", "out") for found in re.findall(r"127.0.0.1:\d+", rig.task(tenant, name))}
+    workers = {
+        found
+        for tenant in TENANTS
+        for name in ("in", "out")
+        for found in re.findall(r"127.0.0.1:\d+", rig.task(tenant, name))
+    }
     assert len(workers) == 2, f"only {workers} run connectors"
 
 
 def captured(rig: Rig) -> None:
-    config = {**rig.database.connector("team.cdc", ""), "database.dbname": "globex", "slot.name": "cdc", "table.include.list": "public.orders",
-              "publication.name": "cdc", "slot.drop.on.stop": "true", "transforms": "flat", "transforms.flat.type": "ExtractNewRecordState"}
+    config = {
+        **rig.database.connector("team.cdc", ""),
+        "database.dbname": "globex",
+        "slot.name": "cdc",
+        "table.include.list": "public.orders",
+        "publication.name": "cdc",
+        "slot.drop.on.stop": "true",
+        "transforms": "flat",
+        "transforms.flat.type": "ExtractNewRecordState",
+    }
     rig.expect(201, "", "globex/ann", "connect", "PUT /connectors/cdc/config", config)
     topic = "globex.team.cdc.public.orders"
     wait("CDC writes into its tenant", lambda: topic in rig.topics() and rig.records(topic) == 1)
@@ -212,14 +332,27 @@ def captured(rig: Rig) -> None:
 
 
 def isolation(rig: Rig) -> None:
-    assert rig.expect(200, "", "node", "connect", "GET /connectors") == [] and "ORDERS" not in str(rig.sql("node", "SHOW STREAMS;"))
-    shown = str(rig.sql("acme/admin", "SHOW ALL TOPICS; SHOW PROPERTIES; SHOW QUERIES EXTENDED; SHOW CONNECTORS;", expected="'name': 'out'"))
+    assert rig.expect(200, "", "node", "connect", "GET /connectors") == [] and "ORDERS" not in str(
+        rig.sql("node", "SHOW STREAMS;")
+    )
+    shown = str(
+        rig.sql(
+            "acme/admin",
+            "SHOW ALL TOPICS; SHOW PROPERTIES; SHOW QUERIES EXTENDED; SHOW CONNECTORS;",
+            expected="'name': 'out'",
+        )
+    )
     assert not any(word in shown for word in ("globex", "acme.", ".tenant.", str(rig.folder))), shown
     rig.expect(200, "out", "acme/ann", "console", "GET /api/connect/connectors")
     rig.expect(200, "LOUD", "acme/ann", "console", "GET /api/sql/query?sql=SHOW%20STREAMS;")
     for node in (0, 1):
         assert rig.expect(200, "", "acme/bob", "connect", "GET /connectors?expand=info", node=node) == {}
-        for request in ("GET /connectors/in", "GET /connectors/in/tasks", "DELETE /connectors/in", "PATCH /connectors/in/config"):
+        for request in (
+            "GET /connectors/in",
+            "GET /connectors/in/tasks",
+            "DELETE /connectors/in",
+            "PATCH /connectors/in/config",
+        ):
             rig.expect(403, "belongs to another user", "acme/bob", "connect", request, {}, node)
     sink = {**rig.jdbc("acme", "Sink"), "table.name.format": "bobs", "consumer.override.group.id": "bob.sink"}
     rig.expect(403, "ottla.owner", "acme/bob", "connect", "PUT /connectors/bobs/config", {**sink, "ottla.owner": "ann"})
@@ -227,7 +360,12 @@ def isolation(rig: Rig) -> None:
     wait("a connector lacks what its owner lacks", lambda: "authoriz" in rig.task("acme", "bobs").lower())
     assert rig.psql("acme", "SELECT count(*) FROM bobs") == []
     rig.expect(204, "", "acme/admin", "connect", "DELETE /connectors/bobs")
-    rig.sql("acme/bob", "CREATE STREAM mine WITH (KAFKA_TOPIC='bob.mine') AS SELECT * FROM orders;", 403, "Authorization denied")
+    rig.sql(
+        "acme/bob",
+        "CREATE STREAM mine WITH (KAFKA_TOPIC='bob.mine') AS SELECT * FROM orders;",
+        403,
+        "Authorization denied",
+    )
 
 
 def rejected(rig: Rig) -> None:
@@ -247,37 +385,87 @@ def rejected(rig: Rig) -> None:
     mock = ThreadingHTTPServer(("127.0.0.1", 0), Mock)
     threading.Thread(target=mock.serve_forever, daemon=True).start()
     file, address, sink = rig.folder / "secret.properties", f"127.0.0.1:{mock.server_port}", rig.jdbc("acme", "Sink")
-    http = {"connector.class": "io.aiven.kafka.connect.http.HttpSinkConnector", "topics": "team.loud", "http.url": f"http://{address}/",
-            "http.authorization.type": "none", "max.retries": "0", **AVRO}
-    cases = [(sink, name, value) for name, value in (
-        ("connection.url", f"jdbc:sqlite:{rig.folder}/x.db"), ("connection.url", f"jdbc:mysql://{address}/x"),
-        ("connection.url", f"{sink['connection.url']}?sslmode=verify-ca&sslrootcert={file}"),
-        ("connection.password", f"${{file:{file}:password}}"), ("connection.password", "${service:main:password}"), ("service", "main"),
-        ("value.converter.schema.registry.url", f"http://{address}"), ("value.converter.schema.registry.ssl.keystore.location", str(file)),
-        ("consumer.override.bootstrap.servers", address), ("consumer.override.sasl.jaas.config", "x"),
-        ("producer.override.security.protocol", "PLAINTEXT"), ("admin.override.ssl.truststore.location", str(file)),
-    )] + [(http, name, str(file)) for name in ("ssl.truststore.location", "ssl.keystore.location", "http.ssl.truststore.location")]
-    cases += [({**rig.database.connector("cdc", ""), "slot.name": "x"}, f"database.ssl{name}", str(file)) for name in ("rootcert", "cert", "key")]
+    http = {
+        "connector.class": "io.aiven.kafka.connect.http.HttpSinkConnector",
+        "topics": "team.loud",
+        "http.url": f"http://{address}/",
+        "http.authorization.type": "none",
+        "max.retries": "0",
+        **AVRO,
+    }
+    cases = [
+        (sink, name, value)
+        for name, value in (
+            ("connection.url", f"jdbc:sqlite:{rig.folder}/x.db"),
+            ("connection.url", f"jdbc:mysql://{address}/x"),
+            ("connection.url", f"{sink['connection.url']}?sslmode=verify-ca&sslrootcert={file}"),
+            ("connection.password", f"${{file:{file}:password}}"),
+            ("connection.password", "${service:main:password}"),
+            ("service", "main"),
+            ("value.converter.schema.registry.url", f"http://{address}"),
+            ("value.converter.schema.registry.ssl.keystore.location", str(file)),
+            ("consumer.override.bootstrap.servers", address),
+            ("consumer.override.sasl.jaas.config", "x"),
+            ("producer.override.security.protocol", "PLAINTEXT"),
+            ("admin.override.ssl.truststore.location", str(file)),
+        )
+    ] + [
+        (http, name, str(file))
+        for name in ("ssl.truststore.location", "ssl.keystore.location", "http.ssl.truststore.location")
+    ]
+    cases += [
+        ({**rig.database.connector("cdc", ""), "slot.name": "x"}, f"database.ssl{name}", str(file))
+        for name in ("rootcert", "cert", "key")
+    ]
     for config, name, value in cases:
         plugin = f"PUT /connector-plugins/{config['connector.class']}/config"
         for request in ("PUT /connectors/x/config", f"{plugin}/validate", f"{plugin}/test"):
-            found = rig.expect(400, "not available to tenants", "acme/admin", "connect", request, {**config, name: value})
+            found = rig.expect(
+                400, "not available to tenants", "acme/admin", "connect", request, {**config, name: value}
+            )
             assert found["message"].startswith(name), found
     closed = {plugin["class"] for plugin in rig.ask("node", "connect", "GET /connector-plugins")[1]}
     closed -= {plugin["class"] for plugin in rig.ask("acme/admin", "connect", "GET /connector-plugins")[1]}
-    assert all(any(word in name for name in closed) for word in ("FileStream", "SpoolDir", "Syslog", "S3", "Mirror")), closed
+    assert all(any(word in name for name in closed) for word in ("FileStream", "SpoolDir", "Syslog", "S3", "Mirror")), (
+        closed
+    )
     for name in closed:
-        rig.expect(400, "Failed to find any class", "acme/admin", "connect", "PUT /connectors/x/config", {"connector.class": name})
-    rig.expect(400, "max.connector.tasks=20", "acme/admin", "connect", "PUT /connectors/x/config", {**sink, "tasks.max": "19"})
+        rig.expect(
+            400,
+            "Failed to find any class",
+            "acme/admin",
+            "connect",
+            "PUT /connectors/x/config",
+            {"connector.class": name},
+        )
+    rig.expect(
+        400, "max.connector.tasks=20", "acme/admin", "connect", "PUT /connectors/x/config", {**sink, "tasks.max": "19"}
+    )
     rig.expect(403, "", "acme/admin", "connect", "GET /admin/loggers")
-    for name in ("ksql.streams.state.dir", "ksql.extension.dir", "ksql.streams.bootstrap.servers", "ksql.schema.registry.url", "ksql.connect.url"):
-        rig.expect(400, name, "acme/admin", "sql", "POST /ksql", {"ksql": "SHOW STREAMS;", "streamsProperties": {name: str(file)}})
+    for name in (
+        "ksql.streams.state.dir",
+        "ksql.extension.dir",
+        "ksql.streams.bootstrap.servers",
+        "ksql.schema.registry.url",
+        "ksql.connect.url",
+    ):
+        rig.expect(
+            400,
+            name,
+            "acme/admin",
+            "sql",
+            "POST /ksql",
+            {"ksql": "SHOW STREAMS;", "streamsProperties": {name: str(file)}},
+        )
         rig.sql("acme/admin", f"ALTER SYSTEM '{name}'='{file}';", 400, name)
     rig.sql("acme/admin", f"RUN SCRIPT '{file}';", 400)
     rig.sql("acme/admin", "INSERT INTO loud WITH (QUERY_ID='../x') SELECT item FROM orders;", 400)
     print(f"ok: {len(cases)} settings and {len(closed)} connector classes are rejected")
     rig.expect(201, "", "acme/admin", "connect", "PUT /connectors/hook/config", http)
-    wait("a sink does not get to a host that is not allowed", lambda: "is not in tenant.connector.hosts" in rig.task("acme", "hook"))
+    wait(
+        "a sink does not get to a host that is not allowed",
+        lambda: "is not in tenant.connector.hosts" in rig.task("acme", "hook"),
+    )
     assert not hits and not (rig.folder / "x.db").exists()
     rig.command("node", "tenant", "set", "acme", "--connector-hosts", f"127.0.0.1:{rig.database.port},{address}")
     wait("it does once the host is allowed", lambda: any("ACME-A" in hit for hit in hits))
@@ -296,12 +484,19 @@ def lifecycle(rig: Rig) -> None:
     rig.command("node", "tenant", "suspend", "globex")
     wait("a suspended tenant's connectors stop", lambda: rig.connections("globex") == 0)
     rig.insert("globex", "c")
-    wait("its users are rejected", lambda: all(rig.ask("globex/ann", *it)[0] == 401 for it in (("connect", "GET /connectors"), ("sql", "GET /info"))))
+    wait(
+        "its users are rejected",
+        lambda: all(
+            rig.ask("globex/ann", *it)[0] == 401 for it in (("connect", "GET /connectors"), ("sql", "GET /info"))
+        ),
+    )
     rig.command("node", "tenant", "resume", "globex")
     rig.command("acme/admin", "user", "delete", "ann")
     wait("a deleted owner's tasks fail", lambda: all("FAILED" in rig.task("acme", name) for name in ("in", "out")))
     wait("and so do its queries", lambda: "RUNNING" not in str(rig.sql("acme/admin", "SHOW QUERIES;")))
-    rig.expect(400, "does not exist", "acme/admin", "connect", "PATCH /connectors/in/config", {"poll.interval.ms": "301"})
+    rig.expect(
+        400, "does not exist", "acme/admin", "connect", "PATCH /connectors/in/config", {"poll.interval.ms": "301"}
+    )
     read, written = rig.records("acme.team.orders"), rig.records("acme.team.loud")
     rig.insert("acme", "c")
     rig.expect(200, "", "acme/admin", "connect", "PATCH /connectors/in/config", {"ottla.owner": "admin"})
@@ -310,8 +505,11 @@ def lifecycle(rig: Rig) -> None:
     time.sleep(3)
     assert rig.records("acme.team.loud") == written, "the query of a deleted author runs"
     for tenant in TENANTS:
-        wait(f"{tenant} is deleted", lambda name=tenant: "failed" not in rig.command("node", "tenant", "delete", name, "--with-topics"))
-    wait("no thread, connection or state is left", lambda: rig.threads() + rig.connections("acme") + len(list(rig.folder.glob("*/data-sql/tenant-*"))) == 0)
+        wait(f"{tenant} is deleted", partial(rig.delete, tenant))
+    wait(
+        "no thread, connection or state is left",
+        lambda: rig.threads() + rig.connections("acme") + len(list(rig.folder.glob("*/data-sql/tenant-*"))) == 0,
+    )
     assert not any(tenant in rig.topics() for tenant in TENANTS), rig.topics()
 
 
