@@ -113,6 +113,28 @@ fn a_redrive_moves_dead_letters_back_and_stops_at_a_foreign_record() {
 }
 
 #[test]
+fn a_redrive_stops_when_another_one_deletes_its_dead_letters() {
+    run(10, 1, async |world| {
+        let admin = &world.admin;
+        world.create("jobs", OWN, changes(&[("queue.ttl.ms", "0")])).await.expect("a queue");
+        world.produce("jobs", 0..1_500, 1).await;
+        world.settle("jobs", 0, 1_500).await;
+        let (queue, off) = (world.queue("jobs").await, changes(&[("queue.ttl.ms", "-1")]));
+        queue_admin::update(admin, &queue, off).await.expect("an update");
+        world.admin.cluster().env().sleep(SECOND).await;
+        let plan = Redrive::plan(admin, &queue, None).await.expect("a plan");
+        let later = async {
+            admin.cluster().env().sleep(Duration::from_millis(5)).await;
+            plan.execute(admin).await
+        };
+        let (first, second) = tokio::join!(plan.execute(admin), later);
+        assert!(first.is_err() || second.is_err(), "{first:?} {second:?}");
+        let queue = world.queue("jobs").await;
+        assert!(queue.depth < Some(3_000), "{:?}", queue.depth);
+    });
+}
+
+#[test]
 fn queues_that_share_a_topic_never_delete_its_records() {
     run(3, 1, async |world| {
         let admin = &world.admin;
@@ -136,6 +158,40 @@ fn queues_that_share_a_topic_never_delete_its_records() {
         let queues = queue_admin::list(admin).await.expect("a list");
         let depths: Vec<_> = queues.iter().map(|it| (it.name.as_str(), it.depth)).collect();
         assert_eq!(depths, [("all", Some(7)), ("new", Some(2))]);
+    });
+}
+
+#[test]
+fn contradictory_settings_and_missing_topics_are_warned_of() {
+    run(8, 1, async |world| {
+        let own = Source::NewTopic { partitions: None, retention_ms: None };
+        world.create("jobs", own, Changes::new()).await.expect("a queue");
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(world.queue("jobs").await.warnings, [""; 0]);
+        let short = Source::NewTopic { partitions: None, retention_ms: Some(5_000) };
+        let late = changes(&[("queue.delay.ms", "9000"), ("queue.ttl.ms", "8000")]);
+        world.create("late", short, late).await.expect("a queue");
+        world.admin.delete_topics(&["dlq.late".into()]).await.expect("a deletion");
+        world.until("three warnings", async || world.queue("late").await.warnings.len() == 3).await;
+        let all = world.queue("late").await.warnings.join("\n");
+        for part in ["expire before", "before they are due", "topic dlq.late does not exist"] {
+            assert!(all.contains(part), "{all}");
+        }
+    });
+}
+
+#[test]
+fn a_queue_whose_group_is_deleted_starts_again_at_its_earliest_record() {
+    run(9, 1, async |world| {
+        let kept = Source::NewTopic { partitions: Some(1), retention_ms: Some(3_600_000) };
+        world.create("orders", kept, Changes::new()).await.expect("a queue");
+        world.create("billing", existing("orders", false), Changes::new()).await.expect("a queue");
+        world.produce("orders", 0..2, 1).await;
+        world.settle("billing", 2, 0).await;
+        world.admin.delete_group(&"billing".into()).await.expect("a deletion");
+        assert_eq!(world.queue("billing").await.depth, Some(2));
+        world.admin.cluster().env().sleep(std::time::Duration::from_secs(30)).await;
+        world.settle("billing", 2, 0).await;
     });
 }
 

@@ -9,7 +9,7 @@ use wire::Str;
 
 use crate::push::{PUSH_CLIENT_ID, Push, push_statuses};
 use crate::settings::{self, GROUP_RESOURCE, Settings, is_amqp};
-use crate::{Error, reader};
+use crate::{Error, reader, warnings};
 
 /// Queues that are described at the same time.
 const CONCURRENCY: usize = 16;
@@ -35,6 +35,8 @@ pub struct Queue {
     pub settings: Settings,
     /// What could not be read.
     pub errors: Vec<String>,
+    /// What loses or holds up records. Only [`describe`] looks for it.
+    pub warnings: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -110,6 +112,8 @@ pub fn describe<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Que
             measure(admin, group, settings.unwrap_or_else(|| Ok(Settings::default()))).await;
         let mut queue = found.ok_or_else(|| Error::NotFound(name.to_owned()))?;
         add_push_statuses(admin, std::slice::from_mut(&mut queue)).await?;
+        queue.warnings = warnings::of_settings(&queue.settings);
+        queue.warnings.append(&mut warnings::of_topics(admin, &queue).await);
         Ok(queue)
     })
 }

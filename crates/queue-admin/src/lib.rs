@@ -13,6 +13,7 @@ mod push;
 mod reader;
 mod redrive;
 mod settings;
+mod warnings;
 
 pub use create::{NewQueue, Source, create, update};
 pub use delete::Deletion;

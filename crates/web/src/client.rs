@@ -192,6 +192,7 @@ pub struct Client {
 /// A connection. It makes progress only while somebody waits for it.
 #[derive(Debug)]
 struct Open {
+    is_used: bool,
     sender: http1::SendRequest<Full>,
     driver: Driver,
 }
@@ -251,7 +252,7 @@ impl Client {
         let connection = Connection::new(halves, Arc::default());
         let (sender, driver) =
             http1::handshake(connection).await.map_err(|error| broken(&self.host, &error))?;
-        self.open = Some(Open { sender, driver: Some(Box::pin(driver)) });
+        self.open = Some(Open { sender, driver: Some(Box::pin(driver)), is_used: false });
         Ok(())
     }
 
@@ -344,12 +345,13 @@ impl Client {
     ) -> Result<(Open, hyper::Response<Incoming>), Unreachable> {
         loop {
             let request = self.request(outgoing)?;
-            let was_open = self.open.is_some();
             self.connect().await?;
             let Some(mut open) = self.open.take() else { continue };
+            let was_used = std::mem::replace(&mut open.is_used, true);
             match drive(&mut open.driver, open.sender.send_request(request)).await {
                 Ok(response) => return Ok((open, response)),
-                Err(_) if was_open => {}
+                // The server may have closed the idle connection while the request was on its way.
+                Err(_) if was_used => {}
                 Err(error) => return Err(broken(&self.host, &error)),
             }
         }

@@ -13,11 +13,14 @@ use kafka_tools::error::Error;
 use queue_admin::{NewQueue, Queue, Source};
 
 use super::Context;
-use super::backup::note;
+use super::backup::{note, warn};
 use options::{Options, milliseconds};
 
 /// Enough for the first use of share groups, which creates their internal topics.
 const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A broker learns of a change shortly after the response to it.
+const PROPAGATION: Duration = Duration::from_millis(100);
 
 /// The commands for queues.
 #[derive(Debug, Subcommand)]
@@ -140,7 +143,9 @@ pub(super) async fn run(command: QueueCommand, context: &mut Context<'_>) -> Res
                 ));
             }
             queue_admin::update(&context.admin, &queue, changes).await.map_err(failed)?;
-            note(context, &format!("updated queue {name}"))
+            note(context, &format!("updated queue {name}"))?;
+            warn_of(context, &name).await;
+            Ok(())
         }
         QueueCommand::Peek { name, dead_letters, max } => {
             status::peek(context, &name, dead_letters, max.into()).await
@@ -174,7 +179,16 @@ async fn create(context: &mut Context<'_>, create: Create) -> Result<(), Error> 
     };
     queue_admin::create(&context.admin, &new).await.map_err(failed)?;
     note(context, &format!("created queue {}", new.name))?;
-    push::print_secret(context, secret)
+    push::print_secret(context, secret)?;
+    warn_of(context, &new.name).await;
+    Ok(())
+}
+
+/// Warns of a queue that has just been changed. That has succeeded, whatever happens here.
+async fn warn_of(context: &mut Context<'_>, name: &str) {
+    context.env.sleep(PROPAGATION).await;
+    let warnings = describe(context, name).await.map(|queue| queue.warnings);
+    warnings.iter().flatten().for_each(|warning| warn(context, warning));
 }
 
 async fn describe(context: &mut Context<'_>, name: &str) -> Result<Queue, Error> {

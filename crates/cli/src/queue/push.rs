@@ -103,7 +103,8 @@ fn add_secret(
             let bytes = context.env.files().read(path);
             let bytes =
                 bytes.map_err(|error| Error::Refused(format!("cannot read {path}: {error}")))?;
-            String::from_utf8_lossy(&bytes).split_whitespace().collect::<Vec<_>>().join(" ")
+            let text = String::from_utf8_lossy(&bytes);
+            text.trim_start_matches('\u{feff}').split_whitespace().collect::<Vec<_>>().join(" ")
         }
         None => queue_admin::new_secret(context.admin.cluster()),
     };

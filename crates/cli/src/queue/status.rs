@@ -72,6 +72,7 @@ pub(super) async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Er
         return Ok(context.terminal.say(format!("{:#}", json!(queue)))?);
     }
     summary(context, std::slice::from_ref(&queue))?;
+    queue.warnings.iter().for_each(|warning| warn(context, warning));
     if let Some(Push { url, status: Some(status), .. }) = &queue.push {
         context.terminal.say(format!(
             "\nBroker {} pushes to {url}: {} acknowledged, {} failed.",

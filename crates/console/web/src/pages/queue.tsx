@@ -111,7 +111,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string | undefined
       </Title>
       <Trouble error={error} has />
       <div class="stack">
-        {queue.errors.map((text) => <Notice key={text} tone="warn">{text}</Notice>)}
+        {[...queue.errors, ...queue.warnings].map((text) => <Notice key={text} tone="warn">{text}</Notice>)}
         {status && ["failing", "blocked"].includes(status.state) && <Notice tone="bad">The push subscription is {status.state}: {status.error}.</Notice>}
         <Facts
           facts={[

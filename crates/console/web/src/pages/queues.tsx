@@ -42,6 +42,7 @@ export interface Queue extends Depth {
   partitions: PartitionDepth[];
   settings: Record<string, string | null>;
   errors: string[];
+  warnings: string[];
 }
 
 const PUSH_STATES: Record<string, [Tone, string]> = {
