@@ -54,6 +54,8 @@ pub struct Settings {
     /// 0 without priorities.
     pub max_priority: u8,
     pub single_active_consumer: bool,
+    /// The time to acknowledge a delivery, in the place of the node's.
+    pub consumer_timeout_ms: Option<i64>,
     /// How often a message may be requeued.
     pub delivery_limit: Option<i64>,
     /// The first and the longest delay of a requeued message.
@@ -145,6 +147,7 @@ impl Settings {
             overflow: source.choice("x-overflow", &overflows)?.unwrap_or_default(),
             max_priority: source.integer("x-max-priority", 0, 255)?.unwrap_or(0) as u8,
             single_active_consumer: source.flag("x-single-active-consumer")?,
+            consumer_timeout_ms: source.integer("x-consumer-timeout", 1, DURATION_MS_MAX)?,
             delivery_limit: limit
                 .or(Some(QUORUM_DELIVERY_LIMIT))
                 .filter(|it| is_quorum && *it >= 0),

@@ -10,7 +10,8 @@ use crate::policy::{Policy, TARGETS};
 use crate::topology::Declaration;
 
 /// Policy keys with the meaning of the argument `x-KEY`.
-const QUEUE_KEYS: [&str; 11] = [
+const QUEUE_KEYS: [&str; 12] = [
+    "consumer-timeout",
     "message-ttl",
     "expires",
     "dead-letter-exchange",
@@ -185,6 +186,10 @@ impl Definitions {
     /// # Errors
     /// It is not JSON, or a field is missing or invalid.
     pub fn parse(bytes: &[u8]) -> Result<Self, Invalid> {
+        if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+            return Err(Invalid("the file is in UTF-16; save it as UTF-8".to_owned()));
+        }
+        let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
         let json: Json = serde_json::from_slice(bytes).map_err(|it| Invalid(it.to_string()))?;
         let sections = ["vhosts", "exchanges", "queues", "bindings", "policies", "users"];
         if sections.iter().all(|section| json.get(section).is_none()) {
@@ -192,7 +197,16 @@ impl Definitions {
         }
         let (root, mut all) = (Object { place: String::new(), json: &json }, Self::default());
         for host in root.list("vhosts")? {
-            all.virtual_hosts.push(host.name("name", None)?);
+            let name = host.name("name", None)?;
+            let places = [host.json, &host.json["metadata"]];
+            let mut types = places.iter().filter_map(|it| it["default_queue_type"].as_str());
+            if let Some(kind) = types.find(|kind| !matches!(*kind, "classic" | "undefined")) {
+                all.skipped.push(format!(
+                    "virtual host {name}: default_queue_type is not supported; declare its queues \
+                     with x-queue-type={kind}"
+                ));
+            }
+            all.virtual_hosts.push(name);
         }
         for policy in root.list("policies")? {
             all.policies.push(policy.policy(&mut all.skipped)?);
@@ -236,6 +250,14 @@ mod tests {
         "exchanges":[{"name":"in","vhost":"shop","type":"topic","arguments":[]}],
         "bindings":[{"source":"in","vhost":"shop","destination":"orders",
             "destination_type":"queue","routing_key":"a.*","arguments":{}}]}"#;
+
+    #[test]
+    fn a_byte_order_mark_is_skipped_and_a_default_queue_type_is_named() {
+        let text = "\u{feff}{\"vhosts\":[{\"name\":\"a\",\"metadata\":{\"default_queue_type\":\"quorum\"}}]}";
+        let all = Definitions::parse(text.as_bytes()).unwrap();
+        assert!(all.skipped[0].contains("default_queue_type"), "{:?}", all.skipped);
+        assert!(Definitions::parse(b"\xff\xfe{\0").unwrap_err().0.contains("UTF-16"));
+    }
 
     #[test]
     fn an_export_is_read_and_what_is_skipped_is_named() {

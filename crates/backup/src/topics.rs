@@ -3,6 +3,8 @@
 pub(crate) const GROUPS: &str = "__consumer_offsets";
 pub(crate) const TRANSACTIONS: &str = "__transaction_state";
 pub(crate) const SCHEMAS: &str = "_schemas";
+/// A topic, and the share group with which every running AMQP server reads it.
+pub(crate) const AMQP_TRANSIT: &str = "dlq.amqp";
 const ALERTS: &str = "_ottla_alerts";
 
 /// Whether it only makes sense in its own cluster. Group offsets are backed up by request.
@@ -15,7 +17,7 @@ pub(crate) fn is_left_out(name: &str) -> bool {
             | "__remote_log_metadata"
             | "_ottla_mirrors"
             | "_ottla_schema_requests"
-    )
+    ) || name.starts_with("_ottla_amqp_inbox_")
 }
 
 /// Whether it defines connectors, queries or notifications. Such a topic holds passwords, and its

@@ -27,8 +27,8 @@ impl<T> Unacked<T> {
         self.deliveries.insert(tag, delivery);
     }
 
-    pub fn oldest(&self) -> Option<&T> {
-        self.deliveries.values().next()
+    pub fn values(&self) -> impl Iterator<Item = &T> {
+        self.deliveries.values()
     }
 
     /// Moves a delivery to `taken`, with `multiple` also all earlier ones. With `multiple`, the tag

@@ -356,18 +356,17 @@ impl Connection {
 
     pub(super) fn check_consumer_timeouts(&mut self) {
         let node = &self.client.node;
-        let Some(timeout_ms) = node.config.consumer_timeout.map(|it| it.as_millis() as i64) else {
-            return;
+        let of_node = node.config.consumer_timeout.map(|it| it.as_millis() as i64);
+        let now_ms = node.now_ms();
+        let exceeded = |held: &Held| {
+            let timeout_ms = held.source.queue().settings.consumer_timeout_ms.or(of_node)?;
+            (now_ms - held.since_ms > timeout_ms).then_some(timeout_ms)
         };
         for (number, channel) in &self.channels {
-            if channel
-                .unacked
-                .oldest()
-                .is_some_and(|held| node.now_ms() - held.since_ms > timeout_ms)
-            {
+            if let Some(timeout_ms) = channel.unacked.values().find_map(exceeded) {
                 let reason = format!(
                     "delivery acknowledgement on channel {number} timed out after {timeout_ms} ms; \
-                     see amqp.consumer.timeout.ms"
+                     see x-consumer-timeout and amqp.consumer.timeout.ms"
                 );
                 self.failures.push((*number, Code::PreconditionFailed.because(reason), (0, 0)));
             }

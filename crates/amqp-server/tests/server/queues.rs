@@ -270,6 +270,22 @@ fn a_consumer_that_never_acknowledges_keeps_its_message_until_the_timeout() {
 }
 
 #[test]
+fn the_consumer_timeout_of_a_queue_replaces_that_of_the_node() {
+    on_one_node(async |world| {
+        for timeout in [10, 200] {
+            let (mut slow, name) = (world.connect(1).await, format!("q{timeout}"));
+            let arguments = [("x-consumer-timeout", Value::I64(timeout as i64 * 1_000))];
+            slow.declare(&name, false, arguments.into()).await.unwrap();
+            slow.publish(&name, &["a"]).await;
+            slow.consume(&name, 1).await.unwrap();
+            slow.next().await;
+            assert!(slow.next_within(seconds(timeout - 2)).await.unwrap().is_none());
+            assert_eq!(slow.next_within(seconds(5)).await.unwrap_err(), 406);
+        }
+    });
+}
+
+#[test]
 fn a_poison_message_leaves_a_quorum_queue() {
     on_one_node(async |world| {
         let mut peer = world.connect(1).await;

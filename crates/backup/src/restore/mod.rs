@@ -111,6 +111,7 @@ impl Plan {
                 plan.cut_at(at_ms, options.allow_torn_transactions).await?;
             }
             plan.select_groups(earlier.as_ref());
+            plan.check_amqp_is_off().await?;
             plan.drop_tiering(layout.brokers.first().copied()).await?;
             plan.warn(options, earlier.as_ref(), layout.brokers.len());
             let states = retrying(env, &|| Box::pin(plan.inspect())).await?;
@@ -130,6 +131,22 @@ impl Plan {
             if_whole(contents.acls.len()),
             if_whole(contents.quotas.len()),
         ]
+    }
+
+    /// A running AMQP server would serve its queues before their offsets are restored.
+    async fn check_amqp_is_off(&self) -> Result<(), Error> {
+        let transit = Str::from_static(crate::topics::AMQP_TRANSIT);
+        if self.topics.iter().all(|topic| topic.name != transit) {
+            return Ok(());
+        }
+        match client::Admin::new(&self.cluster).describe_share_group(&transit).await {
+            Ok(group) if !group.members.is_empty() => Err(Error::Rejected(
+                "cannot restore AMQP queues while the cluster's AMQP server runs: start the nodes \
+                 without amqp.listeners, restore, and then enable it again"
+                    .to_owned(),
+            )),
+            _ => Ok(()),
+        }
     }
 
     fn source(&self, topic: &TopicPlan) -> &Topic {

@@ -64,13 +64,14 @@ pub(crate) struct Host<'a> {
 pub(crate) struct Services(Vec<(Service, Running)>);
 
 impl Services {
-    /// Starts every enabled service. One that fails is logged, and the node keeps running.
+    /// Starts every enabled service. An HTTP service that fails is logged, and the node keeps
+    /// running: those are on by default. The AMQP server is not, and applications depend on it.
     pub(crate) async fn start(
         env: &Env,
         config: &ServerConfig,
         node: &Node,
         loggers: &Arc<Loggers>,
-    ) -> Self {
+    ) -> Result<Self, StartError> {
         let (addresses, view) = (&node.addresses(), node.broker_view());
         let (view, identity) = (view.as_ref(), &node.identity);
         let mut started: Vec<(Service, Running)> = Vec::new();
@@ -101,13 +102,16 @@ impl Services {
                     sql,
                 };
                 if let Err(error) = (service.start)(host, &mut running).await {
+                    if service.name == amqp::SERVICE.name {
+                        return Err(error);
+                    }
                     log_start_failure(config, &service, &error);
                 }
             }
             started.push((service, running));
         }
         started.sort_by_key(|(service, _)| SERVICES.iter().position(|it| it.name == service.name));
-        Self(started)
+        Ok(Self(started))
     }
 
     /// Returns each URL that is served, with its service.

@@ -69,7 +69,7 @@ async fn start(env: Env, more: &[(&str, &str)], tls: Option<tls::Connector>) -> 
         loggers: Loggers::none(),
     };
     let node = Node::start(&env, options).await.expect("the node starts");
-    let services = Services::start(&env, &config, &node, &Loggers::none()).await;
+    let services = Services::start(&env, &config, &node, &Loggers::none()).await.expect("services");
     World { env, node, services, tls }
 }
 
