@@ -16,6 +16,7 @@ use env::Files;
 use crate::provider::Provider;
 
 const PROVIDERS: &str = "config.providers";
+const PARAMETERS: [&str; 2] = ["allowed.paths", "allowlist.pattern"];
 
 /// Looks up a setting or an environment variable.
 pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -110,6 +111,15 @@ pub fn resolve(
     let providers =
         Providers::with_those(files, &|name| settings.get(name).map(str::to_owned), &is_used)
             .map_err(|it| Error::Rejected(format!("{} {}", it.setting, it.reason)))?;
+    for name in providers.providers.keys() {
+        // A misspelled restriction would restrict nothing.
+        let prefix = format!("{PROVIDERS}.{name}.param.");
+        let mut parameters = settings.iter().filter_map(|(it, _)| it.strip_prefix(&prefix));
+        if let Some(unknown) = parameters.find(|it| !PARAMETERS.contains(it)) {
+            let known = PARAMETERS.join(" or ");
+            return Err(Error::Rejected(format!("{prefix}{unknown} is unknown; expected {known}")));
+        }
+    }
     let variables = |name: &str| {
         environment.iter().find(|(known, _)| known == name).map(|(_, value)| value.clone())
     };

@@ -53,6 +53,12 @@ fn values_are_resolved_once_and_never_described() {
 }
 
 #[test]
+fn a_misspelled_restriction_is_rejected() {
+    let settings = ["broker.rack=${dir:/run:other}", "config.providers.dir.param.allowed.path=/x"];
+    assert!(load(&settings).unwrap_err().contains("param.allowed.path is unknown"));
+}
+
+#[test]
 fn errors_name_the_setting_and_no_value() {
     for (setting, expected) in [
         ("broker.rack=${file:/run/other:rack}", "/run/other is not in allowed.paths"),

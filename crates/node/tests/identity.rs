@@ -328,14 +328,47 @@ fn a_tenant_by_group_needs_known_groups_and_an_existing_tenant() {
         let (env, directory) = (host.start(), Arc::new(Directory::default()));
         let settings = [&WITH_LDAP[..], &[("ldap.tenant.group.prefix", "tenant-")]].concat();
         let _node = start_node(&env, 1, &settings, Some(directory.clone())).await;
-        for (groups, refused) in
-            [(vec![], true), (vec!["tenant-nobody"], true), (vec!["staff"], false)]
-        {
+        for (groups, refused) in [
+            (vec![], true),
+            (vec!["tenant-nobody"], true),
+            (vec!["Tenant-Nobody"], true),
+            (vec!["staff"], false),
+        ] {
             *directory.groups_of_ann.lock().expect("a lock") = groups;
             env.sleep(Duration::from_secs(2)).await;
             assert_eq!(is_refused(&by_password(&env, "ann", "secret")).await, refused);
         }
     });
+}
+
+#[test]
+fn an_ldap_entry_does_not_become_the_scram_user_of_its_name() {
+    let sim = Sim::new(1);
+    let host = sim.node("n1");
+    sim.block_on(async {
+        let env = host.start();
+        let _node = start_node(&env, 1, &WITH_LDAP, Some(Arc::new(Directory::default()))).await;
+        assert!(!is_refused(&by_password(&env, "ann", "secret")).await);
+        let (hash, salt) = (security::ScramHash::Sha256, b"salt".to_vec());
+        let (mechanism, salted_password) = (hash.code(), hash.salted("other", &salt, 4_096));
+        let user =
+            client::ScramChange::Upsert { mechanism, iterations: 4_096, salt, salted_password };
+        let admin = Admin::new(&administrator(&env, "n1:9094"));
+        admin.alter_scram(&Str::from("ann"), vec![user]).await.expect("a user");
+        env.sleep(Duration::from_secs(1)).await;
+        assert!(is_refused(&by_password(&env, "ANN", "secret")).await);
+    });
+}
+
+#[test]
+fn an_ldap_handler_that_no_listener_uses_is_rejected() {
+    let (name, class) = WITH_LDAP[1];
+    let other_listener = name.replace("clients", "client");
+    for handler in [(&*other_listener, class), (name, "io.confluent.LdapHandler")] {
+        let config = configuration(&[&SETTINGS[..], &[WITH_LDAP[0], handler]].concat());
+        let error = requests::check_logins(&config).expect_err("no effect").to_string();
+        assert!(error.starts_with(&format!("{} has no effect", handler.0)), "{error}");
+    }
 }
 
 async fn set_state_of_acme(admin: &Cluster, state: &'static str) {

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use ldap::Directory;
-use metadata::TenantsImage;
+use metadata::{Image, TenantsImage};
 use metrics::Text;
-use security::Proven;
+use security::{Proven, ScramHash};
 use wire::Str;
 
 use crate::audit_events::AuditLog;
@@ -33,12 +33,16 @@ impl Identity {
 pub(crate) fn tenant_of(directory: &Directory, user: &str) -> Result<Option<String>, &'static str> {
     let Some(prefix) = directory.tenant_prefix() else { return Ok(None) };
     let groups = directory.groups_of(user).names;
-    let mut tenants = groups.iter().filter_map(|group| group.strip_prefix(prefix));
+    // Directories ignore case, and a group that is overlooked would let its members in outside.
+    let prefix = prefix.to_lowercase();
+    let mut tenants = groups
+        .iter()
+        .filter_map(|group| Some(group.to_lowercase().strip_prefix(&prefix)?.to_owned()));
     match (tenants.next(), tenants.next()) {
         // A tenant's new user must not get in outside it until the next reload.
         _ if groups.is_empty() => Err("no LDAP groups of the user are known yet"),
         (_, Some(_)) => Err("the user is in the LDAP groups of several tenants"),
-        (tenant, None) => Ok(tenant.map(str::to_owned)),
+        (tenant, None) => Ok(tenant),
     }
 }
 
@@ -60,7 +64,8 @@ pub(crate) fn principal_name(
         }
         (None, Some(tenant)) => (tenant, Str::copy_from(name)),
         (Some(claimed), _) => {
-            let tenant = tenants.get(claimed).ok_or("the user's tenant does not exist")?;
+            let missing = || format!("the tenant {claimed:?} of user {name:?} does not exist");
+            let tenant = tenants.get(claimed).ok_or_else(missing)?;
             (tenant, tenant.stored_user(name))
         }
     };
@@ -68,4 +73,9 @@ pub(crate) fn principal_name(
         true => Ok(name),
         false => Err(format!("tenant {} is not active", tenant.name)),
     }
+}
+
+pub(crate) fn is_scram_user(image: &Image, name: &Str) -> bool {
+    let has = |hash: ScramHash| image.scram.credentials.contains_key(&(hash.code(), name.clone()));
+    has(ScramHash::Sha512) || has(ScramHash::Sha256)
 }

@@ -368,7 +368,14 @@ impl Login {
     ) -> Result<(), String> {
         let is_external =
             is_of_directory || matches!(mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi);
-        let name = identity::principal_name(&self.offer.image.load().tenants, proven, is_external);
+        let image = self.offer.image.load();
+        let name = identity::principal_name(&image.tenants, proven, is_external).and_then(|name| {
+            // Nearly every directory has an `admin`, and so has every secure cluster and tenant.
+            match is_of_directory && identity::is_scram_user(&image, &name) {
+                true => Err(format!("{name} is a SCRAM user, and cannot log in with LDAP")),
+                false => Ok(name),
+            }
+        });
         let principal =
             Principal::user(name.map_err(|why| format!("Authentication failed: {why}"))?);
         let proof = if proven.is_by_token { Proof::DelegationToken } else { Proof::Login };

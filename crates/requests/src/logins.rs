@@ -89,6 +89,12 @@ pub enum LoginsError {
         "listener {0} checks passwords with LDAP, but ldap.java.naming.provider.url is not set"
     )]
     NoDirectory(String),
+    /// A setting asks for LDAP, but has a wrong class, listener or mechanism.
+    #[error(
+        "{0} has no effect: to check passwords with LDAP, it must be {LDAP_HANDLER}, for a SASL \
+         listener of this node that enables PLAIN"
+    )]
+    UnusedLdapHandler(String),
     /// PLAIN without users.
     #[error(
         "listener {listener} enables SASL/PLAIN but has no users: set {setting} to \
@@ -111,11 +117,24 @@ fn of_sasl(config: &ServerConfig) -> impl Iterator<Item = &String> {
 /// # Errors
 /// [`LoginsError`].
 pub fn check_logins(config: &ServerConfig) -> Result<(), LoginsError> {
-    of_sasl(config).try_for_each(|listener| {
+    let mut uses_ldap = false;
+    for listener in of_sasl(config) {
         let mechanisms = mechanisms(config, listener)?;
         acceptor(config, listener, &mechanisms)?;
-        token_settings(config, listener, &mechanisms).map(drop)
-    })
+        token_settings(config, listener, &mechanisms)?;
+        uses_ldap |= mechanisms.iter().any(|it| it.uses_ldap);
+    }
+    // Controllers often get the brokers' settings.
+    let is_expected = config.node.process_roles.broker
+        && !config.text_of("ldap.java.naming.provider.url").is_empty();
+    let mut settings = config.static_config().iter();
+    let handler = settings.find(|(name, class)| {
+        name.ends_with("callback.handler.class") && class.to_lowercase().contains("ldap")
+    });
+    match handler.filter(|_| is_expected && !uses_ldap) {
+        Some((name, _)) => Err(LoginsError::UnusedLdapHandler(name.to_owned())),
+        None => Ok(()),
+    }
 }
 
 impl Logins {

@@ -39,6 +39,9 @@ fn destroying_its_key_erases_a_tenant_and_no_other() {
         }
         let late = set(&world.operator, (BROKER, ""), "tenant.globex.encryption.key", "a").await;
         assert_refused(late, InvalidConfig, "globex.t is not encrypted");
+        let removal = vec![("tenant.acme.encryption.key".into(), client::ConfigChange::Delete)];
+        let removed = world.operator.alter_configs(BROKER, &wire::Str::new(), removal).await;
+        assert_refused(removed, InvalidConfig, "cannot be removed");
         let segment = |tenant| files.read(format!("/data/{tenant}.t-0/00000000000000000000.log"));
         let is_clear =
             |tenant| String::from_utf8_lossy(&segment(tenant).expect("a file")).contains(SECRET);

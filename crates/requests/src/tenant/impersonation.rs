@@ -2,10 +2,11 @@
 
 use config::tenant::SERVICE_USER;
 use metadata::Image;
-use security::{Operation, Principal, Resource, ScramHash};
+use security::{Operation, Principal, Resource};
 use wire::Str;
 
 use crate::context::RequestContext;
+use crate::identity::is_scram_user;
 use crate::logins::Logins;
 
 /// The user that a connection acts as.
@@ -43,9 +44,7 @@ impl Impersonated {
     /// The brokers cannot tell whether a user of another identity provider still exists.
     pub(crate) fn check_exists(&self, image: &Image) -> Result<(), String> {
         let name = &self.principal.name;
-        let has =
-            |hash: ScramHash| image.scram.credentials.contains_key(&(hash.code(), name.clone()));
-        match self.is_permanent || has(ScramHash::Sha512) || has(ScramHash::Sha256) {
+        match self.is_permanent || is_scram_user(image, name) {
             true => Ok(()),
             false => Err(format!("{name} does not exist as a SCRAM or PLAIN user")),
         }

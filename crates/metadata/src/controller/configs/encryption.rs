@@ -73,6 +73,20 @@ impl Controller {
                 self.check_usable(&record.name, key)?;
                 self.check_topics_of_tenant(tenant, key)
             }
+            // Its new topics would be in clear, and would outlast the destruction of its key.
+            (ResourceType::Broker, Some(tenant), None)
+                if self.image.tenants.get(tenant).is_some_and(|it| it.is_active())
+                    && self
+                        .image
+                        .topics
+                        .iter()
+                        .any(|it| tenant_of_topic(&it.name) == Some(tenant)) =>
+            {
+                Err(invalid_config(format!(
+                    "{} cannot be removed while the tenant has topics.",
+                    record.name
+                )))
+            }
             _ => Ok(()),
         }
     }
