@@ -22,6 +22,7 @@ mod isr_changes;
 mod lag;
 mod leader_hint;
 mod lifecycle;
+mod liveness;
 mod loggers;
 mod once;
 mod other_brokers;

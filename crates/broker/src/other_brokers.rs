@@ -14,6 +14,7 @@ use tokio::sync::oneshot;
 use wire::{ErrorCode, Request, Response};
 
 use crate::end_offset::RemoteEndOffset;
+use crate::liveness::Probes;
 use crate::share::{RemoteDeadLetters, StateRequests};
 use crate::state::Broker;
 use crate::transactions::marker_request::RemoteMarkers;
@@ -55,6 +56,7 @@ pub(crate) struct RemoteRequests {
     pub(crate) share_states: StateRequests,
     pub(crate) dead_letters: Waiting<RemoteDeadLetters>,
     pub(crate) end_offsets: Waiting<RemoteEndOffset>,
+    pub(crate) probes: Probes,
 }
 
 /// The way back to who asked.

@@ -3,6 +3,7 @@
 //! A client asks as soon as it loses a leader. If it is told of the same one, librdkafka does not
 //! ask again for a second, and franz-go for five.
 
+use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -14,10 +15,8 @@ use crate::connection::ConnectionState;
 use crate::handlers::metadata::find;
 use crate::request::Request;
 
-/// A client may notice the end of a leader this long before the followers here do.
-const NOTICE_MAX: Duration = Duration::from_millis(5);
-/// A connection that is younger than this, or has asked within this time, does not wait for the
-/// followers to notice: a client that starts or that asks often would be slowed down.
+/// For a connection that is younger than this, or has asked within this time, leaders are not
+/// probed: a client that starts or that asks often would be slowed down.
 const QUIET_MIN: Duration = Duration::from_secs(1);
 /// The longest time that a request waits for a successor.
 const SUCCESSION_MAX: Duration = Duration::from_secs(1);
@@ -48,14 +47,19 @@ pub(crate) async fn await_successors(
 ) -> Vec<i32> {
     let broker = &request.broker;
     let state = request.connection.state::<ConnectionState>();
-    if state.is_some_and(|state| state.last_asked.ends_quiet(broker.env.now()))
-        && replaceable_leaders(&request.image, asked).any(|leader| leader != broker.node_id)
-    {
-        broker.env.sleep(NOTICE_MAX).await;
-    }
     let now = broker.env.now();
-    let mut lost = broker.replicas.leader_losses().since(now.checked_sub(LOSS_MAX).unwrap_or(now));
+    let since = now.checked_sub(LOSS_MAX).unwrap_or(now);
+    let mut lost = Vec::new();
+    // A client may notice the end of a leader before the followers here do.
+    if state.is_some_and(|state| state.last_asked.ends_quiet(now)) {
+        let mut leaders: BTreeSet<i32> = replaceable_leaders(&request.image, asked).collect();
+        leaders.remove(&broker.node_id);
+        lost = broker.probe(&request.image, leaders, since).await;
+    }
+    lost.extend(broker.replicas.leader_losses().since(since));
     lost.retain(|id| replaceable_leaders(&request.image, asked).any(|leader| leader == *id));
+    lost.sort_unstable();
+    lost.dedup();
     if !lost.is_empty() {
         let have_successors =
             |image: &Image| !replaceable_leaders(image, asked).any(|leader| lost.contains(&leader));

@@ -272,6 +272,12 @@ fn a_follower_with_a_damaged_log_fetches_it_anew() {
 
 /// Runs a test with the host of the topic's leader, the leader's id, and a client of another node.
 fn with_a_follower(test: impl AsyncFnOnce(&SimNode, i32, &Cluster)) {
+    with_another_node(true, async |_, leader, id, client| test(leader, id, client).await);
+}
+
+/// The same, but the other node has a replica only if it `follows`. The test also gets a function
+/// that cuts the network between that node and the leader.
+fn with_another_node(follows: bool, test: impl AsyncFnOnce(&dyn Fn(), &SimNode, i32, &Cluster)) {
     let sim = Sim::new(37);
     sim.network().set_latency(Duration::ZERO..=Duration::ZERO);
     let hosts: Vec<SimNode> = ["n1", "n2", "n3"].map(|name| sim.node(name)).into();
@@ -285,16 +291,19 @@ fn with_a_follower(test: impl AsyncFnOnce(&SimNode, i32, &Cluster)) {
         // The leader is also the active controller, so that its succession takes some time.
         let admin = client::Admin::new(&to(SERVERS));
         let first = admin.describe_quorum().await.expect("a quorum").state.leader_id;
-        let assignment = vec![vec![first, first % 3 + 1, (first + 1) % 3 + 1]];
+        let mut replicas = vec![first, first % 3 + 1, (first + 1) % 3 + 1];
+        replicas.retain(|id| follows || *id != first % 3 + 1);
+        let (count, assignment) = (replicas.len(), vec![replicas]);
         let configs = vec![(Str::from("min.insync.replicas"), Str::from("2"))];
         let topic = client::NewTopic { name: TOPIC, assignment, configs, ..Default::default() };
         for (_, created) in admin.create_topics(vec![topic]).await.expect("a response") {
             created.expect("a topic");
         }
-        let leader = in_sync(&to(SERVERS), 3).await;
+        let leader = in_sync(&to(SERVERS), count).await;
         let other = to(&format!("n{}:9092", leader % 3 + 1));
         assert!(partition(&other).await.is_some());
-        test(&hosts[leader - 1], leader as i32, &other).await;
+        let cut = || sim.network().cut(hosts[leader - 1].address(), hosts[leader % 3].address());
+        test(&cut, &hosts[leader - 1], leader as i32, &other).await;
     });
 }
 
@@ -323,17 +332,32 @@ fn the_first_answer_after_a_leader_is_lost_names_the_next_one() {
     }
 }
 
+/// A node without a replica never notices the loss by fetching, so it has to ask the leader.
 #[test]
 fn a_client_that_asks_before_the_followers_notice_the_loss_gets_the_next_leader() {
-    with_a_follower(async |host, leader, follower| {
-        let env = follower.env();
-        env.sleep(Duration::from_secs(2)).await;
-        let (known, ()) = tokio::join!(partition(follower), async {
-            env.sleep(Duration::from_millis(2)).await;
+    for follows in [true, false] {
+        with_another_node(follows, async |_, host, leader, other| {
+            other.env().sleep(Duration::from_secs(2)).await;
             host.kill();
+            let known = partition(other).await.expect("an answer");
+            assert!(known.leader_id > 0 && known.leader_id != leader, "{known:?}");
         });
-        let known = known.expect("an answer");
-        assert!(known.leader_id > 0 && known.leader_id != leader, "{known:?}");
+    }
+}
+
+#[test]
+fn metadata_waits_only_for_a_living_leaders_answer_and_briefly_for_a_silent_one() {
+    with_another_node(false, async |cut, _, leader, other| {
+        let env = other.env();
+        let timed = async || {
+            env.sleep(Duration::from_secs(2)).await;
+            let asked = env.now();
+            assert_eq!(partition(other).await.map(|known| known.leader_id), Some(leader));
+            env.now() - asked
+        };
+        assert!(timed().await < Duration::from_millis(5));
+        cut();
+        assert!((20..25).contains(&timed().await.as_millis()));
     });
 }
 

@@ -52,6 +52,8 @@ pub enum Purpose {
     DeadLetters,
     /// The end offsets of partitions.
     EndOffsets,
+    /// Whether a leader is alive, asked on behalf of a client.
+    Liveness,
     /// Fetches of replicas, by the number of the fetcher.
     Replicas(u32),
 }
