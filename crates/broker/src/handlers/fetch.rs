@@ -85,7 +85,7 @@ pub(crate) fn handle(
                 fetch.reply(plan, outcomes)
             }
             None => {
-                let outcomes = fetch.await_records(&plan).await;
+                let outcomes = fetch.await_records(&plan, outcomes).await;
                 fetch.reply(plan, outcomes)
             }
         }
@@ -190,8 +190,8 @@ impl Fetch {
         self.wait.longest.is_zero() || broker.env.now() >= self.wait.deadline()
     }
 
-    /// Waits for records of the plan.
-    async fn await_records(&mut self, plan: &Plan) -> Vec<Outcome> {
+    /// Waits for records of the plan, whose last read had these outcomes.
+    async fn await_records(&mut self, plan: &Plan, mut outcomes: Vec<Outcome>) -> Vec<Outcome> {
         let broker = Arc::clone(&self.request.broker);
         let _waiting = broker.waiting_fetches.enter();
         loop {
@@ -199,7 +199,7 @@ impl Fetch {
                 let parked = Registered::new(plan, self.limits.min_bytes);
                 // A change between the last read and the registration would be missed without
                 // another read.
-                let outcomes = plan.read(self.limits.max_bytes);
+                outcomes = plan.read_again(outcomes, self.limits.max_bytes);
                 if self.is_over(&outcomes) {
                     return outcomes;
                 }
@@ -208,10 +208,11 @@ impl Fetch {
                 tokio::select! {
                     biased;
                     () = parked.parked.woken() => {}
-                    () = self.wait.over(&self.request.connection, deadline) => {}
+                    // The last read relies on no event, and so finds what came without one.
+                    () = self.wait.over(&self.request.connection, deadline) => outcomes.clear(),
                 }
             }
-            let outcomes = plan.read(self.limits.max_bytes);
+            outcomes = plan.read_again(outcomes, self.limits.max_bytes);
             if self.is_over(&outcomes) {
                 return outcomes;
             }

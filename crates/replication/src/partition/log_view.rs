@@ -71,6 +71,8 @@ pub struct ReadOutcome {
     /// For followers: it has everything and is in the ISR, so there is nothing to do for it until
     /// the partition changes.
     pub is_settled: bool,
+    /// For a consumer at the end of what it may see: the partition's event count before the read.
+    pub(super) caught_up_at: Option<u64>,
     /// The broker that the consumer should read from instead (KIP-392); then there is no data.
     pub preferred_read_replica: Option<i32>,
     /// Why there is no data although the offset is in the log.
@@ -225,6 +227,7 @@ impl LogView {
             diverging_epoch: None,
             aborted_transactions: (visibility == Visibility::LastStable).then(Vec::new),
             is_settled: false,
+            caught_up_at: None,
             preferred_read_replica: None,
             remote: None,
         }

@@ -12,6 +12,7 @@ use crate::tiered::{RemoteError, RemoteRead};
 impl Partition {
     /// Reads from an offset on, up to what the reader may see.
     pub fn read(&self, ask: &ReadAsk) -> Result<ReadOutcome, ReadError> {
+        let events = self.waiters.events();
         let (diverging_epoch, offsets) = self.admit_read(ask)?;
         if diverging_epoch.is_some() {
             return Ok(ReadOutcome { diverging_epoch, ..self.view.nothing(ask.visibility) });
@@ -27,8 +28,16 @@ impl Partition {
             let is_in_sync = self.on_follower_fetch(&follower.at(ask.offset), offsets)?;
             outcome.is_settled = is_in_sync && ask.offset >= offsets.log_end_offset;
             self.throttle_leader(is_in_sync, &mut outcome);
+        } else if outcome.range.is_none() && ask.offset == self.view.end_for(ask.visibility) {
+            outcome.caught_up_at = Some(events);
         }
         Ok(outcome)
+    }
+
+    /// Whether a consumer had caught up, and nothing has happened since that would wake its fetch.
+    /// Reading again would then find no records and no error.
+    pub fn is_still_caught_up(&self, outcome: &ReadOutcome) -> bool {
+        outcome.caught_up_at.is_some_and(|events| events == self.waiters.events())
     }
 
     #[cold]

@@ -4,7 +4,7 @@
 //! that nothing that happened in between is missed. Whoever moves the partition wakes it; it then
 //! goes on in its own task, on its own thread. A deadline is the operation's own timer.
 //!
-//! **Invariant:** a partition that nobody waits for pays one atomic load per append.
+//! **Invariant:** a partition that nobody waits for takes no lock here when it is appended to.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering, fence};
@@ -141,6 +141,8 @@ impl Drop for Waiting<'_> {
 #[derive(Debug, Default)]
 pub(crate) struct Waiters {
     any: AtomicBool,
+    /// Counts what would wake a waiting fetch, also while none waits.
+    events: AtomicU64,
     lists: Mutex<Option<Box<Lists>>>,
 }
 
@@ -202,6 +204,7 @@ impl Waiters {
     /// More became visible to readers of `visibility`: so many bytes, or `None` where nobody has
     /// counted, and each has to look.
     pub(crate) fn data_visible(&self, visibility: Visibility, bytes: Option<u64>) {
+        self.events.fetch_add(1, Ordering::Release);
         if !self.any() {
             return;
         }
@@ -256,12 +259,18 @@ impl Waiters {
 
     /// Something happened that everybody must look at: leadership, truncation, deletion.
     pub(crate) fn wake_all(&self) {
+        self.events.fetch_add(1, Ordering::Release);
         if let Some(lists) = self.lock().as_ref() {
             let waiters = lists.for_offset.iter().chain(&lists.for_sync);
             waiters.for_each(|waiter| waiter.parked.notify.notify_one());
             lists.for_data.values().for_each(|waiter| waiter.parked.notify.notify_one());
             lists.note_change(true);
         }
+    }
+
+    /// The number of events so far. A reader that takes it first sees the effects of all of them.
+    pub(crate) fn events(&self) -> u64 {
+        self.events.load(Ordering::Acquire)
     }
 
     /// Whether somebody may be waiting. The fence orders the caller's change to the partition

@@ -123,9 +123,9 @@ impl Plan {
         visibility: Visibility,
         follower: Option<(i32, i64)>,
     ) -> Self {
-        let mut rights = Rights { request, of_follower: follower.is_some(), last: None };
+        let mut topics = Topics { request, of_follower: follower.is_some(), last: None };
         let interests = context.interests().into_iter();
-        let entries = interests.map(|(key, interest)| Entry::resolve(&mut rights, key, interest));
+        let entries = interests.map(|(key, interest)| Entry::resolve(&mut topics, key, interest));
         let from_any_replica = follower.is_none() && request.version >= RACKS;
         Self { entries: entries.collect(), visibility, follower, from_any_replica, rack: None }
     }
@@ -200,11 +200,23 @@ impl Plan {
     /// Reads all partitions in order. The first batch found is given whole whatever its size
     /// (kafka-apis 38). Where less than nothing is asked for, records that are there are an error.
     pub(super) fn read(&self, max_bytes: i32) -> Vec<Outcome> {
+        self.read_again(Vec::new(), max_bytes)
+    }
+
+    /// The same, but keeps the earlier outcomes of partitions that have stayed idle. A consumer at
+    /// the end of many partitions is usually woken by one.
+    pub(super) fn read_again(&self, earlier: Vec<Outcome>, max_bytes: i32) -> Vec<Outcome> {
+        let mut earlier = earlier.into_iter();
         let mut left = u64::try_from(max_bytes).unwrap_or(0);
         let mut nothing_yet = true;
         let mut outcomes = Vec::with_capacity(self.entries.len());
         for entry in &self.entries {
-            let mut outcome = self.read_one(entry, left, nothing_yet);
+            let mut outcome = match (earlier.next(), &entry.replica) {
+                (Some(Outcome::Read(read)), Ok(replica)) if replica.is_still_caught_up(&read) => {
+                    Outcome::Read(read)
+                }
+                _ => self.read_one(entry, left, nothing_yet),
+            };
             if outcome.bytes() > 0 && max_bytes.min(entry.interest.max_bytes) < 0 {
                 outcome = Outcome::Failed(ErrorCode::UnknownServerError);
             }
@@ -277,44 +289,44 @@ fn epoch(epoch: i32) -> Option<i32> {
     (epoch >= 0).then_some(epoch)
 }
 
-/// The right to read topics. The partitions of a topic follow each other, so it is asked once for
-/// them.
-struct Rights<'a> {
+/// Finds topics and the right to read them. The partitions of a topic follow each other, so that is
+/// done once for them.
+struct Topics<'a> {
     request: &'a Request,
     of_follower: bool,
-    last: Option<(Str, bool)>,
+    last: Option<(TopicRef, Str, bool)>,
 }
 
-impl Rights<'_> {
-    fn may_read(&mut self, topic: &Str) -> bool {
-        if !self.request.access.is_restricted() {
-            return true;
-        }
-        if let Some((last, may_read)) = &self.last
+impl Topics<'_> {
+    /// The name of a topic, if it is known, and whether the client may read it.
+    fn find(&mut self, topic: &TopicRef) -> Option<(Str, bool)> {
+        if let Some((last, name, may_read)) = &self.last
             && last == topic
         {
-            return *may_read;
+            return Some((name.clone(), *may_read));
         }
-        let may_read = match self.of_follower {
-            true => self.request.may(Operation::ClusterAction, Resource::Cluster),
-            false => self.request.may(Operation::Read, Resource::Topic(topic)),
+        let request = self.request;
+        let name = match topic {
+            TopicRef::Name(name) => name,
+            TopicRef::Id(id) => &request.image.topics.by_id(*id)?.name,
         };
-        self.last = Some((topic.clone(), may_read));
-        may_read
+        let may_read = match self.of_follower {
+            _ if !request.access.is_restricted() => true,
+            true => request.may(Operation::ClusterAction, Resource::Cluster),
+            false => request.may(Operation::Read, Resource::Topic(name)),
+        };
+        self.last = Some((topic.clone(), name.clone(), may_read));
+        Some((name.clone(), may_read))
     }
 }
 
 impl Entry {
-    fn resolve(rights: &mut Rights<'_>, key: FetchKey, interest: Interest) -> Self {
-        let request = rights.request;
-        let topic = match &key.topic {
-            TopicRef::Name(name) => Some(name.clone()),
-            TopicRef::Id(id) => request.image.topics.by_id(*id).map(|topic| topic.name.clone()),
-        };
+    fn resolve(topics: &mut Topics<'_>, key: FetchKey, interest: Interest) -> Self {
+        let (replicas, topic) = (&topics.request.broker.replicas, topics.find(&key.topic));
         let replica = match &topic {
             None => Err(ErrorCode::UnknownTopicId),
-            Some(name) if !rights.may_read(name) => Err(ErrorCode::TopicAuthorizationFailed),
-            Some(name) => match (request.broker.replicas.get(name, key.partition), &key.topic) {
+            Some((_, false)) => Err(ErrorCode::TopicAuthorizationFailed),
+            Some((name, true)) => match (replicas.get(name, key.partition), &key.topic) {
                 // The name belongs to another topic since the id was looked up.
                 (Ok(replica), TopicRef::Id(id)) if *id != replica.topic_id() => {
                     Err(ErrorCode::UnknownTopicId)
@@ -322,7 +334,7 @@ impl Entry {
                 (found, _) => found.map_err(|error| error_map::lookup(&error)),
             },
         };
-        Self { key, interest, replica, topic }
+        Self { key, interest, replica, topic: topic.map(|(name, _)| name) }
     }
 }
 

@@ -118,6 +118,37 @@ fn ends(world: &World) -> (i64, i64) {
 }
 
 #[test]
+fn a_consumer_stays_caught_up_until_something_would_wake_it() {
+    let pair = Pair::new();
+    let Pair { leader, follower } = &pair;
+    let read = |offset, max_bytes| {
+        let ask = ReadAsk {
+            offset,
+            max_bytes,
+            at_least_one_batch: false,
+            visibility: Visibility::HighWatermark,
+            current_leader_epoch: None,
+            from_any_replica: false,
+            last_fetched_epoch: None,
+            follower: None,
+        };
+        leader.partition.read(&ask).unwrap()
+    };
+    let is_caught_up = |outcome: &ReadOutcome| leader.partition.is_still_caught_up(outcome);
+    produce(leader, "a");
+    let before_commit = read(0, 1000);
+    assert!(is_caught_up(&before_commit));
+    pair.fetch(leader, follower, 2);
+    assert!(!is_caught_up(&before_commit));
+    assert!(!is_caught_up(&read(0, 1000)));
+    assert!(!is_caught_up(&read(0, 1)), "the batch did not fit");
+    let before_failover = read(1, 1000);
+    assert!(is_caught_up(&before_failover));
+    pair.lead(2, 1);
+    assert!(!is_caught_up(&before_failover));
+}
+
+#[test]
 fn records_are_committed_once_the_follower_has_them() {
     let pair = Pair::new();
     let Pair { leader, follower } = &pair;
