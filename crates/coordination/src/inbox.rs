@@ -31,7 +31,7 @@ impl<S: Shard> Inbox<S> {
     /// Serves a message, or puts it into the queue.
     pub(crate) fn send(&self, message: Message<S>) -> Result<(), Error> {
         let is_queue_empty = self.queue.capacity() == self.queue.max_capacity();
-        let left = match is_queue_empty && message.is_quick() {
+        let left = match is_queue_empty {
             true => self.serve(message),
             false => Some(message),
         };
@@ -51,10 +51,13 @@ impl<S: Shard> Inbox<S> {
         Ok(())
     }
 
-    /// Serves a message on this thread, or gives it back if another thread holds the shard.
+    /// Serves a quick message on this thread. Gives it back if it may take long, or if another
+    /// thread holds the shard.
     fn serve(&self, message: Message<S>) -> Option<Message<S>> {
         let Ok(mut shard) = self.shard.try_lock() else { return Some(message) };
-        let Some(shard) = shard.as_mut() else { return Some(message) };
+        let Some(shard) = shard.as_mut().filter(|shard| shard.is_quick(&message)) else {
+            return Some(message);
+        };
         if shard.serve_now(message) {
             self.wake_task();
         }

@@ -39,9 +39,9 @@ pub(crate) enum Message<S: Shard> {
 
 impl<S: Shard> Message<S> {
     /// Whether the thread that brings the message may have it served at once.
-    pub(crate) fn is_quick(&self) -> bool {
+    pub(crate) fn is_quick(&self, shard: &S) -> bool {
         match self {
-            Self::Request { request, .. } => S::is_quick(request),
+            Self::Request { request, .. } => shard.is_quick(request),
             Self::EndTransaction { .. } => true,
         }
     }

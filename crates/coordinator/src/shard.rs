@@ -56,7 +56,7 @@ pub trait Shard: Send + Sized + 'static {
 
     /// Whether a request takes so little time that a thread which many connections share may serve
     /// it.
-    fn is_quick(request: &Self::Request) -> bool;
+    fn is_quick(&self, request: &Self::Request) -> bool;
 
     /// Applies a record of the log. `producer_id` is set if it was written in a transaction.
     fn replay(&mut self, offset: i64, producer_id: Option<i64>, record: Self::Record, now_ms: i64);

@@ -13,7 +13,7 @@ use crate::consumer::request::{
 };
 use crate::epoch::Partitions;
 use crate::error::Error;
-use crate::groups::{DeleteGroups, DeletedGroup, ListGroups, ListedGroup};
+use crate::groups::{DeleteGroups, DeletedGroup, Group, ListGroups, ListedGroup};
 use crate::offsets::request::{
     CommitOffsets, CommittedTopic, DeleteOffsets, DeletedTopic, FetchOffsets, FetchedTopic,
     TopicsDeleted, TxnCommitOffsets,
@@ -24,6 +24,7 @@ use crate::share::request::{
     AlterStates, Altered, BeginStates, DeleteStates, DescribeShareGroups, DescribedShareGroup,
     EndStates, KeepStates, ListStates, ShareBeat, ShareHeartbeat, StatesBegun, StatesDeleted,
 };
+use crate::state::State;
 use crate::streams::{
     DescribeStreamsGroups, DescribedStreamsGroup, StreamsBeat, StreamsHeartbeat, StreamsRefused,
 };
@@ -61,6 +62,24 @@ coordinator::requests! {
 }
 
 impl Request {
+    /// Members of classic groups, heartbeats of stable members and commits are quick. New
+    /// assignments, and lists and deletions of many groups, may take long.
+    pub(crate) fn is_quick(&self, state: &State) -> bool {
+        match self {
+            Self::JoinGroup(_)
+            | Self::SyncGroup(_)
+            | Self::Heartbeat(_)
+            | Self::CommitOffsets(_)
+            | Self::TxnCommitOffsets(_)
+            | Self::FetchOffsets(_) => true,
+            Self::ConsumerHeartbeat(heartbeat) => matches!(
+                state.groups.get(&heartbeat.group_id),
+                Some(Group::Consumer(group)) if group.only_renews_session(heartbeat)
+            ),
+            _ => false,
+        }
+    }
+
     /// The answer to a request that is wrong whatever the state of the group (kafka-semantics 89,
     /// 90).
     pub(crate) fn refusal(&self, settings: &Settings) -> Option<Response> {

@@ -82,18 +82,8 @@ impl coordinator::Shard for Shard {
         request.refusal(settings)
     }
 
-    /// Members of classic groups and commits are quick. New assignments, and lists and deletions of
-    /// many groups, may take long.
-    fn is_quick(request: &Request) -> bool {
-        matches!(
-            request,
-            Request::JoinGroup(_)
-                | Request::SyncGroup(_)
-                | Request::Heartbeat(_)
-                | Request::CommitOffsets(_)
-                | Request::TxnCommitOffsets(_)
-                | Request::FetchOffsets(_)
-        )
+    fn is_quick(&self, request: &Request) -> bool {
+        request.is_quick(&self.state)
     }
 
     fn replay(&mut self, offset: i64, producer_id: Option<i64>, record: Record, now_ms: i64) {

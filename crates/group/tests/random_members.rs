@@ -317,11 +317,14 @@ impl Walk {
 
 #[test]
 fn no_partition_is_with_two_members_and_groups_come_to_rest() {
+    let mut quick_heartbeats = 0;
     for seed in 0..SEEDS {
         println!("seed {seed}");
         let mut walk = Walk::new(seed);
         (0..STEPS).for_each(|_| walk.step());
         walk.rest();
         walk.check_rest();
+        quick_heartbeats += walk.world.quick_heartbeats;
     }
+    assert!(quick_heartbeats > 0);
 }

@@ -47,7 +47,7 @@ impl coordinator::Shard for Shard {
     }
 
     /// Only a list looks at every transactional id.
-    fn is_quick(request: &Request) -> bool {
+    fn is_quick(&self, request: &Request) -> bool {
         !matches!(request, Request::ListTransactions(_))
     }
 

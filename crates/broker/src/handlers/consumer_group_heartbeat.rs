@@ -50,6 +50,11 @@ fn from_wire(request: &Request, message: ConsumerGroupHeartbeatRequest) -> Consu
     let owned = message
         .topic_partitions
         .map(|topics| topics.into_iter().map(|topic| (topic.topic_id, topic.partitions)).collect());
+    // It takes a system call.
+    let random = match message.member_id.is_empty() {
+        true => Uuid(request.broker.env.random().uuid()),
+        false => Uuid::ZERO,
+    };
     ConsumerHeartbeat {
         group_id: message.group_id,
         member_id: message.member_id,
@@ -70,7 +75,7 @@ fn from_wire(request: &Request, message: ConsumerGroupHeartbeatRequest) -> Consu
             true => Str::from(request.principal.to_string()),
             false => Str::new(),
         },
-        random: Uuid(request.broker.env.random().uuid()),
+        random,
     }
 }
 

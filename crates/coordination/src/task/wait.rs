@@ -125,6 +125,10 @@ impl<S: Shard> ActiveShard<S> {
         self.is_out_of_step || self.wake_up.misses(self.next_wake_up())
     }
 
+    pub(crate) fn is_quick(&self, message: &Message<S>) -> bool {
+        message.is_quick(&self.shard)
+    }
+
     fn reached(&mut self, high_watermark: i64) {
         self.advance(high_watermark);
         self.carry_out_all();

@@ -24,7 +24,8 @@ use crate::timer::Timer;
 /// The target assignment of the member after a heartbeat.
 struct Target {
     epoch: i32,
-    partitions: Arc<Partitions>,
+    /// `None` if it is the stored one, which most heartbeats need not look up.
+    partitions: Option<Arc<Partitions>>,
 }
 
 impl ConsumerGroup {
@@ -71,6 +72,18 @@ impl ConsumerGroup {
             ),
             assignment: is_answered.then(|| without_epochs(&current)),
         })
+    }
+
+    /// Whether a heartbeat is that of a stable member without news, in a group whose target
+    /// assignment is current. It then runs no assignor and writes no record.
+    pub(crate) fn only_renews_session(&self, request: &ConsumerHeartbeat) -> bool {
+        let epoch = self.target_epoch.epoch;
+        request.member_epoch == epoch
+            && self.epoch.epoch <= epoch
+            && !self.is_check_due()
+            && self.members.get(&request.member_id).is_some_and(|(member, subscription)| {
+                member.is_reconciled_to(epoch) && request.says_nothing_new(subscription)
+            })
     }
 
     /// Updates the member's subscription, the group's epoch and the target assignment, and moves
@@ -189,7 +202,7 @@ impl ConsumerGroup {
         let last = Last { made_ms: made.timestamp_ms, interval_ms };
         let is_allowed = self.pace.allows(self.epoch.epoch, epoch, last, ctx.now_ms);
         if made.epoch >= epoch || !is_allowed {
-            return Target { epoch: made.epoch, partitions: self.target_of(subject) };
+            return Target { epoch: made.epoch, partitions: None };
         }
         let (candidates, partitions) = self.candidates(subject, after, ctx);
         let assignor = self.preferred_assignor(subject.subscription.as_deref(), after, ctx);
@@ -215,7 +228,7 @@ impl ConsumerGroup {
         }
         let made = TargetEpoch { epoch, timestamp_ms: ctx.now_ms };
         records.push(self.record(Part::TargetEpoch(Some(made))));
-        Target { epoch, partitions: own }
+        Target { epoch, partitions: Some(own) }
     }
 
     /// The input of the assignor: members, with the new subscription of this one, and topics.
@@ -301,7 +314,7 @@ impl ConsumerGroup {
             |topic_id, index| self.owner(topic_id, index).is_some_and(|owner| !is_own(owner));
         let step = Step {
             target_epoch: target.epoch,
-            target: &target.partitions,
+            target: &target.partitions.clone().unwrap_or_else(|| self.target_of(subject)),
             subscribed: &topic_ids(after, &self.regexes, &**ctx.cluster),
             has_subscription_changed,
             owned,

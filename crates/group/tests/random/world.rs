@@ -23,6 +23,8 @@ pub(crate) struct World {
     timers: BTreeMap<Timer, i64>,
     pub(crate) now_ms: i64,
     tokens: u64,
+    /// The heartbeats that a data thread would have served itself.
+    pub(crate) quick_heartbeats: usize,
     /// What each member was given last, and what it was given and has not given back.
     given: BTreeMap<Str, Owned>,
     held: BTreeMap<Str, Owned>,
@@ -38,6 +40,7 @@ impl World {
             timers: BTreeMap::new(),
             now_ms: 1,
             tokens: 0,
+            quick_heartbeats: 0,
             given: BTreeMap::new(),
             held: BTreeMap::new(),
         };
@@ -135,7 +138,11 @@ impl World {
 
     fn handle(&mut self, request: Request) -> Option<group::Response> {
         self.tokens += 1;
+        let is_heartbeat = matches!(request, Request::ConsumerHeartbeat(_));
+        let is_quick = is_heartbeat && self.shard.is_quick(&request);
         let out = self.shard.handle(request, Token(self.tokens), self.now_ms);
+        assert!(!is_quick || out.records.is_empty(), "a quick heartbeat wrote {:?}", out.records);
+        self.quick_heartbeats += usize::from(is_quick);
         self.carry_out(out)
     }
 

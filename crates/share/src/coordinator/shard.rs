@@ -64,7 +64,7 @@ impl coordinator::Shard for Shard {
     }
 
     /// Only the end of a topic concerns many share partitions.
-    fn is_quick(request: &Request) -> bool {
+    fn is_quick(&self, request: &Request) -> bool {
         !matches!(request, Request::TopicsDeleted(_))
     }
 
