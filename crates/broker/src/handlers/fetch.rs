@@ -199,7 +199,7 @@ impl Fetch {
                 let parked = Registered::new(plan, self.limits.min_bytes);
                 // A change between the last read and the registration would be missed without
                 // another read.
-                outcomes = plan.read_again(outcomes, self.limits.max_bytes);
+                plan.read_again(&mut outcomes, self.limits.max_bytes);
                 if self.is_over(&outcomes) {
                     return outcomes;
                 }
@@ -212,7 +212,7 @@ impl Fetch {
                     () = self.wait.over(&self.request.connection, deadline) => outcomes.clear(),
                 }
             }
-            outcomes = plan.read_again(outcomes, self.limits.max_bytes);
+            plan.read_again(&mut outcomes, self.limits.max_bytes);
             if self.is_over(&outcomes) {
                 return outcomes;
             }

@@ -200,31 +200,33 @@ impl Plan {
     /// Reads all partitions in order. The first batch found is given whole whatever its size
     /// (kafka-apis 38). Where less than nothing is asked for, records that are there are an error.
     pub(super) fn read(&self, max_bytes: i32) -> Vec<Outcome> {
-        self.read_again(Vec::new(), max_bytes)
+        let mut outcomes = Vec::with_capacity(self.entries.len());
+        self.read_again(&mut outcomes, max_bytes);
+        outcomes
     }
 
     /// The same, but keeps the earlier outcomes of partitions that have stayed idle. A consumer at
     /// the end of many partitions is usually woken by one.
-    pub(super) fn read_again(&self, earlier: Vec<Outcome>, max_bytes: i32) -> Vec<Outcome> {
-        let mut earlier = earlier.into_iter();
+    pub(super) fn read_again(&self, outcomes: &mut Vec<Outcome>, max_bytes: i32) {
         let mut left = u64::try_from(max_bytes).unwrap_or(0);
         let mut nothing_yet = true;
-        let mut outcomes = Vec::with_capacity(self.entries.len());
-        for entry in &self.entries {
-            let mut outcome = match (earlier.next(), &entry.replica) {
-                (Some(Outcome::Read(read)), Ok(replica)) if replica.is_still_caught_up(&read) => {
-                    Outcome::Read(read)
-                }
-                _ => self.read_one(entry, left, nothing_yet),
-            };
+        for (place, entry) in self.entries.iter().enumerate() {
+            if let (Some(Outcome::Read(read)), Ok(replica)) = (outcomes.get(place), &entry.replica)
+                && replica.is_still_caught_up(read)
+            {
+                continue;
+            }
+            let mut outcome = self.read_one(entry, left, nothing_yet);
             if outcome.bytes() > 0 && max_bytes.min(entry.interest.max_bytes) < 0 {
                 outcome = Outcome::Failed(ErrorCode::UnknownServerError);
             }
             nothing_yet &= outcome.bytes() == 0;
             left = left.saturating_sub(outcome.bytes());
-            outcomes.push(outcome);
+            match outcomes.get_mut(place) {
+                Some(earlier) => *earlier = outcome,
+                None => outcomes.push(outcome),
+            }
         }
-        outcomes
     }
 
     fn read_one(&self, entry: &Entry, left: u64, at_least_one_batch: bool) -> Outcome {
