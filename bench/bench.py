@@ -1,6 +1,6 @@
 """Ottla and Apache Kafka side by side in one run, with the same clients and settings.
 
-bench.py [--quick] [--only ottla|apache] [--page [TABLE ...]] [--amqp] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--size] [--tails] [--tiered] [--tools] [--transactions N]
+bench.py [--quick] [--only ottla|apache] [--page [TABLE ...]] [--amqp] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--size] [--tails] [--tiered] [--tools] [--transactions N] [--workloads [PART]] [--second BINARY] [--direct]
 
 Prints one table, or writes the page of figures with --page. The other switches measure something else each: three
 nodes, compaction, groups, HTTP, changes of databases, connectors for files and programs, what the disk does, what
@@ -23,6 +23,7 @@ import changes  # noqa: E402
 import command_line  # noqa: E402
 import compaction  # noqa: E402
 import connectors  # noqa: E402
+import direct_io  # noqa: E402
 import disk  # noqa: E402
 import gaps  # noqa: E402
 import groups  # noqa: E402
@@ -37,31 +38,12 @@ import sql_server  # noqa: E402
 import tails  # noqa: E402
 import three_nodes  # noqa: E402
 import tiering  # noqa: E402
-from batched import consume, produce  # noqa: E402
+import workloads  # noqa: E402
 from nodes import CACHE  # noqa: E402
-from paced import Paced, at, create  # noqa: E402
-from runs import repeated, use_memory  # noqa: E402
+from paced import create  # noqa: E402
 
 from confluent_kafka import Producer  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
-
-
-def produced(node, topic, count, length):
-    """What produce() measures, on memory that is in use."""
-    use_memory(2)
-    return produce(node, topic, count, length)
-
-
-def paced(node, topic, rate, seconds):
-    """One record at a time at a fixed rate: end-to-end latencies in ms, broker CPU in µs per record."""
-    create(node, topic)
-    client = Paced(node, topic, rate)
-    client.run(1)
-    cpu = node.cpu_seconds()
-    _, seen = client.run(seconds)
-    used = node.cpu_seconds() - cpu
-    client.close()
-    return used * 1e6 / (rate * seconds), at(seen, 0.5), at(seen, 0.99), at(seen, 0.999)
 
 
 def transactions(node, count):
@@ -108,24 +90,12 @@ def idle(node, seconds):
 
 
 def measure(node_class, quick):
-    scale = 10 if quick else 1
     figures = {}
     node, figures["start to first acknowledged record, s"] = first_record(node_class, CACHE / "bench" / node_class.__name__)
     try:
         time.sleep(2)
         figures["resident when idle, MiB"] = node.resident_mib()
         figures["CPU when idle, ms per s"] = idle(node, 5 if quick else 20)
-        produce(node, "warm", 1_000_000 // scale, 1000)
-        for name, topic, count, length in [("1 KB", "large", 600_000, 1000), ("100 B", "small", 2_000_000, 100)]:
-            figures |= repeated([f"produce {name}: broker CPU per record, µs", f"produce {name}: of it in the system, µs",
-                                 f"produce {name}: records/s"], lambda run: produced(node, f"{topic}-{run}", count // scale, length))
-        figures |= repeated(["consume 1 KB: broker CPU per record, µs", "consume 1 KB: records/s"],
-                            lambda run: consume(node, f"large-{run}", 600_000 // scale))
-        figures |= repeated(["paced 2,000/s: broker CPU per record, µs", "paced 2,000/s: p50, ms", "paced 2,000/s: p99, ms",
-                             "paced 2,000/s: p99.9, ms"], lambda run: paced(node, f"paced-{run}", 2000, 2 if quick else 5))
-        (figures["100-record transactions: broker CPU each, µs"], figures["100-record transactions: per s"],
-         figures["commit: p50, ms"], figures["commit: p99, ms"]) = transactions(node, 5_000 // scale)
-        figures["resident when warm, MiB"] = node.resident_mib()
     finally:
         node.stop()
         nodes.fresh(node.folder)
@@ -174,6 +144,12 @@ def many_and_all(node_class, options):
 
 def measure_part(part, options):
     """The columns of one table: figures by name, for each broker."""
+    if part in workloads.PARTS:
+        return workloads.measure(part, options.quick, options.only, options.second)
+    if part == "direct":
+        return direct_io.measure(options.quick)
+    if part == "tls":
+        return {nodes.Ottla.name: security.tls(nodes.Ottla, options.quick)}
     if part == "tools":
         return command_line.measure(options.quick, options.only)
     if part == "changes":
@@ -202,7 +178,6 @@ def measure_part(part, options):
         "tiered": lambda node: tiering.measure(node, options.quick),
         "many": lambda node: many.measure(node, options.quick),
         "security": lambda node: security.measure(node, options.quick, options.security or "all"),
-        "tls": lambda node: security.tls(node, options.quick),
         "transactions": lambda node: only_transactions(node, options.transactions),
         "gaps": lambda node: gaps.measure(node, 1 if options.quick else 5, list(gaps.CLIENTS)),
         "records": lambda node: many_and_all(node, options),
@@ -222,12 +197,13 @@ def main():
     arguments.add_argument("--page", nargs="*", metavar="TABLE", help=f"write docs/benchmarks.md, or these of its tables: {', '.join(page.PARTS)}")
     arguments.add_argument("--amqp", action="store_true", help="the AMQP server beside RabbitMQ")
     arguments.add_argument("--budget", action="store_true", help="where the time of a record goes; needs perf")
-    arguments.add_argument("--cluster", action="store_true", help="three nodes only")
+    arguments.add_argument("--cluster", action="store_true", help="three idle nodes")
     arguments.add_argument("--compaction", action="store_true", help="compaction only")
     arguments.add_argument("--groups", nargs="?", const="all", choices=["all", *groups.PARTS], help="groups only, or a part of that")
     arguments.add_argument("--http", nargs="?", const="all", choices=["all", *http_load.PARTS], help="schema registry and REST proxy only, or a part of that")
     arguments.add_argument("--changes", action="store_true", help="changes of a database, beside Debezium")
     arguments.add_argument("--connectors", choices=["all", *connectors.PARTS], nargs="?", const="all", help="files and programs, Ottla alone")
+    arguments.add_argument("--direct", action="store_true", help="direct I/O beside the page cache, in the bare program")
     arguments.add_argument("--disk", choices=["all", *disk.PIECES], nargs="?", const="all", help="what the disk does to latency")
     arguments.add_argument("--gaps", action="store_true", help="for how long producers and groups wait while one of three nodes goes")
     arguments.add_argument("--gigabytes", type=float, default=20, help="what --disk restart writes")
@@ -240,6 +216,8 @@ def main():
     arguments.add_argument("--tails", action="store_true", help="what the slowest records wait for; needs perf")
     arguments.add_argument("--tiered", action="store_true", help="tiered storage only")
     arguments.add_argument("--tools", action="store_true", help="command line tools only")
+    arguments.add_argument("--workloads", nargs="?", const="batches", choices=workloads.PARTS, help="a part of the produce and fetch workloads")
+    arguments.add_argument("--second", metavar="BINARY", help="another build of Ottla as a further column of --workloads")
     arguments.add_argument("--partitions", type=int, default=10_000)
     arguments.add_argument("--transactions", type=int, metavar="N", help="only that many transactions")
     options = arguments.parse_args()
@@ -248,9 +226,9 @@ def main():
         import browser
         print(browser.text())
         return
-    parts = ("tools", "amqp", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
+    parts = ("direct", "tools", "amqp", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
     if options.page is None:
-        part = next((part for part in parts if getattr(options, part)), "records")
+        part = options.workloads or next((part for part in parts if getattr(options, part)), "records")
         print(page.as_text(measure_part(part, options)))
         return
     if options.only:

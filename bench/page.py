@@ -11,13 +11,29 @@ PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "benchmarks.md"
 
 # The tables of the page, each with its heading, the switch that measures it alone, and its method.
 PARTS: dict[str, tuple[str, str, str]] = {
-    "records": ("Single node", "",
-                "librdkafka through confluent-kafka, one producer and one partition, acks=all, batches of up to 1 MB. *Paced* sends single "
-                "records at a fixed rate, and measures end-to-end latency from producer to consumer. Transactions use one Java producer."),
-    "tls": ("TLS", "--security tls", "The batched workload of the first table, over a TLS listener."),
-    "cluster": ("Three nodes", "--cluster",
-                "Three partitions, replication factor 3, acks=all, min.insync.replicas=2; all nodes share the same cores. CPU per record is the "
-                "sum of all nodes; memory and idle CPU are those of the largest. 1 µs per record is one core per million records a second."),
+    "batches": ("Single node", "--workloads batches",
+                "Six partitions and 128 KB batches, one per request. Consumers read the topic as a backlog, from the page cache or, once it "
+                "was evicted, from disk; with three consumers, each delivery counts as a record. *One record at a time* is 2,000 records "
+                "of 100 bytes a second, with a consumer that receives each."),
+    "partitions": ("Partitions, batch sizes and compression", "--workloads partitions",
+                   "1 KB records. 16 KB is the Java client's default `batch.size`, and as with that client a request has a batch for each "
+                   "partition, up to 1 MB. The compressed rows have 16 partitions and batches of 16 KB before compression. Both brokers "
+                   "decompress them to validate the records; the bare program does not."),
+    "consumers": ("Consumers that keep up", "--workloads consumers",
+                  "1,000 batches of 16 KB a second, one per request, which consumers fetch as they arrive. CPU is per 1 KB record produced, "
+                  "and includes all deliveries."),
+    "replicas": ("Three nodes", "--workloads replicas",
+                 "Replication factor 3 and min.insync.replicas=2; CPU is the sum of all nodes. The batches are those of the first table. "
+                 "Single records are sent 250 times a second, which three JVMs on these cores keep up with."),
+    "direct": ("Direct I/O", "--direct",
+               "The bare program with three kinds of storage, on one partition at a fixed rate: 100 MB/s in 128 KB batches, 32 MB/s in 16 KB "
+               "batches. *Page cache* syncs every 16 MiB in the background, so its CPU includes writeback and its latencies are those under "
+               "writeback. The others write with `O_DIRECT` and serve consumers from their own tail cache. The last one acknowledges "
+               "from memory and writes 1 MiB at a time: it is an upper bound for the saving, since `kill -9` would lose acknowledged records."),
+    "records": ("Startup and idle cost", "", "One node on an empty directory."),
+    "cluster": ("Three idle nodes", "--cluster", "Memory and CPU are those of the largest node. Partitions have three replicas."),
+    "tls": ("TLS", "--page tls",
+            "Ottla only, with librdkafka through confluent-kafka, which limits the rates: one partition, acks=all, batches of up to 1 MB."),
     "gaps": ("Failover", "--gaps",
              "The longest gap between two acknowledgements of a producer that sends every 5 ms, and between two commits of a group that "
              "consumes those records every 20 ms. The affected node leads the partition, the groups and the quorum. *Stop* is a graceful "
@@ -66,27 +82,26 @@ PARTS: dict[str, tuple[str, str, str]] = {
               "1,000 single records a second, alone and alongside 20 MB/s of batches in 64 MB segments, traced with `perf sched`. "
               "Waits of 0.3 ms or more are counted. Time that the hypervisor steals from a core appears as run time of its thread."),
     "budget": ("CPU profile", "--budget",
-               "Ottla's CPU time per record in µs, sampled with `perf` during the workloads of the first table. The last two columns are "
-               "lower bounds from a program that does nothing else: each step in isolation for 1 KB of a 1 MB batch, and the system calls "
-               "for a single record and its consumer. A record is copied twice on each replica, in the first two steps, and not at all "
-               "when batches are fetched. The counts are per Produce or Fetch request, from a second pass."),
+               "Ottla's CPU time per record in µs, sampled with `perf` during the workloads above; sampling adds to it. A record is copied "
+               "twice on each replica, in the first two steps, and not at all when batches are fetched. The counts are from a second pass."),
 }
 
 # The rows of the summary: a label, and the table and row that it quotes.
 SUMMARY: list[tuple[str, str, str]] = [
     ("Start to first acknowledged record, s", "records", "start to first acknowledged record, s"),
     ("Idle memory, MiB", "records", "resident when idle, MiB"),
-    ("Produce throughput, 1 KB records/s", "records", "produce 1 KB: records/s"),
-    ("Consume throughput, 1 KB records/s", "records", "consume 1 KB: records/s"),
-    ("Broker CPU per 1 KB record produced, µs", "records", "produce 1 KB: broker CPU per record, µs"),
-    ("End-to-end latency at 2,000 records/s, p99, ms", "records", "paced 2,000/s: p99, ms"),
-    ("Produce throughput with three replicas, 1 KB records/s", "cluster", "produce 1 KB: records/s"),
+    ("Broker CPU per 1 KB record produced, µs", "batches", "1 KB, produce: CPU per record, µs"),
+    ("Broker CPU per 100 B record produced, µs", "batches", "100 B, produce: CPU per record, µs"),
+    ("Broker CPU per 1 KB record consumed, µs", "batches", "1 KB, consume: CPU per record, µs"),
+    ("Broker CPU per single record, produced and consumed, µs", "batches", "one record at a time: CPU per record, µs"),
+    ("End-to-end latency at 2,000 records/s, p50, ms", "batches", "one record at a time: end-to-end p50, ms"),
+    ("CPU of three nodes per replicated 1 KB record, µs", "replicas", "1 KB, produce: CPU per record, µs"),
     ("Failover after kill -9, Java producer, ms", "gaps", "kill -9: Java producer, ms"),
     ("Failover after kill -9, KafkaJS consumer group, ms", "gaps", "kill -9: kafkajs group, ms"),
 ]
 
 # Rows that are rates, where more is better. All others are costs.
-RATE = re.compile(r"(records/s|messages/s|messages per CPU s|: per s|records per (broker CPU )?s)$")
+RATE = re.compile(r"(records/s|messages/s|messages per CPU s|: per s|records per (broker CPU )?s)( †)?$")
 
 # A section that `bench` does not measure: it is edited in the page, and kept.
 SIMULATED = "Large clusters (simulated)"
@@ -120,22 +135,28 @@ def rows(columns: Columns) -> list[tuple[str, list[str], str]]:
     for name in dict.fromkeys(name for column in columns.values() for name in column):
         values = [column.get(name) for column in columns.values()]
         cells = [cell(value) for value in values]
-        ratio = f"{values[0] / values[1]:.2f}" if len(values) == 2 and values[0] and values[1] else ""
+        ratio = f"{values[0] / values[1]:.2f}" if len(values) >= 2 and values[0] and values[1] else ""
         found.append((name, cells, ratio))
     return found
 
 
 def heads_of(columns: Columns) -> list[str]:
-    """The heads of a table. Only Ottla beside another program has a ratio."""
-    return [*columns, "ratio"] if len(columns) == 2 and "Ottla" in columns else [*columns]
+    """The heads of a table. Only Ottla beside another program has a ratio, which follows these two."""
+    names = [*columns]
+    return [*names[:2], "ratio", *names[2:]] if len(names) >= 2 and names[0] == "Ottla" else names
+
+
+def in_order(heads: list[str], cells: list[str], ratio: list[str]) -> list[str]:
+    return [*cells[:2], *ratio, *cells[2:]] if "ratio" in heads else cells
 
 
 def as_text(columns: Columns) -> str:
     """A table for the terminal."""
     heads = heads_of(columns)
-    table = [("", heads), *((name, [*cells, ratio][:len(heads)]) for name, cells, ratio in rows(columns))]
+    table = [("", heads), *((name, in_order(heads, cells, [ratio])) for name, cells, ratio in rows(columns))]
     widths = [max(len(cells[at]) for _, cells in table) + 3 for at in range(len(heads))]
-    lines = [f"{name:52}" + "".join(f"{cell:>{width}}" for cell, width in zip(cells, widths)) for name, cells in table]
+    first = max(52, *(len(name) for name, _ in table))
+    lines = [f"{name:{first}}" + "".join(f"{cell:>{width}}" for cell, width in zip(cells, widths)) for name, cells in table]
     return "\n".join(lines)
 
 
@@ -148,9 +169,9 @@ def as_markdown(columns: Columns) -> str:
     """A table for the page."""
     heads = heads_of(columns)
     if "ratio" in heads:
-        heads.append("better")
+        heads.insert(3, "better")
     lines = [f"| | {' | '.join(heads)} |", "|---|" + "---:|" * len(heads)]
-    lines += [f"| {' | '.join([name, *cells, ratio, better(name)][:len(heads) + 1])} |" for name, cells, ratio in rows(columns)]
+    lines += [f"| {' | '.join([name, *in_order(heads, cells, [ratio, better(name)])])} |" for name, cells, ratio in rows(columns)]
     return "\n".join(lines)
 
 
@@ -158,7 +179,7 @@ def summary(sections: dict[str, str]) -> str:
     """The headline rows of the sections, without their ranges."""
     lines = ["| | Ottla | Apache Kafka | ratio | better |", "|---|---:|---:|---:|---:|"]
     for label, part, name in SUMMARY:
-        row = re.search(rf"^\| {re.escape(name)} (\|.*)$", sections.get(PARTS[part][0], ""), re.MULTILINE)
+        row = re.search(rf"^\| {re.escape(name)} ((?:\|[^|]*){{4}}\|)", sections.get(PARTS[part][0], ""), re.MULTILINE)
         if row:
             lines.append(f"| {label} " + re.sub(r" \(.*?\)", "", row[1]))
     return "\n".join(lines)
@@ -192,6 +213,10 @@ The ratio is Ottla's value divided by Apache Kafka's, and the last column says w
 - Host: {os.cpu_count()} cores of {processor()}, {memory:.0f} GiB of memory, Linux {platform.release()}. Clients share these cores, which limits throughput.
 - Each table is from one run, and names its command and its build. `cargo xtask bench --page` runs them all and writes this page.
 - A value with a range is the median of five measurements. Broker CPU is the user and system time of the process; *resident* is its RSS.
+- The first four tables use a native load generator with prebuilt batches (`crates/load`): an idempotent producer with acks=all and five requests in flight, and consumers with fetch sessions and the Java client's default limits. Apache Kafka 4.3.1 has a 1 GiB heap and G1, and both brokers their default socket and thread settings.
+- There, each broker first repeats a workload until two runs in a row improve on its best by less than 5%, and the JIT compilers use less than 5% of its CPU. Then the brokers take turns. A run writes up to 250 MB and its topic is deleted before the kernel writes it back, so writeback is in neither broker's figure.
+- The *bare program* answers the same requests with little more than the system calls and the checksum. It shows how much of a cost is the kernel's. On loopback that includes waking the client and its side of TCP, which is most of the cost of a fetch.
+- † marks rates and tail latencies that depend on the cores that clients and brokers share. Do not size a cluster by them.
 - Before writing batches, the benchmark touches the free memory that they will fill. In a virtual machine, memory that was returned to the hypervisor costs either broker several times as much.
 """
 
