@@ -44,12 +44,14 @@ LEFT_OUT = ("telemetry",)
 OF_OPERATORS = {
     # The steps `configs` and `cluster` end at their first request that only the operator may send.
     "java": (
-        "create unknown replica|elect |reassign to|cancel nothing|(config )?(BROKER|CLIENT_METRICS)|config TOPIC: retention.ms=|"
+        "create unknown replica|elect |reassign to|cancel nothing|(config )?(BROKER|CLIENT_METRICS)|"
+        "config TOPIC: retention.ms=|"
         "config resources|configs: FAILED|produce internal|cluster:|quorum|log dirs|producers:|"
         "offset (earliest|latest|max|time|local|tiered):|delete records|update feature|unregister absent"
     ),
     "transactions": (
-        "aborted by admin|after abort by admin|raw .*empty id|raw commit no group|raw describe v0|raw brokers |raw marker |"
+        "aborted by admin|after abort by admin|raw .*empty id|raw commit no group|raw describe v0|"
+        "raw brokers |raw marker |"
         "raw bump (add by broker|commit v5|commit repeated|abort of commit repeated|add old epoch)"
     ),
     "streams": "raw no group|raw describe unknown",
@@ -61,13 +63,15 @@ CUT_SHORT = ("java", "consumer_group_requests")
 
 
 def compared(name: str, lines: list[str]) -> list[str]:
-    return [line for line in lines if ": " in line and not (name in OF_OPERATORS and re.match(OF_OPERATORS[name], line))]
+    skipped = OF_OPERATORS.get(name)
+    return [line for line in lines if ": " in line and not (skipped and re.match(skipped, line))]
 
 
 def log_in(link: socket.socket, user: str) -> None:
     """Authenticates with SASL/PLAIN; every password is `pw`."""
     token = f"\0{user}\0pw".encode()
-    for request in (struct.pack(">hhihh", 17, 1, 0, -1, 5) + b"PLAIN", struct.pack(">hhihi", 36, 0, 0, -1, len(token)) + token):
+    handshake = struct.pack(">hhihh", 17, 1, 0, -1, 5) + b"PLAIN"
+    for request in (handshake, struct.pack(">hhihi", 36, 0, 0, -1, len(token)) + token):
         link.sendall(struct.pack(">i", len(request)) + request)
         response = link.recv(int.from_bytes(link.recv(4, socket.MSG_WAITALL)), socket.MSG_WAITALL)
         if response[4:6] != bytes(2):
@@ -138,7 +142,9 @@ def scenario(name: str) -> list[str]:
         **run.settings(name, Ottla, folder), **AUTHORIZER, "sasl.enabled.mechanisms": "PLAIN",
         "listeners": ",".join([*own, *(f"{key}://127.0.0.1:{it.broker_port}" for key, it in proxies.items())]),
         "advertised.listeners": ",".join([*own, *(f"{key}://127.0.0.1:{it.port}" for key, it in proxies.items())]),
-        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,T0:SASL_PLAINTEXT,T1:SASL_PLAINTEXT",
+        "listener.security.protocol.map": (
+            "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,T0:SASL_PLAINTEXT,T1:SASL_PLAINTEXT"
+        ),
         **{f"listener.name.{key.lower()}.plain.sasl.jaas.config": f"{PLAIN}{users};" for key in proxies},
     }
     expected = compared(name, (run.EXPECTED / f"{name}.txt").read_text().splitlines())
@@ -147,7 +153,9 @@ def scenario(name: str) -> list[str]:
         place = folder / str(proxy.port)
         place.mkdir()
         with (place / "scenario.err").open("wb") as errors:
-            done = subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, stderr=errors, timeout=400, cwd=place, check=False)
+            done = subprocess.run(
+                list(map(str, command)), stdout=subprocess.PIPE, stderr=errors, timeout=400, cwd=place, check=False
+            )
         found = compared(name, done.stdout.decode().splitlines())
         wrong = list(difflib.unified_diff(expected, found, "Apache Kafka", proxy.tenant, lineterm="", n=0))
         wrong += [f"exit: {done.returncode}"] if done.returncode and name not in CUT_SHORT else []
@@ -158,7 +166,8 @@ def scenario(name: str) -> list[str]:
             ottla("tenant", "create", tenant, "--server", node.bootstrap)
         commands = [run.SCENARIOS[name][2](f"127.0.0.1:{proxy.port}") for proxy in proxies.values()]
         wrong = [line for lines in pool.map(play, proxies.values(), commands) for line in lines]
-    print(f"{name}: {len(expected)} facts in each tenant, {sum(it.bytes for it in proxies.values())} bytes of responses")
+    total = sum(it.bytes for it in proxies.values())
+    print(f"{name}: {len(expected)} facts in each tenant, {total} bytes of responses")
     return wrong
 
 
@@ -196,16 +205,22 @@ def commands() -> list[str]:
         (["topic", "create", "acme.old", *operator], "acme.old"),
         (["tenant", "create", "acme", *operator], "failed: ottla: cannot create tenant acme: the topic acme.old"),
         (["tenant", "create", "a.b", *operator], "not a valid tenant name"),
-        (["tenant", "create", "acme", "--adopt", "--topics", 2, "--retention", "1d", "--save", folder / "admin", *operator], "user acme/admin"),
+        (["tenant", "create", "acme", "--adopt", "--topics", 2, "--retention", "1d",
+          "--save", folder / "admin", *operator], "user acme/admin"),
+        (["tenant", "create", "delta", "--save", folder / "admin", *operator], "admin already exists"),
         (["tenant", "create", "acme", *operator], "already exists"),
-        (["user", "create", "ann", "--prefix", "team.", "--produce-rate", "1MB", "--save", folder / "ann", *admin], "created user ann"),
+        (["user", "create", "ann", "--prefix", "team.", "--produce-rate", "1MB", "--save", folder / "ann", *admin],
+         "created user ann"),
         (["topic", "create", "other", *ann], "failed: "),
         (["topic", "create", "team.t", *ann], "team.t"),
         (["topic", "create", "third", *admin], "max.topics=2"),
         (["why-denied", "ann", "read", "old", *admin], "User:ann"),
+        (["why-denied", "acme/ann", "read", "acme.old", *operator], "belongs to tenant acme"),
+        (["who-can", "read", "acme.old", *operator], "User:acme/admin"),
         (["kafka-acls", "--list", *tools], "name=team., patternType=PREFIXED"),
         (["kafka-topics", "--describe", *tools], "Topic: old"),
-        (["kafka-configs", "--describe", "--entity-type", "users", *tools], "user-principal 'ann' are producer_byte_rate"),
+        (["kafka-configs", "--describe", "--entity-type", "users", *tools],
+         "user-principal 'ann' are producer_byte_rate"),
         (["user", "list", *operator], "acme/ann"),
         (["tenant", "list", *admin], "not available to the users of tenant acme"),
         (["mirror", "list", *admin], "not available to the users of tenant acme"),
@@ -248,7 +263,11 @@ def commands() -> list[str]:
     for node in (controller, broker):
         nodes.fresh(node.folder)
     with running(controller, broker):
-        take([(["backup", "restore", "--execute", *backup], ""), (["topic", *ann], "\nteam.t"), (["tenant", *operator], "max.retention.ms=86400000")])
+        take([
+            (["backup", "restore", "--execute", *backup], ""),
+            (["topic", *ann], "\nteam.t"),
+            (["tenant", *operator], "max.retention.ms=86400000"),
+        ])
     print(f"commands: {len(steps) + 3} steps")
     return wrong
 
@@ -275,7 +294,8 @@ def main() -> None:
     for name in sys.argv[1:] or [*(name for name in run.SCENARIOS if name not in LEFT_OUT), *others]:
         began = time.time()
         wrong = others[name]() if name in others else scenario(name)
-        print("\n".join([*wrong, f"{name}: {'FAILED' if wrong else 'passed'} in {time.time() - began:.0f} s"]), flush=True)
+        verdict = f"{name}: {'FAILED' if wrong else 'passed'} in {time.time() - began:.0f} s"
+        print("\n".join([*wrong, verdict]), flush=True)
         failed += bool(wrong)
     sys.exit(1 if failed else 0)
 

@@ -2,6 +2,7 @@
 //! or as JSON for programs.
 
 mod advice;
+mod availability;
 mod backup;
 mod client_file;
 mod cluster;
@@ -311,7 +312,7 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         ClusterCommand::Backup { command, .. } if !command.needs_cluster() => {
             Ok(client::Cluster::new(env, config))
         }
-        _ => reach::connect(env, config).await,
+        _ => reach::connect(env, config, &properties).await,
     };
     let admin = Admin::new(&cluster.map_err(|error| advice::on_connect(error, &properties))?);
     let mut context =

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster, Error as ClientError, probe};
+use client::{ClientConfig, Cluster, Dialing, Error as ClientError, Security, probe};
 use env::Env;
 use kafka_tools::error::Error;
-use wire::ApiKey;
+use kafka_tools::properties::Properties;
+use wire::{ApiKey, Str};
 
 /// A server that does not answer for this time may not be a broker.
 const SUSPICIOUS: Duration = Duration::from_secs(2);
@@ -15,7 +16,11 @@ const SUSPICIOUS: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 /// No server answers, or it is not a broker.
-pub(super) async fn connect(env: &Env, config: ClientConfig) -> Result<Cluster, Error> {
+pub(super) async fn connect(
+    env: &Env,
+    config: ClientConfig,
+    properties: &Properties,
+) -> Result<Cluster, Error> {
     let servers = config.bootstrap_servers.clone();
     let cluster = Cluster::new(env, config);
     let asked = cluster.clone();
@@ -23,14 +28,25 @@ pub(super) async fn connect(env: &Env, config: ClientConfig) -> Result<Cluster, 
     let opened = tokio::select! {
         biased;
         opened = &mut any => opened,
-        () = env.sleep(SUSPICIOUS) => match foreign(env, &servers).await {
-            Some(error) => Err(error),
-            None => any.await,
-        },
+        () = env.sleep(SUSPICIOUS) => {
+            // A slow login is worth waiting for.
+            let is_broker = answers_before_login(env, &servers, properties).await.is_some();
+            let found = if is_broker { None } else { foreign(env, &servers).await };
+            match found {
+                Some(error) => Err(error),
+                None => any.await,
+            }
+        }
     };
     let opened = match opened {
         Ok(opened) => opened,
         Err(error) if is_silent(&error) => {
+            if let Some(address) = answers_before_login(env, &servers, properties).await {
+                return Err(Error::Refused(format!(
+                    "{address} did not complete the SASL login\n  The broker may be unable to check \
+                     credentials, for example because its LDAP server is down; its log has the cause."
+                )));
+            }
             return Err(foreign(env, &servers).await.unwrap_or(error).into());
         }
         Err(error) => return Err(error.into()),
@@ -50,6 +66,35 @@ fn is_silent(error: &ClientError) -> bool {
         ClientError::TimedOut { .. } => true,
         _ => false,
     }
+}
+
+/// For a client that uses SASL, finds the first server that responds to ApiVersions, which needs no
+/// login. Its protocol and the TLS handshake are then not the problem.
+async fn answers_before_login(
+    env: &Env,
+    servers: &[(String, u16)],
+    properties: &Properties,
+) -> Option<String> {
+    let protocol = properties.get("security.protocol")?.trim().to_ascii_uppercase();
+    let transport = protocol.strip_prefix("SASL_")?;
+    let get = |name: &str| match name {
+        "security.protocol" => Some(transport),
+        _ => properties.get(name),
+    };
+    let dialing = Dialing {
+        env: env.clone(),
+        thread: None,
+        security: Security::of_client(get).ok()?,
+        client_id: Str::from_static("ottla"),
+        timeout: SUSPICIOUS,
+        silence_max: None,
+    };
+    for (host, port) in servers {
+        if let Ok(connection) = dialing.open(host, *port).await {
+            return Some(connection.address().to_owned());
+        }
+    }
+    None
 }
 
 /// Finds the first server that does not use Kafka's protocol, and returns an error with the

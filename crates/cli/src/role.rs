@@ -1,12 +1,15 @@
 //! `ottla role`: predefined and custom roles, which are stored as ACLs.
 
+use std::collections::BTreeMap;
+
 use clap::{Args, Subcommand};
-use client::{AclRule, ResourcePattern};
+use client::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::{Acl, ROLES, Role, RoleBinding, RoleError, RoleMember, Scope};
+use wire::ErrorCode;
 
 use super::Context;
-use super::rights::acls;
+use super::rights::{Tenants, acls};
 use super::show::{Cell, counted, printable, titled_table};
 
 /// The commands for roles.
@@ -145,18 +148,51 @@ fn split(acl: Acl) -> (ResourcePattern, AclRule) {
     (ResourcePattern { resource_type, name, pattern_type }, rule)
 }
 
-async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let acls = acls(context).await?;
-    let mut rows = Vec::new();
-    for (binding, is_complete) in RoleBinding::all(&acls) {
-        let state = if is_complete { "complete" } else { "some are missing" };
-        let RoleBinding { principal, role, scope } = binding;
-        rows.push([principal, role.name.to_owned(), scope.to_string(), state.to_owned()]);
+/// Returns a row for each role. Those of a tenant are judged as the tenant sees their ACLs.
+fn rows(acls: Vec<Acl>, is_tenant: impl Fn(&str) -> bool) -> Vec<[String; 4]> {
+    let mut by_tenant = BTreeMap::<Option<String>, Vec<Acl>>::new();
+    for acl in acls {
+        let tenant = acl.tenant().filter(|name| is_tenant(name)).map(str::to_owned);
+        let acl = if tenant.is_some() { acl.local() } else { Some(acl) };
+        by_tenant.entry(tenant).or_default().extend(acl);
     }
-    for RoleMember { role, principal } in acls.iter().filter_map(RoleMember::of) {
-        rows.push([principal, format!("Role:{role}"), "-".to_owned(), "complete".to_owned()]);
+    let mut rows = Vec::new();
+    for (tenant, acls) in by_tenant {
+        let mut add = |principal: String, role: String, scope: String, state: &str| {
+            let (principal, scope) = match &tenant {
+                Some(tenant) => (
+                    principal.replacen(':', &format!(":{tenant}/"), 1),
+                    format!("{scope} in tenant {tenant}"),
+                ),
+                None => (principal, scope),
+            };
+            rows.push([principal, role, scope, state.to_owned()]);
+        };
+        for (RoleBinding { principal, role, scope }, is_complete) in RoleBinding::all(&acls) {
+            let state = if is_complete { "complete" } else { "some are missing" };
+            add(principal, role.name.to_owned(), scope.to_string(), state);
+        }
+        for RoleMember { role, principal } in acls.iter().filter_map(RoleMember::of) {
+            add(principal, format!("Role:{role}"), "-".to_owned(), "complete");
+        }
     }
     rows.sort();
+    rows
+}
+
+async fn list(context: &mut Context<'_>) -> Result<(), Error> {
+    let acls = acls(context).await?;
+    let rows = match Tenants::read(context).await {
+        // Whoever may not list the tenants has to go by the form of the ACLs.
+        Err(Error::Client(ClientError::Refused {
+            code: ErrorCode::ClusterAuthorizationFailed,
+            ..
+        })) => rows(acls, |_| true),
+        tenants => {
+            let tenants = tenants?;
+            rows(acls, |name| tenants.get(name).is_some())
+        }
+    };
     let columns =
         [("principal", "principal"), ("role", "role"), ("scope", "scope"), ("acls", "acls")];
     titled_table(
@@ -173,4 +209,22 @@ fn predefined(context: &mut Context<'_>) -> Result<(), Error> {
     };
     let columns = [("role", "role"), ("scope", "scope"), ("allows", "allows")];
     titled_table(context, &columns, ROLES.iter().map(row).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_role_of_a_tenant_is_judged_by_its_own_names() {
+        // This is how `--topic '*'` is stored for a tenant.
+        let role = Role::named("DeveloperRead").unwrap();
+        let binding = |scope| RoleBinding::new(role, "Group:acme/billing", scope).unwrap().acls();
+        let topic_type = binding(Scope::Topic("t".to_owned()))[0].resource_type;
+        let mut acls = binding(Scope::Prefix("acme.".to_owned()));
+        acls.retain(|acl| acl.resource_type == topic_type);
+        let row = |scope, state| ["Group:acme/billing", "DeveloperRead", scope, state];
+        assert_eq!(rows(acls.clone(), |_| true), [row("topic:* in tenant acme", "complete")]);
+        assert_eq!(rows(acls, |_| false), [row("prefix:acme.", "some are missing")]);
+    }
 }

@@ -1,11 +1,14 @@
 //! `ottla topic`.
 
+use std::time::Duration;
+
 use clap::Subcommand;
 use client::{Admin, NewTopic, Partitions};
 use kafka_tools::error::Error;
 use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
+use super::availability::Lookup;
 use super::show::{Cell, Tint, number, table, titled_table};
 use super::{Context, backup};
 
@@ -95,7 +98,8 @@ async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
         |topic: &&MetadataResponseTopic| topic.name.as_ref().is_some_and(|it| *it == *name);
     let Some(topic) = topics.iter().find(wanted) else { return Err(no_such_topic(name)) };
     let begins = offsets(&context.admin, partitions_of(topic), BEGINNING).await?;
-    let ends = offsets(&context.admin, partitions_of(topic), END).await?;
+    let ends = Lookup::of(&context.admin, partitions_of(topic), END, Duration::ZERO).await?;
+    let (problem, ends) = (ends.problem(), ends.offsets);
     let mut partitions: Vec<_> = topic.partitions.iter().collect();
     partitions.sort_by_key(|partition| partition.partition_index);
     let ids =
@@ -120,7 +124,11 @@ async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
         ("first", "start offset"),
         ("end", "end offset"),
     ];
-    titled_table(context, &columns, rows.collect())
+    titled_table(context, &columns, rows.collect())?;
+    if let Some(problem) = problem {
+        context.terminal.complain(format!("warning: {problem}"));
+    }
+    Ok(())
 }
 
 pub(super) fn no_such_topic(name: &str) -> Error {
@@ -183,11 +191,5 @@ pub(super) async fn offsets(
     keys: impl Iterator<Item = (Str, i32)>,
     of: i64,
 ) -> Result<Partitions<i64>, Error> {
-    let wanted: Partitions<i64> = keys.map(|key| (key, of)).collect();
-    if wanted.is_empty() {
-        return Ok(Partitions::new());
-    }
-    let found = admin.list_offsets(wanted, false).await?;
-    let known = found.into_iter().filter_map(|(key, found)| Some((key, found.ok()?.offset)));
-    Ok(known.collect())
+    Ok(Lookup::of(admin, keys, of, Duration::ZERO).await?.offsets)
 }

@@ -46,7 +46,7 @@ async fn look_at(
     findings: &mut Findings,
 ) -> Result<(), Error> {
     config.api_timeout = TIMEOUT;
-    let connected = reach::connect(env, config).await;
+    let connected = reach::connect(env, config, properties).await;
     let admin =
         Admin::new(&connected.map_err(|error| crate::advice::on_connect(error, properties))?);
     let cluster = admin.describe_cluster(true).await?;

@@ -4,15 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use client::{Cluster, ConsumedRecord, Consumer, ConsumerConfig, Isolation, Partitions, check};
+use client::{
+    Admin, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Isolation, Partitions, check,
+};
 use convert::DateFormat;
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 
 use super::begin::Begin;
 use super::schemas::{Decoding, RegistryOption};
+use crate::availability::{FAILOVER, Lookup, outage};
 use crate::show::{Cell, Table, Tint, is_coloured, object};
-use crate::topic::{BEGINNING, END, no_such_topic, offsets};
+use crate::topic::{BEGINNING, END, no_such_topic};
 use crate::{Context, Format};
 
 /// The options of `ottla record read`.
@@ -49,8 +52,8 @@ pub struct ReadArguments {
 const HEADER: &[&str] = &["partition", "offset", "time", "key", "value", "headers"];
 /// The longest wait of a fetch for records that exist.
 const PAUSE: Duration = Duration::from_millis(200);
-/// The longest wait of a fetch otherwise. Its length does not matter.
-const TIMEOUT: Duration = Duration::from_secs(60);
+/// The longest wait of a fetch otherwise, after which `--follow` looks for offline partitions.
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// If a partition does not move for this long, its leader is asked why.
 const STALL: Duration = Duration::from_secs(1);
 
@@ -92,6 +95,7 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
     let mut decoding = (!arguments.raw).then(|| Decoding::new(&arguments.registry, &registry));
     // When the positions were last compared, and what they were.
     let mut checked = (cluster.env().now(), begins.clone());
+    let mut reported = None;
     while left > 0 && (arguments.follow || !is_there(&consumer)) {
         let polled = consumer.poll(if is_there(&consumer) { TIMEOUT } else { PAUSE }).await;
         if polled.is_err() || cluster.env().now() >= checked.0 + STALL {
@@ -101,7 +105,12 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
             let positions: Partitions<i64> = positions.collect();
             let mut stalled = positions.clone();
             stalled.retain(|partition, at| polled.is_err() || checked.1.get(partition) == Some(at));
-            check_readable(&cluster, stalled).await?;
+            check_readable(&cluster, stalled.clone()).await?;
+            if arguments.follow && polled.as_ref().is_ok_and(Vec::is_empty) {
+                report_outage(context, &wanted, &mut reported).await;
+            } else if !arguments.follow && polled.is_ok() {
+                Lookup::of(&context.admin, stalled.into_keys(), END, FAILOVER).await?.complete()?;
+            }
             checked = (cluster.env().now(), positions);
         }
         let mut records = polled?;
@@ -125,6 +134,30 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
         context.terminal.complain("no records");
     }
     Ok(consumer.close().await?)
+}
+
+/// Returns the offsets of all these partitions, or fails with the cause.
+async fn offsets(
+    admin: &Admin,
+    partitions: impl Iterator<Item = (Str, i32)>,
+    timestamp: i64,
+) -> Result<Partitions<i64>, Error> {
+    Lookup::of(admin, partitions, timestamp, crate::TIMEOUT).await?.complete()
+}
+
+/// `--follow` outlasts an outage, but reports it once.
+async fn report_outage(
+    context: &mut Context<'_>,
+    partitions: &[(Str, i32)],
+    reported: &mut Option<String>,
+) {
+    let current = outage(&context.admin, partitions).await;
+    if let Some(problem) = &current
+        && current != *reported
+    {
+        context.terminal.complain(format!("warning: still trying, but {problem}"));
+    }
+    *reported = current;
 }
 
 /// A consumer retries for ever if an object of tiered storage is missing.

@@ -2,6 +2,7 @@
 
 use std::io::IsTerminal;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use client::{Delivery, Producer, ProducerConfig, ProducerRecord};
@@ -12,8 +13,10 @@ use schema_client::{ParsedSchema, Part};
 use wire::Str;
 
 use super::schemas::{RegistryOption, encode};
+use crate::availability::{Lookup, is_storage_error, outage};
 use crate::show::counted;
-use crate::{Context, Format};
+use crate::topic::END;
+use crate::{Context, Format, TIMEOUT};
 
 /// The options of `ottla record write`.
 #[derive(Debug, clap::Args)]
@@ -49,6 +52,8 @@ pub struct WriteArguments {
 
 /// The maximum number of records that wait for their delivery.
 const WAITING_MAX: usize = 10_000;
+/// If the producer makes no progress for this long, the leaders are asked why.
+const STALL: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) -> Result<(), Error> {
     let template = template(&arguments)?;
@@ -62,6 +67,10 @@ pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
             arguments.topic
         )));
     }
+    let indexes = known.iter().map(|known| known.partition_index);
+    let targets = indexes.filter(|index| arguments.partition.is_none_or(|only| only == *index));
+    let targets: Vec<_> = targets.map(|index| (template.topic.clone(), index)).collect();
+    check_writable(context, &targets).await?;
     let mut schemas = Vec::new();
     for (part, is_on) in [(Part::Key, arguments.key_schema), (Part::Value, arguments.value_schema)]
     {
@@ -71,7 +80,7 @@ pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
         }
     }
     let producer = Producer::new(&cluster, ProducerConfig::default());
-    let mut writing = Writing { producer, schemas, waiting: Vec::new(), written: 0 };
+    let mut writing = Writing { producer, targets, schemas, waiting: Vec::new(), written: 0 };
     if arguments.tombstone {
         writing.send(template, context).await?;
     } else if arguments.values.is_empty() {
@@ -89,6 +98,46 @@ pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
     }
     writing.producer.close().await;
     Ok(())
+}
+
+/// Fails if the log of every target partition is offline. Other errors are left to the producer,
+/// which outlasts an election and can use the remaining partitions.
+async fn check_writable(context: &Context<'_>, targets: &[(Str, i32)]) -> Result<(), Error> {
+    let is_offline =
+        |it: &Lookup| it.offsets.is_empty() && it.failures.values().all(is_storage_error);
+    let look_up = |patience| Lookup::of(&context.admin, targets.iter().cloned(), END, patience);
+    if look_up(Duration::ZERO).await.is_ok_and(|lookup| is_offline(&lookup)) {
+        // A new encrypted topic is offline until the broker has its data key.
+        let lookup = look_up(TIMEOUT).await?;
+        if is_offline(&lookup) {
+            lookup.complete()?;
+        }
+    }
+    Ok(())
+}
+
+/// Waits for the producer, and says so once if an unavailable partition may be holding it up.
+async fn watched<T>(
+    work: impl Future<Output = T>,
+    targets: &[(Str, i32)],
+    context: &mut Context<'_>,
+) -> T {
+    let mut work = std::pin::pin!(work);
+    let problem = async {
+        loop {
+            context.env.sleep(STALL).await;
+            if let Some(problem) = Box::pin(outage(&context.admin, targets)).await {
+                return problem;
+            }
+        }
+    };
+    let problem = tokio::select! {
+        biased;
+        done = &mut work => return done,
+        problem = problem => problem,
+    };
+    context.terminal.complain(format!("warning: still trying, but {problem}"));
+    work.await
 }
 
 /// Returns the parts that all records have in common.
@@ -166,6 +215,8 @@ async fn lines(
 /// The records that wait for their delivery.
 struct Writing {
     producer: Producer,
+    /// The partitions that the records can go to.
+    targets: Vec<(Str, i32)>,
     /// The schemas with which keys or values are serialized.
     schemas: Vec<(Part, Arc<ParsedSchema>)>,
     waiting: Vec<Delivery>,
@@ -186,7 +237,8 @@ impl Writing {
         if self.waiting.len() >= WAITING_MAX {
             self.settle(context).await?;
         }
-        self.waiting.push(Box::pin(self.producer.send(record)).await?);
+        let sending = Box::pin(self.producer.send(record));
+        self.waiting.push(watched(sending, &self.targets, context).await?);
         Ok(())
     }
 
@@ -202,7 +254,7 @@ impl Writing {
 
     /// Waits until all records are written. With JSON output, prints their offsets.
     async fn settle(&mut self, context: &mut Context<'_>) -> Result<(), Error> {
-        self.producer.flush().await;
+        watched(self.producer.flush(), &self.targets, context).await;
         for delivery in self.waiting.drain(..) {
             let delivered = delivery.settled().await.map_err(|error| (*error).clone())?;
             self.written += 1;

@@ -2,6 +2,7 @@
 //! by the same code as in a broker.
 
 mod question;
+mod tenants;
 mod who_can;
 mod why_denied;
 
@@ -19,6 +20,7 @@ use wire::{ErrorCode, Str};
 use super::Context;
 
 pub(super) use question::Question;
+pub(super) use tenants::Tenants;
 pub(super) use who_can::run as who_can;
 pub(super) use why_denied::Denial;
 
@@ -45,9 +47,12 @@ impl Rights {
     /// # Errors
     /// There is no authorizer, or the user of this command may not see the ACLs.
     async fn read(context: &Context<'_>) -> Result<Self, Error> {
-        let acls: Vec<_> = acls(context).await?.into_iter().map(Arc::new).collect();
-        let Settings { super_users: users, allows_without_acls, is_complete } =
-            Settings::read(context).await?;
+        Self::new(acls(context).await?, Settings::read(context).await?)
+    }
+
+    fn new(acls: Vec<Acl>, settings: Settings) -> Result<Self, Error> {
+        let acls: Vec<_> = acls.into_iter().map(Arc::new).collect();
+        let Settings { super_users: users, allows_without_acls, is_complete } = settings;
         let authorizer = Authorizer::new(&users, allows_without_acls);
         let authorizer = authorizer.map_err(|error| Error::Refused(error.to_string()))?;
         let users = users.split(';').filter_map(|user| user.trim().parse().ok());

@@ -115,6 +115,14 @@ impl Target {
         }
     }
 
+    /// The tenant that a stored name would belong to, and the resource as it is named there.
+    pub(super) fn in_tenant(&self) -> Option<(&str, Self)> {
+        let has_prefix = matches!(self.kind, Kind::Topic | Kind::Group | Kind::TransactionalId);
+        let (tenant, name) =
+            self.name.split_once('.').filter(|it| has_prefix && !it.1.is_empty())?;
+        Some((tenant, Self { kind: self.kind, name: name.to_owned() }))
+    }
+
     /// The option of `kafka-acls` for this resource.
     pub(super) fn acl_option(&self) -> String {
         match self.kind {

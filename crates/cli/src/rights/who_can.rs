@@ -10,7 +10,7 @@ use wire::{ErrorCode, Str};
 
 use super::super::Context;
 use super::super::show::{Cell, Tint, titled_table};
-use super::{ELSEWHERE, Question, Rights, groups_of, reason};
+use super::{ELSEWHERE, Question, Rights, Tenants, groups_of, reason};
 
 /// No user can have this name, so only rules for everybody are about it.
 const NOBODY: &str = "\0";
@@ -21,9 +21,27 @@ pub(in super::super) async fn run(
     context: &mut Context<'_>,
 ) -> Result<(), Error> {
     let rights = Rights::read(context).await?;
+    let (tenants, users) = (Tenants::read(context).await?, users(context).await?);
     let mut rows = Vec::new();
-    for principal in principals(&rights, context).await? {
-        rows.extend(answers(&rights, question, &principal));
+    for principal in principals(&rights, &users) {
+        if tenants.of(&principal).is_none() {
+            rows.extend(answers(&rights, question, &principal, None));
+        }
+    }
+    if let Some((name, target)) = question.target.in_tenant()
+        && let Some(tenant) = tenants.get(name)
+    {
+        let (rights, question) =
+            (rights.inside(tenant)?, Question { operation: question.operation, target });
+        let own = users.iter().filter_map(|user| tenants.of(user));
+        let own: Vec<_> = own.filter(|(of, _)| of.name == name).map(|(_, user)| user).collect();
+        for principal in principals(&rights, &own) {
+            rows.extend(answers(&rights, &question, &principal, Some(name)));
+        }
+        if tenant.state != "active" {
+            let state = &tenant.state;
+            context.terminal.complain(format!("tenant {name} is {state}: its users cannot log in"));
+        }
     }
     let is_empty = rows.is_empty();
     let columns =
@@ -41,29 +59,42 @@ pub(in super::super) async fn run(
     Ok(())
 }
 
-/// Returns everybody with a rule or a password, and somebody who stands for all others.
-async fn principals(rights: &Rights, context: &Context<'_>) -> Result<Vec<Principal>, Error> {
+/// Returns everybody with a password.
+async fn users(context: &Context<'_>) -> Result<Vec<Principal>, Error> {
     let users = match context.admin.describe_scram(None).await {
         // Whoever may see ACLs need not be allowed to see users.
         Err(ClientError::Refused { code: ErrorCode::ClusterAuthorizationFailed, .. }) => Vec::new(),
         users => users?,
     };
-    let users = users.into_iter().map(|(name, _)| format!("User:{name}"));
+    Ok(users.into_iter().map(|(name, _)| Principal::user(name)).collect())
+}
+
+/// Returns these users, everybody with a rule, and somebody who stands for all others.
+fn principals(rights: &Rights, users: &[Principal]) -> Vec<Principal> {
+    let users = users.iter().map(Principal::to_string);
     let named = rights.acls.iter().map(|acl| Role::split(&acl.principal).1.to_owned());
     let super_users = rights.super_users.iter().map(Principal::to_string);
     let all: BTreeSet<String> = users.chain(named).chain(super_users).collect();
     let all = all.iter().filter(|name| *name != "User:*").filter_map(|name| name.parse().ok());
     let others = Principal::user(Str::from_static(NOBODY));
-    Ok(std::iter::once(others).chain(all).collect())
+    std::iter::once(others).chain(all).collect()
 }
 
 /// Returns a row if it is allowed, and one for each host from which it is otherwise.
-fn answers(rights: &Rights, question: &Question, principal: &Principal) -> Vec<Vec<Cell>> {
+fn answers(
+    rights: &Rights,
+    question: &Question,
+    principal: &Principal,
+    tenant: Option<&str>,
+) -> Vec<Vec<Cell>> {
     let (operation, resource) = (question.operation, question.target.resource());
     let row = |host: &str, decision: &Decision<'_>| {
-        let name = match &*principal.name {
-            NOBODY => "User:*".to_owned(),
-            _ => principal.to_string(),
+        let (kind, name) = (&principal.kind, principal.name.replace(NOBODY, "*"));
+        let (name, reason) = match (tenant, reason(decision)) {
+            (Some(tenant), reason) => {
+                (format!("{kind}:{tenant}/{name}"), format!("in tenant {tenant}, {reason}"))
+            }
+            (None, reason) => (format!("{kind}:{name}"), reason),
         };
         let (may, tint) =
             if decision.is_allowed() { ("yes", Tint::Good) } else { ("no", Tint::Bad) };
@@ -71,7 +102,7 @@ fn answers(rights: &Rights, question: &Question, principal: &Principal) -> Vec<V
             Cell::Text(name),
             Cell::from(host),
             Cell::from(may).tinted(Some(tint)),
-            Cell::Text(reason(decision)),
+            Cell::Text(reason),
         ]
     };
     let groups = groups_of(principal, &[]);

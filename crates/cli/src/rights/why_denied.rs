@@ -8,7 +8,7 @@ use security::{Decision, Principal, Role};
 use serde_json::json;
 
 use super::super::{Context, Format};
-use super::{ELSEWHERE, Question, Rights, groups_of, reason};
+use super::{ELSEWHERE, Question, Rights, Tenants, groups_of, reason};
 
 /// The options of `ottla why-denied`.
 #[derive(Debug, clap::Args)]
@@ -37,6 +37,8 @@ impl Denial {
         let principal = name.parse::<Principal>();
         let principal = principal.map_err(|error| Error::Refused(error.to_string()))?;
         let rights = Rights::read(context).await?;
+        let tenants = Tenants::read(context).await?;
+        self.check_tenant(&tenants, &principal, context)?;
         let host = self.host.unwrap_or(ELSEWHERE);
         let groups = groups_of(&principal, &self.member_of);
         let decision = rights.decide((&principal, &groups), *operation, target.resource(), host);
@@ -55,7 +57,14 @@ impl Denial {
         let word = if allowed { "allowed" } else { "denied" };
         context.terminal.say(format!("{word}: {reason}"))?;
         if groups.names().is_empty() {
-            name_other_groups(&rights, &principal, &self.question, host, allowed, context)?;
+            name_other_groups(
+                (&rights, &tenants),
+                &principal,
+                &self.question,
+                host,
+                allowed,
+                context,
+            )?;
         }
         if allowed {
             return Ok(());
@@ -78,11 +87,36 @@ impl Denial {
         }
         Ok(())
     }
+
+    /// The cluster's rules say nothing about the user of a tenant.
+    fn check_tenant(
+        &self,
+        tenants: &Tenants,
+        principal: &Principal,
+        context: &mut Context<'_>,
+    ) -> Result<(), Error> {
+        if let Some((tenant, local)) = tenants.of(principal) {
+            return Err(Error::Refused(format!(
+                "{principal} belongs to tenant {}, where only the tenant's own rules apply\n  Ask \
+                 about {local} with the --config of the tenant's administrator, and without the \
+                 resource's prefix; or run `ottla who-can`.",
+                tenant.name
+            )));
+        }
+        if let Some((name, _)) = self.question.target.in_tenant()
+            && tenants.get(name).is_some()
+        {
+            context.terminal.complain(format!(
+                "note: this is about {principal} outside tenants, not a user of tenant {name}"
+            ));
+        }
+        Ok(())
+    }
 }
 
 /// Names the groups with which the answer would be the opposite.
 fn name_other_groups(
-    rights: &Rights,
+    (rights, tenants): (&Rights, &Tenants),
     principal: &Principal,
     Question { operation, target }: &Question,
     host: IpAddr,
@@ -91,7 +125,8 @@ fn name_other_groups(
 ) -> Result<(), Error> {
     let named = rights.acls.iter().map(|acl| Role::split(&acl.principal).1);
     let named: BTreeSet<&str> = named.filter(|name| name.starts_with("Group:")).collect();
-    for group in named {
+    let is_outside = |name: &&str| name.parse().is_ok_and(|it| tenants.of(&it).is_none());
+    for group in named.into_iter().filter(is_outside) {
         let groups = groups_of(principal, &[group.to_owned()]);
         let decision = rights.decide((principal, &groups), *operation, target.resource(), host);
         if decision.is_allowed() != allowed {

@@ -22,8 +22,8 @@ pub struct Create {
     /// The name of its administrator, who logs in as NAME/USER.
     #[arg(long, value_name = "USER", default_value = "admin")]
     admin: String,
-    /// Writes the administrator's client properties to a file that only you can read, instead of
-    /// printing the password.
+    /// Writes the administrator's client properties to a new file that only you can read, instead
+    /// of printing the password.
     #[arg(long, value_name = "FILE")]
     save: Option<String>,
     /// Gives the tenant the existing topics and groups that start with `NAME.` and the users that
@@ -42,6 +42,14 @@ impl Create {
             .and_then(|()| check_name(admin))
             .map_err(Error::Refused)?;
         self.check_is_free(context).await?;
+        if let Some(path) = &self.save
+            && context.env.files().metadata(path).is_ok_and(|found| !found.is_dir)
+        {
+            return Err(Error::Refused(format!(
+                "cannot create tenant {name}: {path} already exists, and may hold the only copy of \
+                 a password; remove it, or give --save another file"
+            )));
+        }
         let login = format!("{name}/{admin}");
         let password = NewPassword::generate(context, &login, self.save.as_deref())?;
         let mut changes = state("active");
