@@ -211,6 +211,7 @@ def commands() -> list[str]:
         (["tenant", "create", "acme", *operator], "already exists"),
         (["user", "create", "ann", "--prefix", "team.", "--produce-rate", "1MB", "--save", folder / "ann", *admin],
          "created user ann"),
+        (["user", "create", "_service", "--prefix", "z", *admin], "is reserved"),
         (["topic", "create", "other", *ann], "failed: "),
         (["topic", "create", "team.t", *ann], "team.t"),
         (["topic", "create", "third", *admin], "max.topics=2"),

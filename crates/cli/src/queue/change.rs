@@ -15,7 +15,7 @@ pub(super) async fn redrive(
     max: Option<u32>,
     execute: bool,
 ) -> Result<(), Error> {
-    let queue = describe(context, name).await?;
+    let queue = super::offline::describe(&context.admin, name).await?;
     let plan = Redrive::plan(&context.admin, &queue, max).await.map_err(failed)?;
     let (verb, records) = match execute {
         true => ("Moved", plan.execute(&context.admin).await.map_err(failed)?),

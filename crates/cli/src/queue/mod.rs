@@ -1,6 +1,7 @@
 //! `ottla queue`: its commands, and those that define a queue.
 
 mod change;
+mod offline;
 mod options;
 mod push;
 mod status;

@@ -112,7 +112,7 @@ pub(super) async fn peek(
     dead_letters: bool,
     max: usize,
 ) -> Result<(), Error> {
-    let queue = describe(context, name).await?;
+    let queue = super::offline::describe(&context.admin, name).await?;
     let peeked = match dead_letters {
         true => queue_admin::peek_dead_letters(&context.admin, &queue, max).await,
         false => queue_admin::peek(&context.admin, &queue, max).await,

@@ -1,5 +1,7 @@
 //! Everything in a cluster that has the prefix of a tenant.
 
+use std::time::Duration;
+
 use client::{ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ScramChange};
 use config::tenant::of_service_topic;
 use kafka_tools::error::Error;
@@ -11,6 +13,9 @@ use crate::user::rights::{self, Rules};
 const GROUP_RESOURCE: i8 = 32;
 /// The source of a value that was set for the group itself.
 const SET_FOR_GROUP: i8 = 8;
+/// The default session timeout of consumers, which is 45 seconds, and a margin.
+const SESSION_WAIT: Duration = Duration::from_secs(60);
+const GROUP_POLL: Duration = Duration::from_secs(1);
 
 /// By stored names.
 pub(super) struct Contents {
@@ -68,7 +73,7 @@ impl Contents {
         all.into_iter().find_map(|(kind, name)| Some(format!("{kind} {}", name?)))
     }
 
-    pub(super) async fn delete(self, context: &Context<'_>, tenant: &str) -> Result<(), Error> {
+    pub(super) async fn delete(self, context: &mut Context<'_>, tenant: &str) -> Result<(), Error> {
         let admin = &context.admin;
         for (user, mechanisms) in self.users {
             for mechanism in mechanisms {
@@ -92,18 +97,41 @@ impl Contents {
         for (_, deleted) in admin.delete_topics(&self.topics).await? {
             deleted?;
         }
-        for group in &self.groups {
-            match admin.delete_group(group).await {
+        delete_groups(context, tenant, self.groups).await
+    }
+}
+
+/// The members of a deleted tenant's groups cannot leave any more, so their sessions have to expire.
+async fn delete_groups(
+    context: &mut Context<'_>,
+    tenant: &str,
+    mut groups: Vec<Str>,
+) -> Result<(), Error> {
+    let deadline = context.env.now() + SESSION_WAIT;
+    let mut is_announced = false;
+    loop {
+        for group in std::mem::take(&mut groups) {
+            match context.admin.delete_group(&group).await {
                 Ok(()) | Err(ClientError::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {}
                 Err(ClientError::Refused { code: ErrorCode::NonEmptyGroup, .. }) => {
-                    return Err(Error::Refused(format!(
-                        "tenant {tenant} is deleted, but its group {group} still has members; \
-                         repeat the command when their sessions have expired"
-                    )));
+                    groups.push(group)
                 }
                 Err(error) => return Err(error.into()),
             }
         }
-        Ok(())
+        let Some(group) = groups.first() else { return Ok(()) };
+        if context.env.now() >= deadline {
+            return Err(Error::Refused(format!(
+                "tenant {tenant} is deleted, but its group {group} still has members; repeat the \
+                 command when their sessions have expired"
+            )));
+        }
+        if !std::mem::replace(&mut is_announced, true) {
+            context.terminal.complain(format!(
+                "waiting up to {} seconds for the sessions in group {group} to expire",
+                SESSION_WAIT.as_secs()
+            ));
+        }
+        context.env.sleep(GROUP_POLL).await;
     }
 }

@@ -9,7 +9,7 @@ use wire::ErrorCode;
 use super::{Contents, DELETED, Limits, alter, find, state};
 use crate::Context;
 use crate::rights::super_users;
-use crate::user::{NewPassword, check_name};
+use crate::user::{NewPassword, check_name, check_not_reserved};
 
 const METADATA_POLL: Duration = Duration::from_millis(50);
 const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
@@ -41,6 +41,7 @@ impl Create {
         config::tenant::check_name(name)
             .and_then(|()| check_name(admin))
             .map_err(Error::Refused)?;
+        check_not_reserved(admin)?;
         self.check_is_free(context).await?;
         if let Some(path) = &self.save
             && context.env.files().metadata(path).is_ok_and(|found| !found.is_dir)

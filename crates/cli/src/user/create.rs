@@ -7,7 +7,7 @@ use wire::Str;
 use super::super::Context;
 use super::password::NewPassword;
 use super::rights::Rules;
-use super::{has_password, is_super_user, principal, quotas, rights};
+use super::{check_not_reserved, has_password, is_super_user, principal, quotas, rights};
 
 /// The permissions and quotas of a new user.
 #[derive(Debug, clap::Args)]
@@ -65,6 +65,9 @@ impl Create {
         let name = &self.name;
         check_name(name).map_err(Error::Refused)?;
         self.prefix.iter().try_for_each(|prefix| check_prefix(prefix)).map_err(Error::Refused)?;
+        if context.admin.cluster().tenant().await?.is_some() {
+            check_not_reserved(name)?;
+        }
         if has_password(context, name).await? {
             return Err(Error::Refused(format!(
                 "user {name} already exists; to change its password, run `ottla user password {name}`"

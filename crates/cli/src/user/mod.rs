@@ -94,6 +94,16 @@ fn login_name(context: &Context<'_>, user: &str) -> String {
     tenant.map_or_else(|| user.to_owned(), |tenant| format!("{tenant}/{user}"))
 }
 
+/// Checks the name of a new user of a tenant.
+pub(crate) fn check_not_reserved(name: &str) -> Result<(), Error> {
+    if name == config::tenant::SERVICE_USER {
+        return Err(Error::Refused(format!(
+            "{name} is reserved for the tenant's SQL queries; choose another name"
+        )));
+    }
+    Ok(())
+}
+
 fn principal(name: &str) -> Str {
     Str::from(format!("User:{name}"))
 }
