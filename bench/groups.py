@@ -59,7 +59,7 @@ def rebalances(node, quick):
 
 
 def large(node, quick):
-    return rebalance(node, 5000, 1, 1 if quick else 3)
+    return rebalance(node, 5000, *((1, 1) if quick else (5, 3)))
 
 
 def shared(node, quick):

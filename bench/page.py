@@ -12,7 +12,8 @@ PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "benchmarks.md"
 # The tables of the page, each with its heading, the switch that measures it alone, and its method.
 PARTS: dict[str, tuple[str, str, str]] = {
     "batches": ("Single node", "--workloads batches",
-                "Six partitions and 128 KB batches, one per request. Consumers read the topic as a backlog, from the page cache or, once it "
+                "Six partitions that already hold 250 MB, and 128 KB batches, one per request. Both brokers serve a backlog with `sendfile`, "
+                "and so at about the same cost. Consumers read it from the page cache or, once it "
                 "was evicted, from disk; with three consumers, each delivery counts as a record. *One record at a time* is 2,000 records "
                 "of 100 bytes a second, with a consumer that receives each."),
     "partitions": ("Partitions, batch sizes and compression", "--workloads partitions",
@@ -214,7 +215,7 @@ The ratio is Ottla's value divided by Apache Kafka's, and the last column says w
 - Each table is from one run, and names its command and its build. `cargo xtask bench --page` runs them all and writes this page.
 - A value with a range is the median of five measurements. Broker CPU is the user and system time of the process; *resident* is its RSS.
 - The first four tables use a native load generator with prebuilt batches (`crates/load`): an idempotent producer with acks=all and five requests in flight, and consumers with fetch sessions and the Java client's default limits. Apache Kafka 4.3.1 has a 1 GiB heap and G1, and both brokers their default socket and thread settings.
-- There, each broker first repeats a workload until two runs in a row improve on its best by less than 5%, and the JIT compilers use less than 5% of its CPU. Then the brokers take turns. A run writes up to 250 MB and its topic is deleted before the kernel writes it back, so writeback is in neither broker's figure.
+- There, each broker first repeats a workload until two runs in a row improve on its best by less than 5%, and the JIT compilers use less than 5% of its CPU. Then the brokers take turns. A run writes up to 250 MB, and writeback is in neither broker's figure.
 - The *bare program* answers the same requests with little more than the system calls and the checksum. It shows how much of a cost is the kernel's. On loopback that includes waking the client and its side of TCP, which is most of the cost of a fetch.
 - † marks rates and tail latencies that depend on the cores that clients and brokers share. Do not size a cluster by them.
 - Before writing batches, the benchmark touches the free memory that they will fill. In a virtual machine, memory that was returned to the hypervisor costs either broker several times as much.
