@@ -116,10 +116,11 @@ pub enum Error {
     #[error("the client is closed")]
     Closed,
     /// The server refuses the request.
-    #[error("{message}")]
+    #[error("{}", if message.is_empty() { code.text() } else { message })]
     Refused {
         code: ErrorCode,
-        /// The server's message, or the standard text of the code.
+        /// The server's message, or the standard text of the code. Apache Kafka may send an empty
+        /// one, which its tools print as it is.
         message: String,
     },
 }
@@ -128,7 +129,7 @@ impl Error {
     /// Creates an error with the server's message, if there is one.
     pub fn refused(code: i16, message: Option<&str>) -> Self {
         let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
-        let message = message.filter(|it| !it.is_empty()).unwrap_or_else(|| code.text()).to_owned();
+        let message = message.map_or_else(|| code.text().to_owned(), str::to_owned);
         Self::Refused { code, message }
     }
 

@@ -12,6 +12,7 @@ pub(crate) fn shown(error: &Error) -> String {
 /// Returns only the message, with Apache Kafka's text if it has one.
 pub(crate) fn message(error: &Error) -> String {
     match error {
+        Error::Refused { message, .. } => message.clone(),
         Error::Unsupported(api) => {
             format!("The node does not support {}", api_constant(api.name()))
         }

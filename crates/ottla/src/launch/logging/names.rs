@@ -3,10 +3,12 @@
 
 /// The crates that write log lines. Their modules become known when they first log.
 pub(super) const CRATES: &[&str] = &[
+    "amqp_server",
     "backup",
     "broker",
     "cli",
     "client",
+    "config_providers",
     "connect",
     "connector_cassandra",
     "connector_cdc",
@@ -28,6 +30,7 @@ pub(super) const CRATES: &[&str] = &[
     "console",
     "controller",
     "coordination",
+    "encryption",
     "env",
     "kafka_tools",
     "kerberos",
@@ -42,6 +45,7 @@ pub(super) const CRATES: &[&str] = &[
     "ottla_streams",
     "peers",
     "push",
+    "queue_admin",
     "quorum_node",
     "reassignment",
     "registry",
