@@ -365,7 +365,8 @@ fn an_ldap_handler_that_no_listener_uses_is_rejected() {
     let (name, class) = WITH_LDAP[1];
     let other_listener = name.replace("clients", "client");
     for handler in [(&*other_listener, class), (name, "io.confluent.LdapHandler")] {
-        let config = configuration(&[&SETTINGS[..], &[WITH_LDAP[0], handler]].concat());
+        let advertised = ("advertised.listeners", "CLIENTS://n1:9092,BROKERS://n1:9094");
+        let config = configuration(&[&SETTINGS[..], &[advertised, WITH_LDAP[0], handler]].concat());
         let error = requests::check_logins(&config).expect_err("no effect").to_string();
         assert!(error.starts_with(&format!("{} has no effect", handler.0)), "{error}");
     }

@@ -84,6 +84,17 @@ fn what_goes_through_a_topic_is_told() {
     });
 }
 
+/// A node reports these only while it uses the feature.
+const OF_OPTIONAL_FEATURES: [&str; 7] = [
+    "ottla_amqp_",
+    "ottla_audit_",
+    "ottla_encryption_",
+    "ottla_ldap_",
+    "ottla_push_",
+    "ottla_queue_",
+    "ottla_tenant_",
+];
+
 #[test]
 fn everything_in_the_table_is_told() {
     let sim = Sim::new(2);
@@ -105,6 +116,7 @@ fn everything_in_the_table_is_told() {
         // Only followers lag behind a leader; the test `replication` looks at one.
         let elsewhere = |name: &str| {
             name == FOLLOWERS_LAG
+                || OF_OPTIONAL_FEATURES.iter().any(|it| name.starts_with(it))
                 || ["_connect_", "_console_", "_sql_", "_backup_", "_mirror_", "remote"]
                     .iter()
                     .any(|it| name.contains(it))

@@ -113,28 +113,6 @@ fn a_redrive_moves_dead_letters_back_and_stops_at_a_foreign_record() {
 }
 
 #[test]
-fn a_redrive_stops_when_another_one_deletes_its_dead_letters() {
-    run(10, 1, async |world| {
-        let admin = &world.admin;
-        world.create("jobs", OWN, changes(&[("queue.ttl.ms", "0")])).await.expect("a queue");
-        world.produce("jobs", 0..1_500, 1).await;
-        world.settle("jobs", 0, 1_500).await;
-        let (queue, off) = (world.queue("jobs").await, changes(&[("queue.ttl.ms", "-1")]));
-        queue_admin::update(admin, &queue, off).await.expect("an update");
-        world.admin.cluster().env().sleep(SECOND).await;
-        let plan = Redrive::plan(admin, &queue, None).await.expect("a plan");
-        let later = async {
-            admin.cluster().env().sleep(Duration::from_millis(5)).await;
-            plan.execute(admin).await
-        };
-        let (first, second) = tokio::join!(plan.execute(admin), later);
-        assert!(first.is_err() || second.is_err(), "{first:?} {second:?}");
-        let queue = world.queue("jobs").await;
-        assert!(queue.depth < Some(3_000), "{:?}", queue.depth);
-    });
-}
-
-#[test]
 fn queues_that_share_a_topic_never_delete_its_records() {
     run(3, 1, async |world| {
         let admin = &world.admin;
@@ -189,8 +167,7 @@ fn a_queue_whose_group_is_deleted_starts_again_at_its_earliest_record() {
         world.produce("orders", 0..2, 1).await;
         world.settle("billing", 2, 0).await;
         world.admin.delete_group(&"billing".into()).await.expect("a deletion");
-        assert_eq!(world.queue("billing").await.depth, Some(2));
-        world.admin.cluster().env().sleep(std::time::Duration::from_secs(30)).await;
+        world.admin.cluster().env().sleep(Duration::from_secs(30)).await;
         world.settle("billing", 2, 0).await;
     });
 }

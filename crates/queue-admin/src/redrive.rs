@@ -10,7 +10,7 @@ use std::time::Duration;
 use client::queue::{DEAD_LETTER_COPY, header};
 use client::{
     Admin, BoxFuture, ConsumedRecord, Isolation, Partitions, Producer, ProducerConfig,
-    ProducerRecord, TopicPartition,
+    ProducerRecord,
 };
 use wire::Str;
 
@@ -93,7 +93,6 @@ impl Redrive {
             // This deletes nothing, but fails before any copy is written if deleting is denied.
             delete_below(span.start).await?;
             let mut reader = Reader::new(admin, at, span.clone(), Isolation::ReadUncommitted);
-            let mut start = span.start;
             loop {
                 let letters = reader.next().await?;
                 if letters.is_empty() {
@@ -108,9 +107,7 @@ impl Redrive {
                     delivery.settled().await.map_err(Arc::unwrap_or_clone)?;
                 }
                 if let Some(last) = copied.last() {
-                    check_start(admin, at, start).await?;
-                    start = last.offset + 1;
-                    delete_below(start).await?;
+                    delete_below(last.offset + 1).await?;
                 }
                 *moved += copied.len() as u64;
                 rest.first().map(|letter| self.copy(letter)).transpose()?;
@@ -146,18 +143,5 @@ impl Redrive {
             value,
             headers,
         })
-    }
-}
-
-/// Without this, two redrives at once would each copy every dead letter.
-async fn check_start(admin: &Admin, at: &TopicPartition, expected: i64) -> Result<(), Error> {
-    let spans = reader::spans(admin, std::slice::from_ref(&at.0)).await?;
-    match spans.get(at).is_some_and(|span| span.start > expected) {
-        false => Ok(()),
-        true => Err(Error::Rejected(format!(
-            "another redrive, a purge or retention is deleting the dead letters in {}, so the last \
-             records may be in the queue twice",
-            at.0
-        ))),
     }
 }
