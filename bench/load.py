@@ -1,4 +1,4 @@
-"""Runs the native load generator (crates/load) against a server, and measures the server's CPU time."""
+"""Runs the native load generator (bench/generator) against a server, and measures the server's CPU time."""
 
 import contextlib
 import dataclasses
@@ -8,15 +8,13 @@ import pathlib
 import subprocess
 import time
 from collections.abc import Callable, Iterator
-from typing import ContextManager
 
 import nodes
 from nodes import CACHE, ROOT, Node
-from three_nodes import Cluster
 
 Figures = dict[str, float]
 #: Wraps the measured part of a run, for example in a profiler.
-Watch = Callable[[], ContextManager[object]]
+Watch = Callable[[], contextlib.AbstractContextManager[object]]
 
 #: The files of deleted topics go at once, so that no run pays for the writeback of an earlier one.
 SETTINGS = {"log.segment.delete.delay.ms": 0, "log.initial.task.delay.ms": 0}
@@ -79,13 +77,15 @@ class Server:
     @contextlib.contextmanager
     def topic(self, partitions: int, replicas: int = 1) -> Iterator[str]:
         name = f"load-{time.monotonic_ns()}"
-        subprocess.run(self.command("create", {"topic": name, "partitions": partitions, "replicas": replicas}), check=True)
+        create = self.command("create", {"topic": name, "partitions": partitions, "replicas": replicas})
+        subprocess.run(create, check=True)
         yield name
         subprocess.run(self.command("delete", {"topic": name}), check=True)
 
     def run(self, verb: str, options: dict[str, object], watch: Watch = contextlib.nullcontext) -> Figures:
-        """The load generator's figures, `cpu` in µs per record, `rate` in records/s, and the JIT compilers' share of the CPU."""
-        with subprocess.Popen(self.command(verb, options), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as load:
+        """The load generator's figures, `cpu` in µs per record, `rate` in records/s, and the JIT's CPU share."""
+        command = self.command(verb, options)
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as load:
             assert load.stdin and load.stdout
             if not load.stdout.readline():
                 raise RuntimeError(f"{verb} did not start on {self.name}")
@@ -113,11 +113,13 @@ class Server:
 @contextlib.contextmanager
 def broker(kind: type[Node], count: int = 1) -> Iterator[Server]:
     """One node, or a cluster of three."""
-    folder = nodes.fresh(CACHE / "bench" / f"{kind.__name__}-{'load' if count == 1 else 'cluster'}")
-    members = [kind(folder)] if count == 1 else Cluster(kind).nodes
+    folder = nodes.fresh(CACHE / "bench" / f"{kind.__name__}-load")
+    members = [kind(folder / str(number)) for number in range(1, count + 1)]
+    voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}" for number, node in enumerate(members, 1))
+    shared = {**SETTINGS, "controller.quorum.voters": voters, "min.insync.replicas": min(count, 2)}
     try:
-        for node in members:
-            node.settings |= SETTINGS
+        for number, node in enumerate(members, 1):
+            node.settings = {**shared, "node.id": number}
             node.start()
         for node in members:
             node.wait_ready(120)
@@ -132,7 +134,8 @@ def broker(kind: type[Node], count: int = 1) -> Iterator[Server]:
 def bare(name: str = "bare program", storage: str = "page-cache") -> Iterator[Server]:
     folder = nodes.fresh(CACHE / "bench" / f"bare-{storage}")
     folder.mkdir(parents=True)
-    with subprocess.Popen([program(), "bare", f"directory={folder}", f"storage={storage}"], stdout=subprocess.PIPE, text=True) as process:
+    command = [program(), "bare", f"directory={folder}", f"storage={storage}"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout
             yield Server(name, f"127.0.0.1:{int(process.stdout.readline())}", [process.pid], folder, is_broker=False)

@@ -1,4 +1,4 @@
-"""Produce and fetch workloads: each server is warmed until its figures stop improving, then all are measured in turn."""
+"""Produce and fetch workloads: each server is warmed until its figures settle, then all are measured in turn."""
 
 import contextlib
 import dataclasses
@@ -41,7 +41,7 @@ class Workload:
     seconds: float = 1
     #: Consumers that read the records as they arrive.
     consumers: int = 0
-    #: Whether the topic first gets as much again: Ottla allocates disk space ahead only for logs that are no longer small.
+    #: Whether the topic first gets as much again: Ottla allocates disk space ahead only for larger logs.
     is_prefilled: bool = False
     #: The keys of BACKLOGS.
     backlogs: tuple[str, ...] = ()
@@ -77,7 +77,7 @@ BACKLOGS = {"consume": (1, False), "three consumers": (3, False), "consume from 
 ROWS = {"rate": "records/s †", "ack_p50": "acknowledged p50, ms", "ack_p99": "acknowledged p99, ms †",
         "ack_p999": "acknowledged p99.9, ms †", "read_p50": "end-to-end p50, ms", "read_p99": "end-to-end p99, ms †"}
 
-LARGE = Workload("1 KB", 6, 128 * KIB, is_prefilled=True, backlogs=("consume", "three consumers", "consume from disk"), rows=("rate",))
+LARGE = Workload("1 KB", 6, 128 * KIB, is_prefilled=True, backlogs=tuple(BACKLOGS), rows=("rate",))
 SMALL = Workload("100 B", 6, 128 * KIB, record_bytes=100, is_prefilled=True)
 SINGLE = Workload("one record at a time", 1, 0, record_bytes=100, rate=2000, consumers=1, rows=("read_p50", "read_p99"))
 REPLICATED = Workload("1 KB", 6, 128 * KIB, replicas=3, rows=("rate",))
@@ -112,7 +112,8 @@ def is_warm(runs: list[dict[str, Figures]]) -> bool:
         return min(run[step]["cpu"] for run in some)
 
     last = runs[-1].values()
-    compiler = sum(step["compiler"] * step["cpu"] * step["records"] for step in last) / sum(step["cpu"] * step["records"] for step in last)
+    total = sum(step["cpu"] * step["records"] for step in last)
+    compiler = sum(step["compiler"] * step["cpu"] * step["records"] for step in last) / total
     return compiler <= COMPILER_SHARE_MAX and all(
         best(runs[-WINDOW:], step) >= (1 - IMPROVEMENT) * best(runs[:-WINDOW], step) for step in runs[-1])
 
@@ -134,8 +135,9 @@ def warm_up(server: Server, workload: Workload) -> bool:
 
 
 def compile_request_paths(server: Server, replicas: int) -> None:
-    """A JVM compiles a method after thousands of calls, which small requests reach in seconds and large ones in minutes."""
-    flood = Workload("small requests", 6, 0, record_bytes=100, replicas=replicas, rate=1_000_000, seconds=0.01 / replicas, consumers=1)
+    """A JVM compiles a method after thousands of calls, which small requests reach much sooner than large ones."""
+    flood = Workload("small requests", 6, 0, record_bytes=100, replicas=replicas, rate=1_000_000,
+                     seconds=0.01 / replicas, consumers=1)
     runs: list[dict[str, Figures]] = []
     with server.topic(flood.partitions, replicas) as topic:
         while not is_warm(runs) and len(runs) < WARM_UP_RUNS_MAX:
@@ -170,7 +172,8 @@ def started(kinds: list[type[nodes.Node]], replicas: int) -> Iterator[list[Serve
 
 def measure(part: str, quick: bool, only: str | None = None, second: str | None = None) -> page.Columns:
     """`second` is the path of another build of Ottla, such as the profile-guided one."""
-    kinds = [kind for kind in (nodes.Ottla, load.Apache) if only in (None, kind.__name__.lower())]
+    both: list[type[nodes.Node]] = [nodes.Ottla, load.Apache]
+    kinds = [kind for kind in both if only in (None, kind.__name__.lower())]
     if second:
         kinds.append(load.ottla("Ottla, profile-guided" if "optimized" in second else os.path.basename(second), second))
     replicas = PARTS[part][0].replicas
