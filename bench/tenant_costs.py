@@ -29,8 +29,8 @@ from tenants import AUTHORIZER, PLAIN, log_in, ottla, running
 ROUNDS = 25
 FLOOD_RATE = 5_000_000
 ORIGIN = (
-    "`python3 bench/tenant_costs.py --without BINARY`, release builds. The build without tenants runs as a second node, "
-    "and differs in more than tenants."
+    "`python3 bench/tenant_costs.py --without BINARY`, release builds. The build without tenants runs as a second "
+    "node, and differs in more than tenants."
 )
 METHOD = (
     "One node with an authorizer, and super users who send raw produce requests with records of 100 bytes. CPU is the "
@@ -48,7 +48,8 @@ def produce_request(records: int) -> bytes:
 
     rest = struct.pack(">hiqqqhii", 0, records - 1, 0, 0, -1, -1, -1, records) + b"".join(map(record, range(records)))
     batch = struct.pack(">qiibI", 0, len(rest) + 9, -1, 2, checksum(rest)) + rest
-    body = struct.pack(">hhihhhiih", 0, 7, 1, -1, -1, -1, 30_000, 1, 1) + b"t" + struct.pack(">iii", 1, 0, len(batch)) + batch
+    body = struct.pack(">hhihhhiih", 0, 7, 1, -1, -1, -1, 30_000, 1, 1) + b"t"
+    body += struct.pack(">iii", 1, 0, len(batch)) + batch
     return struct.pack(">i", len(body)) + body
 
 
@@ -87,7 +88,10 @@ def cpu_ratios(senders: dict[str, tuple[Ottla, str]], records: int) -> dict[str,
                 read_answers(links[name], "t", 5)
             seconds[name].append(node.cpu_seconds() - before)
     first, *others = seconds
-    return {name: statistics.median(it / base for it, base in zip(seconds[name], seconds[first], strict=True)) for name in others}
+    return {
+        name: statistics.median(it / base for it, base in zip(seconds[name], seconds[first], strict=True))
+        for name in others
+    }
 
 
 def p99_ms(link: socket.socket) -> float:
@@ -113,8 +117,10 @@ def idle_mib(node: Ottla) -> float:
     before = node.resident_mib()
     for start_at in range(0, 1_000, 100):
         values = "state=active", "super.users=User:admin", "max.partitions=100"
-        added = ",".join(f"tenant.idle-{number}.{value}" for number in range(start_at, start_at + 100) for value in values)
-        printed = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--alter", "--broker-defaults", "--add-config", added)
+        numbers = range(start_at, start_at + 100)
+        added = ",".join(f"tenant.idle-{number}.{value}" for number in numbers for value in values)
+        printed = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--alter", "--broker-defaults",
+                        "--add-config", added)
         if printed.startswith("failed"):
             raise RuntimeError(printed)
     time.sleep(2)

@@ -40,7 +40,8 @@ def with_tenants(count: int) -> Iterator[list[Ottla]]:
 
 def scenario(cluster: list[Ottla], tenant: str) -> list[str]:
     urls = [f"amqp://{tenant}%2Fadmin:pw@127.0.0.1:{node.amqp_port}" for node in (cluster[0], cluster[-1])]
-    done = subprocess.run([sys.executable, CLIENTS / "with_pika.py", *urls], stdout=subprocess.PIPE, text=True, timeout=900, check=False)
+    command = [sys.executable, str(CLIENTS / "with_pika.py"), *urls]
+    done = subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=900, check=False)
     return [*done.stdout.replace(f"vhost 'tenant:{tenant}'", "vhost '/'").splitlines(), f"exit code: {done.returncode}"]
 
 

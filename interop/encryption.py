@@ -304,7 +304,9 @@ def cost(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
         "ssl.keystore.type": "PEM", "ssl.keystore.location": directory / "store.pem"}
     node.restart()
     (directory / "PLAINTEXT").write_text("")
-    (directory / "TLS").write_text(f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={certificate}\n")
+    (directory / "TLS").write_text(
+        f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={certificate}\n"
+    )
     for listener, address in (("PLAINTEXT", node.bootstrap), ("TLS", f"127.0.0.1:{port}")):
         plain: list[list[float]] = []
         encrypted: list[list[float]] = []
@@ -317,7 +319,8 @@ def cost(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
         for nth, step in enumerate(("produce", "consume", "both")):
             columns = [[each[nth] for each in runs] for runs in (encrypted, plain)]
             cells = " | ".join(f"{statistics.median(it):.2f} ({min(it):.2f}–{max(it):.2f})" for it in columns)
-            print(f"| {listener}: {step} | {cells} | {statistics.median(columns[0]) / statistics.median(columns[1]):.2f} |")
+            ratio = statistics.median(columns[0]) / statistics.median(columns[1])
+            print(f"| {listener}: {step} | {cells} | {ratio:.2f} |")
 
 
 def cpu_per_record(node: Node, topic: tuple[object, ...], key: str) -> list[float]:

@@ -180,6 +180,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("schemas", "interop --schemas", &[KAFKA, NODE]),
     suite("connect", "interop --connect", &[KAFKA, Postgres, Root]),
     suite("cdc", "interop --cdc", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
+    suite("tenants", "interop --tenants", &[KAFKA, NODE, KCAT]),
     suite("tenant-services", "interop --tenant-services", &[PYTHON, Postgres, Root]),
     suite("cdc-postgres", "interop --cdc-postgres --debezium", &[KAFKA, Postgres, OPENSSL, Root]),
     suite("cdc-signals", "interop --cdc --signals", &[KAFKA, Postgres, MARIADB, CONDA, Root]),
