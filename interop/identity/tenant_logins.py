@@ -54,6 +54,7 @@ def by_ldap(cluster: Cluster, slapd: Slapd) -> None:
         "twice": "is in two tenants",
         "lost": "is in a tenant that does not exist",
         "new": "has no known group",
+        "bob": "is only in groups that are not listed",
         "acme/owner": "has the name of a tenant's user",
     }.items():
         check(f"an LDAP user who {why} is refused", log_in(cluster.client(plain(name))), "refused")
@@ -133,6 +134,7 @@ def tenants(authority: Authority) -> None:
         **provider.broker_settings(),
         "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER,SCRAM-SHA-512",
         "ldap.tenant.group.prefix": "tenant-",
+        "ldap.cluster.groups": "filler-0",
         "sasl.oauthbearer.tenant.claim.name": "org",
         "sasl.oauthbearer.sub.claim.name": "name",
     }

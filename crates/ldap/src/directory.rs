@@ -13,6 +13,7 @@ use tokio::sync::{Semaphore, oneshot};
 use crate::client::{LdapClient, LdapError};
 use crate::memberships::{self, Memberships};
 use crate::settings::{Mode, Settings};
+use crate::tenant_groups::TenantError;
 
 /// A node waits this long for its first groups before it starts without them.
 const START_MAX: Duration = Duration::from_secs(10);
@@ -92,9 +93,18 @@ impl Directory {
         UserGroups { names: names.unwrap_or_default(), is_unknown: known.is_none() }
     }
 
-    /// `ldap.tenant.group.prefix`
-    pub fn tenant_prefix(&self) -> Option<&str> {
-        self.settings.tenant_prefix.as_deref()
+    /// Whether groups put users into tenants.
+    pub fn has_tenants(&self) -> bool {
+        self.settings.tenant_groups.is_some()
+    }
+
+    /// The tenant that a user logs in to; `None` is outside tenants.
+    ///
+    /// # Errors
+    /// The user may not log in.
+    pub fn tenant_of(&self, user: &str) -> Result<Option<String>, TenantError> {
+        let groups = self.settings.tenant_groups.as_ref();
+        groups.map_or(Ok(None), |groups| groups.tenant_of(&self.groups_of(user).names))
     }
 
     /// Checks a password. Returns the user's name as the directory spells it, or `None` if the name

@@ -9,11 +9,13 @@ mod directory;
 mod memberships;
 mod servers;
 mod settings;
+mod tenant_groups;
 
 pub use client::{Entry, LdapClient, LdapError, Pending, Scope, Search};
 pub use directory::{Directory, UserGroups};
 pub use servers::LdapServers;
 pub use settings::{Settings, SettingsError};
+pub use tenant_groups::TenantError;
 
 #[cfg(test)]
 mod tests;

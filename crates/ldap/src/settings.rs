@@ -6,11 +6,11 @@ use config::{ServerConfig, table};
 use java_regex::Regex;
 
 use crate::client::{Entry, LdapError, Scope, Search};
+use crate::tenant_groups::TenantGroups;
 
 const URL: &str = "ldap.java.naming.provider.url";
 const PRINCIPAL: &str = "ldap.java.naming.security.principal";
 const CREDENTIALS: &str = "ldap.java.naming.security.credentials";
-const TENANT_PREFIX: &str = "ldap.tenant.group.prefix";
 
 /// A setting cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,7 +35,7 @@ pub struct Settings {
     pub(crate) backoff_max: Duration,
     /// How long groups are used that cannot be reloaded.
     pub(crate) age_max: Duration,
-    pub(crate) tenant_prefix: Option<String>,
+    pub(crate) tenant_groups: Option<TenantGroups>,
 }
 
 #[derive(Clone)]
@@ -99,10 +99,6 @@ impl Settings {
             "USERS" => Mode::Users,
             _ => Mode::None,
         };
-        let tenant_prefix = Some(config.text_of(TENANT_PREFIX)).filter(|it| !it.is_empty());
-        if tenant_prefix.is_some() && mode == Mode::None {
-            return Err(invalid(TENANT_PREFIX, "needs groups, but ldap.search.mode is NONE"));
-        }
         let (urls, root) = servers(config)?;
         let millis = |name| Duration::from_millis(config.number_of(name));
         let connection = Connection {
@@ -122,7 +118,7 @@ impl Settings {
             backoff: millis("ldap.retry.backoff.ms"),
             backoff_max: millis("ldap.retry.backoff.max.ms"),
             age_max: millis("ldap.retry.timeout.ms"),
-            tenant_prefix: tenant_prefix.map(str::to_owned),
+            tenant_groups: TenantGroups::read(config, mode)?,
         }))
     }
 }

@@ -195,6 +195,7 @@ fn what_is_not_understood_is_rejected_by_name() {
         ("ldap.user.search.filter", "(a=b))(|(c=*)"),
         ("ldap.user.name.attribute", "uid=*)(cn"),
         ("ldap.group.member.attribute.pattern", "no group"),
+        ("ldap.cluster.groups", "without tenants"),
         ("ldap.user.password.attribute", "userPassword"),
         ("listener.name.x.plain.ldap.user.search.base", "ou=x"),
     ] {

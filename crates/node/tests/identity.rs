@@ -321,23 +321,48 @@ fn all_events_have_logins_and_the_first_use_of_a_right_but_not_themselves() {
 }
 
 #[test]
-fn a_tenant_by_group_needs_known_groups_and_an_existing_tenant() {
+fn with_tenants_only_an_existing_tenant_or_a_listed_group_lets_a_user_in() {
     let sim = Sim::new(1);
     let host = sim.node("n1");
     sim.block_on(async {
         let (env, directory) = (host.start(), Arc::new(Directory::default()));
-        let settings = [&WITH_LDAP[..], &[("ldap.tenant.group.prefix", "tenant-")]].concat();
+        let by_groups =
+            [("ldap.tenant.group.prefix", "tenant-"), ("ldap.cluster.groups", "ops, Staff")];
+        let settings = [&WITH_LDAP[..], &by_groups].concat();
         let _node = start_node(&env, 1, &settings, Some(directory.clone())).await;
         for (groups, refused) in [
             (vec![], true),
             (vec!["tenant-nobody"], true),
             (vec!["Tenant-Nobody"], true),
-            (vec!["staff"], false),
+            (vec!["nested-in-a-tenant"], true),
+            (vec!["staff", "tenant-nobody"], true),
+            (vec!["billing", "staff"], false),
         ] {
             *directory.groups_of_ann.lock().expect("a lock") = groups;
             env.sleep(Duration::from_secs(2)).await;
             assert_eq!(is_refused(&by_password(&env, "ann", "secret")).await, refused);
         }
+    });
+}
+
+#[test]
+fn logins_groups_and_audit_events_are_counted() {
+    let sim = Sim::new(1);
+    let host = sim.node("n1");
+    sim.block_on(async {
+        let (env, directory) = (host.start(), Arc::new(Directory::default()));
+        *directory.groups_of_ann.lock().expect("a lock") = vec!["staff"];
+        let _node = start_node(&env, 1, &WITH_LDAP, Some(directory)).await;
+        assert!(is_refused(&by_password(&env, "ann", "wrong")).await);
+        env.sleep(Duration::from_secs(10)).await;
+        let lines = [
+            "ottla_ldap_logins_total{result=\"accepted\"} 0",
+            "ottla_ldap_logins_total{result=\"refused\"} 1",
+            "ottla_ldap_group_members 1",
+            "ottla_ldap_refresh_failures_total 0",
+            "ottla_audit_events_written_total 1",
+        ];
+        http::assert_metrics(&env, metrics::table::identity::ROWS, &lines).await;
     });
 }
 

@@ -26,26 +26,6 @@ impl Identity {
     }
 }
 
-/// The tenant of an LDAP user, by its groups.
-///
-/// # Errors
-/// Why it cannot be told.
-pub(crate) fn tenant_of(directory: &Directory, user: &str) -> Result<Option<String>, &'static str> {
-    let Some(prefix) = directory.tenant_prefix() else { return Ok(None) };
-    let groups = directory.groups_of(user).names;
-    // Directories ignore case, and a group that is overlooked would let its members in outside.
-    let prefix = prefix.to_lowercase();
-    let mut tenants = groups
-        .iter()
-        .filter_map(|group| Some(group.to_lowercase().strip_prefix(&prefix)?.to_owned()));
-    match (tenants.next(), tenants.next()) {
-        // A tenant's new user must not get in outside it until the next reload.
-        _ if groups.is_empty() => Err("no LDAP groups of the user are known yet"),
-        (_, Some(_)) => Err("the user is in the LDAP groups of several tenants"),
-        (tenant, None) => Ok(tenant),
-    }
-}
-
 /// The principal's name for a login: `acme/ann` in a tenant. If an identity provider, a directory or
 /// a KDC has chosen the name, only a configured claim or group puts the user into a tenant.
 ///

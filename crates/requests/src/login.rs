@@ -258,8 +258,8 @@ impl Login {
             }
         };
         let proven = plain.conclude(owner).and_then(|name| {
-            let told = |why| SaslError::Told(format!("Authentication failed: {why}"));
-            let tenant = identity::tenant_of(&directory, &name).map_err(told)?;
+            let told = |why| SaslError::Told(format!("Authentication failed: {name:?} {why}"));
+            let tenant = directory.tenant_of(&name).map_err(told)?;
             Ok(Proven { tenant, ..Proven::user(name) })
         });
         let outcome =

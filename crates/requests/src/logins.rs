@@ -174,7 +174,7 @@ impl Logins {
         };
         let listeners: BTreeMap<_, _> = of_sasl(config).map(offer).collect();
         let has_groups_of_logins = listeners.values().any(|offer| offer.claims.has_groups())
-            || directory.as_ref().is_some_and(|directory| directory.tenant_prefix().is_some());
+            || directory.as_ref().is_some_and(|directory| directory.has_tenants());
         let group_sources = (has_groups_of_logins || directory.is_some()).then(|| {
             let (directory, image) = (directory.clone(), Arc::clone(image));
             Arc::new(GroupSources { directory, image, has_groups_of_logins })

@@ -57,6 +57,10 @@ pub(super) const ROWS: &[Setting] = &[
         .own()
         .works()
         .doc("Password of that truststore."),
+    string("ldap.cluster.groups", "").own().works().doc(
+        "With `ldap.tenant.group.prefix`, the comma-separated LDAP groups whose members log in \
+         outside tenants. Users in none of these and in no tenant's group cannot log in.",
+    ),
     int("ldap.com.sun.jndi.ldap.connect.timeout", 30_000)
         .at_least(1)
         .own()
