@@ -43,6 +43,8 @@ struct State {
     keys: BTreeMap<WrappedKey, (DataKey, bool)>,
     /// The last error about each name, until a check finds nobody asking for it.
     errors: BTreeMap<String, (KeyError, bool)>,
+    /// Data keys that the store could not unwrap, until a check finds nobody asking for them.
+    lost: BTreeMap<WrappedKey, bool>,
     figures: KeyringFigures,
 }
 
@@ -102,9 +104,25 @@ impl Keyring {
         };
         let result = match wanted {
             Wanted::Wrapped(wrapped) => Box::pin(store.unwrap_key(wrapped)).await,
-            Wanted::AnyOf(name) => Box::pin(store.generate(name)).await,
+            Wanted::AnyOf(name) => Box::pin(self.generate(store, name)).await,
         };
+        if let (Wanted::Wrapped(wrapped), Err(KeyError::Gone { .. })) = (wanted, &result) {
+            self.state().lost.insert(wrapped.clone(), true);
+        }
         self.noted(wanted.name(), result).map(|key| self.insert(key))
+    }
+
+    /// Fails if existing data has another key under the same name and version. The store is then
+    /// the wrong one, and no store could ever hold the keys of both old and new data.
+    async fn generate(&self, store: &KeyStore, name: &str) -> Result<DataKey, KeyError> {
+        let key = store.generate(name).await?;
+        let is_alike =
+            |it: &&WrappedKey| it.name == name && it.version() == key.wrapped().version();
+        let lost = self.state().lost.keys().find(is_alike).cloned();
+        if let Some(lost) = lost {
+            store.unwrap_key(&lost).await?;
+        }
+        Ok(key)
     }
 
     /// Fetches data keys until the store does not answer. Returns whether any is in memory now.
@@ -128,7 +146,9 @@ impl Keyring {
                 match self.noted(&key.wrapped().name, Box::pin(store.rewrap(&key)).await) {
                     Ok(Some(successor)) if key.succeed(&successor) => drop(self.insert(successor)),
                     Err(KeyError::Gone { .. }) if is_confirmation => {
-                        self.state().keys.remove(key.wrapped());
+                        let mut state = self.state();
+                        state.keys.remove(key.wrapped());
+                        state.lost.insert(key.wrapped().clone(), true);
                         key.destroy();
                     }
                     Err(KeyError::Gone { .. }) => gone.push(key),
@@ -146,6 +166,7 @@ impl Keyring {
     fn keys_in_use(&self) -> Vec<DataKey> {
         let mut state = self.state();
         state.errors.retain(|_, (_, is_recent)| std::mem::take(is_recent));
+        state.lost.retain(|_, is_recent| std::mem::take(is_recent));
         state.keys.retain(|_, (key, is_used)| std::mem::take(is_used) || key.is_shared());
         state.keys.values().map(|(key, _)| key.clone()).collect()
     }

@@ -131,6 +131,20 @@ fn a_keyring_follows_rotation_and_destruction_but_not_an_outage() {
 }
 
 #[test]
+fn a_key_file_from_windows_has_the_same_keys() {
+    let sim = Sim::new(3);
+    let env = sim.node("a").start();
+    let store = KeyStore::of_file(&env, "/keys");
+    sim.block_on(async {
+        write_keys(&env, &[("a:1", 1)]);
+        let key = store.generate("a").await.unwrap();
+        let text = format!("\u{feff}a:1 = {}\r\n", BASE64_STANDARD.encode([1; 32]));
+        env.files().write_atomically("/keys", text.as_bytes()).unwrap();
+        assert_eq!(store.unwrap_key(key.wrapped()).await.unwrap().secret().id(), key.secret().id());
+    });
+}
+
+#[test]
 fn damaged_key_files_and_wrapped_keys_give_errors_without_key_material() {
     let sim = Sim::new(2);
     let (env, random) = (sim.node("a").start(), Random::seeded(2));

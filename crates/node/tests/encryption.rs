@@ -13,6 +13,7 @@ use wire::{ErrorCode, Str};
 use crate::support::*;
 
 const V1: &str = "k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n";
+const WRONG_V1: &str = "k:1=CAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n";
 const V2: &str = "k:2=BAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n";
 const BROKER_RESOURCE: i8 = 4;
 const SETTINGS: &[(&str, &str)] =
@@ -137,4 +138,38 @@ fn rotation_rewrites_no_segment_and_a_destroyed_topic_can_be_created_anew() {
         create(&cluster, &TOPIC, None).await.unwrap();
         assert_eq!(produce(&cluster, "new").await, 0);
     });
+}
+
+#[test]
+fn a_new_topic_waits_while_the_key_file_is_the_wrong_one() {
+    for restarts in [false, true] {
+        on_a_node(4, async |broker, user| {
+            set_keys(broker, &[V1]).await;
+            let (mut env, mut cluster) = (broker.start(), client(&user.start()));
+            let mut node = start_with(&env, SETTINGS).await;
+            create(&cluster, "old", Some("k")).await.unwrap();
+            let healthy = [
+                "ottla_encryption_replicas 1",
+                "ottla_encryption_replicas_without_key 0",
+                "ottla_encryption_oldest_key_version{key=\"k\"} 1",
+            ];
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            http::assert_metrics(&env, metrics::table::encryption::ROWS, &healthy).await;
+            set_keys(broker, &[WRONG_V1]).await;
+            if restarts {
+                node.stop().await;
+                broker.kill();
+                (env, cluster) = (broker.start(), client(&user.start()));
+                node = start_with(&env, SETTINGS).await;
+            }
+            create(&cluster, &TOPIC, Some("k")).await.unwrap();
+            set_keys(broker, &[WRONG_V1]).await;
+            assert!(is_offline(&cluster).await);
+            http::assert_metrics(&env, &[], &["ottla_encryption_replicas_without_key 2"]).await;
+            set_keys(broker, &[V1]).await;
+            assert_eq!(produce(&cluster, "new").await, 0);
+            http::assert_metrics(&env, &[], &["ottla_encryption_replicas_without_key 0"]).await;
+            node.stop().await;
+        });
+    }
 }

@@ -100,7 +100,8 @@ impl KeyFile {
 /// Checks all lines, and returns the versions of one key. No error quotes a line.
 fn parse(content: &[u8], wanted: &str) -> Result<Versions, String> {
     let mut versions = Versions::new();
-    for (number, line) in (1..).zip(String::from_utf8_lossy(content).lines().map(str::trim)) {
+    let text = String::from_utf8_lossy(content);
+    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
