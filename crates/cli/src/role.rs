@@ -1,11 +1,9 @@
 //! `ottla role`: predefined and custom roles, which are stored as ACLs.
 
-use std::collections::BTreeMap;
-
 use clap::{Args, Subcommand};
 use client::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
-use security::{Acl, ROLES, Role, RoleBinding, RoleError, RoleMember, Scope};
+use security::{Acl, ROLES, Role, RoleAssignment, RoleBinding, RoleError, RoleMember, Scope};
 use wire::ErrorCode;
 
 use super::Context;
@@ -148,34 +146,17 @@ fn split(acl: Acl) -> (ResourcePattern, AclRule) {
     (ResourcePattern { resource_type, name, pattern_type }, rule)
 }
 
-/// Returns a row for each role. Those of a tenant are judged as the tenant sees their ACLs.
 fn rows(acls: Vec<Acl>, is_tenant: impl Fn(&str) -> bool) -> Vec<[String; 4]> {
-    let mut by_tenant = BTreeMap::<Option<String>, Vec<Acl>>::new();
-    for acl in acls {
-        let tenant = acl.tenant().filter(|name| is_tenant(name)).map(str::to_owned);
-        let acl = if tenant.is_some() { acl.local() } else { Some(acl) };
-        by_tenant.entry(tenant).or_default().extend(acl);
-    }
-    let mut rows = Vec::new();
-    for (tenant, acls) in by_tenant {
-        let mut add = |principal: String, role: String, scope: String, state: &str| {
-            let (principal, scope) = match &tenant {
-                Some(tenant) => (
-                    principal.replacen(':', &format!(":{tenant}/"), 1),
-                    format!("{scope} in tenant {tenant}"),
-                ),
-                None => (principal, scope),
-            };
-            rows.push([principal, role, scope, state.to_owned()]);
+    let row = |RoleAssignment { tenant, principal, role, scope, is_complete }| {
+        let (role, scope) = match scope {
+            Some(scope) => (role, scope.to_string()),
+            None => (format!("Role:{role}"), "-".to_owned()),
         };
-        for (RoleBinding { principal, role, scope }, is_complete) in RoleBinding::all(&acls) {
-            let state = if is_complete { "complete" } else { "some are missing" };
-            add(principal, role.name.to_owned(), scope.to_string(), state);
-        }
-        for RoleMember { role, principal } in acls.iter().filter_map(RoleMember::of) {
-            add(principal, format!("Role:{role}"), "-".to_owned(), "complete");
-        }
-    }
+        let within = tenant.map(|tenant| format!(" in tenant {tenant}")).unwrap_or_default();
+        let state = if is_complete { "complete" } else { "some are missing" };
+        [principal, role, scope + &within, state.to_owned()]
+    };
+    let mut rows: Vec<_> = RoleAssignment::all(acls, is_tenant).into_iter().map(row).collect();
     rows.sort();
     rows
 }

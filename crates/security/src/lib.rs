@@ -19,5 +19,5 @@ pub use groups::Groups;
 pub use metadata::Acl;
 pub use principal::{InvalidPrincipal, Principal};
 pub use resource::{Operation, Resource};
-pub use role::{ROLES, Role, RoleBinding, RoleError, RoleMember, Scope};
+pub use role::{ROLES, Role, RoleAssignment, RoleBinding, RoleError, RoleMember, Scope};
 pub use rules::AclRules;

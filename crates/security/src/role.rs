@@ -5,6 +5,8 @@
 //! ACL that decides names its role. A custom role is the principal `Role:name`; its members are
 //! those with the ACL that allows Read on the resource of type User named `Role:name`.
 
+mod assignment;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -15,6 +17,8 @@ use wire::Str;
 use crate::groups::Groups;
 use crate::resource::{Operation, Resource};
 use crate::rules::{ALL, ALLOW, LITERAL, PREFIXED, WILDCARD};
+
+pub use assignment::RoleAssignment;
 
 /// The type of principal that a custom role is.
 pub(crate) const CUSTOM: &str = "Role";

@@ -103,7 +103,10 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => None,
         Err(error) => return Err(error.into()),
     };
-    let roles = rules.as_deref().map(super::roles::describe);
+    let roles = match &rules {
+        Some(rules) => Some(super::roles::describe(&call, rules).await),
+        None => None,
+    };
     let rules = rules.map(|rules| {
         rules.iter().map(|(pattern, rule)| Rule::of(pattern, rule)).collect::<Vec<_>>()
     });

@@ -1,7 +1,7 @@
 //! Role bindings and the members of custom roles, which are stored as ACLs.
 
 use client::{AclRule, ResourcePattern};
-use security::{Acl, ROLES, Role, RoleBinding, RoleError, RoleMember};
+use security::{Acl, ROLES, Role, RoleAssignment, RoleBinding, RoleError, RoleMember};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use web::Response;
@@ -29,7 +29,7 @@ impl Assignment {
 }
 
 /// The predefined roles, and who has which role.
-pub(super) fn describe(rules: &[(ResourcePattern, AclRule)]) -> Value {
+pub(super) async fn describe(call: &Call, rules: &[(ResourcePattern, AclRule)]) -> Value {
     let acl = |(pattern, rule): &(ResourcePattern, AclRule)| Acl {
         resource_type: pattern.resource_type,
         resource_name: pattern.name.clone(),
@@ -40,19 +40,24 @@ pub(super) fn describe(rules: &[(ResourcePattern, AclRule)]) -> Value {
         permission_type: rule.permission,
     };
     let acls: Vec<Acl> = rules.iter().map(acl).collect();
-    let bindings = RoleBinding::all(&acls).into_iter().map(|(binding, is_complete)| {
-        let RoleBinding { principal, role, scope } = binding;
-        json!({"principal": principal, "role": role.name, "scope": scope.to_string(), "complete": is_complete})
-    });
-    let members = acls.iter().filter_map(RoleMember::of).map(|RoleMember { role, principal }| {
-        json!({"principal": principal, "role": role, "scope": null, "complete": true})
+    let tenants =
+        match acls.iter().any(|acl| acl.tenant().is_some()) && !call.console.is_of_tenant() {
+            true => call.admin().describe_tenants().await.ok(),
+            false => Some(Vec::new()),
+        };
+    // Whoever cannot list the tenants has to go by the form of the ACLs.
+    let is_tenant =
+        |name: &str| tenants.as_ref().is_none_or(|all| all.iter().any(|it| it.name == name));
+    let assignments = RoleAssignment::all(acls, is_tenant).into_iter().map(|it| {
+        let scope = it.scope.map(|scope| scope.to_string());
+        json!({"tenant": it.tenant, "principal": it.principal, "role": it.role, "scope": scope, "complete": it.is_complete})
     });
     let predefined = ROLES.iter().map(|role| {
         json!({"name": role.name, "summary": role.summary, "cluster_wide": role.is_cluster_wide})
     });
     json!({
         "predefined": predefined.collect::<Vec<_>>(),
-        "assignments": bindings.chain(members).collect::<Vec<_>>(),
+        "assignments": assignments.collect::<Vec<_>>(),
     })
 }
 

@@ -11,6 +11,8 @@ interface Predefined {
 }
 
 interface Assignment {
+  /** The tenant whose names the role and the scope have. Its own administrators revoke the role. */
+  tenant: string | null;
   principal: string;
   role: string;
   /** Null for a member of a custom role. */
@@ -66,8 +68,8 @@ function columns(revoke: (assignment: Assignment) => void): Column<Assignment>[]
   return [
     { id: "principal", title: "Principal", by: ({ principal }) => principal, show: ({ principal }) => <span class="name" title={principal}>{principal}</span> },
     { id: "role", title: "Role", by: roleName, show: (assignment) => <>{roleName(assignment)} {!assignment.complete && <State tone="warn">Some ACLs are missing</State>}</> },
-    { id: "scope", title: "Scope", by: ({ scope }) => scope ?? "", show: ({ scope }) => <span class="mono">{scope ?? "–"}</span> },
-    { id: "actions", title: "Actions", actions: true, wide: true, show: (assignment) => <Button icon="trash" variant="plain" small label={`Revoke ${key(assignment)}`} onClick={() => revoke(assignment)} /> },
+    { id: "scope", title: "Scope", by: ({ scope }) => scope ?? "", show: ({ scope, tenant }) => <><span class="mono">{scope ?? "–"}</span>{tenant !== null && ` in tenant ${tenant}`}</> },
+    { id: "actions", title: "Actions", actions: true, wide: true, show: (assignment) => assignment.tenant === null && <Button icon="trash" variant="plain" small label={`Revoke ${key(assignment)}`} onClick={() => revoke(assignment)} /> },
   ];
 }
 
