@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client::{AcknowledgeType, ConsumerConfig, ShareEvent, ShareStream, Str};
-use queue_admin::{Changes, Deletion, PartitionDepth, Peeked, Purge, Redrive, Source};
+use queue_admin::{Changes, Deletion, PartitionDepth, Peeked, Purge, Queue, Redrive, Source};
 
 use crate::support::{SECOND, World, changes, run};
 
@@ -110,6 +110,32 @@ fn a_redrive_moves_dead_letters_back_and_stops_at_a_foreign_record() {
         assert!(queue_admin::list(admin).await.expect("a list").is_empty());
         assert!(topics(world).await.is_empty());
     });
+}
+
+#[test]
+fn of_two_redrives_at_once_one_stops() {
+    for (seed, head_start) in [(10, 0), (11, 0), (12, 5), (13, 40)] {
+        run(seed, 1, async |world| {
+            let admin = &world.admin;
+            world.create("jobs", OWN, changes(&[("queue.ttl.ms", "0")])).await.expect("a queue");
+            world.produce("jobs", 0..1_500, 1).await;
+            world.settle("jobs", 0, 1_500).await;
+            let (queue, off) = (world.queue("jobs").await, changes(&[("queue.ttl.ms", "-1")]));
+            queue_admin::update(admin, &queue, off).await.expect("an update");
+            world.env.sleep(SECOND).await;
+            let plan = Redrive::plan(admin, &queue, None).await.expect("a plan");
+            let later = async {
+                world.env.sleep(Duration::from_millis(head_start)).await;
+                plan.execute(admin).await
+            };
+            let (first, second) = tokio::join!(plan.execute(admin), later);
+            assert!(first.is_err() || second.is_err(), "{first:?} {second:?}");
+            let rest = Redrive::plan(admin, &queue, None).await.expect("a plan");
+            rest.execute(admin).await.expect("a redrive");
+            let Queue { depth, dead_letters, .. } = world.queue("jobs").await;
+            assert!(matches!((depth, dead_letters), (Some(1_500..2_100), Some(0))), "{depth:?}");
+        });
+    }
 }
 
 #[test]

@@ -53,6 +53,15 @@ pub(crate) async fn delete_below(admin: &Admin, ends: Partitions<i64>) -> Result
     Ok(admin.cluster().retrying(delete).await?)
 }
 
+/// Deletes the records below an offset of one partition, and returns its new start offset.
+pub(crate) async fn delete_in(admin: &Admin, at: &TopicPartition, end: i64) -> Result<i64, Error> {
+    let delete = || async {
+        let starts = admin.delete_records([(at.clone(), end)].into()).await?;
+        starts.into_values().next().unwrap_or(Ok(end))
+    };
+    Ok(admin.cluster().retrying(delete).await?)
+}
+
 pub(crate) struct Reader<'a> {
     admin: &'a Admin,
     consumer: Consumer,

@@ -20,6 +20,10 @@ use crate::{Error, Queue};
 
 /// Topics limit the size of records; the producer only must not be stricter.
 const RECORD_BYTES_MAX: usize = 16 << 20;
+/// A step copies and deletes between this many and twice as many dead letters. Kafka has no lock
+/// for this, so a redrive notices another by its deletions; steps of random length keep two from
+/// making the same ones.
+const STEP_MIN: usize = 100;
 
 /// The plan of a redrive. Records that fail again while it runs stay dead letters.
 pub struct Redrive {
@@ -89,31 +93,47 @@ impl Redrive {
         };
         let producer = Producer::new(admin.cluster(), config);
         for (at, span) in &self.spans {
-            let delete_below = |end: i64| reader::delete_below(admin, [(at.clone(), end)].into());
             // This deletes nothing, but fails before any copy is written if deleting is denied.
-            delete_below(span.start).await?;
-            let mut reader = Reader::new(admin, at, span.clone(), Isolation::ReadUncommitted);
+            let mut start = reader::delete_in(admin, at, span.start).await?;
+            let mut reader = Reader::new(admin, at, start..span.end, Isolation::ReadUncommitted);
             loop {
                 let letters = reader.next().await?;
                 if letters.is_empty() {
                     break;
                 }
-                let mut deliveries = Vec::new();
-                for copy in letters.iter().map_while(|letter| self.copy(letter).ok()) {
-                    deliveries.push(producer.send(copy).await?);
+                let extra = admin.cluster().env().random().below(STEP_MIN as u64) as usize;
+                for letters in letters.chunks(STEP_MIN + extra) {
+                    if reader::delete_in(admin, at, start).await? > start {
+                        return Err(Error::Rejected(format!(
+                            "another redrive, a purge or retention is deleting the dead letters \
+                             in {}; check the queue, and run one redrive at a time",
+                            at.0
+                        )));
+                    }
+                    let (copied, rest) = letters.split_at(self.send(&producer, letters).await?);
+                    if let Some(last) = copied.last() {
+                        start = last.offset + 1;
+                        reader::delete_in(admin, at, start).await?;
+                    }
+                    *moved += copied.len() as u64;
+                    rest.first().map(|letter| self.copy(letter)).transpose()?;
                 }
-                let (copied, rest) = letters.split_at(deliveries.len());
-                for delivery in deliveries {
-                    delivery.settled().await.map_err(Arc::unwrap_or_clone)?;
-                }
-                if let Some(last) = copied.last() {
-                    delete_below(last.offset + 1).await?;
-                }
-                *moved += copied.len() as u64;
-                rest.first().map(|letter| self.copy(letter)).transpose()?;
             }
         }
         Ok(())
+    }
+
+    /// Writes copies up to the first dead letter that has none. Returns their number.
+    async fn send(&self, producer: &Producer, letters: &[ConsumedRecord]) -> Result<usize, Error> {
+        let mut deliveries = Vec::new();
+        for copy in letters.iter().map_while(|letter| self.copy(letter).ok()) {
+            deliveries.push(producer.send(copy).await?);
+        }
+        let count = deliveries.len();
+        for delivery in deliveries {
+            delivery.settled().await.map_err(Arc::unwrap_or_clone)?;
+        }
+        Ok(count)
     }
 
     fn copy(&self, letter: &ConsumedRecord) -> Result<ProducerRecord, Error> {
