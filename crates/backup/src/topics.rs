@@ -3,8 +3,6 @@
 pub(crate) const GROUPS: &str = "__consumer_offsets";
 pub(crate) const TRANSACTIONS: &str = "__transaction_state";
 pub(crate) const SCHEMAS: &str = "_schemas";
-/// A topic, and the share group with which every running AMQP server reads it.
-pub(crate) const AMQP_TRANSIT: &str = "dlq.amqp";
 const ALERTS: &str = "_ottla_alerts";
 
 /// Whether it only makes sense in its own cluster. Group offsets are backed up by request.

@@ -6,8 +6,8 @@ use backup::{
     CreateOptions, Passphrase, Progress, RestoreOptions, Retention, Schedule, ScheduleOptions,
 };
 use client::{
-    AclRule, Cluster, ConfigChange, GroupOffset, QuotaOp, ResourcePattern, ScramChange, Security,
-    TOPIC_RESOURCE,
+    AclRule, Cluster, ConfigChange, ConsumerConfig, GroupOffset, QuotaOp, ResourcePattern,
+    ScramChange, Security, ShareStream, TOPIC_RESOURCE,
 };
 use security::ScramHash;
 use wire::Str;
@@ -353,5 +353,23 @@ fn a_group_gets_its_settings_only_after_its_offsets() {
         let (restored, partitions) = tokio::join!(world.restore(&new, &options), watch);
         restored.expect("a restore");
         assert_eq!(partitions, 1);
+    });
+}
+
+#[test]
+fn amqp_queues_are_not_restored_under_a_running_amqp_server() {
+    run(10, async |world| {
+        let transit = Str::from_static(wire::queue::AMQP_TRANSIT);
+        let (old, new) = (world.site("old", 1, &[]).await, world.site("new", 1, &[]).await);
+        old.create(&transit, 1, &[]).await;
+        world.backup(&old).await;
+        new.create(&transit, 1, &[]).await;
+        let config = ConsumerConfig { group_id: Some(transit.clone()), ..Default::default() };
+        let mut server = ShareStream::open(&new.cluster, config, &[transit]).expect("a member");
+        _ = tokio::time::timeout(10 * SECOND, server.next()).await;
+        let error = world.restore(&new, &RestoreOptions::default()).await.expect_err("AMQP runs");
+        assert!(error.to_string().contains("without amqp.listeners"), "{error}");
+        server.close().await;
+        world.restore(&new, &RestoreOptions::default()).await.expect("a restore");
     });
 }

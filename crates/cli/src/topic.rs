@@ -166,10 +166,15 @@ async fn create(
 }
 
 async fn delete(context: &mut Context<'_>, names: &[String]) -> Result<(), Error> {
-    if let Some(name) = names.iter().find(|name| *name == "__remote_log_metadata") {
+    for name in names {
+        let loss = match name.as_str() {
+            "__remote_log_metadata" => "tiered topics lose their remote records",
+            wire::queue::AMQP_CATALOG => "AMQP loses its exchanges, queues and bindings",
+            wire::queue::AMQP_TRANSIT => "AMQP queues lose their dead letters",
+            _ => continue,
+        };
         return Err(Error::Refused(format!(
-            "without {name}, tiered topics lose their remote records; if there are none, delete it \
-             with `ottla kafka-topics --delete`"
+            "without {name}, {loss}; if there are none, delete it with `ottla kafka-topics --delete`"
         )));
     }
     let names: Vec<Str> = names.iter().map(|name| Str::copy_from(name)).collect();

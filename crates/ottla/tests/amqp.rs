@@ -11,7 +11,7 @@ use std::time::Duration;
 use amqp_codec::{Table, id};
 use env::{Env, OsOptions};
 
-use crate::process::Process;
+use crate::process::{BINARY, Process};
 use peer::{GONE, Peer};
 
 #[test]
@@ -45,4 +45,29 @@ fn the_settings_of_the_amqp_server_apply() {
         assert_eq!(peer.get("imported", false).await.unwrap().body, "fits");
         assert_eq!(peer.next_within(Duration::from_secs(30)).await.unwrap_err(), 406);
     }));
+}
+
+#[test]
+fn a_node_does_not_run_without_its_amqp_server() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("amqp-failure");
+    _ = std::fs::remove_dir_all(&folder);
+    let mut command = std::process::Command::new(BINARY);
+    command.arg("start");
+    for setting in [
+        &format!("log.dirs={}", folder.display()),
+        "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+        "metrics.listeners=",
+        "schema.registry.listeners=",
+        "rest.proxy.listeners=",
+        "console.listeners=",
+        "connect.listeners=",
+        "ksql.listeners=",
+        "amqp.listeners=amqp://127.0.0.1:0",
+        "amqp.definitions.file=missing.json",
+    ] {
+        command.args(["--override", setting]);
+    }
+    let output = command.output().unwrap();
+    let log = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && log.contains("missing.json"), "{log}");
 }

@@ -38,6 +38,7 @@ fn errors_name_the_value_and_say_what_to_do() {
         ("frobnicate", "see `ottla --help`"),
         ("topic {b} --config ssl", "or change security.protocol."),
         ("topic create a/b {b}", "hyphens and underscores."),
+        ("topic delete a _ottla_amqp {b}", "delete it with `ottla kafka-topics --delete`"),
         ("config set broker 1 node.id=3 {b}", "then restart the node."),
         (&status(node.connect_port.expect("a worker")), "`ottla connector list`"),
         (&status(node.schemas_port), "(--connect, usually port 8083)"),

@@ -12,8 +12,6 @@ pub(crate) const GROUP_RESOURCE: i8 = 32;
 /// The source of a value that is set for the group itself.
 const GROUP_SOURCE: i8 = 8;
 const GROUPS_PER_REQUEST: usize = 200;
-/// The AMQP server routes the dead letters of all its queues through this topic and group.
-const AMQP_TRANSIT: &str = "dlq.amqp";
 
 /// New values of group settings; `None` restores the default.
 pub type Changes = BTreeMap<String, Option<String>>;
@@ -44,13 +42,13 @@ impl Settings {
     }
 
     pub(crate) fn dead_letter_topic(&self) -> Option<&str> {
-        self.get(queue::DEAD_LETTER_TOPIC).filter(|topic| *topic != AMQP_TRANSIT)
+        self.get(queue::DEAD_LETTER_TOPIC).filter(|topic| *topic != queue::AMQP_TRANSIT)
     }
 }
 
 /// Whether a name belongs to the AMQP server: `amqp.QUEUE` or `amqp-VHOST.QUEUE`.
 pub(crate) fn is_amqp(name: &str) -> bool {
-    name == AMQP_TRANSIT
+    name == queue::AMQP_TRANSIT
         || name.starts_with("amqp.")
         || name.starts_with("amqp-") && name.contains('.')
 }

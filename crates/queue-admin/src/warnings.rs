@@ -1,15 +1,19 @@
 //! Finds what makes a queue lose or hold up records although each setting is valid.
 
 use client::{Admin, ConfigEntry, TOPIC_RESOURCE, queue};
+use config::{Value, table};
 use wire::Str;
 
 use crate::{Queue, Settings};
 
-/// The default of `queue.backoff.max.ms`.
-const BACKOFF_MAX_MS: i64 = 600_000;
-
+/// The value of a setting or its default, unless that turns it off.
 fn millis(settings: &Settings, name: &str) -> Option<i64> {
-    settings.get(name)?.parse().ok().filter(|ms| *ms >= 0)
+    let row = table::find(table::GROUP, name)?;
+    let own = settings.get(name).and_then(|text| row.parse(text).ok());
+    match own.or_else(|| Value::default_of(row))? {
+        Value::Long(ms @ 0..) => Some(ms),
+        _ => None,
+    }
 }
 
 /// Returns the warnings about a queue's own settings.
@@ -21,7 +25,7 @@ pub(crate) fn of_settings(settings: &Settings) -> Vec<String> {
             "records expire before they are delivered: the TTL is {ttl} ms and the delay {delay} ms"
         ));
     }
-    let max = millis(settings, "queue.backoff.max.ms").unwrap_or(BACKOFF_MAX_MS);
+    let max = millis(settings, "queue.backoff.max.ms").unwrap_or(i64::MAX);
     if let Some(backoff) = millis(settings, "queue.backoff.ms").filter(|backoff| *backoff > max) {
         found.push(format!("the back-off of {backoff} ms is cut to the maximum of {max} ms"));
     }
@@ -32,9 +36,12 @@ pub(crate) fn of_settings(settings: &Settings) -> Vec<String> {
 pub(crate) async fn of_topics(admin: &Admin, queue: &Queue) -> Vec<String> {
     let mut names = queue.topic_names();
     names.extend(queue.dead_letter_topic.as_deref().map(Str::copy_from));
+    let described = match admin.describe_configs(TOPIC_RESOURCE, &names).await {
+        Ok(described) => described,
+        Err(error) => return vec![format!("cannot check the settings of the topics: {error}")],
+    };
     let mut found = Vec::new();
-    for (name, entries) in admin.describe_configs(TOPIC_RESOURCE, &names).await.unwrap_or_default()
-    {
+    for (name, entries) in described {
         let is_for_dead_letters = queue.dead_letter_topic.as_deref() == Some(&*name);
         match (entries, is_for_dead_letters) {
             (Ok(entries), false) => found.extend(of_topic(&queue.settings, &name, &entries)),

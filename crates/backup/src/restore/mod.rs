@@ -135,7 +135,7 @@ impl Plan {
 
     /// A running AMQP server would serve its queues before their offsets are restored.
     async fn check_amqp_is_off(&self) -> Result<(), Error> {
-        let transit = Str::from_static(crate::topics::AMQP_TRANSIT);
+        let transit = Str::from_static(wire::queue::AMQP_TRANSIT);
         if self.topics.iter().all(|topic| topic.name != transit) {
             return Ok(());
         }
@@ -145,7 +145,10 @@ impl Plan {
                  without amqp.listeners, restore, and then enable it again"
                     .to_owned(),
             )),
-            _ => Ok(()),
+            Ok(_) | Err(client::Error::Refused { code: wire::ErrorCode::GroupIdNotFound, .. }) => {
+                Ok(())
+            }
+            Err(error) => Err(error.into()),
         }
     }
 
