@@ -41,14 +41,6 @@ impl Error {
     }
 }
 
-/// Returns the text of an error. A server may send an empty message; then it is that of the code.
-pub(crate) fn reason(error: &client::Error) -> String {
-    match error {
-        client::Error::Refused { code, message } if message.is_empty() => code.text().to_owned(),
-        other => other.to_string(),
-    }
-}
-
 /// Returns the exit code that shells expect after a signal.
 pub(crate) fn exit_code_after(asked: Termination) -> u8 {
     match asked {
@@ -64,7 +56,7 @@ mod tests {
     #[test]
     fn an_empty_message_is_replaced_by_the_text_of_its_code() {
         let code = ErrorCode::GroupAuthorizationFailed;
-        let reason = |message| super::reason(&client::Error::refused(code.code(), Some(message)));
+        let reason = |message| client::Error::refused(code.code(), Some(message)).to_string();
         assert_eq!(reason(""), code.text());
         assert_eq!(reason("denied"), "denied");
     }

@@ -88,7 +88,7 @@ impl Run<'_> {
             let records = match self.consumer.poll(timeout).await {
                 Ok(records) => records,
                 Err(error) => {
-                    self.terminate(&crate::error::reason(&error));
+                    self.terminate(&error.to_string());
                     return Ok(());
                 }
             };

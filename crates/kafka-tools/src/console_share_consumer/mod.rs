@@ -75,7 +75,7 @@ impl Run<'_> {
             let records = match self.consumer.poll(left).await {
                 Ok(records) => records,
                 Err(error) => {
-                    self.terminate(&crate::error::reason(&error));
+                    self.terminate(&error.to_string());
                     return Ok(());
                 }
             };
