@@ -84,7 +84,7 @@ fn what_goes_through_a_topic_is_told() {
     });
 }
 
-/// A node reports these only while it uses the feature.
+/// A node reports these only while it uses the feature, whose own tests check them.
 const OF_OPTIONAL_FEATURES: [&str; 7] = [
     "ottla_amqp_",
     "ottla_audit_",

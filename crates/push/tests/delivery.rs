@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use client::{ConfigChange, Str};
+use env::ListenOptions;
 use queue_admin::Source;
 
 use crate::support::{Call, SECOND, URL, World, changes, run};
@@ -54,6 +55,13 @@ fn a_failing_record_backs_off_and_becomes_a_dead_letter_without_stalling_others(
         assert!(failed[1].began >= failed[0].ends + SECOND);
         assert!(failed[2].began >= failed[1].ends + 2 * SECOND);
         assert!(target.calls().iter().all(|it| it.number == 0 || it.began < failed[1].began));
+        let page = world.metrics();
+        for row in metrics::table::push::ROWS {
+            assert!(page.contains(&format!("\n{}{{group=\"jobs\"", row.name)), "{}", row.name);
+        }
+        for end in ["\"} 29\n", "\"} 3\n", "in_flight{group=\"jobs\"} 0\n"] {
+            assert!(page.contains(end), "{end} is not in {page}");
+        }
     });
 }
 
@@ -229,5 +237,29 @@ fn the_acls_of_the_principal_and_its_host_apply() {
         update(world, &as_ann("192.0.2.2")).await.expect("a change");
         world.settle("jobs", 0, 0).await;
         assert_eq!(target.accepted(), [0]);
+    });
+}
+
+#[test]
+fn a_target_that_closes_without_a_response_gets_one_request_per_attempt() {
+    run(20, 1, async |world| {
+        let env = world.sim.node("target").start();
+        let port = env.network().bind(([0, 0, 0, 0], 80).into(), &ListenOptions::default());
+        let listener = port.and_then(|port| port.listen()).expect("a listener");
+        let mut requests = 0;
+        let crash = async {
+            while let Ok((socket, _)) = listener.accept().await {
+                let (mut reader, _writer) = socket.split();
+                let read = reader.read(&mut bytes::BytesMut::with_capacity(1 << 16)).await;
+                requests += u32::from(read.is_ok_and(|count| count > 0));
+            }
+        };
+        world.pushed_queue(1, &[("queue.delivery.limit", "3")]).await;
+        world.produce("jobs", 0..1, 1).await;
+        tokio::select! {
+            () = crash => {}
+            () = world.settle("jobs", 0, 1) => {}
+        }
+        assert_eq!(requests, 3);
     });
 }

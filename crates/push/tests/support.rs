@@ -1,7 +1,7 @@
 //! A simulated cluster whose brokers run the push scheduler, and a target that records its requests.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -27,6 +27,8 @@ pub(crate) struct World {
     pub(crate) env: Env,
     pub(crate) brokers: Vec<SimNode>,
     pub(crate) admin: Admin,
+    /// Of the broker that started last.
+    scheduler: Arc<Mutex<Weak<Scheduler>>>,
 }
 
 pub(crate) fn run(seed: u64, size: usize, test: impl AsyncFnOnce(&World)) {
@@ -38,7 +40,8 @@ pub(crate) fn run(seed: u64, size: usize, test: impl AsyncFnOnce(&World)) {
     let servers: Vec<_> = (1..=size).map(|id| format!("broker{id}:9092")).collect();
     let config = ClientConfig::new(&servers.join(","), "test").expect("addresses");
     let brokers = (1..=size).map(|id| sim.node(&format!("broker{id}"))).collect();
-    let world = World { admin: Admin::new(&Cluster::new(&env, config)), sim, env, brokers };
+    let admin = Admin::new(&Cluster::new(&env, config));
+    let world = World { admin, sim, env, brokers, scheduler: Arc::default() };
     world.sim.block_on(async {
         (0..size).for_each(|index| world.start(index));
         let brokers = || world.admin.cluster().metadata(Some(&[]));
@@ -67,12 +70,18 @@ impl Host for Broker {
     }
 }
 
-async fn serve(env: Env, options: NodeOptions, address: String) {
+async fn serve(
+    env: Env,
+    options: NodeOptions,
+    address: String,
+    shared: Arc<Mutex<Weak<Scheduler>>>,
+) {
     let node = Node::start(&env, options).await.expect("the node starts");
     let view = node.broker_view().expect("a broker");
     let client = ClientConfig::new(&address, queue_admin::PUSH_CLIENT_ID).expect("an address");
     let host = Broker(view.clone(), Cluster::new(&env, client));
     let scheduler = Arc::new(Scheduler::new(&env, Box::new(host)));
+    *shared.lock().expect("a lock") = Arc::downgrade(&scheduler);
     let reported = Arc::clone(&scheduler);
     view.report_push(Box::new(move |group| reported.report(group)));
     scheduler.run(view.changes).await;
@@ -113,7 +122,15 @@ impl World {
             (ServerConfig::new(settings).expect("settings"), Some("push".into()));
         let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
         let env = self.brokers[index].start();
-        drop(env.spawn("node", serve(env.clone(), options, format!("{host}:9092"))));
+        let serving = serve(env.clone(), options, format!("{host}:9092"), self.scheduler.clone());
+        drop(env.spawn("node", serving));
+    }
+
+    pub(crate) fn metrics(&self) -> String {
+        let (scheduler, mut text) =
+            (self.scheduler.lock().expect("a lock"), metrics::Text::default());
+        scheduler.upgrade().expect("a scheduler").write_metrics(&mut text);
+        String::from_utf8(text.take()).expect("text")
     }
 
     pub(crate) async fn until(&self, what: &str, is_true: impl AsyncFn() -> bool) {

@@ -50,6 +50,36 @@ fn prefetch_limits_deliveries_and_a_requeued_message_is_next() {
 }
 
 #[test]
+fn connections_messages_and_errors_are_counted() {
+    on_one_node(async |world| {
+        let mut peer = world.connect(1).await;
+        assert_eq!(peer.counts("missing").await, Err(404));
+        peer.queue("q").await;
+        peer.publish("q", &["a", "b"]).await;
+        peer.consume("q", 2).await.unwrap();
+        let (a, _) = (peer.next().await, peer.next().await);
+        peer.ack(&a).await;
+        world.env.sleep(seconds(1)).await;
+        let page = world.metrics();
+        for row in metrics::table::amqp::ROWS {
+            assert!(page.contains(&format!("\n# TYPE {} ", row.name)), "{} is missing", row.name);
+        }
+        for line in [
+            "connections 1",
+            "channels 1",
+            "consumers 1",
+            "queues{kind=\"stored\"} 1",
+            "messages_total{event=\"published\"} 2",
+            "messages_total{event=\"delivered\"} 2",
+            "messages_total{event=\"acknowledged\"} 1",
+            "errors_total{code=\"404\"} 1",
+        ] {
+            assert!(page.contains(&format!("\nottla_amqp_{line}\n")), "{line} is not in {page}");
+        }
+    });
+}
+
+#[test]
 fn higher_priorities_come_first() {
     with_both_kinds(&[("x-max-priority", Value::U8(3))], async |_, peer| {
         for (body, priority) in

@@ -1,6 +1,7 @@
 //! Simulated nodes with an AMQP server each.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use amqp_server::{Access, Config, Definitions, Server};
@@ -30,6 +31,8 @@ pub(crate) struct World {
     /// Of the clients' machine.
     pub(crate) env: Env,
     pub(crate) kafka: Cluster,
+    /// The one that started last.
+    server: Arc<Mutex<Option<Server>>>,
 }
 
 pub(crate) fn seconds(count: u64) -> Duration {
@@ -46,7 +49,7 @@ pub(crate) fn run(plan: Plan, test: impl AsyncFnOnce(&World)) {
         let servers: Vec<String> = (1..=hosts.len()).map(|id| format!("n{id}:9092")).collect();
         let kafka =
             Cluster::new(&env, ClientConfig::new(&servers.join(","), "test").expect("addresses"));
-        let world = World { plan, hosts, env, kafka };
+        let world = World { plan, hosts, env, kafka, server: Arc::default() };
         (1..=world.hosts.len()).for_each(|id| world.start(id));
         test(&world).await;
     }));
@@ -59,7 +62,14 @@ pub(crate) fn on_one_node(test: impl AsyncFnOnce(&World)) {
 impl World {
     pub(crate) fn start(&self, id: usize) {
         let env = self.hosts[id - 1].start();
-        drop(env.spawn("node", Box::pin(live(env.clone(), self.plan.clone(), id))));
+        let living = live(env.clone(), self.plan.clone(), id, Arc::clone(&self.server));
+        drop(env.spawn("node", Box::pin(living)));
+    }
+
+    pub(crate) fn metrics(&self) -> String {
+        let (server, mut text) = (self.server.lock().expect("a lock"), metrics::Text::default());
+        server.as_ref().expect("a server").write_metrics(&mut text);
+        String::from_utf8(text.take()).expect("text")
     }
 
     pub(crate) fn address(&self, id: usize) -> SocketAddr {
@@ -116,7 +126,7 @@ fn node_config(plan: &Plan, id: usize) -> ServerConfig {
     ServerConfig::new(settings).expect("a configuration")
 }
 
-async fn live(env: Env, plan: Plan, id: usize) {
+async fn live(env: Env, plan: Plan, id: usize, shared: Arc<Mutex<Option<Server>>>) {
     let (config, cluster_id) = (node_config(&plan, id), Some("cluster".to_owned()));
     let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
     let _node = Node::start(&env, options).await.expect("the node starts");
@@ -150,5 +160,6 @@ async fn live(env: Env, plan: Plan, id: usize) {
     let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT));
     let port = env.network().bind(address, &ListenOptions::default()).expect("a free port");
     let server = Server::start(&Cluster::new(&env, client(9092)), access, config);
+    *shared.lock().expect("a lock") = Some(server.clone());
     server.serve(port.listen().expect("a listener"), None).await;
 }

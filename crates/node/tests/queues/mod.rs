@@ -181,11 +181,7 @@ impl World<'_> {
     }
 
     async fn assert_metric(&self, line: &str) {
-        let address = "127.0.0.1:9404".parse().expect("an address");
-        let (_, page) = http::get(&self.broker, address, "/metrics").await;
-        let of_queues: Vec<&str> =
-            page.lines().filter(|it| it.starts_with("ottla_queue")).collect();
-        assert!(of_queues.contains(&line), "{line} is not in {of_queues:#?}");
+        http::assert_metrics(&self.broker, metrics::table::queues::ROWS, &[line]).await;
     }
 
     /// Kills the node, and starts it again.

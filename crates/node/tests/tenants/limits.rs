@@ -167,6 +167,8 @@ fn storage_and_connections_are_limited_and_measured() {
         ] {
             assert!(page.contains(line), "{line}");
         }
+        let partitions = ["ottla_tenant_partitions{tenant=\"globex\"} 1"];
+        http::assert_metrics(&world.of_node, metrics::table::tenants::ROWS, &partitions).await;
 
         acme.delete_topics(&["t".into()]).await.expect("a response");
         drop(acme);
