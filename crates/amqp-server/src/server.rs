@@ -45,7 +45,8 @@ pub struct Config {
 
 /// How clients' operations reach the brokers.
 pub enum Access {
-    /// Any name and password are accepted, and all clients have the rights of this Kafka client.
+    /// Any name and password are accepted, and all clients have the permissions of this Kafka
+    /// client.
     Open(ClientConfig),
     /// Each client logs in to the brokers.
     Users(ClientConfig, UserLogins),

@@ -12,9 +12,9 @@ use wire::{ApiKey, ErrorResponse};
 use crate::handlers::*;
 use crate::request::Request;
 
-/// Lists every API the broker serves: its handler, and the rights it needs. Versions are those of
-/// the API's definition. What the controller answers needs no rights here: the controller asks for
-/// those of the client.
+/// Lists every API the broker serves: its handler, and the permissions it needs. Versions are those
+/// of the API's definition. What the controller answers needs no permissions here: the controller
+/// asks for those of the client.
 ///
 /// What is not in this table is neither advertised nor answered: the connection is closed, as
 /// Apache Kafka does with an unknown key (kafka-apis 11).

@@ -1,8 +1,8 @@
 //! The broker: one handler file per API.
 //!
-//! `dispatch` knows which handler serves which API, and which rights the API needs; `handlers/`
-//! holds one file per API, where wire types end; `error_map` is the one table from the engines'
-//! errors to Kafka's error codes.
+//! `dispatch` knows which handler serves which API, and which permissions the API needs;
+//! `handlers/` holds one file per API, where wire types end; `error_map` is the one table from the
+//! engines' errors to Kafka's error codes.
 
 mod auto_create;
 mod broker_settings;

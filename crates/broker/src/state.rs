@@ -82,7 +82,7 @@ pub struct Broker {
     config: Arc<ArcSwap<ServerConfig>>,
     pub(crate) view: View,
     image: Arc<ArcSwap<Image>>,
-    /// The rights of clients.
+    /// The permissions of clients.
     pub(crate) access: Access,
     /// How clients log in.
     pub(crate) logins: Logins,

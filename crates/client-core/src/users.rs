@@ -1,5 +1,5 @@
 //! A cluster as each of its users sees it: programs that serve people let each of them log in to
-//! the brokers, so that everybody has their own rights.
+//! the brokers, so that everybody has their own permissions.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

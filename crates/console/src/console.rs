@@ -29,7 +29,7 @@ use crate::{mcp, page};
 pub struct Settings {
     /// Brokers of the cluster, as host and port.
     pub bootstrap_servers: Vec<(String, u16)>,
-    /// How the console logs in. Whoever uses the page has these rights.
+    /// How the console logs in. Whoever uses the page has these permissions.
     pub security: client::Security,
     /// Where schemas are.
     pub schema_registry: SchemaRegistry,

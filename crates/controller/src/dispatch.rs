@@ -9,8 +9,8 @@ use wire::{ApiKey, Request, Response};
 
 use crate::handle::Handle;
 
-/// Lists every API a controller listener serves: what answers it, and the rights it needs. Versions
-/// are those of the API's definition.
+/// Lists every API a controller listener serves: what answers it, and the permissions it needs.
+/// Versions are those of the API's definition.
 ///
 /// What is not in this table is neither advertised nor answered (kafka-apis 11).
 macro_rules! served {
@@ -24,7 +24,8 @@ macro_rules! served {
 
         impl Handle {
             /// Answers a request of any API that controller listeners serve, if its sender has the
-            /// rights for it. `None` for an API that is not served: the connection is closed then.
+            /// permissions for it. `None` for an API that is not served: the connection is closed
+            /// then.
             pub async fn handle(
                 &self,
                 $context: &RequestContext,

@@ -1,5 +1,5 @@
-//! The rights of every API (kafka-apis 1.2): what a client is refused without them, and that nothing
-//! more is asked for.
+//! The permissions of every API (kafka-apis 1.2): what a client is refused without them, and that
+//! nothing more is asked for.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -31,7 +31,7 @@ const T: Str = Str::from_static("t");
 const G: Str = Str::from_static("g");
 const X: Str = Str::from_static("x");
 
-/// What has no rights of its own, or those of the owner of a token.
+/// What has no permissions of its own, or those of the owner of a token.
 const OPEN: &[ApiKey] = &[
     ApiKey::ApiVersions,
     ApiKey::SaslHandshake,
@@ -129,7 +129,7 @@ impl World {
     }
 }
 
-/// The refusals for want of rights in a response, at any depth.
+/// The refusals for want of permissions in a response, at any depth.
 fn denials(response: &impl Debug) -> BTreeSet<i16> {
     let text = format!("{response:?}");
     let codes = text.split("error_code: ").skip(1).filter_map(|rest| {
@@ -464,7 +464,7 @@ async fn queues(world: &mut World) {
         ("queue.trim.enable", "true"),
     ];
     let t = Topic("x");
-    // Brokers copy and delete the records of a queue with their own rights.
+    // Brokers copy and delete the records of a queue with their own permissions.
     let rights = [(AlterConfigs, Group("q")), (Write, Topic("dlq.q")), (Read, t), (Delete, t)];
     world
         .needs(&rights, |r: &mut IncrementalAlterConfigsRequest| {
@@ -478,7 +478,7 @@ async fn queues(world: &mut World) {
             });
         })
         .await;
-    // Another setting needs the same rights, because it decides what is copied.
+    // Another setting needs the same permissions, because it decides what is copied.
     world
         .needs(&rights, |r: &mut AlterConfigsRequest| {
             add(&mut r.resources, |group| {

@@ -1,5 +1,5 @@
-//! TLS on a listener: the name in a client's certificate counts for its rights, and servers have to
-//! prove theirs.
+//! TLS on a listener: the name in a client's certificate counts for its permissions, and servers
+//! have to prove theirs.
 
 use std::time::Duration;
 
@@ -71,7 +71,8 @@ fn the_name_in_a_certificate_counts() {
             ("ssl.principal.mapping.rules", "RULE:^CN=(.*)$/$1/,DEFAULT"),
             ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
             ("super.users", "User:alice"),
-            // A lone voter has nobody to ask for the quorum, and so needs no rights of its own.
+            // A lone voter has nobody to ask for the quorum, and so needs no permissions of its
+            // own.
             ("controller.quorum.bootstrap.servers", ""),
             ("controller.quorum.voters", "1@broker:9093"),
         ];

@@ -39,7 +39,7 @@ impl Right {
     }
 }
 
-/// The rights of one user.
+/// The permissions of one user.
 pub(crate) struct Rights {
     /// As the user sees it.
     cluster: Cluster,

@@ -1,4 +1,4 @@
-//! The rights of clients on this node.
+//! The permissions of clients on this node.
 
 use std::fmt;
 use std::sync::Arc;
@@ -83,7 +83,7 @@ pub fn authorizer(config: &ServerConfig) -> Result<Option<Authorizer>, AccessErr
 }
 
 impl Access {
-    /// The rights as the settings and the ACLs say. `image` always holds the newest image.
+    /// The permissions as the settings and the ACLs say. `image` always holds the newest image.
     pub fn new(config: &ServerConfig, image: Arc<ArcSwap<Image>>, audit: &AuditLog) -> Self {
         // A node does not start with invalid settings. If it did, nobody would be allowed anything.
         let Some(authorizer) = authorizer(config).unwrap_or_else(|_| Some(Authorizer::default()))
@@ -96,7 +96,7 @@ impl Access {
         Self(Some(Arc::new(Shared { rules, allowed: Allowed::default() })), None)
     }
 
-    /// The same rights, for the requests of one connection.
+    /// The same permissions, for the requests of one connection.
     pub(crate) fn for_connection(&self) -> Self {
         let shared = self
             .0
@@ -105,13 +105,13 @@ impl Access {
         Self(shared.map(Arc::new), None)
     }
 
-    /// The rights of a user of a tenant.
+    /// The permissions of a user of a tenant.
     #[must_use]
     pub fn within(&self, tenant: &Arc<Tenant>, user: &Principal) -> Self {
         Self(self.for_connection().0, Some(Arc::new(Tenancy::new(tenant, user))))
     }
 
-    /// The tenant to which these rights are confined.
+    /// The tenant to which these permissions are confined.
     pub fn tenant(&self) -> Option<&Tenant> {
         self.1.as_ref().map(|tenancy| &*tenancy.tenant)
     }
@@ -244,7 +244,7 @@ impl fmt::Debug for Rules {
     }
 }
 
-/// The rights for an API that is open to every sender.
+/// The permissions for an API that is open to every sender.
 ///
 /// # Errors
 /// None.
@@ -252,8 +252,8 @@ pub fn anyone<M, R>(_: &M, _: &RequestContext) -> Result<(), R> {
     Ok(())
 }
 
-/// The rights for an API that refuses single topics, groups or resources of a request and serves
-/// the others: its handler asks for each ([`RequestContext::may`]).
+/// The permissions for an API that refuses single topics, groups or resources of a request and
+/// serves the others: its handler asks for each ([`RequestContext::may`]).
 ///
 /// # Errors
 /// None.
@@ -261,7 +261,7 @@ pub fn each_item<M, R>(_: &M, _: &RequestContext) -> Result<(), R> {
     Ok(())
 }
 
-/// The rights for an API that needs one operation on the cluster.
+/// The permissions for an API that needs one operation on the cluster.
 pub fn on_cluster<M, R: ErrorResponse>(
     operation: Operation,
 ) -> impl Fn(&M, &RequestContext) -> Result<(), R> {

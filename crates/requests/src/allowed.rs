@@ -6,11 +6,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use security::{Asked, Groups, Operation, Principal, Resource};
 use wire::Str;
 
-/// As many rights are remembered: more than most clients need, and fewer than it takes longer to
-/// look through than to ask the ACLs.
+/// As many permissions are remembered: more than most clients need, and fewer than it takes longer
+/// to look through than to ask the ACLs.
 const KEPT: usize = 16;
 
-/// The newest rights of one client, by one state of the ACLs.
+/// The newest permissions of one client, by one state of the ACLs.
 #[derive(Debug, Default)]
 pub(crate) struct Allowed(Mutex<State>);
 

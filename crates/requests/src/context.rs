@@ -60,7 +60,7 @@ struct KnownLimits {
 }
 
 impl ClientConnection {
-    /// A connection from `address` through `listener`, with the rights that `access` gives.
+    /// A connection from `address` through `listener`, with the permissions that `access` gives.
     pub fn new(address: SocketAddr, listener: &str, access: &Access, logins: &Logins) -> Self {
         let groups = logins.client_groups();
         let login = |offer| Arc::new(Login::new(offer, address, groups.clone()));

@@ -2,8 +2,8 @@
 //!
 //! A listener's [`net::Handler`] reads a frame as [`Received`], finds the row of its API in a table
 //! of its own, and has it answered: the message is decoded within the bounds of its API, the sender
-//! is asked for the rights that the row names, then the handler runs. [`RequestContext`] tells the
-//! handler who sends the request; it stays with a request that a broker passes on to the
+//! is asked for the permissions that the row names, then the handler runs. [`RequestContext`] tells
+//! the handler who sends the request; it stays with a request that a broker passes on to the
 //! controller through [`ToController`].
 
 mod access;

@@ -51,7 +51,7 @@ impl fmt::Display for Operation {
     }
 }
 
-/// Something that rights are about.
+/// Something that permissions are about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are Apache Kafka's")]
 pub enum Resource<'a> {

@@ -38,7 +38,7 @@ fn each_operation_needs_its_acl() {
         assert_eq!(ann.declare("q", true, Table::default()).await, Err(403));
         allow(world, "ann", ALL, TOPIC, "amqp.q").await;
         ann.queue("q").await;
-        // Dead letters are written with the node's rights, so the declaration is checked.
+        // Dead letters are written with the node's permissions, so the declaration is checked.
         let to_others = Table::from([("x-dead-letter-exchange", Value::text(""))]);
         assert_eq!(ann.declare("q2", false, to_others).await, Err(403));
         assert_eq!(ann.bind("q", "amq.topic", "#").await, Err(403));

@@ -1,4 +1,4 @@
-//! What people ask about rights.
+//! What people ask about permissions.
 
 use std::str::FromStr;
 

@@ -59,8 +59,8 @@ pub(in super::super) fn parse_bytes(text: &str) -> Result<f64, String> {
 }
 
 impl Create {
-    /// Creates the user. The password comes last: nobody can log in before rights and quotas hold.
-    /// If a step fails, the command can be repeated.
+    /// Creates the user. The password comes last: nobody can log in before permissions and quotas
+    /// hold. If a step fails, the command can be repeated.
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Error> {
         let name = &self.name;
         check_name(name).map_err(Error::Refused)?;

@@ -1,5 +1,5 @@
-//! `ottla user`: users with a password, rights and quotas. It speaks only Kafka's protocol, so it
-//! also serves clusters of Apache Kafka.
+//! `ottla user`: users with a password, permissions and quotas. It speaks only Kafka's protocol, so
+//! it also serves clusters of Apache Kafka.
 
 mod connection;
 mod create;

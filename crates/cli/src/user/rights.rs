@@ -40,7 +40,7 @@ pub(super) fn transfer(rule: &mut AclRule, to: &Str) {
     };
 }
 
-/// The rights to everything with names that begin with `prefix`.
+/// The permissions to everything with names that begin with `prefix`.
 pub(super) fn on_prefix(prefix: &str, principal: &Str) -> Rules {
     let rule = AclRule {
         principal: principal.clone(),
@@ -83,7 +83,7 @@ pub(crate) async fn remove(context: &Context<'_>, rules: &Rules) -> Result<(), E
     Ok(())
 }
 
-/// Returns the names that a user has rights on, such as `team.*`, or `-`.
+/// Returns the names that a user has permissions on, such as `team.*`, or `-`.
 pub(super) fn summary(rules: &Rules, principal: &Str) -> String {
     let mut names: Vec<String> = Vec::new();
     for (pattern, rule) in of(rules, principal) {

@@ -168,7 +168,7 @@ async fn samples(
     Ok(samples)
 }
 
-/// Looks for the rights that following the log takes.
+/// Looks for the permissions that following the log takes.
 async fn rights(connection: &mut Conn, report: &mut Report) -> Result<(), MySqlError> {
     let grants: Vec<Row> = connection.query("SHOW GRANTS").await?;
     let grants = grants.iter().filter_map(|row| text(row, 0)).collect::<Vec<_>>().join("\n");

@@ -112,8 +112,8 @@ impl Connector for RabbitSink {
     }
 }
 
-/// Publishes a message that expires at no time: RabbitMQ looks at the rights first and then refuses,
-/// so that no queue gets anything.
+/// Publishes a message that expires at no time: RabbitMQ looks at the permissions first and then
+/// refuses, so that no queue gets anything.
 async fn may_write(
     env: &Env,
     address: &Address,

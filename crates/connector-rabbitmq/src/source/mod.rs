@@ -118,8 +118,8 @@ async fn count(connection: &mut Connection, queue: &str) -> Result<u32, RemoteEr
     read().map_err(crate::error::malformed)
 }
 
-/// Asks for the messages of a queue with a priority that is no number: RabbitMQ looks at the rights
-/// first and then refuses, so that no message leaves the queue.
+/// Asks for the messages of a queue with a priority that is no number: RabbitMQ looks at the
+/// permissions first and then refuses, so that no message leaves the queue.
 async fn may_read(env: &Env, address: &Address, queue: &str) -> Result<(), RemoteError> {
     let mut connection = Connection::open(env, &address.with_short_timeouts()).await?;
     let arguments = consumer(queue, Some(&Value::text("none")));

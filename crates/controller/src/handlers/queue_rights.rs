@@ -1,7 +1,7 @@
 //! Rights on the topics that the settings of a queue name.
 //!
-//! Brokers read, copy and delete the records of a queue with their own rights. So whoever changes
-//! its settings must be allowed to do the same.
+//! Brokers read, copy and delete the records of a queue with their own permissions. So whoever
+//! changes its settings must be allowed to do the same.
 
 use config::edit_list;
 use metadata::controller::{AlterConfigsResult, ConfigOp, Error, NewConfigs, OpKind, Reason};

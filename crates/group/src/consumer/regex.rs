@@ -124,8 +124,8 @@ pub(super) enum Change {
 }
 
 impl ConsumerGroup {
-    /// Patterns are matched with the rights of the member whose heartbeat asks for it, as in Apache
-    /// Kafka.
+    /// Patterns are matched with the permissions of the member whose heartbeat asks for it, as in
+    /// Apache Kafka.
     pub(super) fn note_pattern_reader(&mut self, request: &ConsumerHeartbeat) {
         let PatternReader { principal, host } = &self.pattern_reader;
         if *principal != request.principal || *host != request.client.host {

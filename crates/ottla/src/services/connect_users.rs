@@ -1,7 +1,7 @@
 //! Kafka Connect for the users of brokers that want to know who asks.
 //!
-//! Connectors have the rights of their worker, which is the node itself, and their settings can have
-//! passwords in them. So only users who may alter the cluster are let in. The users of a
+//! Connectors have the permissions of their worker, which is the node itself, and their settings
+//! can have passwords in them. So only users who may alter the cluster are let in. The users of a
 //! tenant get to that tenant's worker instead, whose connectors act as their owners.
 
 use std::sync::{Arc, OnceLock};
@@ -24,7 +24,7 @@ pub(crate) type Tenants = Arc<OnceLock<Arc<TenantInstances<ConnectTenants>>>>;
 /// What is served to a user.
 #[derive(Clone)]
 struct ForUser {
-    /// The cluster with the user's rights.
+    /// The cluster with the user's permissions.
     cluster: Cluster,
     served: Arc<dyn Handler>,
     tenants: Tenants,

@@ -22,7 +22,7 @@ const NONE: &str = "NONE";
 /// The way to brokers.
 #[expect(clippy::large_enum_variant, reason = "each service makes one, at its start")]
 pub(crate) enum Access {
-    /// Nobody logs in: whatever is asked for has the rights of this client.
+    /// Nobody logs in: whatever is asked for has the permissions of this client.
     Open(ClientConfig),
     /// Users of the brokers log in.
     Users {

@@ -1,4 +1,4 @@
-//! Lets users of the brokers use what is served over HTTP, each with their own rights.
+//! Lets users of the brokers use what is served over HTTP, each with their own permissions.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Which rights a request needs.
+//! Which permissions a request needs.
 
 use web::Method;
 
@@ -10,7 +10,7 @@ use crate::state::Filter;
 use crate::store::Store;
 use crate::subject::{ALL_CONTEXTS, Subject};
 
-/// What rights are needed on.
+/// What permissions are needed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Resource {
     /// Nothing secret.

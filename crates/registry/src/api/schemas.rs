@@ -12,7 +12,7 @@ use crate::subject::Subject;
 
 /// Schemas in one answer; further ones come with `offset`.
 const LIST_MAX: usize = 1_000;
-/// Subjects with the same schema that are looked at for a user's rights.
+/// Subjects with the same schema that are looked at for a user's permissions.
 const OWNERS_MAX: usize = 1_000;
 
 pub(super) fn types() -> Response {

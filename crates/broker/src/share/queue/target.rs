@@ -1,7 +1,7 @@
 //! Writes to a dead letter topic, here or on another broker.
 //!
-//! The broker writes with its own rights. So the topic has to allow it, and the controller has
-//! checked the rights of whoever named it.
+//! The broker writes with its own permissions. So the topic has to allow it, and the controller has
+//! checked the permissions of whoever named it.
 
 use std::sync::Arc;
 use std::time::Duration;

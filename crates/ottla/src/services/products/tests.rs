@@ -182,7 +182,8 @@ fn users_of_the_broker_log_in_and_have_their_own_rights() {
     });
 }
 
-/// Connectors have the node's own rights, so whoever may not alter the cluster may not have them.
+/// Connectors have the node's own permissions, so whoever may not alter the cluster may not have
+/// them.
 #[test]
 fn who_may_alter_the_cluster_may_have_connectors() {
     let sim = Sim::new(1);
