@@ -31,6 +31,10 @@ const REQUESTS_PER_TURN: usize = 64;
 const KEPT_LEAVING: usize = 4;
 /// Replies in memory that are sent before more requests are taken.
 const OUTPUT_BATCH: usize = 64 * 1024;
+/// Replies that wait for one more. A producer has five requests in flight, and must not run dry.
+const HELD_REPLIES_MAX: usize = 2;
+/// Replies wait for no longer request than this.
+const HELD_FOR_BYTES_MAX: usize = 256 * 1024;
 
 /// A connection with all its state. Dropping it closes the connection.
 pub(crate) struct Served {
@@ -198,6 +202,13 @@ impl Served {
                 waiting_polled = true;
             }
             let stop = self.take_requests(cx, &mut turn);
+            if matches!(stop, Stop::Starved) && self.may_hold_replies() {
+                match self.poll_read(cx) {
+                    Poll::Ready(Ok(1..)) => continue,
+                    Poll::Ready(Err(error)) => return Poll::Ready(End::Io(error)),
+                    Poll::Ready(Ok(0)) | Poll::Pending => {}
+                }
+            }
             match self.poll_send(cx) {
                 Poll::Ready(Ok(())) => self.note_sent(),
                 Poll::Ready(Err(error)) => return Poll::Ready(End::Io(error)),
@@ -229,6 +240,14 @@ impl Served {
                 },
             }
         }
+    }
+
+    /// Whether the replies can wait for that of the request that is being read, if the socket already
+    /// has its rest. Each send wakes the client, which costs about a fifth of a produce request.
+    fn may_hold_replies(&self) -> bool {
+        !self.output.is_empty()
+            && self.leaving.len() <= HELD_REPLIES_MAX
+            && self.reading.is_some_and(|(head, _)| head.length <= HELD_FOR_BYTES_MAX)
     }
 
     /// Ends a turn; the next one starts when the client does its part.

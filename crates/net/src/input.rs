@@ -11,7 +11,7 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, Bytes, BytesMut};
 use env::SocketReader;
 
-/// The smallest buffer.
+/// The usual buffer.
 const BUFFER: usize = 16 * 1024;
 /// The largest buffer without a memory permit: one that fits the latest requests.
 const BUFFER_MAX: usize = 64 * 1024;
@@ -143,9 +143,13 @@ impl Input {
             return;
         }
         self.capacity = if total > BUFFER {
-            total + SLACK
+            // With the head of the next request, that one too is read straight into its own buffer.
+            total + PREFIX + KEY_AND_VERSION + SLACK
         } else if self.usual <= BUFFER_MAX {
             (self.usual + SLACK).max(BUFFER)
+        } else if total == 0 {
+            // What comes is probably large, and all that is read before its length is known is copied.
+            2 * SPARE_MIN
         } else {
             BUFFER
         };

@@ -128,3 +128,22 @@ fn stalled_connections_are_closed_when_memory_for_replies_is_short() {
         rig.until(|| server.connections() == 1).await;
     });
 }
+
+#[test]
+fn a_reply_does_not_wait_for_the_rest_of_the_next_request() {
+    on_both(|rig| async move {
+        let server = rig.serve(Limits::default()).await;
+        let mut client = rig.connect(&server).await;
+        for size in [100, 20_000, 100_000] {
+            let (first, second) = ("a".repeat(size), "b".repeat(size));
+            let both = [request(ECHO, &first), request(ECHO, &second)].concat();
+            for missing in [1, size / 2, size] {
+                let (sent, rest) = both.split_at(both.len() - missing);
+                client.send(sent).await;
+                assert_eq!(client.reply().await.unwrap(), first);
+                client.send(rest).await;
+                assert_eq!(client.reply().await.unwrap(), second);
+            }
+        }
+    });
+}
