@@ -27,6 +27,9 @@ use crate::security::Security;
 const IN_FLIGHT_MAX: usize = 64;
 /// A longer response means that the connection is broken.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
+/// The bounds of the buffer for a response whose length is not known yet.
+const FIRST_READ_MIN: usize = 4 << 10;
+const FIRST_READ_MAX: usize = 512 << 10;
 /// The part of a session in which new requests begin.
 const SESSION_USED: f64 = 0.8;
 /// The first request, when the supported versions are not known yet. Every server since 0.10
@@ -476,9 +479,9 @@ async fn run(
         }
     };
     let read = async {
-        let mut buffer = BytesMut::new();
+        let (mut buffer, mut previous) = (BytesMut::new(), 0);
         loop {
-            let frame = match read_frame(&mut reader, &mut buffer).await {
+            let frame = match read_frame(&mut reader, &mut buffer, previous).await {
                 Ok(Some(frame)) => frame,
                 Ok(None) => return,
                 Err(error) => {
@@ -488,6 +491,7 @@ async fn run(
                     return;
                 }
             };
+            previous = frame.len();
             let Some((expected, answer)) = lock(&waiting).pop_front() else { return };
             if frame.get(..4) != Some(&expected.to_be_bytes()) {
                 tracing::warn!(
@@ -523,8 +527,18 @@ async fn write_frame(writer: &mut SocketWriter, frame: Frame) -> io::Result<()> 
     Ok(())
 }
 
-/// Returns the next frame without its length; `None` at the end of the stream.
-async fn read_frame(reader: &mut SocketReader, buffer: &mut BytesMut) -> io::Result<Option<Bytes>> {
+/// Returns the next frame without its length; `None` at the end of the stream. A frame that is about
+/// as long as the `previous` one takes one read and no copy.
+async fn read_frame(
+    reader: &mut SocketReader,
+    buffer: &mut BytesMut,
+    previous: usize,
+) -> io::Result<Option<Bytes>> {
+    if buffer.is_empty() {
+        // An idle connection keeps no buffer, and the last one is free again when the next is made.
+        *buffer = BytesMut::new();
+        std::future::poll_fn(|cx| reader.poll_readable(cx)).await?;
+    }
     loop {
         let mut missing = 0;
         if let Some(prefix) = buffer.first_chunk::<4>() {
@@ -537,9 +551,10 @@ async fn read_frame(reader: &mut SocketReader, buffer: &mut BytesMut) -> io::Res
                 return Ok(Some(buffer.split_to(length).freeze()));
             }
             missing = 4 + length - buffer.len();
-            buffer.reserve(missing);
+            // Only a read that leaves room shows that the socket is empty.
+            buffer.reserve(missing + 1);
         } else {
-            buffer.reserve(64 << 10);
+            buffer.reserve((previous + FIRST_READ_MIN).min(FIRST_READ_MAX));
         }
         if std::future::poll_fn(|cx| reader.poll_read_rest(cx, buffer, missing)).await? == 0 {
             return Ok(None);
