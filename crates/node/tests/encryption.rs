@@ -10,6 +10,7 @@ use env::SimNode;
 use node::Node;
 use wire::{ErrorCode, Str};
 
+use crate::metrics::assert_metrics;
 use crate::support::*;
 
 const V1: &str = "k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n";
@@ -154,7 +155,7 @@ fn a_new_topic_waits_while_the_key_file_is_the_wrong_one() {
                 "ottla_encryption_oldest_key_version{key=\"k\"} 1",
             ];
             tokio::time::sleep(Duration::from_secs(2)).await;
-            http::assert_metrics(&env, metrics::table::encryption::ROWS, &healthy).await;
+            assert_metrics(&env, "ottla_encryption_", &healthy).await;
             set_keys(broker, &[WRONG_V1]).await;
             if restarts {
                 node.stop().await;
@@ -165,10 +166,20 @@ fn a_new_topic_waits_while_the_key_file_is_the_wrong_one() {
             create(&cluster, &TOPIC, Some("k")).await.unwrap();
             set_keys(broker, &[WRONG_V1]).await;
             assert!(is_offline(&cluster).await);
-            http::assert_metrics(&env, &[], &["ottla_encryption_replicas_without_key 2"]).await;
+            assert_metrics(
+                &env,
+                "ottla_encryption_replicas",
+                &["ottla_encryption_replicas_without_key 2"],
+            )
+            .await;
             set_keys(broker, &[V1]).await;
             assert_eq!(produce(&cluster, "new").await, 0);
-            http::assert_metrics(&env, &[], &["ottla_encryption_replicas_without_key 0"]).await;
+            assert_metrics(
+                &env,
+                "ottla_encryption_replicas",
+                &["ottla_encryption_replicas_without_key 0"],
+            )
+            .await;
             node.stop().await;
         });
     }

@@ -16,6 +16,7 @@ use serde_json::Value;
 use wire::messages::UnregisterBrokerRequest;
 use wire::{ErrorCode, Str};
 
+use crate::metrics::assert_metrics;
 use crate::support::*;
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
@@ -360,9 +361,9 @@ fn logins_groups_and_audit_events_are_counted() {
             "ottla_ldap_logins_total{result=\"refused\"} 1",
             "ottla_ldap_group_members 1",
             "ottla_ldap_refresh_failures_total 0",
-            "ottla_audit_events_written_total 1",
         ];
-        http::assert_metrics(&env, metrics::table::identity::ROWS, &lines).await;
+        assert_metrics(&env, "ottla_ldap_", &lines).await;
+        assert_metrics(&env, "ottla_audit_", &["ottla_audit_events_written_total 1"]).await;
     });
 }
 

@@ -40,6 +40,18 @@ fn samples(page: &str) -> BTreeMap<&str, f64> {
         .collect()
 }
 
+/// Checks that a node reports every metric with this prefix, and has these lines among its samples.
+pub(crate) async fn assert_metrics(env: &Env, prefix: &str, lines: &[&str]) {
+    let (_, page) = get(env, "/metrics").await;
+    for row in table::rows().filter(|row| row.name.starts_with(prefix)) {
+        assert!(page.contains(&format!("\n# TYPE {} ", row.name)), "{} is missing", row.name);
+    }
+    let samples: Vec<&str> = page.lines().filter(|line| line.starts_with(prefix)).collect();
+    for line in lines {
+        assert!(samples.contains(line), "{line} is not in {samples:#?}");
+    }
+}
+
 #[test]
 fn what_goes_through_a_topic_is_told() {
     let sim = Sim::new(1);

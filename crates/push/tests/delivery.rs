@@ -56,7 +56,7 @@ fn a_failing_record_backs_off_and_becomes_a_dead_letter_without_stalling_others(
         assert!(failed[2].began >= failed[1].ends + 2 * SECOND);
         assert!(target.calls().iter().all(|it| it.number == 0 || it.began < failed[1].began));
         let page = world.metrics();
-        for row in metrics::table::push::ROWS {
+        for row in metrics::table::rows().filter(|row| row.name.starts_with("ottla_push_")) {
             assert!(page.contains(&format!("\n{}{{group=\"jobs\"", row.name)), "{}", row.name);
         }
         for end in ["\"} 29\n", "\"} 3\n", "in_flight{group=\"jobs\"} 0\n"] {

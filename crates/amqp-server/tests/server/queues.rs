@@ -61,7 +61,7 @@ fn connections_messages_and_errors_are_counted() {
         peer.ack(&a).await;
         world.env.sleep(seconds(1)).await;
         let page = world.metrics();
-        for row in metrics::table::amqp::ROWS {
+        for row in metrics::table::rows().filter(|row| row.name.starts_with("ottla_amqp_")) {
             assert!(page.contains(&format!("\n# TYPE {} ", row.name)), "{} is missing", row.name);
         }
         for line in [

@@ -14,6 +14,7 @@ use client::{
 use env::{Env, SimNode};
 use wire::Str;
 
+use crate::metrics::assert_metrics;
 use crate::support::*;
 
 const SETTINGS: &[(&str, &str)] = &[
@@ -181,7 +182,7 @@ impl World<'_> {
     }
 
     async fn assert_metric(&self, line: &str) {
-        http::assert_metrics(&self.broker, metrics::table::queues::ROWS, &[line]).await;
+        assert_metrics(&self.broker, "ottla_queue_", &[line]).await;
     }
 
     /// Kills the node, and starts it again.

@@ -34,16 +34,3 @@ fn unchunk(mut body: &str) -> String {
     }
     text
 }
-
-/// Checks that a node reports all of these metrics, and has these lines among its samples.
-pub(crate) async fn assert_metrics(env: &Env, rows: &[&metrics::Row], lines: &[&str]) {
-    let (_, page) = get(env, SocketAddr::from(([127, 0, 0, 1], 9404)), "/metrics").await;
-    for row in rows {
-        assert!(page.contains(&format!("\n# TYPE {} ", row.name)), "{} is missing", row.name);
-    }
-    for line in lines {
-        let name = line.split(['{', ' ']).next().unwrap_or_default();
-        let samples: Vec<&str> = page.lines().filter(|it| it.starts_with(name)).collect();
-        assert!(samples.contains(line), "{line} is not in {samples:#?}");
-    }
-}

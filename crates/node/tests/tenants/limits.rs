@@ -15,6 +15,7 @@ use super::users::{add_user, allow};
 use super::{
     AUTHORIZER, TOPIC, assert_refused, create, set, settings, topic, topics, with_tenants,
 };
+use crate::metrics::assert_metrics;
 use crate::support::{FETCH, LIMIT, PRODUCE, http};
 
 /// Produces a record of that size to `t`; returns the error code and whether it was throttled.
@@ -168,7 +169,7 @@ fn storage_and_connections_are_limited_and_measured() {
             assert!(page.contains(line), "{line}");
         }
         let partitions = ["ottla_tenant_partitions{tenant=\"globex\"} 1"];
-        http::assert_metrics(&world.of_node, metrics::table::tenants::ROWS, &partitions).await;
+        assert_metrics(&world.of_node, "ottla_tenant_", &partitions).await;
 
         acme.delete_topics(&["t".into()]).await.expect("a response");
         drop(acme);
