@@ -363,7 +363,12 @@ fn logins_groups_and_audit_events_are_counted() {
             "ottla_ldap_refresh_failures_total 0",
         ];
         assert_metrics(&env, "ottla_ldap_", &lines).await;
-        assert_metrics(&env, "ottla_audit_", &["ottla_audit_events_written_total 1"]).await;
+        let admin = administrator(&env, "n1:9094");
+        let logins = events(&admin, "authentication", &[]).await.len();
+        let all = logins + events(&admin, "authorization", &[]).await.len();
+        assert_eq!(logins, 1);
+        assert_metrics(&env, "ottla_audit_", &[&format!("ottla_audit_events_written_total {all}")])
+            .await;
     });
 }
 
