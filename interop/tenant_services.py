@@ -9,6 +9,7 @@ has to go on after a restart, and to end with its owner, its allowed hosts or it
 import base64
 import contextlib
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -24,12 +25,16 @@ from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from confluent_kafka import Consumer, TopicPartition
-
 import nodes
 from nodes import CACHE, Ottla
+from run import PYTHON, prepare_python
+
+if pathlib.Path(sys.prefix) != PYTHON.parent.parent:
+    prepare_python()
+    os.execv(PYTHON, [str(PYTHON), *sys.argv])
 
 sys.path.insert(0, str(nodes.HERE / "cdc"))
+from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from databases import Postgres  # noqa: E402
 
 TENANTS = ("acme", "globex")
