@@ -21,16 +21,16 @@ pub(crate) struct Lookup {
 }
 
 impl Lookup {
-    /// Looks up the offsets at a timestamp. Retries for up to `patience` while an error may pass,
+    /// Looks up the offsets at a timestamp. Retries for up to `timeout` while an error may pass,
     /// as during an election or just after a topic was created.
     pub(crate) async fn of(
         admin: &Admin,
         partitions: impl Iterator<Item = (Str, i32)>,
         timestamp: i64,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Self, Error> {
         let env = admin.cluster().env();
-        let deadline = env.now() + patience;
+        let deadline = env.now() + timeout;
         let mut wanted: Partitions<i64> = partitions.map(|key| (key, timestamp)).collect();
         let mut lookup = Self::default();
         while !wanted.is_empty() {

@@ -190,7 +190,7 @@ async fn create_topic(
             };
             Err(Error::Rejected(format!("topic {name} already exists; {advice}")))
         }
-        Err(error) if error.is_denial() => {
+        Err(client::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) => {
             Err(Error::Rejected(format!("not authorized to create topic {name}")))
         }
         Err(error) => Err(error.into()),

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::Admin;
+use client::{Admin, queue};
 use kafka_tools::error::Error;
 use wire::Str;
 
@@ -12,7 +12,7 @@ use crate::availability::{Lookup, is_storage_error};
 use crate::topic::END;
 
 const GROUP_RESOURCE: i8 = 32;
-const TOPIC_SETTINGS: [&str; 2] = ["queue.topics", "errors.deadletterqueue.topic.name"];
+const TOPIC_SETTINGS: [&str; 2] = [queue::TOPICS, queue::DEAD_LETTER_TOPIC];
 /// A command that takes this long may be waiting for an offline log.
 const STALL: Duration = Duration::from_secs(2);
 

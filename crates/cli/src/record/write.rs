@@ -105,7 +105,7 @@ pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
 async fn check_writable(context: &Context<'_>, targets: &[(Str, i32)]) -> Result<(), Error> {
     let is_offline =
         |it: &Lookup| it.offsets.is_empty() && it.failures.values().all(is_storage_error);
-    let look_up = |patience| Lookup::of(&context.admin, targets.iter().cloned(), END, patience);
+    let look_up = |timeout| Lookup::of(&context.admin, targets.iter().cloned(), END, timeout);
     if look_up(Duration::ZERO).await.is_ok_and(|lookup| is_offline(&lookup)) {
         // A new encrypted topic is offline until the broker has its data key.
         let lookup = look_up(TIMEOUT).await?;
