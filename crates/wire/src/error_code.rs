@@ -476,6 +476,15 @@ error_codes! {
     133, ShareSessionLimitReached, "SHARE_SESSION_LIMIT_REACHED", Retry,
         "The limit of share sessions has been reached.",
         "Transient until other consumers close their sessions. If the error persists, raise `group.share.max.share.sessions`.";
+    134, GroupDeletionFailed, "GROUP_DELETION_FAILED", Fatal,
+        "DeleteGroups could not complete; see the error message on the per-group result for details.",
+        "Remove the cause that the error message names, and delete the group again.";
+    135, StreamsTopologyDescriptionUpdateFailed, "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", Fatal,
+        "The broker could not process the topology description update; see the error message for details.",
+        "The application keeps running; only its topology cannot be described.";
+    136, ControllerIdNotRegistered, "CONTROLLER_ID_NOT_REGISTERED", Fatal,
+        "The given controller ID was not registered.",
+        "Check the ID with `kafka-cluster list-endpoints --bootstrap-controller`.";
 }
 
 impl ErrorCode {
@@ -526,7 +535,7 @@ mod tests {
             let name = error.name().replace('_', "");
             assert!(name.eq_ignore_ascii_case(&format!("{error:?}")), "{error:?}");
         }
-        assert_eq!(ErrorCode::ALL.len(), 135);
+        assert_eq!(ErrorCode::ALL.len(), 138);
         assert_eq!(ErrorCode::from(999), ErrorCode::UnknownServerError);
     }
 

@@ -61,7 +61,7 @@ pub(crate) async fn handle(
         group_id: group_id.clone(),
         member_id: message.member_id,
         group_instance_id: message.group_instance_id,
-        generation_id: message.generation_id,
+        generation_id: message.generation_id_or_member_epoch,
         knows_member_epochs: true,
         retention_ms: None,
         topics,

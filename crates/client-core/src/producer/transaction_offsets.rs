@@ -68,7 +68,7 @@ impl Producer {
             group_id: member.group_id.clone(),
             producer_id: identity.id,
             producer_epoch: identity.epoch,
-            generation_id: member.epoch,
+            generation_id_or_member_epoch: member.epoch,
             member_id: member.member_id.clone(),
             group_instance_id: member.instance_id.clone(),
             topics: topics(offsets),
@@ -82,7 +82,7 @@ impl Producer {
                 check(coordinator.call(&add).await?.error_code, None)?;
             }
             transaction.add_offsets();
-            let at_most = if adds_group { i16::MAX } else { COMMIT_BEFORE };
+            let at_most = if adds_group { COMMIT_BEFORE + 1 } else { COMMIT_BEFORE };
             let response = group.begin(&commit, at_most).await?.wait().await?;
             let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             partitions.try_for_each(|partition| check(partition.error_code, None))

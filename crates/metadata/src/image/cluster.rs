@@ -282,6 +282,10 @@ impl ClusterImage {
         self.controllers.insert(registration.id, Arc::new(registration));
     }
 
+    pub(crate) fn unregister_controller(&mut self, id: i32) {
+        self.controllers.remove(&id);
+    }
+
     pub(crate) fn set_fenced(&mut self, id: i32, epoch: i64, fenced: bool) -> Result<()> {
         self.broker_mut(id, epoch)?.fenced = fenced;
         Ok(())

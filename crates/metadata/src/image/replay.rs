@@ -75,6 +75,10 @@ impl Image {
                 Arc::make_mut(&mut self.cluster).register_controller(record);
                 Ok(Replayed::Controller(record.controller_id))
             }
+            MetadataRecord::UnregisterController(record) => {
+                Arc::make_mut(&mut self.cluster).unregister_controller(record.controller_id);
+                Ok(Replayed::Controller(record.controller_id))
+            }
             MetadataRecord::FeatureLevel(record) => {
                 Arc::make_mut(&mut self.features).replay(record)?;
                 Ok(Replayed::Features)

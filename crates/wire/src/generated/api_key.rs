@@ -97,6 +97,8 @@ pub enum ApiKey {
     DescribeShareGroupOffsets = 90,
     AlterShareGroupOffsets = 91,
     DeleteShareGroupOffsets = 92,
+    StreamsGroupTopologyDescriptionUpdate = 93,
+    UnregisterController = 94,
 }
 
 impl ApiKey {
@@ -191,6 +193,8 @@ impl ApiKey {
         Self::DescribeShareGroupOffsets,
         Self::AlterShareGroupOffsets,
         Self::DeleteShareGroupOffsets,
+        Self::StreamsGroupTopologyDescriptionUpdate,
+        Self::UnregisterController,
     ];
 
     /// Returns the API with this key.
@@ -285,6 +289,8 @@ impl ApiKey {
             90 => Self::DescribeShareGroupOffsets,
             91 => Self::AlterShareGroupOffsets,
             92 => Self::DeleteShareGroupOffsets,
+            93 => Self::StreamsGroupTopologyDescriptionUpdate,
+            94 => Self::UnregisterController,
             _ => return None,
         })
     }
@@ -435,7 +441,7 @@ impl ApiKey {
             Self::ApiVersions => &ApiSpec {
                 name: "ApiVersions",
                 min_version: 0,
-                max_version: 4,
+                max_version: 5,
                 latest_unstable: false,
                 flexible_from: Some(3),
                 broker: true,
@@ -535,7 +541,7 @@ impl ApiKey {
             Self::TxnOffsetCommit => &ApiSpec {
                 name: "TxnOffsetCommit",
                 min_version: 0,
-                max_version: 5,
+                max_version: 6,
                 latest_unstable: false,
                 flexible_from: Some(3),
                 broker: true,
@@ -675,7 +681,7 @@ impl ApiKey {
             Self::DeleteGroups => &ApiSpec {
                 name: "DeleteGroups",
                 min_version: 0,
-                max_version: 2,
+                max_version: 3,
                 latest_unstable: false,
                 flexible_from: Some(2),
                 broker: true,
@@ -1135,7 +1141,7 @@ impl ApiKey {
             Self::StreamsGroupHeartbeat => &ApiSpec {
                 name: "StreamsGroupHeartbeat",
                 min_version: 0,
-                max_version: 0,
+                max_version: 1,
                 latest_unstable: false,
                 flexible_from: Some(0),
                 broker: true,
@@ -1145,7 +1151,7 @@ impl ApiKey {
             Self::StreamsGroupDescribe => &ApiSpec {
                 name: "StreamsGroupDescribe",
                 min_version: 0,
-                max_version: 0,
+                max_version: 1,
                 latest_unstable: false,
                 flexible_from: Some(0),
                 broker: true,
@@ -1181,6 +1187,26 @@ impl ApiKey {
                 broker: true,
                 controller: false,
                 forwarded: false,
+            },
+            Self::StreamsGroupTopologyDescriptionUpdate => &ApiSpec {
+                name: "StreamsGroupTopologyDescriptionUpdate",
+                min_version: 0,
+                max_version: 0,
+                latest_unstable: false,
+                flexible_from: Some(0),
+                broker: true,
+                controller: false,
+                forwarded: false,
+            },
+            Self::UnregisterController => &ApiSpec {
+                name: "UnregisterController",
+                min_version: 0,
+                max_version: 0,
+                latest_unstable: false,
+                flexible_from: Some(0),
+                broker: true,
+                controller: true,
+                forwarded: true,
             },
         }
     }

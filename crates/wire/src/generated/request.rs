@@ -99,6 +99,8 @@ pub enum Request {
     DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest),
     AlterShareGroupOffsets(AlterShareGroupOffsetsRequest),
     DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest),
+    StreamsGroupTopologyDescriptionUpdate(StreamsGroupTopologyDescriptionUpdateRequest),
+    UnregisterController(UnregisterControllerRequest),
 }
 
 impl Request {
@@ -193,6 +195,10 @@ impl Request {
             Self::DescribeShareGroupOffsets(_) => ApiKey::DescribeShareGroupOffsets,
             Self::AlterShareGroupOffsets(_) => ApiKey::AlterShareGroupOffsets,
             Self::DeleteShareGroupOffsets(_) => ApiKey::DeleteShareGroupOffsets,
+            Self::StreamsGroupTopologyDescriptionUpdate(_) => {
+                ApiKey::StreamsGroupTopologyDescriptionUpdate
+            }
+            Self::UnregisterController(_) => ApiKey::UnregisterController,
         }
     }
 
@@ -373,6 +379,14 @@ impl Request {
             ApiKey::DeleteShareGroupOffsets => {
                 Self::DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest::decode(r, v)?)
             }
+            ApiKey::StreamsGroupTopologyDescriptionUpdate => {
+                Self::StreamsGroupTopologyDescriptionUpdate(
+                    StreamsGroupTopologyDescriptionUpdateRequest::decode(r, v)?,
+                )
+            }
+            ApiKey::UnregisterController => {
+                Self::UnregisterController(UnregisterControllerRequest::decode(r, v)?)
+            }
         })
     }
 
@@ -467,6 +481,8 @@ impl Request {
             Self::DescribeShareGroupOffsets(body) => body.encode(w, v),
             Self::AlterShareGroupOffsets(body) => body.encode(w, v),
             Self::DeleteShareGroupOffsets(body) => body.encode(w, v),
+            Self::StreamsGroupTopologyDescriptionUpdate(body) => body.encode(w, v),
+            Self::UnregisterController(body) => body.encode(w, v),
         }
     }
 }
@@ -1002,5 +1018,17 @@ impl From<AlterShareGroupOffsetsRequest> for Request {
 impl From<DeleteShareGroupOffsetsRequest> for Request {
     fn from(body: DeleteShareGroupOffsetsRequest) -> Self {
         Self::DeleteShareGroupOffsets(body)
+    }
+}
+
+impl From<StreamsGroupTopologyDescriptionUpdateRequest> for Request {
+    fn from(body: StreamsGroupTopologyDescriptionUpdateRequest) -> Self {
+        Self::StreamsGroupTopologyDescriptionUpdate(body)
+    }
+}
+
+impl From<UnregisterControllerRequest> for Request {
+    fn from(body: UnregisterControllerRequest) -> Self {
+        Self::UnregisterController(body)
     }
 }

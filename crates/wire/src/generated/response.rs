@@ -99,6 +99,8 @@ pub enum Response {
     DescribeShareGroupOffsets(DescribeShareGroupOffsetsResponse),
     AlterShareGroupOffsets(AlterShareGroupOffsetsResponse),
     DeleteShareGroupOffsets(DeleteShareGroupOffsetsResponse),
+    StreamsGroupTopologyDescriptionUpdate(StreamsGroupTopologyDescriptionUpdateResponse),
+    UnregisterController(UnregisterControllerResponse),
 }
 
 impl Response {
@@ -193,6 +195,10 @@ impl Response {
             Self::DescribeShareGroupOffsets(_) => ApiKey::DescribeShareGroupOffsets,
             Self::AlterShareGroupOffsets(_) => ApiKey::AlterShareGroupOffsets,
             Self::DeleteShareGroupOffsets(_) => ApiKey::DeleteShareGroupOffsets,
+            Self::StreamsGroupTopologyDescriptionUpdate(_) => {
+                ApiKey::StreamsGroupTopologyDescriptionUpdate
+            }
+            Self::UnregisterController(_) => ApiKey::UnregisterController,
         }
     }
 
@@ -393,6 +399,14 @@ impl Response {
             ApiKey::DeleteShareGroupOffsets => {
                 Self::DeleteShareGroupOffsets(DeleteShareGroupOffsetsResponse::decode(r, v)?)
             }
+            ApiKey::StreamsGroupTopologyDescriptionUpdate => {
+                Self::StreamsGroupTopologyDescriptionUpdate(
+                    StreamsGroupTopologyDescriptionUpdateResponse::decode(r, v)?,
+                )
+            }
+            ApiKey::UnregisterController => {
+                Self::UnregisterController(UnregisterControllerResponse::decode(r, v)?)
+            }
         })
     }
 
@@ -487,6 +501,8 @@ impl Response {
             Self::DescribeShareGroupOffsets(body) => body.encode(w, v),
             Self::AlterShareGroupOffsets(body) => body.encode(w, v),
             Self::DeleteShareGroupOffsets(body) => body.encode(w, v),
+            Self::StreamsGroupTopologyDescriptionUpdate(body) => body.encode(w, v),
+            Self::UnregisterController(body) => body.encode(w, v),
         }
     }
 }
@@ -1022,5 +1038,17 @@ impl From<AlterShareGroupOffsetsResponse> for Response {
 impl From<DeleteShareGroupOffsetsResponse> for Response {
     fn from(body: DeleteShareGroupOffsetsResponse) -> Self {
         Self::DeleteShareGroupOffsets(body)
+    }
+}
+
+impl From<StreamsGroupTopologyDescriptionUpdateResponse> for Response {
+    fn from(body: StreamsGroupTopologyDescriptionUpdateResponse) -> Self {
+        Self::StreamsGroupTopologyDescriptionUpdate(body)
+    }
+}
+
+impl From<UnregisterControllerResponse> for Response {
+    fn from(body: UnregisterControllerResponse) -> Self {
+        Self::UnregisterController(body)
     }
 }

@@ -183,6 +183,10 @@ messages! {
     super::messages::AlterShareGroupOffsetsResponse,
     super::messages::DeleteShareGroupOffsetsRequest,
     super::messages::DeleteShareGroupOffsetsResponse,
+    super::messages::StreamsGroupTopologyDescriptionUpdateRequest,
+    super::messages::StreamsGroupTopologyDescriptionUpdateResponse,
+    super::messages::UnregisterControllerRequest,
+    super::messages::UnregisterControllerResponse,
     super::consumer_protocol::consumer_protocol_subscription::ConsumerProtocolSubscription,
     super::consumer_protocol::consumer_protocol_assignment::ConsumerProtocolAssignment,
     super::extensions::hold_request::HoldRequest,
@@ -270,6 +274,7 @@ messages! {
     super::stored::metadata::remove_delegation_token_record::RemoveDelegationTokenRecord,
     super::stored::metadata::register_controller_record::RegisterControllerRecord,
     super::stored::metadata::clear_elr_record::ClearElrRecord,
+    super::stored::metadata::unregister_controller_record::UnregisterControllerRecord,
     super::stored::raft::control_record_type_schema::ControlRecordTypeSchema,
     super::stored::raft::end_txn_marker::EndTxnMarker,
     super::stored::raft::leader_change_message::LeaderChangeMessage,
@@ -381,6 +386,8 @@ api_requests! {
     DescribeShareGroupOffsets: DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse;
     AlterShareGroupOffsets: AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse;
     DeleteShareGroupOffsets: DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse;
+    StreamsGroupTopologyDescriptionUpdate: StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse;
+    UnregisterController: UnregisterControllerRequest, UnregisterControllerResponse;
 }
 
 error_responses! {
@@ -441,6 +448,8 @@ error_responses! {
     StreamsGroupHeartbeatResponse,
     AlterShareGroupOffsetsResponse,
     DeleteShareGroupOffsetsResponse,
+    StreamsGroupTopologyDescriptionUpdateResponse,
+    UnregisterControllerResponse,
 }
 
 responses! {
@@ -521,6 +530,8 @@ responses! {
         DescribeShareGroupOffsets: DescribeShareGroupOffsetsResponse,
         AlterShareGroupOffsets: AlterShareGroupOffsetsResponse,
         DeleteShareGroupOffsets: DeleteShareGroupOffsetsResponse,
+        StreamsGroupTopologyDescriptionUpdate: StreamsGroupTopologyDescriptionUpdateResponse,
+        UnregisterController: UnregisterControllerResponse,
     }
     others {
         SaslHandshake: SaslHandshakeResponse,

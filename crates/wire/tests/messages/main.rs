@@ -23,7 +23,7 @@ fn every_version_reads_back() {
     }
 }
 
-/// `golden/golden.txt` has hashes of the bytes that Apache Kafka 4.3.1 writes for the same values,
+/// `golden/golden.txt` has hashes of the bytes that Apache Kafka 4.4.0 writes for the same values,
 /// one line per message: `NAME VERSION:FULL,SPARSE ...`. `golden/Golden.java` generates it.
 #[test]
 fn bytes_are_those_of_apache_kafka() {

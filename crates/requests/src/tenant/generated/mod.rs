@@ -71,6 +71,7 @@ pub(crate) fn is_open(api: ApiKey) -> bool {
             | ApiKey::DescribeShareGroupOffsets
             | ApiKey::AlterShareGroupOffsets
             | ApiKey::DeleteShareGroupOffsets
+            | ApiKey::StreamsGroupTopologyDescriptionUpdate
     )
 }
 
@@ -90,6 +91,7 @@ pub(crate) fn rejection(api: ApiKey, error: ErrorCode) -> Option<Response> {
         ApiKey::UnregisterBroker => UnregisterBrokerResponse::of_error(error).into(),
         ApiKey::AddRaftVoter => AddRaftVoterResponse::of_error(error).into(),
         ApiKey::RemoveRaftVoter => RemoveRaftVoterResponse::of_error(error).into(),
+        ApiKey::UnregisterController => UnregisterControllerResponse::of_error(error).into(),
         _ => return None,
     })
 }
@@ -158,6 +160,7 @@ impl Mapped for Request {
             Self::DescribeShareGroupOffsets(body) => body.map_names(names),
             Self::AlterShareGroupOffsets(body) => body.map_names(names),
             Self::DeleteShareGroupOffsets(body) => body.map_names(names),
+            Self::StreamsGroupTopologyDescriptionUpdate(body) => body.map_names(names),
             _ => true,
         }
     }
@@ -227,6 +230,7 @@ impl Mapped for Response {
             Self::DescribeShareGroupOffsets(body) => body.map_names(names),
             Self::AlterShareGroupOffsets(body) => body.map_names(names),
             Self::DeleteShareGroupOffsets(body) => body.map_names(names),
+            Self::StreamsGroupTopologyDescriptionUpdate(body) => body.map_names(names),
             _ => true,
         }
     }
@@ -1088,6 +1092,7 @@ impl Mapped for DeleteGroupsResponse {
 
 impl Mapped for delete_groups_response::DeletableGroupResult {
     fn map_names(&mut self, names: Names<'_>) -> bool {
+        optional(&mut self.error_message, |it| names.message(it));
         names.name(&mut self.group_id)
     }
 }
@@ -1719,7 +1724,9 @@ impl Mapped for StreamsGroupDescribeResponse {
 impl Mapped for streams_group_describe_response::DescribedGroup {
     fn map_names(&mut self, names: Names<'_>) -> bool {
         optional(&mut self.error_message, |it| names.message(it));
-        names.name(&mut self.group_id) & optional(&mut self.topology, |it| it.map_names(names))
+        names.name(&mut self.group_id)
+            & optional(&mut self.topology, |it| it.map_names(names))
+            & optional(&mut self.topology_description, |it| it.map_names(names))
     }
 }
 
@@ -1745,6 +1752,34 @@ impl Mapped for streams_group_describe_response::Subtopology {
 impl Mapped for streams_group_describe_response::TopicInfo {
     fn map_names(&mut self, names: Names<'_>) -> bool {
         names.name(&mut self.name)
+    }
+}
+
+impl Mapped for streams_group_describe_response::TopologyDescription {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        self.subtopologies.retain_mut(|it| it.map_names(names));
+        self.global_stores.retain_mut(|it| it.map_names(names));
+        true
+    }
+}
+
+impl Mapped for streams_group_describe_response::TopologyDescriptionSubtopology {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        self.nodes.retain_mut(|it| it.map_names(names));
+        true
+    }
+}
+
+impl Mapped for streams_group_describe_response::TopologyDescriptionGlobalStore {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        self.source.map_names(names) & self.processor.map_names(names)
+    }
+}
+
+impl Mapped for streams_group_describe_response::TopologyDescriptionNode {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        self.source_topics.retain_mut(|it| names.name(it));
+        optional(&mut self.sink_topic, |it| names.name(it))
     }
 }
 
@@ -1861,3 +1896,48 @@ impl Mapped for delete_share_group_offsets_response::DeleteShareGroupOffsetsResp
         names.name(&mut self.topic_name)
     }
 }
+
+impl Mapped for StreamsGroupTopologyDescriptionUpdateRequest {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        names.name(&mut self.group_id) & self.topology_description.map_names(names)
+    }
+}
+
+impl Mapped for streams_group_topology_description_update_request::TopologyDescription {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        self.subtopologies.retain_mut(|it| it.map_names(names));
+        self.global_stores.retain_mut(|it| it.map_names(names));
+        true
+    }
+}
+
+impl Mapped for streams_group_topology_description_update_request::TopologyDescriptionSubtopology {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        self.nodes.retain_mut(|it| it.map_names(names));
+        true
+    }
+}
+
+impl Mapped for streams_group_topology_description_update_request::TopologyDescriptionGlobalStore {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        self.source.map_names(names) & self.processor.map_names(names)
+    }
+}
+
+impl Mapped for streams_group_topology_description_update_request::TopologyDescriptionNode {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        self.source_topics.retain_mut(|it| names.name(it));
+        optional(&mut self.sink_topic, |it| names.name(it))
+    }
+}
+
+impl Mapped for StreamsGroupTopologyDescriptionUpdateResponse {
+    fn map_names(&mut self, names: Names<'_>) -> bool {
+        optional(&mut self.error_message, |it| names.message(it));
+        true
+    }
+}
+
+impl Mapped for UnregisterControllerRequest {}
+
+impl Mapped for UnregisterControllerResponse {}

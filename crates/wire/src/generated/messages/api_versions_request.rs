@@ -5,18 +5,32 @@
 use crate::error::{DecodeError, EncodeError};
 use crate::primitives::{Reader, Str, TaggedFields, Writer, no_tags};
 
-/// Request, versions 0 to 4.
-#[derive(Clone, Debug, PartialEq, Default)]
+/// Request, versions 0 to 5.
+#[derive(Clone, Debug, PartialEq)]
 pub struct ApiVersionsRequest {
     pub client_software_name: Str,
     pub client_software_version: Str,
+    pub cluster_id: Option<Str>,
+    pub node_id: i32,
     pub unknown_tagged_fields: TaggedFields,
+}
+
+impl Default for ApiVersionsRequest {
+    fn default() -> Self {
+        Self {
+            client_software_name: Str::new(),
+            client_software_version: Str::new(),
+            cluster_id: None,
+            node_id: -1,
+            unknown_tagged_fields: TaggedFields::new(),
+        }
+    }
 }
 
 impl ApiVersionsRequest {
     pub const NAME: &'static str = "ApiVersionsRequest";
     pub const MIN_VERSION: i16 = 0;
-    pub const MAX_VERSION: i16 = 4;
+    pub const MAX_VERSION: i16 = 5;
     /// The first flexible version, if there is one.
     pub const FLEXIBLE_FROM: Option<i16> = Some(3);
 
@@ -27,8 +41,16 @@ impl ApiVersionsRequest {
         let flexible = v >= 3;
         let client_software_name = if v >= 3 { r.str(flexible)? } else { Str::new() };
         let client_software_version = if v >= 3 { r.str(flexible)? } else { Str::new() };
+        let cluster_id = if v >= 5 { r.nullable_str(flexible)? } else { None };
+        let node_id = if v >= 5 { r.i32()? } else { -1 };
         let unknown_tagged_fields = if flexible { r.tagged_fields()? } else { TaggedFields::new() };
-        Ok(Self { client_software_name, client_software_version, unknown_tagged_fields })
+        Ok(Self {
+            client_software_name,
+            client_software_version,
+            cluster_id,
+            node_id,
+            unknown_tagged_fields,
+        })
     }
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
@@ -41,6 +63,12 @@ impl ApiVersionsRequest {
         }
         if v >= 3 {
             w.str(&self.client_software_version, flexible)?;
+        }
+        if v >= 5 {
+            w.nullable_str(self.cluster_id.as_ref(), flexible)?;
+        }
+        if v >= 5 {
+            w.i32(self.node_id);
         }
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);

@@ -5,7 +5,7 @@
 use crate::error::{DecodeError, EncodeError};
 use crate::primitives::{Reader, Str, TaggedFields, Writer, no_tags};
 
-/// Response, versions 0 to 4.
+/// Response, versions 0 to 5.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApiVersionsResponse {
     pub error_code: i16,
@@ -36,7 +36,7 @@ impl Default for ApiVersionsResponse {
 impl ApiVersionsResponse {
     pub const NAME: &'static str = "ApiVersionsResponse";
     pub const MIN_VERSION: i16 = 0;
-    pub const MAX_VERSION: i16 = 4;
+    pub const MAX_VERSION: i16 = 5;
     /// The first flexible version, if there is one.
     pub const FLEXIBLE_FROM: Option<i16> = Some(3);
 
@@ -127,7 +127,7 @@ impl ApiVersionsResponse {
     }
 }
 
-/// Part of [`ApiVersionsResponse`], versions 0 to 4.
+/// Part of [`ApiVersionsResponse`], versions 0 to 5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ApiVersion {
     pub api_key: i16,
@@ -160,7 +160,7 @@ impl ApiVersion {
     }
 }
 
-/// Part of [`ApiVersionsResponse`], versions 3 to 4.
+/// Part of [`ApiVersionsResponse`], versions 3 to 5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct SupportedFeatureKey {
     pub name: Str,
@@ -187,7 +187,7 @@ impl SupportedFeatureKey {
     }
 }
 
-/// Part of [`ApiVersionsResponse`], versions 3 to 4.
+/// Part of [`ApiVersionsResponse`], versions 3 to 5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct FinalizedFeatureKey {
     pub name: Str,

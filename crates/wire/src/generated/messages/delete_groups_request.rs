@@ -5,7 +5,7 @@
 use crate::error::{DecodeError, EncodeError};
 use crate::primitives::{Reader, Str, TaggedFields, Writer, no_tags};
 
-/// Request, versions 0 to 2.
+/// Request, versions 0 to 3.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DeleteGroupsRequest {
     pub groups_names: Vec<Str>,
@@ -15,7 +15,7 @@ pub struct DeleteGroupsRequest {
 impl DeleteGroupsRequest {
     pub const NAME: &'static str = "DeleteGroupsRequest";
     pub const MIN_VERSION: i16 = 0;
-    pub const MAX_VERSION: i16 = 2;
+    pub const MAX_VERSION: i16 = 3;
     /// The first flexible version, if there is one.
     pub const FLEXIBLE_FROM: Option<i16> = Some(2);
 

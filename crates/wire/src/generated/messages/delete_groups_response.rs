@@ -5,7 +5,7 @@
 use crate::error::{DecodeError, EncodeError};
 use crate::primitives::{Reader, Str, TaggedFields, Writer, no_tags};
 
-/// Response, versions 0 to 2.
+/// Response, versions 0 to 3.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DeleteGroupsResponse {
     pub throttle_time_ms: i32,
@@ -16,7 +16,7 @@ pub struct DeleteGroupsResponse {
 impl DeleteGroupsResponse {
     pub const NAME: &'static str = "DeleteGroupsResponse";
     pub const MIN_VERSION: i16 = 0;
-    pub const MAX_VERSION: i16 = 2;
+    pub const MAX_VERSION: i16 = 3;
     /// The first flexible version, if there is one.
     pub const FLEXIBLE_FROM: Option<i16> = Some(2);
 
@@ -50,11 +50,12 @@ impl DeleteGroupsResponse {
     }
 }
 
-/// Part of [`DeleteGroupsResponse`], versions 0 to 2.
+/// Part of [`DeleteGroupsResponse`], versions 0 to 3.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DeletableGroupResult {
     pub group_id: Str,
     pub error_code: i16,
+    pub error_message: Option<Str>,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -63,14 +64,18 @@ impl DeletableGroupResult {
         let flexible = v >= 2;
         let group_id = r.str(flexible)?;
         let error_code = r.i16()?;
+        let error_message = if v >= 3 { r.nullable_str(flexible)? } else { None };
         let unknown_tagged_fields = if flexible { r.tagged_fields()? } else { TaggedFields::new() };
-        Ok(Self { group_id, error_code, unknown_tagged_fields })
+        Ok(Self { group_id, error_code, error_message, unknown_tagged_fields })
     }
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 2;
         w.str(&self.group_id, flexible)?;
         w.i16(self.error_code);
+        if v >= 3 {
+            w.nullable_str(self.error_message.as_ref(), flexible)?;
+        }
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);
         } else {

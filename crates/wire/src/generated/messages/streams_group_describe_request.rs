@@ -5,18 +5,19 @@
 use crate::error::{DecodeError, EncodeError};
 use crate::primitives::{Reader, Str, TaggedFields, Writer};
 
-/// Request, version 0.
+/// Request, versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct StreamsGroupDescribeRequest {
     pub group_ids: Vec<Str>,
     pub include_authorized_operations: bool,
+    pub include_topology_description: bool,
     pub unknown_tagged_fields: TaggedFields,
 }
 
 impl StreamsGroupDescribeRequest {
     pub const NAME: &'static str = "StreamsGroupDescribeRequest";
     pub const MIN_VERSION: i16 = 0;
-    pub const MAX_VERSION: i16 = 0;
+    pub const MAX_VERSION: i16 = 1;
     /// The first flexible version, if there is one.
     pub const FLEXIBLE_FROM: Option<i16> = Some(0);
 
@@ -26,8 +27,14 @@ impl StreamsGroupDescribeRequest {
         }
         let group_ids = r.array(true)?;
         let include_authorized_operations = r.bool()?;
+        let include_topology_description = if v >= 1 { r.bool()? } else { false };
         let unknown_tagged_fields = r.tagged_fields()?;
-        Ok(Self { group_ids, include_authorized_operations, unknown_tagged_fields })
+        Ok(Self {
+            group_ids,
+            include_authorized_operations,
+            include_topology_description,
+            unknown_tagged_fields,
+        })
     }
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
@@ -36,6 +43,15 @@ impl StreamsGroupDescribeRequest {
         }
         w.array(&self.group_ids, true)?;
         w.bool(self.include_authorized_operations);
+        if v >= 1 {
+            w.bool(self.include_topology_description);
+        } else if self.include_topology_description {
+            return Err(EncodeError::field(
+                "StreamsGroupDescribeRequest",
+                "include_topology_description",
+                v,
+            ));
+        }
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }

@@ -5,7 +5,7 @@
 use crate::error::{DecodeError, EncodeError};
 use crate::primitives::{Reader, Str, TaggedFields, Writer};
 
-/// Response, version 0.
+/// Response, versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct StreamsGroupDescribeResponse {
     pub throttle_time_ms: i32,
@@ -16,7 +16,7 @@ pub struct StreamsGroupDescribeResponse {
 impl StreamsGroupDescribeResponse {
     pub const NAME: &'static str = "StreamsGroupDescribeResponse";
     pub const MIN_VERSION: i16 = 0;
-    pub const MAX_VERSION: i16 = 0;
+    pub const MAX_VERSION: i16 = 1;
     /// The first flexible version, if there is one.
     pub const FLEXIBLE_FROM: Option<i16> = Some(0);
 
@@ -44,7 +44,7 @@ impl StreamsGroupDescribeResponse {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribedGroup {
     pub error_code: i16,
@@ -56,6 +56,9 @@ pub struct DescribedGroup {
     pub topology: Option<Topology>,
     pub members: Vec<Member>,
     pub authorized_operations: i32,
+    pub topology_description: Option<TopologyDescription>,
+    pub topology_description_status: i8,
+    pub assignor_name: Option<Str>,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -71,6 +74,9 @@ impl Default for DescribedGroup {
             topology: None,
             members: Vec::new(),
             authorized_operations: -2147483648,
+            topology_description: None,
+            topology_description_status: 0,
+            assignor_name: None,
             unknown_tagged_fields: TaggedFields::new(),
         }
     }
@@ -87,6 +93,13 @@ impl DescribedGroup {
         let topology = if r.present()? { Some(Topology::decode(r, v)?) } else { None };
         let members = r.structs(true, 28, v, Member::decode)?;
         let authorized_operations = r.i32()?;
+        let topology_description = if v >= 1 {
+            if r.present()? { Some(TopologyDescription::decode(r, v)?) } else { None }
+        } else {
+            None
+        };
+        let topology_description_status = if v >= 1 { r.i8()? } else { 0 };
+        let assignor_name = if v >= 1 { r.nullable_str(true)? } else { None };
         let unknown_tagged_fields = r.tagged_fields()?;
         Ok(Self {
             error_code,
@@ -98,6 +111,9 @@ impl DescribedGroup {
             topology,
             members,
             authorized_operations,
+            topology_description,
+            topology_description_status,
+            assignor_name,
             unknown_tagged_fields,
         })
     }
@@ -121,12 +137,31 @@ impl DescribedGroup {
             element.encode(w, v)?;
         }
         w.i32(self.authorized_operations);
+        if v >= 1 {
+            match &self.topology_description {
+                Some(some) => {
+                    w.i8(1);
+                    some.encode(w, v)?;
+                }
+                None => w.i8(-1),
+            }
+        } else if self.topology_description.is_some() {
+            return Err(EncodeError::field("DescribedGroup", "topology_description", v));
+        }
+        if v >= 1 {
+            w.i8(self.topology_description_status);
+        } else if self.topology_description_status != 0 {
+            return Err(EncodeError::field("DescribedGroup", "topology_description_status", v));
+        }
+        if v >= 1 {
+            w.nullable_str(self.assignor_name.as_ref(), true)?;
+        }
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Topology {
     pub epoch: i32,
@@ -153,7 +188,7 @@ impl Topology {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Subtopology {
     pub subtopology_id: Str,
@@ -199,7 +234,7 @@ impl Subtopology {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Member {
     pub member_id: Str,
@@ -294,7 +329,7 @@ impl Member {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Endpoint {
     pub host: Str,
@@ -318,7 +353,7 @@ impl Endpoint {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TaskOffset {
     pub subtopology_id: Str,
@@ -345,7 +380,7 @@ impl TaskOffset {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Assignment {
     pub active_tasks: Vec<TaskIds>,
@@ -381,7 +416,7 @@ impl Assignment {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TaskIds {
     pub subtopology_id: Str,
@@ -405,7 +440,7 @@ impl TaskIds {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct KeyValue {
     pub key: Str,
@@ -429,7 +464,7 @@ impl KeyValue {
     }
 }
 
-/// Part of [`StreamsGroupDescribeResponse`], version 0.
+/// Part of [`StreamsGroupDescribeResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicInfo {
     pub name: Str,
@@ -457,6 +492,131 @@ impl TopicInfo {
         for element in &self.topic_configs {
             element.encode(w, v)?;
         }
+        w.tagged_fields(&self.unknown_tagged_fields);
+        Ok(())
+    }
+}
+
+/// Part of [`StreamsGroupDescribeResponse`], version 1.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct TopologyDescription {
+    pub subtopologies: Vec<TopologyDescriptionSubtopology>,
+    pub global_stores: Vec<TopologyDescriptionGlobalStore>,
+    pub unknown_tagged_fields: TaggedFields,
+}
+
+impl TopologyDescription {
+    pub fn decode(r: &mut Reader, v: i16) -> Result<Self, DecodeError> {
+        let subtopologies = r.structs(true, 3, v, TopologyDescriptionSubtopology::decode)?;
+        let global_stores = r.structs(true, 15, v, TopologyDescriptionGlobalStore::decode)?;
+        let unknown_tagged_fields = r.tagged_fields()?;
+        Ok(Self { subtopologies, global_stores, unknown_tagged_fields })
+    }
+
+    pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
+        w.array_length(self.subtopologies.len(), true)?;
+        for element in &self.subtopologies {
+            element.encode(w, v)?;
+        }
+        w.array_length(self.global_stores.len(), true)?;
+        for element in &self.global_stores {
+            element.encode(w, v)?;
+        }
+        w.tagged_fields(&self.unknown_tagged_fields);
+        Ok(())
+    }
+}
+
+/// Part of [`StreamsGroupDescribeResponse`], version 1.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct TopologyDescriptionSubtopology {
+    pub subtopology_id: Str,
+    pub nodes: Vec<TopologyDescriptionNode>,
+    pub unknown_tagged_fields: TaggedFields,
+}
+
+impl TopologyDescriptionSubtopology {
+    pub fn decode(r: &mut Reader, v: i16) -> Result<Self, DecodeError> {
+        let subtopology_id = r.str(true)?;
+        let nodes = r.structs(true, 7, v, TopologyDescriptionNode::decode)?;
+        let unknown_tagged_fields = r.tagged_fields()?;
+        Ok(Self { subtopology_id, nodes, unknown_tagged_fields })
+    }
+
+    pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
+        w.str(&self.subtopology_id, true)?;
+        w.array_length(self.nodes.len(), true)?;
+        for element in &self.nodes {
+            element.encode(w, v)?;
+        }
+        w.tagged_fields(&self.unknown_tagged_fields);
+        Ok(())
+    }
+}
+
+/// Part of [`StreamsGroupDescribeResponse`], version 1.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct TopologyDescriptionGlobalStore {
+    pub source: TopologyDescriptionNode,
+    pub processor: TopologyDescriptionNode,
+    pub unknown_tagged_fields: TaggedFields,
+}
+
+impl TopologyDescriptionGlobalStore {
+    pub fn decode(r: &mut Reader, v: i16) -> Result<Self, DecodeError> {
+        let source = TopologyDescriptionNode::decode(r, v)?;
+        let processor = TopologyDescriptionNode::decode(r, v)?;
+        let unknown_tagged_fields = r.tagged_fields()?;
+        Ok(Self { source, processor, unknown_tagged_fields })
+    }
+
+    pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
+        self.source.encode(w, v)?;
+        self.processor.encode(w, v)?;
+        w.tagged_fields(&self.unknown_tagged_fields);
+        Ok(())
+    }
+}
+
+/// Part of [`StreamsGroupDescribeResponse`], version 1.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct TopologyDescriptionNode {
+    pub name: Str,
+    pub node_type: i8,
+    pub source_topics: Vec<Str>,
+    pub sink_topic: Option<Str>,
+    pub stores: Vec<Str>,
+    pub successors: Vec<Str>,
+    pub unknown_tagged_fields: TaggedFields,
+}
+
+impl TopologyDescriptionNode {
+    pub fn decode(r: &mut Reader, _v: i16) -> Result<Self, DecodeError> {
+        let name = r.str(true)?;
+        let node_type = r.i8()?;
+        let source_topics = r.array(true)?;
+        let sink_topic = r.nullable_str(true)?;
+        let stores = r.array(true)?;
+        let successors = r.array(true)?;
+        let unknown_tagged_fields = r.tagged_fields()?;
+        Ok(Self {
+            name,
+            node_type,
+            source_topics,
+            sink_topic,
+            stores,
+            successors,
+            unknown_tagged_fields,
+        })
+    }
+
+    pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {
+        w.str(&self.name, true)?;
+        w.i8(self.node_type);
+        w.array(&self.source_topics, true)?;
+        w.nullable_str(self.sink_topic.as_ref(), true)?;
+        w.array(&self.stores, true)?;
+        w.array(&self.successors, true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }

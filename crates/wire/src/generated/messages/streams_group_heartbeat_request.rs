@@ -5,7 +5,7 @@
 use crate::error::{DecodeError, EncodeError};
 use crate::primitives::{Reader, Str, TaggedFields, Writer};
 
-/// Request, version 0.
+/// Request, versions 0 to 1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StreamsGroupHeartbeatRequest {
     pub group_id: Str,
@@ -56,7 +56,7 @@ impl Default for StreamsGroupHeartbeatRequest {
 impl StreamsGroupHeartbeatRequest {
     pub const NAME: &'static str = "StreamsGroupHeartbeatRequest";
     pub const MIN_VERSION: i16 = 0;
-    pub const MAX_VERSION: i16 = 0;
+    pub const MAX_VERSION: i16 = 1;
     /// The first flexible version, if there is one.
     pub const FLEXIBLE_FROM: Option<i16> = Some(0);
 
@@ -160,7 +160,7 @@ impl StreamsGroupHeartbeatRequest {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatRequest`], version 0.
+/// Part of [`StreamsGroupHeartbeatRequest`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Topology {
     pub epoch: i32,
@@ -187,7 +187,7 @@ impl Topology {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatRequest`], version 0.
+/// Part of [`StreamsGroupHeartbeatRequest`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Subtopology {
     pub subtopology_id: Str,
@@ -244,7 +244,7 @@ impl Subtopology {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatRequest`], version 0.
+/// Part of [`StreamsGroupHeartbeatRequest`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct CopartitionGroup {
     pub source_topics: Vec<i16>,
@@ -276,7 +276,7 @@ impl CopartitionGroup {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatRequest`], version 0.
+/// Part of [`StreamsGroupHeartbeatRequest`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct KeyValue {
     pub key: Str,
@@ -300,7 +300,7 @@ impl KeyValue {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatRequest`], version 0.
+/// Part of [`StreamsGroupHeartbeatRequest`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicInfo {
     pub name: Str,
@@ -333,7 +333,7 @@ impl TopicInfo {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatRequest`], version 0.
+/// Part of [`StreamsGroupHeartbeatRequest`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Endpoint {
     pub host: Str,
@@ -357,7 +357,7 @@ impl Endpoint {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatRequest`], version 0.
+/// Part of [`StreamsGroupHeartbeatRequest`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TaskOffset {
     pub subtopology_id: Str,
@@ -384,7 +384,7 @@ impl TaskOffset {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatRequest`], version 0.
+/// Part of [`StreamsGroupHeartbeatRequest`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TaskIds {
     pub subtopology_id: Str,

@@ -5,7 +5,7 @@
 use crate::error::{DecodeError, EncodeError};
 use crate::primitives::{Reader, Str, TaggedFields, Writer};
 
-/// Response, version 0.
+/// Response, versions 0 to 1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StreamsGroupHeartbeatResponse {
     pub throttle_time_ms: i32,
@@ -14,12 +14,14 @@ pub struct StreamsGroupHeartbeatResponse {
     pub member_id: Str,
     pub member_epoch: i32,
     pub heartbeat_interval_ms: i32,
-    pub acceptable_recovery_lag: i32,
+    pub acceptable_recovery_lag_legacy: i32,
     pub task_offset_interval_ms: i32,
+    pub acceptable_recovery_lag: i64,
     pub status: Option<Vec<Status>>,
     pub active_tasks: Option<Vec<TaskIds>>,
     pub standby_tasks: Option<Vec<TaskIds>>,
     pub warmup_tasks: Option<Vec<TaskIds>>,
+    pub topology_description_required: bool,
     pub endpoint_information_epoch: i32,
     pub partitions_by_user_endpoint: Option<Vec<EndpointToPartitions>>,
     pub unknown_tagged_fields: TaggedFields,
@@ -34,12 +36,14 @@ impl Default for StreamsGroupHeartbeatResponse {
             member_id: Str::new(),
             member_epoch: 0,
             heartbeat_interval_ms: 0,
-            acceptable_recovery_lag: 0,
+            acceptable_recovery_lag_legacy: 0,
             task_offset_interval_ms: 0,
+            acceptable_recovery_lag: -1,
             status: Some(Vec::new()),
             active_tasks: None,
             standby_tasks: None,
             warmup_tasks: None,
+            topology_description_required: false,
             endpoint_information_epoch: 0,
             partitions_by_user_endpoint: None,
             unknown_tagged_fields: TaggedFields::new(),
@@ -50,7 +54,7 @@ impl Default for StreamsGroupHeartbeatResponse {
 impl StreamsGroupHeartbeatResponse {
     pub const NAME: &'static str = "StreamsGroupHeartbeatResponse";
     pub const MIN_VERSION: i16 = 0;
-    pub const MAX_VERSION: i16 = 0;
+    pub const MAX_VERSION: i16 = 1;
     /// The first flexible version, if there is one.
     pub const FLEXIBLE_FROM: Option<i16> = Some(0);
 
@@ -64,12 +68,14 @@ impl StreamsGroupHeartbeatResponse {
         let member_id = r.str(true)?;
         let member_epoch = r.i32()?;
         let heartbeat_interval_ms = r.i32()?;
-        let acceptable_recovery_lag = r.i32()?;
+        let acceptable_recovery_lag_legacy = if v <= 0 { r.i32()? } else { 0 };
         let task_offset_interval_ms = r.i32()?;
+        let acceptable_recovery_lag = if v >= 1 { r.i64()? } else { -1 };
         let status = r.nullable_structs(true, 3, v, Status::decode)?;
         let active_tasks = r.nullable_structs(true, 3, v, TaskIds::decode)?;
         let standby_tasks = r.nullable_structs(true, 3, v, TaskIds::decode)?;
         let warmup_tasks = r.nullable_structs(true, 3, v, TaskIds::decode)?;
+        let topology_description_required = if v >= 1 { r.bool()? } else { false };
         let endpoint_information_epoch = r.i32()?;
         let partitions_by_user_endpoint =
             r.nullable_structs(true, 7, v, EndpointToPartitions::decode)?;
@@ -81,12 +87,14 @@ impl StreamsGroupHeartbeatResponse {
             member_id,
             member_epoch,
             heartbeat_interval_ms,
-            acceptable_recovery_lag,
+            acceptable_recovery_lag_legacy,
             task_offset_interval_ms,
+            acceptable_recovery_lag,
             status,
             active_tasks,
             standby_tasks,
             warmup_tasks,
+            topology_description_required,
             endpoint_information_epoch,
             partitions_by_user_endpoint,
             unknown_tagged_fields,
@@ -103,8 +111,19 @@ impl StreamsGroupHeartbeatResponse {
         w.str(&self.member_id, true)?;
         w.i32(self.member_epoch);
         w.i32(self.heartbeat_interval_ms);
-        w.i32(self.acceptable_recovery_lag);
+        if v <= 0 {
+            w.i32(self.acceptable_recovery_lag_legacy);
+        } else if self.acceptable_recovery_lag_legacy != 0 {
+            return Err(EncodeError::field(
+                "StreamsGroupHeartbeatResponse",
+                "acceptable_recovery_lag_legacy",
+                v,
+            ));
+        }
         w.i32(self.task_offset_interval_ms);
+        if v >= 1 {
+            w.i64(self.acceptable_recovery_lag);
+        }
         w.nullable_array_length(self.status.as_ref().map(Vec::len), true)?;
         for element in self.status.iter().flatten() {
             element.encode(w, v)?;
@@ -121,6 +140,15 @@ impl StreamsGroupHeartbeatResponse {
         for element in self.warmup_tasks.iter().flatten() {
             element.encode(w, v)?;
         }
+        if v >= 1 {
+            w.bool(self.topology_description_required);
+        } else if self.topology_description_required {
+            return Err(EncodeError::field(
+                "StreamsGroupHeartbeatResponse",
+                "topology_description_required",
+                v,
+            ));
+        }
         w.i32(self.endpoint_information_epoch);
         w.nullable_array_length(self.partitions_by_user_endpoint.as_ref().map(Vec::len), true)?;
         for element in self.partitions_by_user_endpoint.iter().flatten() {
@@ -131,7 +159,7 @@ impl StreamsGroupHeartbeatResponse {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatResponse`], version 0.
+/// Part of [`StreamsGroupHeartbeatResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct EndpointToPartitions {
     pub user_endpoint: Endpoint,
@@ -164,7 +192,7 @@ impl EndpointToPartitions {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatResponse`], version 0.
+/// Part of [`StreamsGroupHeartbeatResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Status {
     pub status_code: i8,
@@ -188,7 +216,7 @@ impl Status {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatResponse`], version 0.
+/// Part of [`StreamsGroupHeartbeatResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicPartition {
     pub topic: Str,
@@ -212,7 +240,7 @@ impl TopicPartition {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatResponse`], version 0.
+/// Part of [`StreamsGroupHeartbeatResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TaskIds {
     pub subtopology_id: Str,
@@ -236,7 +264,7 @@ impl TaskIds {
     }
 }
 
-/// Part of [`StreamsGroupHeartbeatResponse`], version 0.
+/// Part of [`StreamsGroupHeartbeatResponse`], versions 0 to 1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Endpoint {
     pub host: Str,

@@ -1267,8 +1267,20 @@ impl Filled for messages::api_versions_request::ApiVersionsRequest {
         let client_software_name = if v >= 3 { f.str("client_software_name") } else { Str::new() };
         let client_software_version =
             if v >= 3 { f.str("client_software_version") } else { Str::new() };
+        let cluster_id = if v >= 5 {
+            if f.null("cluster_id") { None } else { Some(f.str("cluster_id")) }
+        } else {
+            None
+        };
+        let node_id = if v >= 5 { f.i32("node_id") } else { -1 };
         let unknown_tagged_fields = if v >= 3 { f.tags() } else { TaggedFields::new() };
-        Self { client_software_name, client_software_version, unknown_tagged_fields }
+        Self {
+            client_software_name,
+            client_software_version,
+            cluster_id,
+            node_id,
+            unknown_tagged_fields,
+        }
     }
 }
 
@@ -1950,7 +1962,8 @@ impl Filled for messages::txn_offset_commit_request::TxnOffsetCommitRequest {
         let group_id = f.str("group_id");
         let producer_id = f.i64("producer_id");
         let producer_epoch = f.i16("producer_epoch");
-        let generation_id = if v >= 3 { f.i32("generation_id") } else { -1 };
+        let generation_id_or_member_epoch =
+            if v >= 3 { f.i32("generation_id_or_member_epoch") } else { -1 };
         let member_id = if v >= 3 { f.str("member_id") } else { Str::new() };
         let group_instance_id = if v >= 3 {
             if f.null("group_instance_id") { None } else { Some(f.str("group_instance_id")) }
@@ -1966,7 +1979,7 @@ impl Filled for messages::txn_offset_commit_request::TxnOffsetCommitRequest {
             group_id,
             producer_id,
             producer_epoch,
-            generation_id,
+            generation_id_or_member_epoch,
             member_id,
             group_instance_id,
             topics,
@@ -1977,14 +1990,15 @@ impl Filled for messages::txn_offset_commit_request::TxnOffsetCommitRequest {
 
 impl Filled for messages::txn_offset_commit_request::TxnOffsetCommitRequestTopic {
     fn fill(f: &mut Fill, v: i16) -> Self {
-        let name = f.str("name");
+        let name = if v <= 5 { f.str("name") } else { Str::new() };
+        let topic_id = if v >= 6 { f.uuid("topic_id") } else { Uuid::ZERO };
         let partitions = f
             .structs::<messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition>(
                 "partitions",
                 v,
             );
         let unknown_tagged_fields = if v >= 3 { f.tags() } else { TaggedFields::new() };
-        Self { name, partitions, unknown_tagged_fields }
+        Self { name, topic_id, partitions, unknown_tagged_fields }
     }
 }
 
@@ -2020,14 +2034,15 @@ impl Filled for messages::txn_offset_commit_response::TxnOffsetCommitResponse {
 
 impl Filled for messages::txn_offset_commit_response::TxnOffsetCommitResponseTopic {
     fn fill(f: &mut Fill, v: i16) -> Self {
-        let name = f.str("name");
+        let name = if v <= 5 { f.str("name") } else { Str::new() };
+        let topic_id = if v >= 6 { f.uuid("topic_id") } else { Uuid::ZERO };
         let partitions = f
             .structs::<messages::txn_offset_commit_response::TxnOffsetCommitResponsePartition>(
                 "partitions",
                 v,
             );
         let unknown_tagged_fields = if v >= 3 { f.tags() } else { TaggedFields::new() };
-        Self { name, partitions, unknown_tagged_fields }
+        Self { name, topic_id, partitions, unknown_tagged_fields }
     }
 }
 
@@ -2803,8 +2818,13 @@ impl Filled for messages::delete_groups_response::DeletableGroupResult {
     fn fill(f: &mut Fill, v: i16) -> Self {
         let group_id = f.str("group_id");
         let error_code = f.i16("error_code");
+        let error_message = if v >= 3 {
+            if f.null("error_message") { None } else { Some(f.str("error_message")) }
+        } else {
+            None
+        };
         let unknown_tagged_fields = if v >= 2 { f.tags() } else { TaggedFields::new() };
-        Self { group_id, error_code, unknown_tagged_fields }
+        Self { group_id, error_code, error_message, unknown_tagged_fields }
     }
 }
 
@@ -6247,8 +6267,10 @@ impl Filled for messages::streams_group_heartbeat_response::StreamsGroupHeartbea
         let member_id = f.str("member_id");
         let member_epoch = f.i32("member_epoch");
         let heartbeat_interval_ms = f.i32("heartbeat_interval_ms");
-        let acceptable_recovery_lag = f.i32("acceptable_recovery_lag");
+        let acceptable_recovery_lag_legacy =
+            if v <= 0 { f.i32("acceptable_recovery_lag_legacy") } else { 0 };
         let task_offset_interval_ms = f.i32("task_offset_interval_ms");
+        let acceptable_recovery_lag = if v >= 1 { f.i64("acceptable_recovery_lag") } else { -1 };
         let status = if f.null("status") {
             None
         } else {
@@ -6277,6 +6299,8 @@ impl Filled for messages::streams_group_heartbeat_response::StreamsGroupHeartbea
                 f.structs::<messages::streams_group_heartbeat_response::TaskIds>("warmup_tasks", v),
             )
         };
+        let topology_description_required =
+            if v >= 1 { f.bool("topology_description_required") } else { false };
         let endpoint_information_epoch = f.i32("endpoint_information_epoch");
         let partitions_by_user_endpoint = if f.null("partitions_by_user_endpoint") {
             None
@@ -6294,12 +6318,14 @@ impl Filled for messages::streams_group_heartbeat_response::StreamsGroupHeartbea
             member_id,
             member_epoch,
             heartbeat_interval_ms,
-            acceptable_recovery_lag,
+            acceptable_recovery_lag_legacy,
             task_offset_interval_ms,
+            acceptable_recovery_lag,
             status,
             active_tasks,
             standby_tasks,
             warmup_tasks,
+            topology_description_required,
             endpoint_information_epoch,
             partitions_by_user_endpoint,
             unknown_tagged_fields,
@@ -6362,11 +6388,18 @@ impl Filled for messages::streams_group_heartbeat_response::Endpoint {
 }
 
 impl Filled for messages::streams_group_describe_request::StreamsGroupDescribeRequest {
-    fn fill(f: &mut Fill, _v: i16) -> Self {
+    fn fill(f: &mut Fill, v: i16) -> Self {
         let group_ids = f.array("group_ids");
         let include_authorized_operations = f.bool("include_authorized_operations");
+        let include_topology_description =
+            if v >= 1 { f.bool("include_topology_description") } else { false };
         let unknown_tagged_fields = f.tags();
-        Self { group_ids, include_authorized_operations, unknown_tagged_fields }
+        Self {
+            group_ids,
+            include_authorized_operations,
+            include_topology_description,
+            unknown_tagged_fields,
+        }
     }
 }
 
@@ -6396,6 +6429,22 @@ impl Filled for messages::streams_group_describe_response::DescribedGroup {
         };
         let members = f.structs::<messages::streams_group_describe_response::Member>("members", v);
         let authorized_operations = f.i32("authorized_operations");
+        let topology_description = if v >= 1 {
+            if f.null("topology_description") {
+                None
+            } else {
+                Some(messages::streams_group_describe_response::TopologyDescription::fill(f, v))
+            }
+        } else {
+            None
+        };
+        let topology_description_status =
+            if v >= 1 { f.i8("topology_description_status") } else { 0 };
+        let assignor_name = if v >= 1 {
+            if f.null("assignor_name") { None } else { Some(f.str("assignor_name")) }
+        } else {
+            None
+        };
         let unknown_tagged_fields = f.tags();
         Self {
             error_code,
@@ -6407,6 +6456,9 @@ impl Filled for messages::streams_group_describe_response::DescribedGroup {
             topology,
             members,
             authorized_operations,
+            topology_description,
+            topology_description_status,
+            assignor_name,
             unknown_tagged_fields,
         }
     }
@@ -6562,6 +6614,66 @@ impl Filled for messages::streams_group_describe_response::TopicInfo {
             f.structs::<messages::streams_group_describe_response::KeyValue>("topic_configs", v);
         let unknown_tagged_fields = f.tags();
         Self { name, partitions, replication_factor, topic_configs, unknown_tagged_fields }
+    }
+}
+
+impl Filled for messages::streams_group_describe_response::TopologyDescription {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let subtopologies =
+            f.structs::<messages::streams_group_describe_response::TopologyDescriptionSubtopology>(
+                "subtopologies",
+                v,
+            );
+        let global_stores =
+            f.structs::<messages::streams_group_describe_response::TopologyDescriptionGlobalStore>(
+                "global_stores",
+                v,
+            );
+        let unknown_tagged_fields = f.tags();
+        Self { subtopologies, global_stores, unknown_tagged_fields }
+    }
+}
+
+impl Filled for messages::streams_group_describe_response::TopologyDescriptionSubtopology {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let subtopology_id = f.str("subtopology_id");
+        let nodes = f
+            .structs::<messages::streams_group_describe_response::TopologyDescriptionNode>(
+                "nodes", v,
+            );
+        let unknown_tagged_fields = f.tags();
+        Self { subtopology_id, nodes, unknown_tagged_fields }
+    }
+}
+
+impl Filled for messages::streams_group_describe_response::TopologyDescriptionGlobalStore {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let source = messages::streams_group_describe_response::TopologyDescriptionNode::fill(f, v);
+        let processor =
+            messages::streams_group_describe_response::TopologyDescriptionNode::fill(f, v);
+        let unknown_tagged_fields = f.tags();
+        Self { source, processor, unknown_tagged_fields }
+    }
+}
+
+impl Filled for messages::streams_group_describe_response::TopologyDescriptionNode {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let name = f.str("name");
+        let node_type = f.i8("node_type");
+        let source_topics = f.array("source_topics");
+        let sink_topic = if f.null("sink_topic") { None } else { Some(f.str("sink_topic")) };
+        let stores = f.array("stores");
+        let successors = f.array("successors");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            name,
+            node_type,
+            source_topics,
+            sink_topic,
+            stores,
+            successors,
+            unknown_tagged_fields,
+        }
     }
 }
 
@@ -6762,6 +6874,100 @@ impl Filled
             if f.null("error_message") { None } else { Some(f.str("error_message")) };
         let unknown_tagged_fields = f.tags();
         Self { topic_name, topic_id, error_code, error_message, unknown_tagged_fields }
+    }
+}
+
+impl Filled for messages::streams_group_topology_description_update_request::StreamsGroupTopologyDescriptionUpdateRequest {
+fn fill(f: &mut Fill, v: i16) -> Self {
+let group_id = f.str("group_id");
+let member_id = f.str("member_id");
+let topology_epoch = f.i32("topology_epoch");
+let topology_description = messages::streams_group_topology_description_update_request::TopologyDescription::fill(f, v);
+let unknown_tagged_fields = f.tags();
+Self { group_id, member_id, topology_epoch, topology_description, unknown_tagged_fields }
+}
+}
+
+impl Filled for messages::streams_group_topology_description_update_request::TopologyDescription {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let subtopologies = f.structs::<messages::streams_group_topology_description_update_request::TopologyDescriptionSubtopology>("subtopologies", v);
+        let global_stores = f.structs::<messages::streams_group_topology_description_update_request::TopologyDescriptionGlobalStore>("global_stores", v);
+        let unknown_tagged_fields = f.tags();
+        Self { subtopologies, global_stores, unknown_tagged_fields }
+    }
+}
+
+impl Filled
+    for messages::streams_group_topology_description_update_request::TopologyDescriptionSubtopology
+{
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let subtopology_id = f.str("subtopology_id");
+        let nodes = f.structs::<messages::streams_group_topology_description_update_request::TopologyDescriptionNode>("nodes", v);
+        let unknown_tagged_fields = f.tags();
+        Self { subtopology_id, nodes, unknown_tagged_fields }
+    }
+}
+
+impl Filled
+    for messages::streams_group_topology_description_update_request::TopologyDescriptionGlobalStore
+{
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let source = messages::streams_group_topology_description_update_request::TopologyDescriptionNode::fill(f, v);
+        let processor = messages::streams_group_topology_description_update_request::TopologyDescriptionNode::fill(f, v);
+        let unknown_tagged_fields = f.tags();
+        Self { source, processor, unknown_tagged_fields }
+    }
+}
+
+impl Filled
+    for messages::streams_group_topology_description_update_request::TopologyDescriptionNode
+{
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let name = f.str("name");
+        let node_type = f.i8("node_type");
+        let source_topics = f.array("source_topics");
+        let sink_topic = if f.null("sink_topic") { None } else { Some(f.str("sink_topic")) };
+        let stores = f.array("stores");
+        let successors = f.array("successors");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            name,
+            node_type,
+            source_topics,
+            sink_topic,
+            stores,
+            successors,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for messages::streams_group_topology_description_update_response::StreamsGroupTopologyDescriptionUpdateResponse {
+fn fill(f: &mut Fill, _v: i16) -> Self {
+let throttle_time_ms = f.i32("throttle_time_ms");
+let error_code = f.i16("error_code");
+let error_message = if f.null("error_message") { None } else { Some(f.str("error_message")) };
+let unknown_tagged_fields = f.tags();
+Self { throttle_time_ms, error_code, error_message, unknown_tagged_fields }
+}
+}
+
+impl Filled for messages::unregister_controller_request::UnregisterControllerRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let controller_id = f.i32("controller_id");
+        let unknown_tagged_fields = f.tags();
+        Self { controller_id, unknown_tagged_fields }
+    }
+}
+
+impl Filled for messages::unregister_controller_response::UnregisterControllerResponse {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let throttle_time_ms = f.i32("throttle_time_ms");
+        let error_code = f.i16("error_code");
+        let error_message =
+            if f.null("error_message") { None } else { Some(f.str("error_message")) };
+        let unknown_tagged_fields = f.tags();
+        Self { throttle_time_ms, error_code, error_message, unknown_tagged_fields }
     }
 }
 
@@ -7561,12 +7767,24 @@ impl Filled for stored::group::streams_group_metadata_value::StreamsGroupMetadat
         } else {
             Some(Vec::new())
         };
+        let stored_description_topology_epoch = if f.present("stored_description_topology_epoch") {
+            f.i32("stored_description_topology_epoch")
+        } else {
+            -1
+        };
+        let failed_description_topology_epoch = if f.present("failed_description_topology_epoch") {
+            f.i32("failed_description_topology_epoch")
+        } else {
+            -1
+        };
         let unknown_tagged_fields = f.tags();
         Self {
             epoch,
             metadata_hash,
             validated_topology_epoch,
             last_assignment_configs,
+            stored_description_topology_epoch,
+            failed_description_topology_epoch,
             unknown_tagged_fields,
         }
     }
@@ -8334,6 +8552,14 @@ impl Filled for stored::metadata::clear_elr_record::ClearElrRecord {
     }
 }
 
+impl Filled for stored::metadata::unregister_controller_record::UnregisterControllerRecord {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let controller_id = f.i32("controller_id");
+        let unknown_tagged_fields = f.tags();
+        Self { controller_id, unknown_tagged_fields }
+    }
+}
+
 impl Filled for stored::raft::control_record_type_schema::ControlRecordTypeSchema {
     fn fill(f: &mut Fill, _v: i16) -> Self {
         let r#type = f.i16("type");
@@ -9017,6 +9243,10 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<messages::alter_share_group_offsets_response::AlterShareGroupOffsetsResponse>(),
     Case::of::<messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequest>(),
     Case::of::<messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponse>(),
+    Case::of::<messages::streams_group_topology_description_update_request::StreamsGroupTopologyDescriptionUpdateRequest>(),
+    Case::of::<messages::streams_group_topology_description_update_response::StreamsGroupTopologyDescriptionUpdateResponse>(),
+    Case::of::<messages::unregister_controller_request::UnregisterControllerRequest>(),
+    Case::of::<messages::unregister_controller_response::UnregisterControllerResponse>(),
     Case::of::<consumer_protocol::consumer_protocol_subscription::ConsumerProtocolSubscription>(),
     Case::of::<consumer_protocol::consumer_protocol_assignment::ConsumerProtocolAssignment>(),
     Case::of::<extensions::hold_request::HoldRequest>(),
@@ -9104,6 +9334,7 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<stored::metadata::remove_delegation_token_record::RemoveDelegationTokenRecord>(),
     Case::of::<stored::metadata::register_controller_record::RegisterControllerRecord>(),
     Case::of::<stored::metadata::clear_elr_record::ClearElrRecord>(),
+    Case::of::<stored::metadata::unregister_controller_record::UnregisterControllerRecord>(),
     Case::of::<stored::raft::control_record_type_schema::ControlRecordTypeSchema>(),
     Case::of::<stored::raft::end_txn_marker::EndTxnMarker>(),
     Case::of::<stored::raft::leader_change_message::LeaderChangeMessage>(),

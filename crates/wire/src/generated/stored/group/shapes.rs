@@ -1399,6 +1399,24 @@ pub static STREAMS_GROUP_METADATA_VALUE: Shape = Shape {
             tag: 1,
             default: "[]",
         },
+        Field {
+            name: "storedDescriptionTopologyEpoch",
+            kind: Kind::Int32,
+            is_array: false,
+            versions: (0, 0),
+            nullable: (1, 0),
+            tag: 2,
+            default: "-1",
+        },
+        Field {
+            name: "failedDescriptionTopologyEpoch",
+            kind: Kind::Int32,
+            is_array: false,
+            versions: (0, 0),
+            nullable: (1, 0),
+            tag: 3,
+            default: "-1",
+        },
     ],
 };
 

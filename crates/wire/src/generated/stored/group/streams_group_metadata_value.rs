@@ -12,6 +12,8 @@ pub struct StreamsGroupMetadataValue {
     pub metadata_hash: i64,
     pub validated_topology_epoch: i32,
     pub last_assignment_configs: Option<Vec<LastAssignmentConfig>>,
+    pub stored_description_topology_epoch: i32,
+    pub failed_description_topology_epoch: i32,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -22,6 +24,8 @@ impl Default for StreamsGroupMetadataValue {
             metadata_hash: 0,
             validated_topology_epoch: -1,
             last_assignment_configs: Some(Vec::new()),
+            stored_description_topology_epoch: -1,
+            failed_description_topology_epoch: -1,
             unknown_tagged_fields: TaggedFields::new(),
         }
     }
@@ -42,6 +46,8 @@ impl StreamsGroupMetadataValue {
         let metadata_hash = r.i64()?;
         let mut validated_topology_epoch = -1;
         let mut last_assignment_configs = Some(Vec::new());
+        let mut stored_description_topology_epoch = -1;
+        let mut failed_description_topology_epoch = -1;
         let mut unknown_tagged_fields = TaggedFields::new();
         for _ in 0..r.tag_count()? {
             let (tag, end) = r.tag()?;
@@ -51,6 +57,8 @@ impl StreamsGroupMetadataValue {
                     last_assignment_configs =
                         r.nullable_structs(true, 3, v, LastAssignmentConfig::decode)?
                 }
+                2 => stored_description_topology_epoch = r.i32()?,
+                3 => failed_description_topology_epoch = r.i32()?,
                 _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
             }
             r.end_tag(tag, end)?;
@@ -60,6 +68,8 @@ impl StreamsGroupMetadataValue {
             metadata_hash,
             validated_topology_epoch,
             last_assignment_configs,
+            stored_description_topology_epoch,
+            failed_description_topology_epoch,
             unknown_tagged_fields,
         })
     }
@@ -82,6 +92,16 @@ impl StreamsGroupMetadataValue {
             for element in self.last_assignment_configs.iter().flatten() {
                 element.encode(w, v)?;
             }
+            w.end_tag(&tags);
+        }
+        if self.stored_description_topology_epoch != -1 {
+            w.tag(&mut tags, 2, &self.unknown_tagged_fields)?;
+            w.i32(self.stored_description_topology_epoch);
+            w.end_tag(&tags);
+        }
+        if self.failed_description_topology_epoch != -1 {
+            w.tag(&mut tags, 3, &self.unknown_tagged_fields)?;
+            w.i32(self.failed_description_topology_epoch);
             w.end_tag(&tags);
         }
         w.end_tags(tags, &self.unknown_tagged_fields);

@@ -1210,6 +1210,21 @@ pub static CLEAR_ELR_RECORD: Shape = Shape {
     }],
 };
 
+pub static UNREGISTER_CONTROLLER_RECORD: Shape = Shape {
+    name: "UnregisterControllerRecord",
+    versions: (0, 0),
+    flexible_from: 0,
+    fields: &[Field {
+        name: "controllerId",
+        kind: Kind::Int32,
+        is_array: false,
+        versions: (0, 0),
+        nullable: (1, 0),
+        tag: -1,
+        default: "0",
+    }],
+};
+
 /// All records of this kind.
 pub static SHAPES: &[Framed] = &[
     Framed { record_type: 0, name: "REGISTER_BROKER_RECORD", shape: &REGISTER_BROKER_RECORD },
@@ -1270,4 +1285,9 @@ pub static SHAPES: &[Framed] = &[
         shape: &REGISTER_CONTROLLER_RECORD,
     },
     Framed { record_type: 28, name: "CLEAR_ELR_RECORD", shape: &CLEAR_ELR_RECORD },
+    Framed {
+        record_type: 29,
+        name: "UNREGISTER_CONTROLLER_RECORD",
+        shape: &UNREGISTER_CONTROLLER_RECORD,
+    },
 ];

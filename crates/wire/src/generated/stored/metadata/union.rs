@@ -37,6 +37,7 @@ pub enum MetadataRecord {
     RemoveDelegationToken(RemoveDelegationTokenRecord),
     RegisterController(RegisterControllerRecord),
     ClearElr(ClearElrRecord),
+    UnregisterController(UnregisterControllerRecord),
 }
 
 impl MetadataRecord {
@@ -68,6 +69,7 @@ impl MetadataRecord {
             Self::RemoveDelegationToken(_) => 26,
             Self::RegisterController(_) => 27,
             Self::ClearElr(_) => 28,
+            Self::UnregisterController(_) => 29,
         }
     }
 
@@ -100,6 +102,7 @@ impl MetadataRecord {
             Self::RemoveDelegationToken(_) => RemoveDelegationTokenRecord::MAX_VERSION,
             Self::RegisterController(_) => RegisterControllerRecord::MAX_VERSION,
             Self::ClearElr(_) => ClearElrRecord::MAX_VERSION,
+            Self::UnregisterController(_) => UnregisterControllerRecord::MAX_VERSION,
         }
     }
 
@@ -134,6 +137,7 @@ impl MetadataRecord {
             Self::RemoveDelegationToken(record) => record.encode(&mut w, v)?,
             Self::RegisterController(record) => record.encode(&mut w, v)?,
             Self::ClearElr(record) => record.encode(&mut w, v)?,
+            Self::UnregisterController(record) => record.encode(&mut w, v)?,
         }
         Ok(w.into_bytes())
     }
@@ -175,6 +179,7 @@ impl MetadataRecord {
             26 => Self::RemoveDelegationToken(RemoveDelegationTokenRecord::decode(&mut r, v)?),
             27 => Self::RegisterController(RegisterControllerRecord::decode(&mut r, v)?),
             28 => Self::ClearElr(ClearElrRecord::decode(&mut r, v)?),
+            29 => Self::UnregisterController(UnregisterControllerRecord::decode(&mut r, v)?),
             _ => {
                 return Err(DecodeError::UnknownRecordType { kind: "MetadataRecord", record_type });
             }
@@ -337,5 +342,11 @@ impl From<RegisterControllerRecord> for MetadataRecord {
 impl From<ClearElrRecord> for MetadataRecord {
     fn from(record: ClearElrRecord) -> Self {
         Self::ClearElr(record)
+    }
+}
+
+impl From<UnregisterControllerRecord> for MetadataRecord {
+    fn from(record: UnregisterControllerRecord) -> Self {
+        Self::UnregisterController(record)
     }
 }
