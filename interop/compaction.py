@@ -34,7 +34,7 @@ SETTINGS = {
 
 
 def compile_java():
-    classes = CACHE / "java"
+    classes = nodes.JAVA_CLASSES
     source = HERE / "java" / "Compaction.java"
     target = classes / "Compaction.class"
     if not target.exists() or target.stat().st_mtime < source.stat().st_mtime:
@@ -43,7 +43,7 @@ def compile_java():
 
 def client(mode, node):
     command = ["java", "-Xmx512m", f"-Dlog4j2.configurationFile={HERE / 'apache' / 'log4j2.properties'}", "-Dlog4j2.level=ERROR",
-               "-cp", f"{CACHE / 'java'}:{nodes.apache_libs()}/*", "Compaction", mode, node.bootstrap]
+               "-cp", f"{nodes.JAVA_CLASSES}:{nodes.apache_libs()}/*", "Compaction", mode, node.bootstrap]
     errors = (node.folder / "client.err").open("ab")
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, stderr=errors, timeout=300).stdout.decode().splitlines()
 

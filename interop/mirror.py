@@ -1,6 +1,6 @@
 """Mirror links and MirrorMaker 2 against real Apache Kafka, on loopback.
 
-mirror.py [2.1.1|2.8.2|3.9.1|4.3.1|secure|mm2 ...]
+mirror.py [2.1.1|2.8.2|3.9.1|4.4.0|secure|mm2 ...]
 
 VERSION  that Kafka is the source under transactional-message-copier, and the link is promoted in mid-run
 secure   a source with SASL and ACLs, read permissions only, a password that changes; schemas

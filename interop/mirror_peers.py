@@ -48,7 +48,7 @@ def java(classpath: list[pathlib.Path]) -> list[str]:
 
 def mirror_maker(file: pathlib.Path, *options: str) -> list[str]:
     main = "org.apache.kafka.connect.mirror.MirrorMaker"
-    return [*java(jars("connect-mirror", nodes.KAFKA)), *options, main, str(file)]
+    return [*java(jars("connect-mirror", nodes.KAFKA_CONNECTORS)), *options, main, str(file)]
 
 
 class ZooKeeperBroker(nodes.Node):

@@ -13,7 +13,10 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent
 CACHE = pathlib.Path(os.environ.get("OTTLA_INTEROP_CACHE", ROOT / "target" / "interop"))
 CLUSTER_ID = "b3R0bGEtaW50ZXJvcC0wMQ"
-KAFKA = "4.3.1"
+KAFKA = os.environ.get("KAFKA_VERSION", "4.4.0")
+#: The release that connect-file and connect-mirror come from, with their worker: Maven has neither for 4.4.0.
+KAFKA_CONNECTORS = "4.3.1" if KAFKA == "4.4.0" else KAFKA
+JAVA_CLASSES = CACHE / f"java-{KAFKA}"
 PORTS = iter(random.sample(range(15000, 32000), 17000))
 
 
@@ -45,12 +48,12 @@ def apache_libs(version=KAFKA):
 def java(main, *args, heap="-Xmx256m", version=KAFKA):
     """The command line that runs a main class of Apache Kafka."""
     return ["java", *heap.split(), f"-Dlog4j2.configurationFile={HERE / 'apache' / 'log4j2.properties'}",
-            "-cp", f"{CACHE / 'java'}:{apache_libs(version)}/*", main, *args]
+            "-cp", f"{JAVA_CLASSES}:{apache_libs(version)}/*", main, *args]
 
 
 def java_program(name, *args):
     """The command line that runs one of the programs in java/, compiled where that is needed."""
-    libs, classes, source = apache_libs(), CACHE / "java", HERE / "java" / f"{name}.java"
+    libs, classes, source = apache_libs(), JAVA_CLASSES, HERE / "java" / f"{name}.java"
     target = classes / f"{name}.class"
     if not target.exists() or target.stat().st_mtime < source.stat().st_mtime:
         subprocess.run(["javac", "-nowarn", "-cp", f"{libs}/*", "-sourcepath", str(HERE / "java"), "-d", str(classes), str(source)], check=True)

@@ -16,7 +16,7 @@ run.py --suite librdkafka|kafka-python ...
 --record      writes what Apache Kafka showed to expected/
 --copier [N]  kills Ottla and Apache Kafka's TransactionalMessageCopier N times (40) in all while it copies
 --streams-smoke  Apache Kafka's smoke test of Kafka Streams while Ottla is killed, see streams_smoke.py
---directories  hands directories from Apache Kafka (4.3.1, or these versions) to Ottla and back, see directories.py
+--directories  hands directories from Apache Kafka (KAFKA_VERSION, or these versions) to Ottla and back, see directories.py
 --cluster     quorums and brokers of Ottla and Apache Kafka together, whose leaders are killed; nodes that stand still,
               lose their links, their room or parts of their logs; see cluster.py
 --old-formats  lets both brokers serve and compact messages from before Kafka 0.11, see old_formats.py

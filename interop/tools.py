@@ -32,7 +32,7 @@ CLASSES = {
     "kafka-broker-api-versions": f"{TOOLS}.BrokerApiVersionsCommand",
     "kafka-client-metrics": f"{TOOLS}.ClientMetricsCommand",
     "kafka-cluster": f"{TOOLS}.ClusterTool",
-    "kafka-configs": "kafka.admin.ConfigCommand",
+    "kafka-configs": "kafka.admin.ConfigCommand" if nodes.KAFKA < "4.4" else f"{TOOLS}.ConfigCommand",
     "kafka-console-consumer": f"{TOOLS}.consumer.ConsoleConsumer",
     "kafka-console-producer": f"{TOOLS}.ConsoleProducer",
     "kafka-console-share-consumer": f"{TOOLS}.consumer.ConsoleShareConsumer",
@@ -76,7 +76,7 @@ class Theirs:
     """Apache Kafka's tools, in one process where that is possible."""
 
     def __init__(self):
-        classes, source = CACHE / "java", HERE / "java" / "Tools.java"
+        classes, source = nodes.JAVA_CLASSES, HERE / "java" / "Tools.java"
         target = classes / "Tools.class"
         if not target.exists() or target.stat().st_mtime < source.stat().st_mtime:
             libs = nodes.apache_libs()

@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from nodes import CACHE, HERE, KAFKA, free_port  # noqa: E402
+from nodes import CACHE, HERE, KAFKA_CONNECTORS, free_port  # noqa: E402
 
 FOLDER = CACHE / "connect-run"
 INTERNAL = ["configs", "offsets", "status"]
@@ -18,11 +18,11 @@ INTERNAL = ["configs", "offsets", "status"]
 
 def worker_libs():
     """The folder with the jars of Apache Kafka's worker, fetched once by Maven coordinates."""
-    libs, pom = CACHE / f"connect-{KAFKA}", HERE / "connect" / "pom.xml"
+    libs, pom = CACHE / f"connect-{KAFKA_CONNECTORS}", HERE / "connect" / "pom.xml"
     if not (libs / ".complete").exists():
         print("fetching Apache Kafka's worker of Kafka Connect ...", file=sys.stderr)
-        subprocess.run(["mvn", "-q", "-B", "-f", str(pom), "dependency:copy-dependencies", f"-DoutputDirectory={libs}"],
-                       check=True, stdout=sys.stderr)
+        subprocess.run(["mvn", "-q", "-B", "-f", str(pom), f"-Dkafka.version={KAFKA_CONNECTORS}",
+                        "dependency:copy-dependencies", f"-DoutputDirectory={libs}"], check=True, stdout=sys.stderr)
         (libs / ".complete").touch()
     return libs
 

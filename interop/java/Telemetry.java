@@ -333,10 +333,13 @@ public class Telemetry {
         producer.send(new ProducerRecord<>("telemetry", "x")).get();
         Uuid id = producer.clientInstanceId(Duration.ofSeconds(30));
         until(() -> received("pusher").size() >= 2 ? true : null);
+        String clientVersion = producer.metrics().entrySet().stream().filter(metric -> metric.getKey().name().equals("version"))
+            .findFirst().orElseThrow().getValue().metricValue().toString();
         producer.close();
         List<JsonNode> lines = received("pusher");
         say("one id", lines.stream().map(line -> attribute(line, "client_instance_id")).distinct().toList().equals(List.of(id.toString())));
-        say("software", attribute(lines.get(0), "client_software_name") + " " + attribute(lines.get(0), "client_software_version"));
+        say("software", attribute(lines.get(0), "client_software_name") + " "
+            + attribute(lines.get(0), "client_software_version").replace(clientVersion, "{version}"));
         TreeSet<String> names = new TreeSet<>();
         lines.forEach(line -> line.findValues("metrics").forEach(metrics -> metrics.forEach(metric -> names.add(metric.path("name").asText()))));
         say("metrics of the Java client", names);

@@ -193,7 +193,7 @@ def take_turns(version, kill):
 
 def main():
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--kafka", action="append", metavar="VERSION", help="a release of Apache Kafka (4.3.1)")
+    arguments.add_argument("--kafka", action="append", metavar="VERSION", help="a release of Apache Kafka (KAFKA_VERSION)")
     arguments.add_argument("--kill", action="store_true")
     options = arguments.parse_args()
     wrong = sum(take_turns(version, options.kill) for version in options.kafka or [nodes.KAFKA])

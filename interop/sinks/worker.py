@@ -34,10 +34,10 @@ def plugins():
 
 def libs():
     """Apache Kafka's worker, in the folder that connect.py uses too."""
-    folder = nodes.CACHE / f"connect-{nodes.KAFKA}"
+    folder = nodes.CACHE / f"connect-{nodes.KAFKA_CONNECTORS}"
     if not (folder / ".complete").exists():
         quiet(["mvn", "-q", "-B", "-f", nodes.HERE / "connect" / "pom.xml", "dependency:copy-dependencies",
-               f"-DoutputDirectory={folder}"])
+               f"-Dkafka.version={nodes.KAFKA_CONNECTORS}", f"-DoutputDirectory={folder}"])
         (folder / ".complete").touch()
     return folder
 
