@@ -2,6 +2,7 @@
 //! time and one seed.
 
 mod node;
+mod pause;
 mod process;
 
 use std::sync::{Arc, Mutex, PoisonError};

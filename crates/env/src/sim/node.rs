@@ -64,6 +64,21 @@ impl SimNode {
         self.0.disk.power_loss(&self.0.core.random);
     }
 
+    /// Hangs the process (SIGSTOP): none of its tasks runs, but its connections stay open and new
+    /// ones are still established.
+    pub fn pause(&self) {
+        if let Some(process) = &*self.process() {
+            process.pause.begin();
+        }
+    }
+
+    /// Lets a paused process continue (SIGCONT).
+    pub fn resume(&self) {
+        if let Some(process) = &*self.process() {
+            process.pause.end();
+        }
+    }
+
     /// Asks the process to end, as SIGTERM does.
     pub fn terminate(&self) {
         if let Some(process) = &*self.process() {

@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::SimCore;
+use super::pause::Pause;
 use crate::Random;
 use crate::task::{Blocking, Task};
 use crate::termination::Termination;
@@ -17,6 +18,7 @@ pub(crate) struct SimProcess {
     delay: Arc<BlockingDelay>,
     tasks: Mutex<Tasks>,
     terminated: watch::Sender<bool>,
+    pub(super) pause: Pause,
 }
 
 /// The range of delays for blocking work on a host with a slow disk.
@@ -49,7 +51,8 @@ struct Tasks {
 impl SimProcess {
     pub(super) fn new(core: Arc<SimCore>, delay: Arc<BlockingDelay>) -> Self {
         let tasks = Tasks { alive: true, running: Vec::new(), sweep_at: 64 };
-        Self { core, delay, tasks: Mutex::new(tasks), terminated: watch::Sender::new(false) }
+        let (terminated, pause) = (watch::Sender::new(false), Pause::default());
+        Self { core, delay, tasks: Mutex::new(tasks), terminated, pause }
     }
 
     pub(crate) fn block_on<F: Future>(&self, main: F) -> F::Output {
@@ -60,7 +63,7 @@ impl SimProcess {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
-        let task = Task::new(name, self.core.runtime().spawn(future));
+        let task = Task::new(name, self.core.runtime().spawn(self.pause.apply(future)));
         self.track(task.abort_handle());
         task
     }
@@ -70,13 +73,13 @@ impl SimProcess {
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        let pause = self.delay.draw(&self.core.random);
-        let handle = self.core.runtime().spawn(async move {
-            if !pause.is_zero() {
-                tokio::time::sleep(pause).await;
+        let delay = self.delay.draw(&self.core.random);
+        let handle = self.core.runtime().spawn(self.pause.apply(async move {
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
             }
             work()
-        });
+        }));
         self.track(handle.abort_handle());
         Blocking::new(handle)
     }

@@ -29,6 +29,8 @@ pub enum NodeFault {
     Apart(u64),
     /// Nobody can be reached.
     CutOff(u64),
+    /// The process hangs with its connections open, as after SIGSTOP.
+    Hang(u64),
     /// All connections to the other nodes break.
     Reset,
     /// Blocking work takes up to this long, for two seconds.
@@ -50,7 +52,7 @@ pub(super) fn draw(random: &Random, span: Duration) -> Vec<(Duration, NodeFault)
     };
     let mut faults: Vec<(Duration, NodeFault)> = (0..random.below(6))
         .map(|_| {
-            let fault = match random.below(16) {
+            let fault = match random.below(19) {
                 0..4 => NodeFault::Kill(pause()),
                 4..6 => NodeFault::PowerLoss(pause()),
                 6..8 => NodeFault::Stop(pause()),
@@ -59,6 +61,7 @@ pub(super) fn draw(random: &Random, span: Duration) -> Vec<(Duration, NodeFault)
                 12 => NodeFault::Reset,
                 13 => NodeFault::SlowDisk(100 + random.below(1_500)),
                 14 => NodeFault::Latency(1 + random.below(300)),
+                15..18 => NodeFault::Hang(pause()),
                 _ => NodeFault::Clock(random.below(20_000) as i64 - 10_000),
             };
             (Duration::from_millis(random.below(span_ms)), fault)
@@ -132,6 +135,11 @@ impl<'a> Harm<'a> {
                 tokio::time::sleep(ms(pause)).await;
                 // It also ends what separates other nodes.
                 network.heal();
+            }
+            NodeFault::Hang(pause) => {
+                node.pause();
+                tokio::time::sleep(ms(pause)).await;
+                node.resume();
             }
             NodeFault::Reset => {
                 self.others(nth).for_each(|it| network.reset(node.address(), it.address()));
