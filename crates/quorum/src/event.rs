@@ -2,7 +2,7 @@
 
 use crate::error::Refusal;
 use crate::message::{Request, RequestId, Response, Token};
-use crate::types::{LeaderEpoch, Millis, Offset, SnapshotId};
+use crate::types::{LeaderEpoch, Millis, NodeId, Offset, SnapshotId};
 use crate::voters::VoterSet;
 
 /// One event. The driver passes events one at a time, and executes the returned commands before it
@@ -86,6 +86,8 @@ pub enum Event {
         /// The epoch to leave.
         epoch: LeaderEpoch,
     },
+    /// The failure detector suspects a node. The driver repeats this while the silence lasts.
+    Silent { node: NodeId },
     /// An administrator raises the feature `kraft.version`. The machine answers with
     /// [`Command::Upgraded`].
     ///

@@ -1,6 +1,7 @@
 //! The follower's side of replication, and the handling of other responses.
 
 use crate::command::Command;
+use crate::config::Timeouts;
 use crate::error::{Refusal, Violation};
 use crate::event::SendFailure;
 use crate::machine::{Context, Machine};
@@ -113,6 +114,28 @@ impl Machine {
                 self.leader_has_ended(answered.peer, ctx);
             }
             Sent::SupportedVersions => self.new_voter_answered(answered.peer, None, ctx),
+            _ => {}
+        }
+    }
+
+    /// Treats a silent leader like one whose process has ended.
+    pub(crate) fn handle_silent(&mut self, node: NodeId, ctx: &Context<'_>) {
+        if self.leader() != Some(node) {
+            return;
+        }
+        let (may_stand, now) = (self.may_stand(), ctx.now.ms);
+        let Timeouts { fetch, fetch_wait_max, .. } = self.config.timeouts;
+        match &mut self.role {
+            Role::Prospective(role) => role.tally.record(node, false),
+            // The leader has just answered a fetch, so only its pings are missing.
+            Role::Follower(role)
+                if role.has_fetched
+                    && now + fetch < role.fetch_deadline + fetch_wait_max * 3 / 2 => {}
+            Role::Follower(_) if may_stand => self.leader_has_ended(node, ctx),
+            // An observer abandons its fetch, and asks the other voters for the next leader.
+            Role::Follower(_) => {
+                self.peers.back_off(node, RequestKind::Fetch, now + fetch_wait_max)
+            }
             _ => {}
         }
     }

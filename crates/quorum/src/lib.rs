@@ -22,6 +22,7 @@ mod election;
 mod epoch;
 mod error;
 mod event;
+pub mod failure_detector;
 mod fetch;
 mod follow;
 mod log_view;

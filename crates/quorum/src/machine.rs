@@ -142,6 +142,7 @@ impl Machine {
                     self.become_resigned(ctx);
                 }
             }
+            Event::Silent { node } => self.handle_silent(node, ctx),
             Event::UpgradeKRaftVersion { token, epoch, version, validate_only } => {
                 let result = self.upgrade_kraft_version(epoch, version, validate_only, ctx);
                 ctx.out.push(Command::Upgraded { token, result });

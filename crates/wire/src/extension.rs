@@ -3,11 +3,11 @@
 //! An extension is a tagged field of a request that asks for nothing else: an import of Produce,
 //! and the others of AlterReplicaLogDirs. So no API key is advertised that Apache Kafka lacks, and
 //! a broker that does not know the tag does nothing and responds without it. The statistics of
-//! queues extend DescribeShareGroupOffsets in the same way.
+//! queues extend DescribeShareGroupOffsets in the same way, and pings ApiVersions.
 
 use crate::generated::extensions::{
     ExportCredentialsRequest, ExportCredentialsResponse, HoldRequest, HoldResponse, ImportRequest,
-    ImportResponse, QueueProbe, QueueStats, QueueStatsRequest, ScramKeys, StageBranchRequest,
+    ImportResponse, Ping, QueueProbe, QueueStats, QueueStatsRequest, ScramKeys, StageBranchRequest,
     StageBranchResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
@@ -85,6 +85,10 @@ requests! {
 
 impl Extension for QueueProbe {
     const TAG: u32 = 10_111;
+}
+
+impl Extension for Ping {
+    const TAG: u32 = 10_120;
 }
 
 impl Extension for ScramKeys {

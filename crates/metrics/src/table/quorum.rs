@@ -15,6 +15,9 @@ metrics! {
     LOG_END_OFFSET: Gauge "kafka_server_raftmetrics_log_end_offset" in "offset" [];
     /// 1 while this node does not vote because it started with an empty or copied directory.
     VOTER_UNVERIFIED: Gauge "ottla_quorum_voter_unverified" in "1" [];
+    /// The longest recent gap between two pings of another node. It is about 0.25 s for a
+    /// punctual node; more means that the node or the network is overloaded.
+    PING_GAP: Gauge "ottla_quorum_ping_gap_max_seconds" in "seconds" ["node"];
     /// Records appended to the metadata log per second, since the last scrape.
     APPEND_RATE: Gauge "kafka_server_raftmetrics_append_records_rate" in "records/s" [];
 }

@@ -153,6 +153,7 @@ pub(crate) fn event(line: &str, machine: &Machine) -> Event {
         "flushed" => {
             Event::Flushed { end_offset: words.number_or("to", machine.log().end_offset()) }
         }
+        "silent" => Event::Silent { node: words.number("node") },
         "resign" => Event::Resign { epoch: words.number("epoch") },
         "shutdown" => Event::Shutdown { timeout_ms: words.number("within") },
         "upgrade" => Event::UpgradeKRaftVersion {

@@ -201,6 +201,7 @@ messages! {
     super::extensions::queue_stats_request::QueueStatsRequest,
     super::extensions::queue_stats::QueueStats,
     super::extensions::queue_probe::QueueProbe,
+    super::extensions::ping::Ping,
     super::header::request_header::RequestHeader,
     super::header::response_header::ResponseHeader,
     super::principal::default_principal_data::DefaultPrincipalData,

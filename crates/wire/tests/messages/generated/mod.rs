@@ -7214,6 +7214,16 @@ impl Filled for extensions::queue_probe::QueueProbe {
     }
 }
 
+impl Filled for extensions::ping::Ping {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let node_id = f.i32("node_id");
+        let incarnation_id = f.uuid("incarnation_id");
+        let suspects = f.array("suspects");
+        let unknown_tagged_fields = f.tags();
+        Self { node_id, incarnation_id, suspects, unknown_tagged_fields }
+    }
+}
+
 impl Filled for header::request_header::RequestHeader {
     fn fill(f: &mut Fill, v: i16) -> Self {
         let request_api_key = f.i16("request_api_key");
@@ -9261,6 +9271,7 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::queue_stats_request::QueueStatsRequest>(),
     Case::of::<extensions::queue_stats::QueueStats>(),
     Case::of::<extensions::queue_probe::QueueProbe>(),
+    Case::of::<extensions::ping::Ping>(),
     Case::of::<header::request_header::RequestHeader>(),
     Case::of::<header::response_header::ResponseHeader>(),
     Case::of::<principal::default_principal_data::DefaultPrincipalData>(),
