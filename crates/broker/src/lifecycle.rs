@@ -36,6 +36,12 @@ const SUCCEEDED_AFTER: f64 = 2.0 / 3.0;
 /// The interval of warnings while partitions wait for an unclean recovery.
 const RECOVERY_WARNING: Duration = Duration::from_secs(15);
 
+/// Why a start takes long.
+const NO_CONTROLLER: &str = "No active controller responds.";
+const DUPLICATE: &str = "The session of an earlier process with this node ID has not expired. If that \
+                         process still runs, stop it or choose another node.id.";
+const BEHIND: &str = "The broker has not applied its own registration yet.";
+
 /// What a broker tells the controller when it registers.
 #[derive(Debug, Clone)]
 pub struct Introduction {
@@ -85,7 +91,8 @@ impl ShutdownOrder {
 }
 
 impl Lifecycle {
-    /// Registers the broker, trying again until the controller answers.
+    /// Registers the broker, trying again until the controller answers. `explain` gets the reason for
+    /// each further attempt.
     ///
     /// # Errors
     /// The controller refuses for a reason that does not pass.
@@ -93,6 +100,7 @@ impl Lifecycle {
         broker: Arc<Broker>,
         dirs: Arc<LogDirs>,
         introduction: Introduction,
+        explain: impl Fn(&str),
     ) -> Result<(Self, ShutdownOrder), Refused> {
         let interval = introduction.heartbeat_interval;
         let request = registration(&broker, &dirs, introduction);
@@ -101,15 +109,14 @@ impl Lifecycle {
             match register_once(&*broker.controller, &request).await {
                 Ok(response) => match ErrorCode::from_code(response.error_code) {
                     Some(ErrorCode::None) => break response.broker_epoch,
-                    Some(error) if passes(error) => {
-                        tracing::info!("not registered yet: {}", error.text());
-                    }
+                    Some(ErrorCode::DuplicateBrokerRegistration) => explain(DUPLICATE),
+                    Some(error) if error.is_retriable() => explain(error.text()),
                     error => {
                         let error = error.unwrap_or(ErrorCode::UnknownServerError);
                         return Err(Refused { broker_id: broker.node_id, error });
                     }
                 },
-                Err(error) => tracing::debug!("not registered yet: {error}"),
+                Err(NoController) => explain(NO_CONTROLLER),
             }
             broker.env.sleep(backoff.next(broker.env.random())).await;
         };
@@ -137,13 +144,26 @@ impl Lifecycle {
         self.broker_epoch
     }
 
-    /// Sends heartbeats until the broker is unfenced; then it serves.
-    pub async fn until_unfenced(&mut self) {
+    /// Sends heartbeats until the broker is unfenced; then it serves. `explain` gets the reason for
+    /// each further heartbeat.
+    ///
+    /// # Errors
+    /// The registration was removed or replaced meanwhile, so no heartbeat can succeed.
+    pub async fn until_unfenced(&mut self, explain: impl Fn(&str)) -> Result<(), Refused> {
         let mut backoff = Backoff::new(BACKOFF, BACKOFF_MAX);
         loop {
-            match self.beat(false).await {
-                Ok(response) if response.error_code == 0 && !response.is_fenced => return,
-                Ok(_) | Err(NoController) => {}
+            let response = self.beat(false).await;
+            match response.map(|it| (ErrorCode::from(it.error_code), it.is_fenced)) {
+                Ok((ErrorCode::None, false)) => return Ok(()),
+                Ok((ErrorCode::None, true)) => explain(BEHIND),
+                Ok((
+                    error @ (ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered),
+                    _,
+                )) => {
+                    return Err(Refused { broker_id: self.broker.node_id, error });
+                }
+                Ok((error, _)) => explain(error.text()),
+                Err(NoController) => explain(NO_CONTROLLER),
             }
             let env = &self.broker.env;
             env.sleep(backoff.next(env.random()).min(self.interval)).await;
@@ -275,12 +295,6 @@ async fn register_once(
         Response::BrokerRegistration(response) => Ok(response),
         _ => Err(NoController),
     }
-}
-
-/// Whether a later registration may succeed: the session of this broker's last run has to end
-/// first, or there is no controller yet.
-fn passes(error: ErrorCode) -> bool {
-    error.is_retriable() || error == ErrorCode::DuplicateBrokerRegistration
 }
 
 fn registration(

@@ -1,4 +1,4 @@
-//! Notices at once when the process of a broker ends.
+//! Fences a failed broker before its session expires.
 //!
 //! Every controller keeps a connection to each active broker. When a process ends, the kernel
 //! closes its connections and refuses new ones. The active controller then fences the broker
@@ -8,25 +8,29 @@
 //! Apache Kafka's controllers do not watch. Where one of them is the active controller, this node tells
 //! it: it asks in the ended broker's name to be fenced, as a broker may do with a heartbeat.
 //!
-//! A machine without power or network closes nothing, and neither does a process that stands still.
-//! Once no heartbeat of such a broker comes, the active controller asks it on a new connection, and
-//! fences it without an answer: after a third of its session (`broker.session.timeout.ms`). A broker
-//! that this node never reached is never taken for ended or lost.
+//! A host without power or network closes nothing, and neither does a process that hangs. The active
+//! controller fences such a broker once the failure detector has confirmed its silence. The detector
+//! needs pings, and a majority of at least two voters. Without them, the active controller connects to
+//! a broker that has sent no heartbeat for a third of `broker.session.timeout.ms`, and fences it if that
+//! fails. A broker that this node has never reached or heard is left to its session timeout.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Backoff, Env, Task};
+use env::{Backoff, Env};
 use metadata::Image;
 use metadata::controller::{Decision, Error, Reason};
 use peers::{Address, Peers};
+use quorum_node::failure_detector::{PING_INTERVAL, Suspect};
 use requests::{RequestContext, ToController};
 use tokio::sync::Notify;
 use tracing::info;
 use wire::messages::BrokerHeartbeatRequest;
 
+use crate::abort_on_drop::AbortOnDrop;
 use crate::handle::Handle;
+use crate::liveness::Liveness;
 
 /// Pause before the next look at a broker whose process has ended.
 const ENDED_PAUSE: Duration = Duration::from_millis(50);
@@ -54,15 +58,6 @@ pub const OFFSET_OF_ENDED_BROKER: i64 = -2;
 /// One registration of a broker: its id and epoch.
 type Registration = (i32, i64);
 
-/// Ends the watch of one broker when it is dropped.
-struct Watch(Task<()>);
-
-impl Drop for Watch {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
 /// Watches the processes of brokers for the active controller.
 #[derive(Clone, Debug)]
 pub struct BrokerWatch {
@@ -74,6 +69,7 @@ pub struct BrokerWatch {
     pub controller: Handle,
     /// The way to the active controller, which may be another node's.
     pub active: Arc<dyn ToController>,
+    pub liveness: Liveness,
 }
 
 impl BrokerWatch {
@@ -81,14 +77,14 @@ impl BrokerWatch {
     pub async fn run(self) {
         let controller = &self.controller;
         let mut reached = controller.metadata().reached();
-        let mut watches: BTreeMap<Registration, Watch> = BTreeMap::new();
+        let mut watches: BTreeMap<Registration, AbortOnDrop> = BTreeMap::new();
         loop {
             let active = active_brokers(controller, &controller.metadata().image());
             watches.retain(|registration, _| active.contains_key(registration));
             for (registration, address) in active {
                 watches.entry(registration).or_insert_with(|| {
                     let watching = self.clone().watch(registration, address);
-                    Watch(self.env.spawn("watch broker", watching))
+                    AbortOnDrop(self.env.spawn("watch broker", watching))
                 });
             }
             if reached.changed().await.is_err() {
@@ -102,7 +98,25 @@ impl BrokerWatch {
         tokio::join!(
             self.watch_process(registration, &address, &is_reached),
             self.watch_silence(registration, &address, &is_reached),
+            self.watch_pings(registration),
         );
+    }
+
+    /// Fences the broker when a majority of the voters misses its pings.
+    async fn watch_pings(&self, registration: Registration) {
+        let (mut suspects, mut status) =
+            (self.liveness.suspects(), self.controller.quorum().status());
+        while status.wait_for(|status| status.is_leader).await.is_ok() {
+            let is_failed = |it: &Suspect| it.node == registration.0 && it.is_confirmed;
+            let failed = suspects.borrow_and_update().iter().copied().find(is_failed);
+            if let Some(suspect) = failed {
+                self.controller.fence_silent(registration, suspect).await;
+            }
+            // A suspect changes with every check, so a failed attempt is repeated.
+            if suspects.changed().await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Fences the broker when its process ends.
@@ -248,6 +262,25 @@ impl Handle {
             Ok(decision)
         });
         fenced.await
+    }
+
+    /// Fences a broker if the suspect is its process, and no heartbeat has come since its last ping.
+    async fn fence_silent(&self, (id, epoch): Registration, suspect: Suspect) {
+        let fenced = self.ask(None, move |ctx| {
+            let registered = ctx.machine.image().cluster.broker(id);
+            if registered.is_none_or(|broker| broker.incarnation_id != suspect.incarnation) {
+                return Ok(Decision::read_only(()));
+            }
+            // The process may have run until just before its next ping.
+            let silent_ms = suspect.silent_ms.saturating_sub(2 * PING_INTERVAL);
+            let decision = ctx.machine.fence_silent_broker(id, epoch, silent_ms, ctx.arrived)?;
+            if !decision.records.is_empty() {
+                info!(broker = id, "fencing a broker whose pings a majority of the voters misses");
+            }
+            Ok(decision)
+        });
+        // With an error another node is the active controller, or the broker has registered again.
+        let _ = fenced.await;
     }
 
     /// Returns how much longer a broker may stay silent before it has to be asked; `None` if this

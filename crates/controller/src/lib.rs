@@ -8,15 +8,18 @@
 //!
 //! **Boundary.** Wire types of requests stop in `handlers`, one file per API. Nothing here decides.
 
+mod abort_on_drop;
 mod active;
 mod broker_watch;
 mod dispatch;
 mod handle;
 mod handlers;
 mod listener;
+mod liveness;
 mod operation;
 mod publisher;
 mod registration;
+mod replay;
 mod snapshots;
 mod task;
 mod timers;
@@ -24,5 +27,7 @@ mod timers;
 pub use broker_watch::{BrokerWatch, OFFSET_OF_ENDED_BROKER};
 pub use handle::{Handle, start};
 pub use listener::ControllerHandler;
-pub use publisher::{LeaderChange, Metadata, MetadataEvent, PublisherError, follow};
+pub use liveness::Liveness;
+pub use publisher::{LeaderChange, Metadata, MetadataEvent, follow};
 pub use registration::{Displaced, Introduction, keep_registered};
+pub use replay::{MetadataError, check_stored};

@@ -9,21 +9,23 @@ use net::{Call, Connection, Handler, Reply};
 use requests::{Access, ClientConnection, Identity, Logins};
 
 use crate::handle::Handle;
+use crate::liveness::Liveness;
 
 /// Answers the requests of controller listeners.
 pub struct ControllerHandler {
     controller: Handle,
+    liveness: Liveness,
     access: Access,
     logins: Logins,
 }
 
 impl ControllerHandler {
     /// Answers with this controller.
-    pub fn new(controller: Handle, identity: &Identity) -> Self {
+    pub fn new(controller: Handle, liveness: Liveness, identity: &Identity) -> Self {
         let (config, image) = (&controller.settings().server, controller.metadata().cell());
         let access = Access::new(config, Arc::clone(&image), &identity.audit);
         let logins = Logins::new(controller.env(), config, &image, identity);
-        Self { controller, access, logins }
+        Self { controller, liveness, access, logins }
     }
 }
 
@@ -40,7 +42,11 @@ impl Handler for ControllerHandler {
         if controller.metadata().load().tenants.of_user(&context.principal.name).is_some() {
             return Reply::close("controller listeners are not available to tenants").into();
         }
+        let liveness = client.is_known().then(|| self.liveness.clone());
         Call::pending(received.pass_on(context, async move |context, request| {
+            if let Some(response) = liveness.and_then(|it| it.answer(&context, &request)) {
+                return Ok(Some(response));
+            }
             Ok(controller.handle(&context, request).await)
         }))
     }

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, Guard};
-use bytes::Bytes;
 use env::{Env, Task, watch};
-use metadata::{Image, LoadError, Loader, Provenance, RecordBatch, Update};
+use metadata::{Image, Loader, Update};
 use quorum_node::{CommittedBatch, LoadedSnapshot, QuorumEvent, Subscription};
 use tokio::sync::mpsc;
-use wire::DecodeError;
-use wire::stored::metadata::MetadataRecord;
+
+use crate::replay::{MetadataError, check_features, load_batches, load_snapshot};
 
 /// Updates that may wait for a slow subscriber; beyond that everybody waits for it.
 const QUEUED_EVENTS_MAX: usize = 64;
@@ -35,25 +34,6 @@ pub struct LeaderChange {
     pub leader: Option<i32>,
     /// Whether a metadata transaction is open, which the new controller has to abort.
     pub is_in_transaction: bool,
-}
-
-/// Why the metadata cannot be followed any further. The node has to end then.
-#[derive(Debug, thiserror::Error)]
-pub enum PublisherError {
-    /// The quorum node stopped, or could not read its log.
-    #[error(transparent)]
-    Quorum(#[from] quorum_node::Error),
-    /// A record that does not fit the ones before.
-    #[error(transparent)]
-    Load(#[from] LoadError),
-    /// A record of a type or version that is not known here.
-    #[error("metadata record at offset {offset}: {source}")]
-    Decode {
-        /// The offset of the record.
-        offset: i64,
-        /// What is wrong with it.
-        source: DecodeError,
-    },
 }
 
 /// The cluster's metadata as this node knows it. Cheap to clone.
@@ -100,7 +80,7 @@ impl Metadata {
 /// Starts to follow the quorum.
 ///
 /// The task ends with the error for which the metadata cannot be followed any further.
-pub fn follow(env: &Env, subscription: Subscription) -> (Metadata, Task<PublisherError>) {
+pub fn follow(env: &Env, subscription: Subscription) -> (Metadata, Task<MetadataError>) {
     let image = Arc::new(ArcSwap::from_pointee(Image::default()));
     let (reached, watching) = watch::channel(-1);
     let (newcomers, joining) = mpsc::channel(QUEUED_EVENTS_MAX);
@@ -128,7 +108,7 @@ struct Publisher {
 }
 
 impl Publisher {
-    async fn run(mut self) -> PublisherError {
+    async fn run(mut self) -> MetadataError {
         loop {
             let step = tokio::select! {
                 biased;
@@ -159,7 +139,7 @@ impl Publisher {
         self.subscribers.push(newcomer);
     }
 
-    async fn take(&mut self, event: QuorumEvent) -> Result<(), PublisherError> {
+    async fn take(&mut self, event: QuorumEvent) -> Result<(), MetadataError> {
         match event {
             QuorumEvent::Commit(batch) => self.take_batches(batch).await,
             QuorumEvent::LoadSnapshot(snapshot) => self.take_snapshot(snapshot).await,
@@ -171,8 +151,8 @@ impl Publisher {
     }
 
     /// Folds a batch and those that are there already into one update.
-    async fn take_batches(&mut self, first: CommittedBatch) -> Result<(), PublisherError> {
-        let mut batches = vec![decode_batch(first)?];
+    async fn take_batches(&mut self, first: CommittedBatch) -> Result<(), MetadataError> {
+        let mut batches = vec![first];
         let mut other = None;
         while batches.len() < BATCHES_PER_UPDATE_MAX && other.is_none() {
             let next = tokio::select! {
@@ -181,12 +161,12 @@ impl Publisher {
                 () = std::future::ready(()) => break,
             };
             match next {
-                QuorumEvent::Commit(batch) => batches.push(decode_batch(batch)?),
+                QuorumEvent::Commit(batch) => batches.push(batch),
                 event => other = Some(event),
             }
         }
-        for update in self.loader.load_batches(batches)? {
-            self.publish(update).await;
+        for update in load_batches(&mut self.loader, batches)? {
+            self.publish(update).await?;
         }
         match other {
             Some(QuorumEvent::LoadSnapshot(snapshot)) => self.take_snapshot(snapshot).await,
@@ -198,25 +178,22 @@ impl Publisher {
         }
     }
 
-    async fn take_snapshot(&mut self, snapshot: LoadedSnapshot) -> Result<(), PublisherError> {
-        let provenance = Provenance {
-            last_contained_offset: snapshot.id.offset - 1,
-            last_contained_epoch: snapshot.id.epoch,
-            last_contained_log_time_ms: snapshot.last_contained_log_timestamp,
-        };
-        let mut records = Vec::with_capacity(snapshot.records.len());
-        for record in snapshot.records {
-            records.push(decode(provenance.last_contained_offset, record)?);
-        }
-        let update = self.loader.load_snapshot(provenance, records)?;
-        self.publish(update).await;
-        Ok(())
+    async fn take_snapshot(&mut self, snapshot: LoadedSnapshot) -> Result<(), MetadataError> {
+        let update = load_snapshot(&mut self.loader, snapshot)?;
+        self.publish(update).await
     }
 
-    async fn publish(&mut self, update: Update) {
+    async fn publish(&mut self, update: Update) -> Result<(), MetadataError> {
+        let (offset, status) =
+            (update.after.provenance.last_contained_offset, self.subscription.status());
+        // In the log's history, a feature may have had a level that was lowered again.
+        if status.leader_high_watermark.is_some_and(|committed| offset + 1 >= committed) {
+            check_features(&update.after, status.kraft_version)?;
+        }
         self.image.store(Arc::clone(&update.after));
-        self.reached.send_replace(update.after.provenance.last_contained_offset);
+        self.reached.send_replace(offset);
         self.tell(&MetadataEvent::Update(update)).await;
+        Ok(())
     }
 
     async fn announce(&mut self, epoch: i32, leader: Option<i32>) {
@@ -235,23 +212,4 @@ impl Publisher {
         }
         self.subscribers = staying;
     }
-}
-
-fn decode_batch(batch: CommittedBatch) -> Result<RecordBatch, PublisherError> {
-    let mut records = Vec::with_capacity(batch.records.len());
-    for (offset, record) in (batch.base_offset..).zip(batch.records) {
-        records.push(decode(offset, record)?);
-    }
-    Ok(RecordBatch {
-        base_offset: batch.base_offset,
-        last_offset: batch.last_offset,
-        epoch: batch.epoch,
-        append_time_ms: batch.append_time_ms,
-        records,
-    })
-}
-
-fn decode(offset: i64, record: Bytes) -> Result<MetadataRecord, PublisherError> {
-    let decoded = MetadataRecord::decode(record);
-    decoded.map(|(record, _)| record).map_err(|source| PublisherError::Decode { offset, source })
 }

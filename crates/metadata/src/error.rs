@@ -2,6 +2,8 @@
 
 use wire::Uuid;
 
+use crate::features::UnsupportedFeature;
+
 pub(crate) type Result<T, E = ReplayError> = std::result::Result<T, E>;
 
 /// The error for a record that contradicts the records before it.
@@ -47,6 +49,8 @@ pub enum ReplayError {
     },
     #[error("no ACL with ID {0}")]
     UnknownAcl(Uuid),
+    #[error(transparent)]
+    UnsupportedFeature(#[from] UnsupportedFeature),
     /// A field has an undefined value.
     #[error("unknown {field} {value}")]
     UnknownValue { field: &'static str, value: i64 },

@@ -1,6 +1,7 @@
 //! The features of a cluster, and the levels that this release supports.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use crate::MetadataVersion;
 
@@ -85,6 +86,47 @@ pub fn supported() -> impl Iterator<Item = (&'static str, LevelRange)> {
         (feature.name, LevelRange { min: 0, max })
     });
     std::iter::once((MetadataVersion::FEATURE_NAME, metadata_version)).chain(others)
+}
+
+/// A finalized feature level that this release cannot run with.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub struct UnsupportedFeature {
+    pub name: String,
+    pub level: i16,
+}
+
+impl fmt::Display for UnsupportedFeature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, level } = self;
+        let LevelRange { min, max } = supported_range(name);
+        let show = |level: i16| match MetadataVersion::from_level(level) {
+            Some(version) if name == MetadataVersion::FEATURE_NAME => {
+                format!("{level} ({version})")
+            }
+            _ => level.to_string(),
+        };
+        write!(f, "the cluster is at {name} {}, but ", show(*level))?;
+        if *level < min {
+            let min = show(min);
+            write!(f, "this release needs at least {min}; raise it with `kafka-features upgrade`")
+        } else if max == 0 {
+            f.write_str("this release does not know that feature; run a newer release of Ottla")
+        } else {
+            write!(f, "this release supports up to {}; run a newer release of Ottla", show(max))
+        }
+    }
+}
+
+fn supported_range(name: &str) -> LevelRange {
+    supported().find(|(known, _)| *known == name).map_or(LevelRange::DISABLED, |(_, range)| range)
+}
+
+/// Checks that this release can run with a finalized feature level.
+pub fn check_supported(name: &str, level: i16) -> Result<(), UnsupportedFeature> {
+    if supported_range(name).contains(level) {
+        return Ok(());
+    }
+    Err(UnsupportedFeature { name: name.to_owned(), level })
 }
 
 /// Returns the features with which a broker registers.

@@ -6,27 +6,26 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use config::ServerConfig;
-use controller::{BrokerWatch, ControllerHandler, Metadata, PublisherError};
-use env::{Env, Executor, Task, watch};
-use metadata::controller::Bootstrap;
+use controller::{BrokerWatch, ControllerHandler, Liveness, Metadata, MetadataError};
+use env::{Env, Executor, Task};
 use net::{BoundServer, Server};
 use peers::{Peers, QuorumPeers, ToActiveController};
 use quorum_node::{QuorumNode, Status};
 use requests::ToController;
-use tokio::sync::oneshot;
-use wire::stored::metadata::MetadataRecord;
 
 use crate::active_controller::{ActiveController, keep_registered};
 use crate::error::StartError;
+use crate::failures::Reporter;
+use crate::progress::Progress;
 use crate::resources::Resources;
-use crate::{bootstrap, member, settings};
+use crate::{bootstrap, member, preflight, settings};
 
 /// How long a request to the active controller may take with all its tries, as in Apache Kafka.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(60);
 /// A leader that stops waits at most this long until another voter knows that it may lead.
 const HAND_OVER_MAX: Duration = Duration::from_secs(2);
-/// So often a node says that it still waits for the cluster's metadata.
-const REMINDER: Duration = Duration::from_secs(10);
+/// How long it may take to connect to another node.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The broker of a copied directory waits this long, so that it does not take the place of an
 /// original that still runs: by then that one has displaced its controller.
@@ -34,99 +33,143 @@ const DUPLICATE_CHECK: Duration = Duration::from_secs(3);
 
 /// The node's part in the quorum, and what it knows of the cluster.
 pub(crate) struct ClusterMetadata {
-    pub(crate) quorum: QuorumNode,
+    pub(crate) quorum: quorum_node::Handle,
     pub(crate) metadata: Metadata,
-    pub(crate) publisher: Task<PublisherError>,
+    pub(crate) liveness: Liveness,
     pub(crate) controller: Arc<dyn ToController>,
     /// The listeners of controllers.
     pub(crate) server: Option<Arc<Server>>,
+    /// True if the directory was copied or restored.
+    is_copy: bool,
+    /// Ends with the quorum node.
+    stopped: Task<Result<(), String>>,
     tasks: Vec<Task<()>>,
 }
 
 impl ClusterMetadata {
     /// Takes part in the quorum, on `thread`; other controllers can reach this one from then on.
-    /// `conflict` gets the error if the node's identity turns out to be another's.
+    /// `failures` gets the error if the metadata cannot be followed, or if the node's identity turns
+    /// out to be another's.
     pub(crate) async fn start(
         env: &Env,
         config: &Arc<ArcSwap<ServerConfig>>,
         resources: &mut Resources,
         thread: &Executor,
-        conflict: oneshot::Sender<StartError>,
+        failures: Reporter,
     ) -> Result<Self, StartError> {
-        let mut quorum = start_quorum(env, &config.load(), resources, thread).await?;
-        let handle = quorum.handle().clone();
-        let (metadata, publisher) = controller::follow(env, handle.subscribe());
-        if let Err(error) = handle.set_snapshot_source(Arc::new(metadata.clone())).await {
-            // Its task knows why it has stopped.
-            quorum.stopped().await?;
-            return Err(error.into());
-        }
+        let node = start_quorum(env, &config.load(), resources, thread).await?;
+        let (quorum, is_copy) = (node.handle().clone(), node.is_copy());
+        let (metadata, publisher) = controller::follow(env, quorum.subscribe());
+        let stopped = env.spawn("quorum end", report_quorum_end(node, failures.clone()));
+        // A quorum node that has stopped reports why.
+        _ = quorum.set_snapshot_source(Arc::new(metadata.clone())).await;
         let node_id = config.load().node.node_id;
         let security = settings::to_controllers(&config.load())?;
-        let peers = Peers::new(env, node_id, security, None, CONTROLLER_TIMEOUT / 6);
-        let leader = handle.leader_address();
+        let peers = Peers::new(env, node_id, security.clone(), None, CONNECT_TIMEOUT);
+        let leader = quorum.leader_address();
         let remote = ToActiveController::new(peers.clone(), leader, CONTROLLER_TIMEOUT);
-        let status = handle.status();
-        let mut tasks = vec![env.spawn("quorum reminder", remind(env.clone(), handle.status()))];
+        let status = quorum.status();
+        let liveness = Liveness::new(env, &config.load());
+        let listener = config.load().listeners.controller_names.first().cloned();
+        let connect = move |env: &Env| Peers::new(env, node_id, security, None, CONNECT_TIMEOUT);
+        let pings =
+            liveness.clone().ping_voters(quorum.clone(), listener.unwrap_or_default(), connect);
+        let mut tasks = vec![
+            env.spawn("metadata end", report_publisher_end(publisher, failures.clone())),
+            env.spawn("ping voters", pings),
+            thread.spawn("failure detector", liveness.clone().check(quorum.clone())),
+        ];
         let Some(listeners) = resources.controller_server.take() else {
             let controller = Arc::new(ActiveController { local: None, status, remote });
-            return Ok(Self { quorum, metadata, publisher, controller, server: None, tasks });
+            let server = None;
+            return Ok(Self {
+                quorum,
+                metadata,
+                liveness,
+                controller,
+                server,
+                is_copy,
+                stopped,
+                tasks,
+            });
         };
         let local = start_controller(env, config, resources, &quorum, &metadata).await?;
-        let door = Arc::new(ControllerHandler::new(local.clone(), &resources.identity));
-        let server = listen(env, config, listeners, door).await?;
+        let door = ControllerHandler::new(local.clone(), liveness.clone(), &resources.identity);
+        let server = listen(env, config, listeners, Arc::new(door)).await?;
         server.accept();
         let controller: Arc<dyn ToController> =
             Arc::new(ActiveController { local: Some(local.clone()), status, remote });
         let active = Arc::clone(&controller);
-        let watch = BrokerWatch { env: env.clone(), peers, controller: local, active };
+        let watch = BrokerWatch {
+            env: env.clone(),
+            peers,
+            controller: local,
+            active,
+            liveness: liveness.clone(),
+        };
         tasks.push(env.spawn("watch brokers", watch.run()));
         let identity = IdentityWatch {
             env: env.clone(),
             config: config.load_full(),
-            quorum: handle,
+            quorum: quorum.clone(),
             metadata: metadata.clone(),
             controller: Arc::clone(&controller),
             endpoints: resources.controllers.clone(),
-            is_copy: quorum.is_copy(),
+            is_copy,
         };
-        tasks.push(env.spawn("identity", async move { _ = conflict.send(identity.run().await) }));
-        Ok(Self { quorum, metadata, publisher, controller, server: Some(server), tasks })
+        tasks.push(env.spawn("identity", async move { failures.report(identity.run().await) }));
+        let server = Some(server);
+        Ok(Self { quorum, metadata, liveness, controller, server, is_copy, stopped, tasks })
     }
 
     /// Waits until the image here has all that was committed when this node first heard from the
-    /// quorum's leader. With less, a broker would take the logs of topics for strangers.
-    ///
-    /// # Errors
-    /// The metadata log fails before.
-    pub(crate) async fn caught_up(&mut self, env: &Env) -> Result<(), StartError> {
-        let mut status = self.quorum.handle().status();
-        let mut reached = self.metadata.reached();
-        let is_copy = self.quorum.is_copy();
-        let caught_up = async {
-            let heard = status.wait_for(|status| status.leader_high_watermark.is_some()).await;
-            let committed = heard.ok()?.leader_high_watermark?;
-            reached.wait_for(|reached| *reached + 1 >= committed).await.ok()?;
+    /// quorum's leader. With less, a broker would take the logs of topics for strays. If the metadata
+    /// log fails, this does not return, and the failure is reported.
+    pub(crate) fn caught_up(
+        &self,
+        env: &Env,
+        progress: &Progress,
+    ) -> impl Future<Output = ()> + use<> {
+        let (mut status, mut reached) = (self.quorum.status(), self.metadata.reached());
+        let (env, progress, is_copy) = (env.clone(), progress.clone(), self.is_copy);
+        async move {
+            progress.wait_for("a leader of the metadata quorum");
+            let has_leader = |status: &Status| {
+                progress.explain(why_no_leader(status));
+                status.leader_high_watermark.is_some()
+            };
+            let heard = status.wait_for(has_leader).await;
+            let Some(committed) = heard.ok().and_then(|status| status.leader_high_watermark) else {
+                return std::future::pending().await;
+            };
+            progress.wait_for("the metadata log to catch up with the quorum's leader");
+            let is_reached = |offset: &i64| {
+                progress.explain(format!("It is at offset {} of {committed}.", offset + 1));
+                offset + 1 >= committed
+            };
+            if reached.wait_for(is_reached).await.is_err() {
+                return std::future::pending().await;
+            }
             if is_copy {
+                progress
+                    .wait_for("the original of this copied directory to show that it still runs");
                 env.sleep(DUPLICATE_CHECK).await;
             }
-            Some(())
-        };
-        if caught_up.await.is_some() {
-            return Ok(());
         }
-        self.quorum.stopped().await?;
-        Err(StartError::Failed("cannot replay the metadata log".to_owned()))
+    }
+
+    /// Runs a task until the node stops.
+    pub(crate) fn keep(&mut self, task: Task<()>) {
+        self.tasks.push(task);
     }
 
     /// Hands the leadership of the quorum over and leaves it; says whether the metadata log has
     /// come to its end.
     pub(crate) async fn stop(&mut self, env: &Env) -> bool {
         self.tasks.iter().for_each(Task::abort);
-        let handle = self.quorum.handle().clone();
         let stopping = async {
-            handle.shutdown(u64::try_from(HAND_OVER_MAX.as_millis()).unwrap_or(0)).await;
-            self.quorum.stopped().await
+            self.quorum.shutdown(u64::try_from(HAND_OVER_MAX.as_millis()).unwrap_or(0)).await;
+            (&mut self.stopped).await.unwrap_or_else(|error| Err(error.to_string()))
         };
         let has_ended = tokio::select! {
             biased;
@@ -186,31 +229,42 @@ impl IdentityWatch {
     }
 }
 
-/// Says from time to time why the node has not found a leader since its start.
-async fn remind(env: Env, status: watch::Receiver<Status>) {
-    loop {
-        env.sleep(REMINDER).await;
-        let status = *status.borrow();
-        let reason = match (status.voter_status.is_unverified, status.log_end_offset) {
-            _ if status.leader_high_watermark.is_some() => return,
-            (true, 0) => {
-                "This node started with an empty directory, so it cannot vote, except with all \
-                 other voters for a new cluster. If the cluster exists, is the disk mounted?"
-            }
-            (true, _) => {
-                "This node's directory may be out of date, so it cannot vote, unless all voters \
-                 were restored from copies and are running."
-            }
-            (false, _) => {
-                "An election needs a majority of the voters, running and reachable. A directory \
-                 that was replaced and then put back has no vote until it has caught up."
-            }
-        };
-        tracing::warn!(
-            "still waiting for a leader of the metadata quorum. {reason} If a majority of the \
-             voters' disks is lost for good, see `ottla recover-quorum --help`"
-        );
+async fn report_quorum_end(mut node: QuorumNode, failures: Reporter) -> Result<(), String> {
+    node.stopped().await.map_err(|error| {
+        let text = error.to_string();
+        failures.report(error.into());
+        text
+    })
+}
+
+async fn report_publisher_end(publisher: Task<MetadataError>, failures: Reporter) {
+    match publisher.await {
+        // The quorum node knows why it has stopped, and a panic is reported anyway.
+        Ok(MetadataError::Quorum(quorum_node::Error::Stopped)) | Err(_) => {}
+        Ok(error) => failures.report(StartError::Metadata(error)),
     }
+}
+
+/// Returns why the node may not have found a leader since its start.
+fn why_no_leader(status: &Status) -> String {
+    let reason = match (status.voter_status.is_unverified, status.log_end_offset) {
+        (true, 0) => {
+            "This node started with an empty directory, so it cannot vote, except with all other \
+             voters for a new cluster. If the cluster exists, is the disk mounted?"
+        }
+        (true, _) => {
+            "This node's directory may be out of date, so it cannot vote, unless all voters were \
+             restored from copies and are running."
+        }
+        (false, _) => {
+            "An election needs a majority of the voters, running and reachable. A directory that \
+             was replaced and then put back has no vote until it has caught up."
+        }
+    };
+    format!(
+        "{reason} If a majority of the voters' disks is lost for good, see `ottla recover-quorum \
+         --help`"
+    )
 }
 
 /// Lets clients connect, within the bounds that are configured now. They get no answer before
@@ -251,7 +305,7 @@ async fn start_controller(
     env: &Env,
     config: &ArcSwap<ServerConfig>,
     resources: &Resources,
-    quorum: &QuorumNode,
+    quorum: &quorum_node::Handle,
     metadata: &Metadata,
 ) -> Result<controller::Handle, StartError> {
     let settings = metadata::controller::Settings {
@@ -260,28 +314,9 @@ async fn start_controller(
     };
     let dir = settings::metadata_dir(&settings.server);
     let files = env.files().clone();
-    let records = env.blocking(move || quorum_node::bootstrap::read(&files, &dir)).await?;
-    let bootstrap = match records {
-        Some(records) => bootstrap_of(records)?,
-        None => Bootstrap::latest(),
-    };
-    let quorum = quorum.handle().clone();
+    let bootstrap = env.blocking(move || preflight::read_bootstrap(&files, &dir)).await?;
     let (handle, task) =
-        controller::start(env, settings, bootstrap, quorum, metadata.clone()).await;
+        controller::start(env, settings, bootstrap, quorum.clone(), metadata.clone()).await;
     drop(task);
     Ok(handle)
-}
-
-/// The records a new cluster starts from, as the directory was formatted with.
-fn bootstrap_of(records: Vec<bytes::Bytes>) -> Result<Bootstrap, StartError> {
-    let corrupt = |reason: String| {
-        StartError::Unsupported(format!("bootstrap.checkpoint is not valid: {reason}"))
-    };
-    let decoded = records
-        .into_iter()
-        .map(MetadataRecord::decode)
-        .map(|decoded| decoded.map(|(record, _)| record))
-        .collect::<Result<Vec<_>, _>>();
-    let decoded = decoded.map_err(|error| corrupt(error.to_string()))?;
-    Bootstrap::from_records(decoded).map_err(|error| corrupt(error.to_string()))
 }

@@ -87,6 +87,12 @@ pub enum StartError {
     /// The metadata log cannot be used.
     #[error(transparent)]
     Quorum(#[from] quorum_node::Error),
+    /// The metadata in the directory cannot be applied.
+    #[error("cannot start on {}, which is unchanged: {source}", dir.display())]
+    StoredMetadata { dir: PathBuf, source: controller::MetadataError },
+    /// Metadata that the quorum has committed cannot be applied.
+    #[error("cannot apply the cluster metadata: {0}")]
+    Metadata(controller::MetadataError),
     /// The controller refuses this broker.
     #[error(transparent)]
     Refused(#[from] broker::Refused),

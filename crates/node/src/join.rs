@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use client::{Admin, ClientConfig, Cluster, FeatureChange, Quorum, Security};
 use config::endpoint::is_loopback;
-use config::{Origin, StaticConfig};
+use config::{Origin, ServerConfig, StaticConfig};
 use env::Env;
 use metadata::features;
 use wire::messages::broker_registration_request::{Feature, Listener};
@@ -13,11 +13,11 @@ use wire::{ErrorCode, Str, Uuid};
 
 use crate::error::StartError;
 use crate::member::{self, FOUNDER_ID, Identity};
+use crate::monitoring::Monitoring;
+use crate::progress::Progress;
 
 /// Pause before a node that does not answer is asked again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// How often a node says that it still waits.
-const REMINDER_TRIES: u32 = 10;
 /// Another node that chose the same id at the same time has registered by then.
 const CLAIM_PAUSE: Duration = Duration::from_millis(500);
 const FIRST_ID: i32 = FOUNDER_ID + 1;
@@ -33,6 +33,34 @@ pub async fn join(
     address: &str,
     settings: &mut StaticConfig,
 ) -> Result<String, StartError> {
+    let progress = Progress::new(env);
+    let monitoring = open_monitoring(env, settings, &progress).await;
+    let joined = Box::pin(join_cluster(env, address, settings, &progress)).await;
+    if let Some(monitoring) = monitoring {
+        monitoring.close().await;
+    }
+    joined
+}
+
+/// Serves `/ready` during the join. The node opens its monitoring again when its settings are
+/// complete, and reports their errors then.
+async fn open_monitoring(
+    env: &Env,
+    settings: &StaticConfig,
+    progress: &Progress,
+) -> Option<Monitoring> {
+    let mut settings = settings.clone();
+    settings.join(FIRST_ID, &["localhost:9093".to_owned()]);
+    Monitoring::open(env, &ServerConfig::new(settings).ok()?, progress.clone()).await.ok()
+}
+
+async fn join_cluster(
+    env: &Env,
+    address: &str,
+    settings: &mut StaticConfig,
+    progress: &Progress,
+) -> Result<String, StartError> {
+    progress.wait_for(format!("{address} and its quorum"));
     let unsupported = |text: String| StartError::Unsupported(format!("--join {address}: {text}"));
     let mut of_client =
         ClientConfig::new(address, "ottla-join").map_err(|error| unsupported(error.to_string()))?;
@@ -51,7 +79,7 @@ pub async fn join(
     let dirs: Vec<_> = member::log_dirs(settings).map(Into::into).collect();
     log::check_identity(env.files(), &dirs, FIRST_ID, None)?;
     let (cluster, quorum) =
-        describe(env, &admin, address).await.map_err(|e| unsupported(e.to_string()))?;
+        describe(env, &admin, progress).await.map_err(|e| unsupported(e.to_string()))?;
     let cluster_id = cluster.cluster_id.to_string();
     let failed = |error: client::Error| unsupported(error.to_string());
     let controllers = controllers_of(&quorum);
@@ -67,6 +95,7 @@ pub async fn join(
     let voters = quorum.state.current_voters.iter().chain(&quorum.state.observers);
     let brokers = cluster.brokers.iter().map(|broker| broker.broker_id);
     let taken = brokers.chain(voters.map(|voter| voter.replica_id)).collect();
+    progress.wait_for("the active controller to reserve a node ID");
     let claiming = claim_id(env, &admin, &cluster_id, (&servers, security), taken);
     let node_id = claiming.await.map_err(failed)?;
     for down in cluster.brokers.iter().filter(|it| it.is_fenced && it.host != "localhost") {
@@ -115,13 +144,12 @@ async fn rejoin(
     Ok(cluster_id)
 }
 
-/// Waits until the node at `address` answers and its quorum has a leader.
+/// Waits until the node to join answers and its quorum has a leader.
 async fn describe(
     env: &Env,
     admin: &Admin,
-    address: &str,
+    progress: &Progress,
 ) -> Result<(DescribeClusterResponse, Quorum), client::Error> {
-    let mut tries = 0;
     loop {
         let error = match admin.describe_cluster(true).await {
             Ok(cluster) => match with_voters_in_log(admin).await {
@@ -131,13 +159,10 @@ async fn describe(
             },
             Err(error) => error,
         };
-        if tries % REMINDER_TRIES == 0 {
-            tracing::warn!(
-                "waiting for {address} and its quorum: {error}. This node's log directory is \
-                 empty; if the node has run before, is its disk mounted?"
-            );
-        }
-        tries += 1;
+        progress.explain(format!(
+            "The last attempt failed: {error}. This node's log directory is empty; if the node has \
+             run before, is its disk mounted?"
+        ));
         env.sleep(RETRY_PAUSE).await;
     }
 }

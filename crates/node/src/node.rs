@@ -13,18 +13,19 @@ use ldap::LdapClient;
 use net::Server;
 use object_storage::Store;
 use requests::Identity;
-use tokio::sync::oneshot;
 
 use crate::audit_topic::AuditTopic;
 use crate::auto_join::Newcomer;
 use crate::cluster_metadata::ClusterMetadata;
 use crate::data_dirs::DataDirs;
 use crate::error::StartError;
+use crate::failures::Failures;
 use crate::monitoring::{Life, Monitoring, State};
+use crate::progress::Progress;
 use crate::resources::Resources;
 use crate::running_broker::{Given, RunningBroker};
-use crate::settings;
 use crate::tiered::RemoteStorage;
+use crate::{preflight, settings};
 
 /// How a node is started.
 #[derive(Debug, Clone)]
@@ -47,32 +48,15 @@ pub struct Node {
     cluster: ClusterMetadata,
     /// None on a node that is only a controller.
     broker: Option<RunningBroker>,
-    dirs: DataDirs,
     watch: Monitoring,
     /// Makes a node that has joined a voter.
     growth: Option<Task<()>>,
-    /// Gets an error if the node's identity turns out to be another's.
-    conflict: Conflict,
+    failures: Failures,
     audit_topic: Option<AuditTopic>,
     /// LDAP and the audit log, for services in the same process.
     pub identity: Identity,
     /// The data threads and that of the quorum.
     pub threads: Vec<Executor>,
-}
-
-struct Conflict(Option<oneshot::Receiver<StartError>>);
-
-impl Conflict {
-    async fn found(&mut self) -> StartError {
-        if let Some(receiver) = &mut self.0 {
-            let received = receiver.await;
-            self.0 = None;
-            if let Ok(error) = received {
-                return error;
-            }
-        }
-        std::future::pending().await
-    }
 }
 
 impl Node {
@@ -103,34 +87,43 @@ impl Node {
     ) -> Result<Self, StartError> {
         let NodeOptions { config, cluster_id, data_threads, loggers } = options;
         let remote = RemoteStorage::open(env, &config, store)?;
-        let watch = Monitoring::open(env, &config).await?;
+        let watch = Monitoring::open(env, &config, Progress::new(env)).await?;
+        let progress = watch.progress();
+        progress.wait_for("the check of the stored metadata");
+        preflight::check(env, &config).await?;
         let data_threads = env.data_threads(data_threads).map_err(StartError::Thread)?;
         // The quorum has a thread of its own: no client can cost an election.
         let quorum_thread = env.data_threads(1).map_err(StartError::Thread)?.swap_remove(0);
         let threads = data_threads.iter().chain([&quorum_thread]).cloned().collect();
+        progress.wait_for("the groups of the LDAP directory");
         let (identity, audit_queue) = Box::pin(crate::identity::start(env, &config, ldap)).await?;
+        let (data, quorum) = (&data_threads, &quorum_thread);
         let mut resources =
-            Resources::acquire(env, &config, cluster_id, &data_threads, &quorum_thread, identity)
-                .await?;
+            Resources::acquire(env, &config, cluster_id, data, quorum, identity, progress).await?;
         let cluster_id = resources.dirs.cluster_id().to_owned();
-        let dirs = DataDirs::new(env, &config, &resources.dirs);
+        let failures = Failures::new(env, DataDirs::new(env, &config, &resources.dirs));
         let is_broker = config.node.process_roles.broker;
         let config = Arc::new(ArcSwap::from_pointee(config));
-        let (report, conflict) = oneshot::channel();
-        let mut conflict = Conflict(Some(conflict));
+        progress.wait_for("the metadata log to load");
         let mut cluster =
-            ClusterMetadata::start(env, &config, &mut resources, &quorum_thread, report).await?;
+            ClusterMetadata::start(env, &config, &mut resources, quorum, failures.reporter())
+                .await?;
         let broker = if is_broker {
-            let (ground, cluster) = (&mut resources, &mut cluster);
             let given = Given { data_threads, loggers, remote };
-            let starting = RunningBroker::start(env, &config, ground, cluster, &watch, given);
+            let starting =
+                RunningBroker::start(env, &config, &mut resources, &cluster, &watch, given);
             tokio::select! {
                 biased;
-                error = conflict.found() => return Err(error),
+                error = failures.first() => return Err(error),
                 broker = Box::pin(starting) => Some(broker?),
             }
         } else {
             watch.enter(State::Running);
+            let (caught_up, progress) = (cluster.caught_up(env, progress), progress.clone());
+            cluster.keep(env.spawn("catch up", async move {
+                caught_up.await;
+                progress.finish();
+            }));
             None
         };
         let newcomer = broker.as_ref().and_then(|broker| {
@@ -146,39 +139,35 @@ impl Node {
             cluster_id,
             cluster,
             broker,
-            dirs,
             watch,
             growth,
-            conflict,
+            failures,
             threads,
         })
     }
 
-    /// Waits until the node cannot go on, and says why: without its metadata, or without any log
-    /// directory, it can do nothing, and where one of its parts has panicked nobody knows what the
-    /// others still count on.
-    pub async fn failed(&mut self) -> String {
+    /// Waits until the node cannot continue, and says why.
+    pub async fn failed(&self) -> String {
         let superseded = async {
             match &self.broker {
                 Some(broker) => broker.superseded(&self.cluster.metadata, self.node_id).await,
                 None => std::future::pending().await,
             }
         };
-        let ended = tokio::select! {
+        tokio::select! {
             biased;
-            task = self.env.task_panicked() => {
-                return format!("task \"{task}\" panicked; please report this bug in Ottla");
-            }
-            reason = self.dirs.all_failed() => return reason,
-            error = self.conflict.found() => return error.to_string(),
-            reason = superseded => return reason,
-            ended = &mut self.cluster.publisher => ended,
-        };
-        match (self.cluster.quorum.stopped().await, ended) {
-            (Err(error), _) => format!("the metadata log has failed: {error}"),
-            (Ok(()), Ok(error)) => format!("cannot apply the cluster metadata: {error}"),
-            (Ok(()), Err(error)) => error.to_string(),
+            error = self.failures.first() => match error {
+                StartError::Failed(reason) => reason,
+                StartError::Quorum(error) => format!("the metadata log has failed: {error}"),
+                error => error.to_string(),
+            },
+            reason = superseded => reason,
         }
+    }
+
+    /// Lets the program name what it waits for while it starts services beside the node.
+    pub fn progress(&self) -> &Progress {
+        self.watch.progress()
     }
 
     /// The id of its cluster.
@@ -264,7 +253,7 @@ fn newcomer(
     Some(Newcomer {
         env: env.clone(),
         metadata: cluster.metadata.clone(),
-        quorum: cluster.quorum.handle().status(),
+        quorum: cluster.quorum.status(),
         node_id: config.node.node_id,
         directory_id: resources.directory_id,
         controllers: resources.controllers.iter().map(settings::quorum_endpoint).collect(),

@@ -16,6 +16,7 @@ use requests::Identity;
 use wire::Uuid;
 
 use crate::error::StartError;
+use crate::progress::Progress;
 use crate::{bootstrap, member, settings};
 
 /// The ground a node stands on.
@@ -45,8 +46,10 @@ impl Resources {
         data_threads: &[Executor],
         quorum_thread: &Executor,
         identity: Identity,
+        progress: &Progress,
     ) -> Result<Self, StartError> {
         let roles = config.node.process_roles;
+        progress.wait_for("DNS to resolve the hosts of the listeners and controllers");
         let clients = settings::listeners(env, config, false).await?;
         let client_server = match roles.broker {
             true => Some(Server::bind(env, data_threads, clients)?),
@@ -56,8 +59,10 @@ impl Resources {
         let mut advertised = config.listeners.advertised.clone();
         name_hosts(env, advertised.iter_mut().chain(&mut controllers)).await;
         let others = other_controllers(env, config, &controllers).await;
-        let cluster_id = bootstrap::cluster_id(env, config, cluster_id, &others, quorum_thread);
+        let cluster_id =
+            bootstrap::cluster_id(env, config, cluster_id, &others, quorum_thread, progress);
         let cluster_id = Box::pin(cluster_id).await?;
+        progress.wait_for("the log directories to open");
         let listeners = settings::listeners(env, config, true).await?;
         let controller_server = match roles.controller {
             true => Some(Server::bind(env, std::slice::from_ref(quorum_thread), listeners)?),

@@ -67,14 +67,16 @@ impl RunningBroker {
         env: &Env,
         config: &Arc<ArcSwap<ServerConfig>>,
         resources: &mut Resources,
-        cluster: &mut ClusterMetadata,
+        cluster: &ClusterMetadata,
         watch: &Monitoring,
         Given { data_threads, loggers, remote }: Given,
     ) -> Result<Self, StartError> {
         let metadata = cluster.metadata.clone();
         let (backlog, collecting) = Backlog::collect(env, metadata.subscribe().await);
-        cluster.caught_up(env).await?;
-        let status = cluster.quorum.handle().status();
+        let progress = watch.progress();
+        cluster.caught_up(env, progress).await;
+        progress.wait_for("the logs of the partitions to load");
+        let status = cluster.quorum.status();
         let controller = Arc::clone(&cluster.controller);
         let telemetry = open_telemetry_receiver(env, &config.load()).await?;
         let security = settings::to_brokers(&config.load())?;
@@ -105,10 +107,13 @@ impl RunningBroker {
         tasks.extend(keep_replicas_up(env, &replicas, &config.load()));
         tasks.push(env.spawn("client metrics", Arc::clone(&broker).keep_client_metrics()));
 
-        let introduction = introduce(env, &config.load(), &resources.advertised);
-        let dirs = Arc::clone(&resources.dirs);
+        let liveness = cluster.liveness.clone();
+        let introduction = introduce(liveness.incarnation(), &config.load(), &resources.advertised);
+        let (dirs, explain) =
+            (Arc::clone(&resources.dirs), |reason: &str| progress.explain(reason));
+        progress.wait_for("the active controller to register this broker");
         let (mut lifecycle, shutdown) =
-            Lifecycle::register(Arc::clone(&broker), dirs, introduction).await?;
+            Lifecycle::register(Arc::clone(&broker), dirs, introduction, explain).await?;
         let broker_epoch = lifecycle.broker_epoch();
         // Others send clients here as soon as the broker is unfenced; before, it can create no topic.
         let Some(listeners) = resources.client_server.take() else {
@@ -118,7 +123,8 @@ impl RunningBroker {
         let server = listen(env, config, listeners, handler).await?;
         broker.report_times_of(server.meter());
         tasks.extend(replicate(env, config, &broker, broker_epoch, in_sync, fetching));
-        lifecycle.until_unfenced().await;
+        progress.wait_for("the active controller to unfence this broker");
+        lifecycle.until_unfenced(explain).await?;
         broker.start_coordinators();
         server.accept();
         tasks.extend(look_after_directories(env, &broker, assignments));
@@ -130,7 +136,10 @@ impl RunningBroker {
         tasks.push(keep_limits(env, config, &broker, servers, reconfigured));
         let (executors, care_seen) = (data_threads, care.clone());
         let weak = Arc::downgrade(&broker);
-        watch.show(env, Parts { broker, meters, executors, status, care: care_seen, loaded });
+        watch.show(
+            env,
+            Parts { broker, meters, executors, status, liveness, care: care_seen, loaded },
+        );
         Ok(Self { server, broker: weak, replicas, care, shutdown, broker_epoch, tasks })
     }
 
@@ -347,7 +356,7 @@ async fn load_logs(
     dirs.load(Arc::new(move |name| Arc::clone(&settings_of(&image, &name.topic).log))).await
 }
 
-fn introduce(env: &Env, config: &ServerConfig, advertised: &[Endpoint]) -> Introduction {
+fn introduce(incarnation_id: Uuid, config: &ServerConfig, advertised: &[Endpoint]) -> Introduction {
     let listeners = advertised.iter().map(|endpoint| Listener {
         name: Str::copy_from(&endpoint.listener),
         host: Str::copy_from(endpoint.host.as_deref().unwrap_or_default()),
@@ -356,7 +365,7 @@ fn introduce(env: &Env, config: &ServerConfig, advertised: &[Endpoint]) -> Intro
         ..Listener::default()
     });
     Introduction {
-        incarnation_id: Uuid(env.random().uuid()),
+        incarnation_id,
         listeners: listeners.collect(),
         rack: config.node.broker_rack.as_deref().map(Str::copy_from),
         heartbeat_interval: settings::ms(config.node.broker_heartbeat_interval_ms),

@@ -302,7 +302,7 @@ fn a_second_cluster_stops_when_the_real_one_comes_back() {
         world.write().await;
         world.kill_all();
         world.unmount(1);
-        let mut second = serving(world.start(1, How::Listen)).await;
+        let second = serving(world.start(1, How::Listen)).await;
         let members = [2, 3].map(|id| world.start(id, How::Join("n1:9092")));
         let reason = timeout(MINUTE, second.failed()).await.expect("it stops");
         assert!(reason.contains("expects a controller"), "{reason}");

@@ -122,7 +122,7 @@ fn a_node_ends_when_all_its_directories_or_its_metadata_log_failed() {
     for (struck, said) in [("t-0", "all log directories have failed: /data"), ("meta", "/meta/")] {
         on_a_node(1, async |broker, user| {
             let settings = [("log.dirs", "/data"), ("metadata.log.dir", "/meta")];
-            let mut node = start_with(&broker.start(), &settings).await;
+            let node = start_with(&broker.start(), &settings).await;
             let cluster = client(&user.start());
             create_topic(&cluster, "1").await;
             broker.disk().inject(DiskFault::io(DiskOperation::Write).on(struck));

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use env::watch;
 use quorum::message::{Request, Response};
-use quorum::{Destination, QuorumDescription, Refusal};
+use quorum::{Destination, QuorumDescription, Refusal, VoterSet};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::door::{self, Caller, Payload, Refused};
@@ -21,6 +21,7 @@ pub struct Handle {
     input_sender: mpsc::Sender<Input>,
     status: watch::Receiver<Status>,
     leader_address: watch::Receiver<Option<Destination>>,
+    voters: watch::Receiver<VoterSet>,
     source: Arc<SubscriptionSource>,
     cluster_id: Arc<str>,
     log_id: Arc<OnceLock<u64>>,
@@ -43,13 +44,23 @@ impl Handle {
         input_sender: mpsc::Sender<Input>,
         status: watch::Receiver<Status>,
         leader_address: watch::Receiver<Option<Destination>>,
+        voters: watch::Receiver<VoterSet>,
         source: SubscriptionSource,
         cluster_id: &str,
         log_id: Arc<OnceLock<u64>>,
     ) -> Self {
         let (source, cluster_id) = (Arc::new(source), cluster_id.into());
         let foreign_caller = watch::Sender::new(None);
-        Self { input_sender, status, leader_address, source, cluster_id, log_id, foreign_caller }
+        Self {
+            input_sender,
+            status,
+            leader_address,
+            voters,
+            source,
+            cluster_id,
+            log_id,
+            foreign_caller,
+        }
     }
 
     /// The last node of another cluster that has sent this one a request of the quorum.
@@ -104,6 +115,17 @@ impl Handle {
     /// known to lead.
     pub fn leader_address(&self) -> watch::Receiver<Option<Destination>> {
         self.leader_address.clone()
+    }
+
+    /// The voters in effect, and how they change.
+    pub fn voters(&self) -> watch::Receiver<VoterSet> {
+        self.voters.clone()
+    }
+
+    /// Reports that the failure detector suspects a node. The caller repeats this while the silence
+    /// lasts, so a report that finds the queue full is dropped.
+    pub fn report_silent(&self, node: i32) {
+        _ = self.input_sender.try_send(Input::Silent { node });
     }
 
     /// Who leads, as far as known here.

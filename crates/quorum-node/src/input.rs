@@ -27,6 +27,8 @@ pub(crate) enum Input {
     Response { request_id: RequestId, outcome: Result<Response, SendFailure> },
     /// The controller cannot go on.
     Resign { epoch: i32 },
+    /// The failure detector suspects a node.
+    Silent { node: i32 },
     /// The administrator raises `kraft.version`.
     UpgradeKRaftVersion {
         epoch: i32,

@@ -33,6 +33,7 @@ mod snapshot_cycle;
 mod snapshot_source;
 mod start;
 mod status;
+mod stored;
 mod subscription;
 mod voter_checkpoint;
 mod voter_state;
@@ -44,11 +45,13 @@ pub use format::{FormatOptions, InitialVoters, METADATA_LOG_DIR, format, format_
 pub use handle::{Handle, RequestError};
 pub use input::Appended;
 pub use quorum::{
-    Destination, Endpoint, QuorumDescription, Refusal, SendFailure, SnapshotId, VoterStatus,
+    Destination, Endpoint, QuorumDescription, Refusal, SendFailure, SnapshotId, VoterSet,
+    VoterStatus, failure_detector,
 };
 pub use rpc::{BoxFuture, NoPeers, OutgoingRequest, RpcSender};
 pub use settings::{Settings, SnapshotSettings, static_voters};
 pub use snapshot_source::{SnapshotImage, SnapshotSource};
 pub use start::QuorumNode;
 pub use status::{LeaderAndEpoch, Status};
+pub use stored::StoredLog;
 pub use subscription::{CommittedBatch, LoadedSnapshot, QuorumEvent, Subscription};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::{Env, Executor, Instant, watch};
 use quorum::message::Token;
-use quorum::{BOOTSTRAP_SNAPSHOT, Command, Destination, Event, Machine, Now, Refusal};
+use quorum::{BOOTSTRAP_SNAPSHOT, Command, Destination, Event, Machine, Now, Refusal, VoterSet};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::disk_full_retry::DiskFullRetry;
@@ -37,6 +37,7 @@ pub(crate) struct Node {
     pub(crate) input_sender: mpsc::Sender<Input>,
     pub(crate) status: watch::Sender<Status>,
     pub(crate) leader_address: watch::Sender<Option<Destination>>,
+    pub(crate) voters: watch::Sender<VoterSet>,
     /// Where the node and its requests run; without one, on the control runtime.
     pub(crate) thread: Option<Executor>,
     pub(crate) cycle: SnapshotCycle,
@@ -160,6 +161,7 @@ impl Node {
             }
             Input::Response { request_id, outcome } => Event::Response { request_id, outcome },
             Input::Resign { epoch } => Event::Resign { epoch },
+            Input::Silent { node } => Event::Silent { node },
             Input::UpgradeKRaftVersion { epoch, version, validate_only, answer } => {
                 let token = self.waiting.token();
                 self.waiting.upgrades.insert(token, answer);
@@ -262,6 +264,9 @@ impl Node {
             *published = address;
             is_new
         });
+        if *self.voters.borrow() != *machine.voters() {
+            self.voters.send_replace(machine.voters().clone());
+        }
         self.status.send_if_modified(|published| {
             let is_new = *published != status;
             *published = status;

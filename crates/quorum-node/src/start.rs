@@ -73,12 +73,14 @@ impl QuorumNode {
         let (input_sender, inputs) = mpsc::channel(INPUTS_MAX);
         let (status, seen_status) = watch::channel(Status::default());
         let (leader_address, seen_address) = watch::channel(None);
+        let (voters, seen_voters) = watch::channel(machine.voters().clone());
         let source =
             SubscriptionSource { env: env.clone(), reader: log.reader(), snapshots: store.clone() };
         let handle = Handle::new(
             input_sender.clone(),
             seen_status,
             seen_address,
+            seen_voters,
             source,
             &settings.cluster_id,
             Arc::clone(&checkpoint.log_id),
@@ -96,6 +98,7 @@ impl QuorumNode {
             input_sender,
             status,
             leader_address,
+            voters,
             thread: thread.clone(),
             started,
             waiting: Waiting::default(),

@@ -98,6 +98,11 @@ impl Subscription {
         self.ready.front().map_or(self.next_offset, |batch| batch.base_offset)
     }
 
+    /// The state of the quorum now.
+    pub fn status(&self) -> Status {
+        *self.status.borrow()
+    }
+
     /// Waits for the next event. Dropping the future loses nothing.
     ///
     /// # Errors

@@ -214,7 +214,7 @@ async fn live(env: Env, command: Command, first_cluster: FirstCluster, history: 
         started = Box::pin(start(&env, command)) => started,
         _ = env.termination() => return "asked to stop before it served".to_owned(),
     };
-    let mut node = match started {
+    let node = match started {
         Ok(node) => node,
         Err(error) => return format!("it did not start: {error}"),
     };

@@ -135,7 +135,7 @@ impl World {
         };
         let env = self.brokers[index].start();
         drop(env.clone().spawn("broker", async move {
-            let mut node = Box::pin(Node::start(&env, options)).await.unwrap();
+            let node = Box::pin(Node::start(&env, options)).await.unwrap();
             panic!("broker {id} failed: {}", node.failed().await);
         }));
     }

@@ -43,8 +43,13 @@ impl Bootstrap {
     /// Takes the records of a `bootstrap.checkpoint`.
     ///
     /// # Errors
-    /// The records do not set a `metadata.version`, or one that is unknown.
+    /// The records do not set a `metadata.version`, or a level that this release does not support.
     pub fn from_records(records: Vec<MetadataRecord>) -> Result<Self, ReplayError> {
+        for record in &records {
+            if let MetadataRecord::FeatureLevel(record) = record {
+                crate::features::check_supported(&record.name, record.feature_level)?;
+            }
+        }
         let level = feature_level(&records, MetadataVersion::FEATURE_NAME).unwrap_or(0);
         let metadata_version = MetadataVersion::from_level(level)
             .ok_or_else(|| ReplayError::unknown("metadata.version", level))?;

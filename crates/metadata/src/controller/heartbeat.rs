@@ -258,6 +258,25 @@ impl Controller {
         Ok(self.fence_ended_broker(id, epoch)?.map(|()| true))
     }
 
+    /// Fences a broker that a majority of the voters finds silent, unless it has sent a heartbeat
+    /// within the last `silent_ms`.
+    ///
+    /// # Errors
+    /// `StaleBrokerEpoch` if it has registered again.
+    pub fn fence_silent_broker(
+        &mut self,
+        id: i32,
+        epoch: i64,
+        silent_ms: Millis,
+        now: Millis,
+    ) -> Result<Decision<()>> {
+        let is_recent = self.heartbeats.silence(id, epoch, now).is_some_and(|ms| ms < silent_ms);
+        if is_recent && !self.heartbeats.is_unheard(id, epoch) {
+            return Ok(Decision::read_only(()));
+        }
+        self.fence_ended_broker(id, epoch)
+    }
+
     /// Records that a broker has closed a connection. If it registers with a new incarnation before
     /// its next heartbeat, the earlier process has ended.
     pub fn note_disconnect(&mut self, id: i32, epoch: i64) {

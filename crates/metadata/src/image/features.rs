@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use wire::Str;
 use wire::stored::metadata::FeatureLevelRecord;
 
-use crate::error::{ReplayError, Result};
-use crate::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, KRAFT_VERSION};
+use crate::error::Result;
+use crate::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, KRAFT_VERSION, check_supported};
 use crate::{MetadataVersion, RecordOptions};
 
 /// The finalized level of every feature except `kraft.version`, which the quorum stores.
@@ -58,9 +58,8 @@ impl FeaturesImage {
     pub(crate) fn replay(&mut self, record: &FeatureLevelRecord) -> Result<()> {
         match record.name.as_str() {
             MetadataVersion::FEATURE_NAME => {
-                let version = MetadataVersion::from_level(record.feature_level);
-                let unknown = || ReplayError::unknown("metadata.version", record.feature_level);
-                self.metadata_version = Some(version.ok_or_else(unknown)?);
+                check_supported(MetadataVersion::FEATURE_NAME, record.feature_level)?;
+                self.metadata_version = MetadataVersion::from_level(record.feature_level);
             }
             // Some releases wrote this record by mistake. The level comes from the quorum's control
             // records.

@@ -12,6 +12,7 @@ use quorum_node::Handle;
 
 use super::{can_be_joined, listener};
 use crate::error::StartError;
+use crate::progress::Progress;
 use crate::settings;
 
 /// While this file exists, a start listens for the other cluster before it serves clients.
@@ -57,10 +58,11 @@ pub(super) async fn settle(
     env: &Env,
     config: &ServerConfig,
     thread: &Executor,
+    progress: &Progress,
 ) -> Result<(), StartError> {
     let path = marker(config);
     if env.files().exists(&path).unwrap_or(false) {
-        listener::expect_no_cluster(env, config, thread).await?;
+        listener::expect_no_cluster(env, config, thread, progress).await?;
         _ = env.files().remove_file(&path);
     }
     Ok(())

@@ -18,6 +18,7 @@ use wire::messages::DescribeClusterResponse;
 use wire::{ApiKey, ErrorCode, Request, Response, Str};
 
 use crate::error::StartError;
+use crate::progress::Progress;
 use crate::settings;
 
 /// The error code with which an empty node answers DescribeCluster.
@@ -81,9 +82,11 @@ pub(super) async fn expect_no_cluster(
     env: &Env,
     config: &ServerConfig,
     thread: &Executor,
+    progress: &Progress,
 ) -> Result<(), StartError> {
     let delay = settings::ms(config.node.cluster_bootstrap_delay_ms);
     tracing::info!(?delay, "listening for members of an existing cluster at this address");
+    progress.wait_for("cluster.bootstrap.delay.ms to pass without a call from an existing cluster");
     let mut listener = EmptyListener::open(env, config, thread).await?;
     let caller = tokio::select! {
         biased;

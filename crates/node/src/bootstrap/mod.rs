@@ -21,13 +21,11 @@ use wire::{ErrorCode, Response};
 
 use self::listener::{EMPTY, EmptyListener};
 use crate::error::StartError;
+use crate::progress::Progress;
 use crate::settings;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
-/// When a waiting node first says what it waits for, and how often after that.
-const FIRST_REMINDER: Duration = Duration::from_secs(2);
-const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
 /// DescribeCluster's endpoint type of controllers.
 const CONTROLLERS: i8 = 2;
 
@@ -40,10 +38,12 @@ pub(crate) async fn cluster_id(
     given: Option<String>,
     others: &[Endpoint],
     thread: &Executor,
+    progress: &Progress,
 ) -> Result<Option<String>, StartError> {
     let controllers = other_controllers(config, others);
+    progress.wait_for("the log directories to open");
     if is_formatted(env, config).await {
-        dispute::settle(env, config, thread).await?;
+        dispute::settle(env, config, thread, progress).await?;
         return Ok(given);
     }
     let may_form = config.node.cluster_bootstrap_enable;
@@ -52,7 +52,7 @@ pub(crate) async fn cluster_id(
             return Err(StartError::BootstrapDisabled);
         }
         if can_be_joined(config) && is_reachable_from_other_hosts(config) {
-            listener::expect_no_cluster(env, config, thread).await?;
+            listener::expect_no_cluster(env, config, thread, progress).await?;
         }
         return Ok(given);
     }
@@ -61,7 +61,7 @@ pub(crate) async fn cluster_id(
     }
     let own_id = config.node.node_id;
     if !config.quorum.voters.iter().any(|voter| voter.id == own_id) {
-        let found = find(env, config, &controllers, false).await?;
+        let found = find(env, config, &controllers, false, progress).await?;
         return Ok(given.or(found));
     }
     // One voter makes up the id, and the others ask for it.
@@ -70,7 +70,7 @@ pub(crate) async fn cluster_id(
     let is_voter = |id| config.quorum.voters.iter().any(|voter| voter.id == id);
     let found = tokio::select! {
         biased;
-        found = find(env, config, &controllers, is_first) => found,
+        found = find(env, config, &controllers, is_first, progress) => found,
         // Apache Kafka does not answer before it has a quorum, but it asks for votes.
         caller = listener.caller(|caller| caller.is_voter && is_voter(caller.node_id)) => {
             Ok(Some(caller.cluster_id))
@@ -123,10 +123,11 @@ async fn find(
     config: &ServerConfig,
     controllers: &[Address],
     may_form: bool,
+    progress: &Progress,
 ) -> Result<Option<String>, StartError> {
     let security = settings::to_controllers(config)?;
     let peers = Peers::new(env, config.node.node_id, security, None, PROBE_TIMEOUT);
-    let mut remind_at = env.now() + FIRST_REMINDER;
+    progress.wait_for(waiting_for(config));
     loop {
         let (mut clusters, mut states, mut empty) = (BTreeSet::new(), Vec::new(), 0);
         for address in controllers {
@@ -147,20 +148,19 @@ async fn find(
         if clusters.len() == 1 || (may_form && empty == controllers.len()) {
             return Ok(clusters.pop_first());
         }
-        if env.now() >= remind_at {
-            remind_at = env.now() + REMINDER_INTERVAL;
-            tracing::warn!("{} ({})", waiting_for(config), states.join("; "));
-        }
+        progress.explain(format!(
+            "The log directories are empty. If this node has run before, is its disk mounted? ({})",
+            states.join("; ")
+        ));
         env.sleep(PROBE_INTERVAL).await;
     }
 }
 
 fn waiting_for(config: &ServerConfig) -> &'static str {
     if config.quorum.voters.is_empty() || !config.node.cluster_bootstrap_enable {
-        "the log directories are empty; waiting for a controller to name its cluster"
+        "a controller to name its cluster"
     } else {
-        "the log directories are empty; waiting for a voter to name its cluster, or for all voters \
-         to start empty and form a new one. If the cluster exists, is this node's disk mounted?"
+        "a voter to name its cluster, or for all voters to start empty and form a new one"
     }
 }
 

@@ -15,6 +15,7 @@ use super::routes::Routes;
 use super::sources::{Parts, Selection, Sources};
 use crate::error::StartError;
 use crate::http_address::resolve;
+use crate::progress::Progress;
 
 /// Whether somebody asked for the listeners.
 const SETTING: &str = "metrics.listeners";
@@ -22,6 +23,7 @@ const SETTING: &str = "metrics.listeners";
 /// A node that can be watched.
 pub(crate) struct Monitoring {
     phase: Arc<Phase>,
+    progress: Progress,
     sources: Arc<ArcSwapOption<Sources>>,
     selection: Selection,
     unclean_elections: Arc<Tally>,
@@ -35,7 +37,11 @@ impl Monitoring {
     ///
     /// # Errors
     /// A listener that was asked for cannot be had; a setting cannot be understood.
-    pub(crate) async fn open(env: &Env, config: &ServerConfig) -> Result<Self, StartError> {
+    pub(crate) async fn open(
+        env: &Env,
+        config: &ServerConfig,
+        progress: Progress,
+    ) -> Result<Self, StartError> {
         let mut watch = Self {
             phase: Arc::default(),
             sources: Arc::default(),
@@ -43,18 +49,33 @@ impl Monitoring {
             unclean_elections: Arc::default(),
             addresses: Vec::new(),
             tasks: Vec::new(),
+            progress,
         };
+        watch.progress.wait_for("DNS to resolve the hosts of metrics.listeners");
         for (address, listener) in listen(env, config).await? {
             watch.addresses.push(address);
             let routes = Routes {
                 env: env.clone(),
                 phase: Arc::clone(&watch.phase),
+                progress: watch.progress.clone(),
                 sources: Arc::clone(&watch.sources),
             };
             let serving = web::serve(env.clone(), listener, Options::default(), Arc::new(routes));
             watch.tasks.push(env.spawn("watch", serving));
         }
         Ok(watch)
+    }
+
+    pub(crate) fn progress(&self) -> &Progress {
+        &self.progress
+    }
+
+    /// Returns when the ports are free again.
+    pub(crate) async fn close(mut self) {
+        for task in std::mem::take(&mut self.tasks) {
+            task.abort();
+            _ = task.await;
+        }
     }
 
     /// Where leaders that were elected uncleanly are counted.
@@ -81,6 +102,7 @@ impl Monitoring {
     pub(crate) fn show(&self, env: &Env, parts: Parts) {
         let sources = Sources::new(env, parts, self.selection.clone(), self.unclean_elections());
         self.sources.store(Some(Arc::new(sources)));
+        self.progress.finish();
         self.phase.set(State::Running);
     }
 }

@@ -57,18 +57,21 @@ pub(crate) async fn live(life: Life) -> Response {
 
 /// Whether clients are served: the node has started, and the controller lets the broker take part.
 /// In a cluster the answer also says whether the next node may be stopped; with `asks_for_restart`
-/// its status does.
+/// its status does. `waiting` is the step of a start that has not ended.
 pub(crate) async fn ready(
     env: Env,
     state: State,
+    waiting: Option<String>,
     sources: Option<Arc<Sources>>,
     asks_for_restart: bool,
 ) -> Response {
     if state != State::Running {
-        return json(503, state.name(), "the node is not serving requests");
+        let reason = waiting.as_deref().unwrap_or("the node is not serving requests");
+        return json(503, state.name(), reason);
     }
-    // A node that is only a controller serves no clients who could have to wait.
-    let Some(sources) = sources else { return json(200, "ready", "") };
+    let waiting = waiting.unwrap_or_default();
+    // A node that is only a controller must be reachable before its quorum can form.
+    let Some(sources) = sources else { return json(200, "ready", &waiting) };
     let broker = &sources.parts.broker;
     let image = broker.image();
     if !image.cluster.is_active(broker.node_id()) {
@@ -78,23 +81,25 @@ pub(crate) async fn ready(
         return json(503, "offline", "all log directories have failed");
     }
     if image.cluster.brokers.len() < 2 {
-        return json(200, "ready", "");
+        return json(200, "ready", &waiting);
     }
     let status = |is_safe: bool| if is_safe || !asks_for_restart { 200 } else { 503 };
     let (word, reason) = match restart::obstacle(&env, &sources).await {
-        None => ("safe", String::new()),
-        Some(obstacle) => ("wait", format!(",\"reason\":\"{obstacle}\"")),
+        None => ("safe", reason_field(&waiting)),
+        Some(obstacle) => ("wait", reason_field(&obstacle.to_string())),
     };
     let text = format!("{{\"status\":\"ready\",\"restart\":\"{word}\"{reason}}}\n");
     Response::new(status(word == "safe"), "application/json", text)
 }
 
-/// The texts are our own and need no escapes.
 fn json(status: u16, word: &str, reason: &str) -> Response {
-    let reason = match reason {
-        "" => String::new(),
-        reason => format!(",\"reason\":\"{reason}\""),
-    };
-    let text = format!("{{\"status\":\"{word}\"{reason}}}\n");
+    let text = format!("{{\"status\":\"{word}\"{}}}\n", reason_field(reason));
     Response::new(status, "application/json", text)
+}
+
+fn reason_field(reason: &str) -> String {
+    match reason {
+        "" => String::new(),
+        reason => format!(",\"reason\":{}", serde_json::Value::from(reason)),
+    }
 }

@@ -18,6 +18,10 @@ pub(crate) fn write(sources: &Sources, text: &mut Text) {
     text.one(&table::HIGH_WATERMARK, [], status.high_watermark);
     text.one(&table::LOG_END_OFFSET, [], status.log_end_offset);
     text.one(&table::VOTER_UNVERIFIED, [], i32::from(status.voter_status.is_unverified));
+    let mut family = text.family(&table::PING_GAP);
+    for (node, gap) in sources.parts.liveness.longest_gaps() {
+        family.sample([&node.to_string()], gap.as_secs_f64());
+    }
     let now = sources.env.now();
     let end = status.log_end_offset;
     let (before, elapsed) = sources.earlier().metadata_end.compare(now, &end);

@@ -16,11 +16,13 @@ use super::{
     backup, cluster, groups, health, logs, network, partitions, process, quorum, quotas, requests,
     tenants, tiered, topics,
 };
+use crate::progress::Progress;
 
 /// The pages of a node.
 pub(crate) struct Routes {
     pub(crate) env: Env,
     pub(crate) phase: Arc<Phase>,
+    pub(crate) progress: Progress,
     pub(crate) sources: Arc<ArcSwapOption<Sources>>,
 }
 
@@ -47,7 +49,8 @@ impl Handler for Routes {
             }
             "/ready" => {
                 let asks_for_restart = request.query.split('&').any(|word| word == "restart");
-                Box::pin(health::ready(env, state, sources, asks_for_restart))
+                let waiting = self.progress.describe();
+                Box::pin(health::ready(env, state, waiting, sources, asks_for_restart))
             }
             "/" => now(Response::text(200, INDEX)),
             _ => now(Response::text(404, INDEX)),

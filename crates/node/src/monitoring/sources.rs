@@ -24,6 +24,7 @@ pub(crate) struct Parts {
     pub(crate) meters: Vec<Meter>,
     pub(crate) executors: Vec<Executor>,
     pub(crate) status: env::watch::Receiver<Status>,
+    pub(crate) liveness: controller::Liveness,
     pub(crate) care: LogTasks,
     /// How many logs were loaded, and how long it took.
     pub(crate) loaded: (usize, Duration),

@@ -1,6 +1,5 @@
 //! `ottla start`: runs a node until it is asked to stop.
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -20,10 +19,8 @@ use crate::launch::greeting::Greeting;
 use crate::launch::logging;
 use crate::launch::secure::{self, Chosen, Secure};
 use crate::launch::systemd::Systemd;
-use crate::services::backups::{self, Backups};
-use crate::services::embedded::Services;
-use crate::services::mirrors::Mirrors;
-use crate::services::push::Push;
+use crate::services::backups;
+use crate::services::hosted::Hosted;
 
 /// Starts a Kafka node.
 ///
@@ -205,18 +202,23 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         let loggers = options.loggers.clone();
         let starting = Box::pin(systemd.wait_for(&serving, Node::start(&serving, options)));
         let Some(node) = unless_terminated(starting, &mut termination).await else { return Ok(()) };
-        let mut node = node?;
-        let addresses = node.addresses();
-        let services = Services::start(&serving, &config, &node, &loggers).await?;
-        let backups = Backups::start(&serving, &config, &node, &addresses).await?;
-        let mirrors = Mirrors::start(&serving, &config, &node);
-        let push = Push::start(&serving, &config, &node);
-        greeting.print(&node, &config, &services, began.elapsed());
-        warn_of_strangers(&node, &config);
-        let _renewal = match secure {
-            Some(secure) => Some(complete(&serving, secure, &config, &addresses).await),
-            None => None,
+        let node = node?;
+        let completing = async {
+            let hosted = Hosted::start(&serving, &config, &node, &loggers).await?;
+            greeting.print(&node, &config, &hosted.services, began.elapsed());
+            warn_of_strangers(&node, &config);
+            let renewal = match secure {
+                Some(secure) => Some(complete(&serving, secure, &config, &node).await),
+                None => None,
+            };
+            Ok::<_, StartError>((hosted, renewal))
         };
+        let completed = tokio::select! {
+            biased;
+            reason = node.failed() => return Err(StartError::Failed(reason)),
+            completed = unless_terminated(Box::pin(completing), &mut termination) => completed,
+        };
+        let Some((hosted, _renewal)) = completed.transpose()? else { return Ok(()) };
         systemd.ready("serves clients");
         let (life, mut outcome) = (node.life(), Ok(()));
         let giving_back = free_memory::give_back(&serving, node.threads.clone());
@@ -231,12 +233,8 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
             never = giving_back => match never {},
         }
         systemd.stopping();
-        drop((backups, mirrors));
-        if let Some(push) = push {
-            push.stop().await;
-        }
         node.keep_replicas_in_memory();
-        systemd.wait_for(&serving, services.stop()).await;
+        systemd.wait_for(&serving, hosted.stop()).await;
         systemd.wait_for(&serving, node.stop()).await;
         outcome
     });
@@ -256,13 +254,10 @@ async fn unless_terminated<T>(starting: impl Future<Output = T>, signal: impl Fu
 
 /// Tells how to connect to a secure node, and keeps its certificate young. Without the first user
 /// the node serves all the same; the next start tries again.
-async fn complete(
-    env: &Env,
-    mut secure: Secure,
-    config: &ServerConfig,
-    addresses: &[(String, SocketAddr)],
-) -> Task<()> {
-    if let Err(error) = secure.announce(env, config.static_config(), addresses).await {
+async fn complete(env: &Env, mut secure: Secure, config: &ServerConfig, node: &Node) -> Task<()> {
+    let addresses = node.addresses();
+    let announcing = secure.announce(env, config.static_config(), &addresses);
+    if let Err(error) = node.progress().during("the admin user to be created", announcing).await {
         tracing::error!("{error}");
     }
     secure.keep_renewed(env)

@@ -101,7 +101,9 @@ impl Services {
                     connect,
                     sql,
                 };
-                if let Err(error) = (service.start)(host, &mut running).await {
+                let (what, starting) =
+                    (format!("{} to start", service.title), (service.start)(host, &mut running));
+                if let Err(error) = node.progress().during(&what, starting).await {
                     if service.name == amqp::SERVICE.name {
                         return Err(error);
                     }

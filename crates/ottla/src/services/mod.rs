@@ -9,6 +9,7 @@ pub(crate) mod connect_users;
 pub mod connect_worker;
 pub mod console;
 pub(crate) mod embedded;
+pub(crate) mod hosted;
 pub(crate) mod http_access;
 pub(crate) mod http_audit;
 pub(crate) mod http_users;
