@@ -28,7 +28,13 @@ pub(crate) fn check_group(
     let sets = changes.iter().filter(|change| change.operation == Operation::Set);
     let mut targets =
         sets.filter(|set| set.name == queue::DEAD_LETTER_TOPIC).filter_map(|set| set.value);
-    let checked = targets.try_for_each(|name| check_dead_letter_topic(image, config, name));
+    let checked = targets.try_for_each(|name| {
+        if image.tenants.local_name(name.trim()).starts_with("__") {
+            let setting = queue::DEAD_LETTER_TOPIC;
+            return Err(format!("{setting}: DLQ topic name must not start with '__'"));
+        }
+        check_dead_letter_topic(image, config, name)
+    });
     checked.map_err(|text| (ErrorCode::InvalidConfig, text))
 }
 

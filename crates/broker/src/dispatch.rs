@@ -153,6 +153,7 @@ served! {
         UnregisterBroker,
         AddRaftVoter,
         RemoveRaftVoter,
+        UnregisterController,
     }
 }
 

@@ -43,6 +43,11 @@ impl Request {
             .unwrap_or_default()
     }
 
+    /// Tells whether the client has completed SASL authentication, or needs none.
+    pub(crate) fn is_authenticated(&self) -> bool {
+        self.connection.state::<ConnectionState>().is_none_or(|state| state.client.is_known())
+    }
+
     /// What telemetry keeps for the connection.
     pub(crate) fn session(&self) -> &Session {
         static NONE: LazyLock<Session> = LazyLock::new(Session::default);

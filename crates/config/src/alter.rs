@@ -402,7 +402,7 @@ fn check_logger_change<'a>(
     }
 }
 
-/// The local retention cannot be larger than the total retention.
+/// The local retention cannot be larger than the total retention, nor smaller than the copy lag.
 fn check_local_retention(next: &ServerConfig) -> Result<(), Error> {
     let topic = next.topic_defaults.log_config([])?;
     let pairs = [
@@ -434,7 +434,7 @@ fn check_local_retention(next: &ServerConfig) -> Result<(), Error> {
             return Err(Error::invalid(name, local, reason));
         }
     }
-    Ok(())
+    topic.check_remote_copy_lag("log.")
 }
 
 /// Name of the logger whose level the others have unless set.

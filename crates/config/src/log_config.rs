@@ -33,6 +33,8 @@ typed! {
         /// -2: as `retention.ms`.
         local_retention_ms: i64 = "local.retention.ms",
         max_compaction_lag_ms: i64 = "max.compaction.lag.ms",
+        /// Largest record of a compressed batch, without its length prefix.
+        max_decompressed_message_bytes: i32 = "max.decompressed.message.bytes",
         /// Largest batch, with its 12 bytes of log overhead.
         max_message_bytes: i32 = "max.message.bytes",
         message_timestamp_after_max_ms: i64 = "message.timestamp.after.max.ms",
@@ -44,6 +46,10 @@ typed! {
         /// Empty unless the topic is a mirror.
         mirror_link: String = "mirror.link",
         preallocate: bool = "preallocate",
+        /// -1: as the local retention size.
+        remote_copy_lag_bytes: i64 = "remote.copy.lag.bytes",
+        /// -1: as the local retention time.
+        remote_copy_lag_ms: i64 = "remote.copy.lag.ms",
         remote_log_copy_disable: bool = "remote.log.copy.disable",
         remote_log_delete_on_disable: bool = "remote.log.delete.on.disable",
         remote_storage_enable: bool = "remote.storage.enable",
@@ -118,6 +124,38 @@ impl LogConfig {
     /// Largest size of a segment in bytes.
     pub fn segment_size(&self) -> i32 {
         self.internal_segment_bytes.unwrap_or(self.segment_bytes)
+    }
+
+    /// The local retention size with tiered storage; -1 is unlimited.
+    pub fn effective_local_retention_bytes(&self) -> i64 {
+        if self.local_retention_bytes == -2 {
+            self.retention_bytes
+        } else {
+            self.local_retention_bytes
+        }
+    }
+
+    /// The local retention time with tiered storage; -1 is unlimited.
+    pub fn effective_local_retention_ms(&self) -> i64 {
+        if self.local_retention_ms == -2 { self.retention_ms } else { self.local_retention_ms }
+    }
+
+    /// Checks that segments are copied to remote storage before local retention would delete them
+    /// (KIP-1241). `prefix` is that of the settings' names in the error.
+    ///
+    /// # Errors
+    /// A copy lag exceeds its local retention.
+    pub fn check_remote_copy_lag(&self, prefix: &str) -> Result<(), Error> {
+        let lags = [
+            ("bytes", self.remote_copy_lag_bytes, self.effective_local_retention_bytes()),
+            ("ms", self.remote_copy_lag_ms, self.effective_local_retention_ms()),
+        ];
+        let exceeded = lags.into_iter().find(|(_, lag, local)| *local >= 0 && lag > local);
+        let Some((unit, lag, local)) = exceeded else { return Ok(()) };
+        let reason = format!(
+            "Value must not exceed {prefix}local.retention.{unit} (effective value: {local})"
+        );
+        Err(Error::invalid(&format!("{prefix}remote.copy.lag.{unit}"), lag, reason))
     }
 }
 

@@ -26,7 +26,7 @@ const NAMING_TOPICS: [&str; 3] =
 
 /// The beginnings of Ottla's own topic and group settings that tenants may change. All others are
 /// closed to them, since a setting can make the node act with its own permissions.
-const OWN_AND_OPEN: [&str; 2] = ["errors.deadletterqueue.", "queue."];
+const OWN_AND_OPEN: [&str; 1] = ["queue."];
 
 /// The broker settings that tenants see, besides the defaults of topic and group settings.
 const SHOWN: [&str; 9] = [

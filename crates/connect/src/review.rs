@@ -67,6 +67,7 @@ const CLIENT: &[Compat] = &[
     Compat::harmless("*.buffer.bytes"),
     Compat::harmless("acks"),
     Compat::harmless("allow.auto.create.topics"),
+    Compat::harmless("buffer.memory.allocation.strategy"),
     Compat::harmless("check.crcs"),
     Compat::harmless("client.dns.lookup"),
     Compat::harmless("client.rack"),
@@ -75,8 +76,10 @@ const CLIENT: &[Compat] = &[
     Compat::harmless("enable.idempotence"),
     Compat::harmless("group.protocol"),
     Compat::harmless("max.in.flight.requests.per.connection"),
+    Compat::harmless("metadata.cluster.check.enable"),
     Compat::harmless("metric*"),
     Compat::harmless("partition.assignment.strategy"),
+    Compat::harmless("partitioner.rack.aware"),
     Compat::harmless("retries"),
 ];
 

@@ -62,6 +62,11 @@ const STATUS_FACTOR: Setting = Setting::short(
     "Replication factor; -1 uses the broker's default.",
 )
 .default("3");
+pub(crate) const INTERNAL_TOPIC_CREATION: Setting = Setting::boolean(
+    "internal.topics.automatic.creation.enable",
+    "Whether a distributed worker creates its config, offset and status topics.",
+)
+.default("true");
 const FLUSH_INTERVAL: Setting =
     Setting::long("offset.flush.interval.ms", "How often offsets are committed.")
         .default("60000")
@@ -130,6 +135,10 @@ pub struct Group {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InternalTopic {
     pub name: String,
+    /// The setting that has its name.
+    pub setting: &'static str,
+    /// Whether a worker creates it if it is missing.
+    pub is_created: bool,
     /// `None` is the broker's default.
     pub partitions: Option<i32>,
     pub replication_factor: Option<i16>,
@@ -246,6 +255,8 @@ fn topic(
     };
     Ok(InternalTopic {
         name: all.required(name)?.to_owned(),
+        setting: name.name,
+        is_created: all.boolean(&INTERNAL_TOPIC_CREATION)?,
         partitions,
         replication_factor: i16::try_from(all.integer(factor)?).ok().filter(|count| *count > 0),
         settings: further.collect(),

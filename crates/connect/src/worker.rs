@@ -75,7 +75,7 @@ impl Worker {
                     block_max: STORE_TIME_MAX,
                     delivery_timeout: STORE_TIME_MAX,
                     // The last statuses of a deleted tenant must not bring its topics back.
-                    may_create_topics: settings.tenancy.is_none(),
+                    may_create_topics: settings.tenancy.is_none() && group.configs.is_created,
                     ..client.producer().map_err(wrong)?
                 };
                 let cluster = Cluster::new(env, config);

@@ -103,6 +103,8 @@ served! {
             controller.controller_registration(request).await, on_cluster(ClusterAction);
         AssignReplicasToDirs =>
             controller.assign_replicas_to_dirs(request).await, on_cluster(ClusterAction);
+        UnregisterController =>
+            controller.unregister_controller(request).await, on_cluster(Alter);
     }
     by_quorum {
         Fetch => on_cluster(ClusterAction);

@@ -107,7 +107,7 @@ fn a_controller_registers_again_after_a_restart() {
             let image = node.metadata.image();
             let known = &image.cluster.controllers[&NODE_ID];
             assert_eq!(known.endpoints[0].port, 19093);
-            assert_eq!(known.features["metadata.version"].max, 30);
+            assert_eq!(known.features["metadata.version"].max, 33);
             incarnations.push(known.incarnation_id);
             node.stop().await;
         }

@@ -25,6 +25,8 @@ pub(crate) enum Takes {
     Texts,
     /// One of these numbers.
     OneOfIntegers(&'static [i32]),
+    /// One of these texts.
+    OneOfTexts(&'static [&'static str]),
 }
 
 /// Tells whether a flag is needed, and which flags exclude each other.
@@ -147,6 +149,7 @@ impl Argument {
             | Takes::Integer
             | Takes::Long
             | Takes::Double
+            | Takes::OneOfTexts(_)
             | Takes::OneOfIntegers(_) => format!(" {name}"),
         }
     }
@@ -171,6 +174,11 @@ impl Argument {
                     )))
                 }
             },
+            Takes::OneOfTexts(allowed) if !allowed.contains(&value) => Err(Refused(format!(
+                "argument {}: invalid choice: '{value}' (choose from {{{}}})",
+                self.shown(),
+                allowed.join(",")
+            ))),
             Takes::Short if value.parse::<i16>().is_err() => Err(number("Short")),
             Takes::Integer if value.parse::<i32>().is_err() => Err(number("Integer")),
             Takes::Long if value.parse::<i64>().is_err() => Err(number("Long")),

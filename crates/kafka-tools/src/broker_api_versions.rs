@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Error as ClientError;
+use client::Admin;
 use env::Env;
 use wire::ApiKey;
 use wire::messages::ApiVersionsResponse;
@@ -39,17 +39,27 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let mut brokers = admin.cluster().metadata(Some(&[])).await?.brokers;
     brokers.sort_by_key(|broker| broker.node_id);
     for broker in brokers {
-        let rack = broker.rack.as_deref().unwrap_or("null");
-        let (host, port, id) = (&broker.host, broker.port, broker.node_id);
-        let node = format!("{host}:{port} (id: {id} rack: {rack} isFenced: false)");
-        let versions: Result<ApiVersionsResponse, ClientError> =
-            async { Ok(admin.cluster().broker(id).await?.api_versions().clone()) }.await;
-        terminal.say(match versions {
-            Ok(versions) => format!("{node} -> (\n\t{}\n)", lines(&versions).join(",\n\t")),
-            Err(error) => format!("{node} -> ERROR: {}", shown(&error)),
-        })?;
+        let (address, rack) = ((&*broker.host, broker.port), broker.rack.as_deref());
+        terminal.say(describe_node(&admin, broker.node_id, address, rack).await)?;
     }
     Ok(())
+}
+
+/// Returns a node's address with its API versions, or with the reason why they are unknown.
+pub(crate) async fn describe_node(
+    admin: &Admin,
+    id: i32,
+    (host, port): (&str, i32),
+    rack: Option<&str>,
+) -> String {
+    let rack = rack.unwrap_or("null");
+    let node = format!("{host}:{port} (id: {id} rack: {rack} isFenced: false)");
+    match admin.cluster().broker(id).await {
+        Ok(connection) => {
+            format!("{node} -> (\n\t{}\n)", lines(connection.api_versions()).join(",\n\t"))
+        }
+        Err(error) => format!("{node} -> ERROR: {}", shown(&error)),
+    }
 }
 
 /// Returns a line for each API that the broker or this release knows.

@@ -1,11 +1,13 @@
-//! `kafka-cluster`: shows the id and the nodes of a cluster, and unregisters brokers.
+//! `kafka-cluster`: shows the id and the nodes of a cluster, and unregisters nodes.
 
 use client::{Admin, Error as ClientError};
 use env::Env;
+use wire::ErrorCode;
 
 use crate::arguments::{
     Argument, Arguments, Presence, Subcommand, Takes, one_of, optional, required,
 };
+use crate::broker_api_versions::describe_node;
 use crate::connect::admin_with;
 use crate::error::Error;
 use crate::options::{Given, Refusal};
@@ -55,6 +57,21 @@ pub(crate) const OPTIONS: Arguments = Arguments {
             ],
         },
         Subcommand {
+            name: "unregister-controller",
+            about: "Unregister a controller.",
+            arguments: &[
+                CONFIG,
+                COMMAND_CONFIG,
+                required(
+                    &["--id", "-i"],
+                    Takes::Integer,
+                    "The ID of the controller to unregister.",
+                ),
+                BOOTSTRAP_SERVER,
+                BOOTSTRAP_CONTROLLER,
+            ],
+        },
+        Subcommand {
             name: "list-endpoints",
             about: "List the nodes and their endpoints.",
             arguments: &[
@@ -64,6 +81,11 @@ pub(crate) const OPTIONS: Arguments = Arguments {
                 BOOTSTRAP_SERVER,
                 BOOTSTRAP_CONTROLLER,
             ],
+        },
+        Subcommand {
+            name: "api-versions",
+            about: "Show the API versions of the brokers or controllers.",
+            arguments: &[CONFIG, COMMAND_CONFIG, BOOTSTRAP_SERVER, BOOTSTRAP_CONTROLLER],
         },
     ],
     empty_asks_for_help: false,
@@ -100,9 +122,38 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
                 Err(error) => return Err(error.into()),
             }
         }
+        Some("unregister-controller") => {
+            let id = given.parsed::<i32>("id")?.unwrap_or_default();
+            let result = admin.unregister_controller(id).await;
+            if result.as_ref().is_err_and(is_unsupported) {
+                terminal.say(
+                    "The target cluster does not support the controller unregistration API.",
+                )?;
+            }
+            result?;
+            terminal.say(format!("Controller {id} is no longer registered."))?;
+        }
+        Some("api-versions") => {
+            let mut nodes = admin.describe_cluster(false).await?.brokers;
+            nodes.sort_by_key(|node| node.broker_id);
+            for node in nodes {
+                let address = (&*node.host, node.port);
+                let shown = describe_node(&admin, node.broker_id, address, node.rack.as_deref());
+                terminal.say(shown.await)?;
+            }
+        }
         _ => endpoints(&admin, given, terminal).await?,
     }
     Ok(())
+}
+
+/// Tells whether Java's client would throw an `UnsupportedVersionException`.
+pub(crate) fn is_unsupported(error: &ClientError) -> bool {
+    matches!(
+        error,
+        ClientError::Unsupported(_)
+            | ClientError::Refused { code: ErrorCode::UnsupportedVersion, .. }
+    )
 }
 
 async fn endpoints(admin: &Admin, given: &Given, terminal: &mut Terminal) -> Result<(), Error> {

@@ -67,6 +67,7 @@ fn by_flags(argument: &'static Argument) -> Arg {
         ArgumentTakes::Texts => arg.action(ArgAction::Append).num_args(1..),
         ArgumentTakes::Text
         | ArgumentTakes::OneOfIntegers(_)
+        | ArgumentTakes::OneOfTexts(_)
         | ArgumentTakes::Short
         | ArgumentTakes::Integer
         | ArgumentTakes::Long

@@ -20,11 +20,11 @@ use crate::terminal::Terminal;
 const FEATURE: Argument =
     optional(&["--feature"], Takes::Text, "A feature and its level: feature=level. Repeatable.");
 const METADATA: Argument =
-    optional(&["--metadata"], Takes::Text, "(DEPRECATED) The metadata.version, such as 4.3-IV0.");
+    optional(&["--metadata"], Takes::Text, "(DEPRECATED) The metadata.version, such as 4.4-IV2.");
 const RELEASE: Argument = optional(
     &["--release-version"],
     Takes::Text,
-    "Set all features to the levels of this release, such as 4.3-IV0.",
+    "Set all features to the levels of this release, such as 4.4-IV2.",
 );
 const DRY_RUN: Argument =
     optional(&["--dry-run"], Takes::Nothing, "Validate the change without applying it.");

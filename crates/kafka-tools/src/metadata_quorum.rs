@@ -2,14 +2,16 @@
 
 use client::{Admin, Quorum};
 use env::Env;
-use wire::Uuid;
 use wire::messages::describe_quorum_response::ReplicaState;
+use wire::{ErrorCode, Uuid};
 
 use crate::arguments::{
     Argument, Arguments, Presence, Subcommand, Takes, one_of, optional, required,
 };
+use crate::cluster::is_unsupported;
 use crate::connect::admin_with;
 use crate::error::Error;
+use crate::exception::message;
 use crate::options::{Given, Refusal};
 use crate::properties::Properties;
 use crate::table::tabbed;
@@ -75,6 +77,11 @@ pub(crate) const OPTIONS: Arguments = Arguments {
                     "The directory ID of the controller's metadata log.",
                 ),
                 DRY_RUN,
+                optional(
+                    &["--unregister"],
+                    Takes::Nothing,
+                    "Also unregister the controller after it is removed from the voters.",
+                ),
             ],
         },
     ],
@@ -91,7 +98,7 @@ fn refuse<T>(text: impl Into<String>) -> Result<T, Error> {
 pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Result<(), Error> {
     let path = given.one("command-config")?;
     if let Some(path) = path.filter(|path| !env.files().exists(path).unwrap_or(false)) {
-        return refuse(format!("Properties file {path} does not exists!"));
+        return refuse(format!("Properties file {path} does not exist."));
     }
     let properties = Properties::of(env.files(), path, &[])?;
     let has = |name| given.has(name);
@@ -355,12 +362,36 @@ async fn remove(
         };
         Error::Refused(format!("Failed to parse --controller-directory-id: {problem}"))
     })?;
-    let is_dry_run = given.has("dry-run");
-    if !is_dry_run {
-        let admin = admin_with(env, given, terminal, properties).await?;
-        admin.remove_voter(id, directory_id).await?;
+    let unregisters = given.has("unregister");
+    let controller = format!("KRaft controller {id} with directory id {directory_id}");
+    if given.has("dry-run") {
+        terminal.say(format!("DRY RUN of removing  {controller}"))?;
+        if unregisters {
+            terminal.say(format!("DRY RUN of unregistering KRaft controller {id}"))?;
+        }
+        return Ok(());
     }
-    let verb = if is_dry_run { "DRY RUN of removing " } else { "Removed " };
-    terminal.say(format!("{verb} KRaft controller {id} with directory id {directory_id}"))?;
+    let failed = |action: &str, error: &client::Error| {
+        Error::Refused(format!(
+            "Failed to {action} {id}: {}. To unregister the controller from the cluster, run \
+             `kafka-cluster.sh unregister-controller --id {id}`.",
+            message(error)
+        ))
+    };
+    let admin = admin_with(env, given, terminal, properties).await?;
+    admin.remove_voter(id, directory_id).await.map_err(|error| {
+        let is_no_voter =
+            matches!(error, client::Error::Refused { code: ErrorCode::VoterNotFound, .. });
+        match unregisters && (is_no_voter || is_unsupported(&error)) {
+            true => failed("remove KRaft voter", &error),
+            false => error.into(),
+        }
+    })?;
+    terminal.say(format!("Removed  {controller}"))?;
+    if unregisters {
+        let result = admin.unregister_controller(id).await;
+        result.map_err(|error| failed("unregister controller", &error))?;
+        terminal.say(format!("Unregistered KRaft controller {id}"))?;
+    }
     Ok(())
 }

@@ -52,6 +52,12 @@ pub(crate) const OPTIONS: Arguments = Arguments {
         optional(&["--verbose"], Takes::Nothing, "Print an event for every record."),
         optional(&["--enable-autocommit"], Takes::Nothing, "Enable automatic offset commits."),
         optional(
+            &["--close-timeout"],
+            Takes::Integer,
+            "The timeout in milliseconds for closing the consumer (default: 30000).",
+        )
+        .called("CLOSE-TIMEOUT-MS"),
+        optional(
             &["--reset-policy"],
             Takes::Text,
             "The offset reset policy: earliest (the default), latest or none.",
@@ -85,6 +91,7 @@ struct Settings {
     count: Option<usize>,
     is_verbose: bool,
     commits_itself: bool,
+    close_timeout: Duration,
     properties: Properties,
 }
 
@@ -122,12 +129,16 @@ fn settings(files: &env::Files, given: &Given, terminal: &mut Terminal) -> Resul
     }
     properties.set("enable.auto.commit", given.has("enable-autocommit"));
     properties.set("auto.offset.reset", given.one("reset-policy")?.unwrap_or("earliest"));
+    let close_timeout_ms = given.parsed::<i32>("close-timeout")?.unwrap_or(30_000);
+    let close_timeout_ms = u64::try_from(close_timeout_ms)
+        .map_err(|_| Error::Refused("The timeout cannot be negative.".to_owned()))?;
     let count = given.parsed::<i32>("max-messages")?.unwrap_or(-1);
     Ok(Settings {
         topic: Str::copy_from(given.one("topic")?.unwrap_or_default()),
         count: usize::try_from(count).ok(),
         is_verbose: given.has("verbose"),
         commits_itself: given.has("enable-autocommit"),
+        close_timeout: Duration::from_millis(close_timeout_ms),
         properties,
     })
 }
@@ -169,9 +180,12 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         run.tell("partitions_revoked", &partitions(&left))?;
     }
     let Run { consumer, terminal, .. } = run;
-    let closed = Box::pin(consumer.close()).await;
-    if let Err(error) = closed {
-        tracing::debug!("could not leave the group: {error}");
+    tokio::select! {
+        biased;
+        closed = Box::pin(consumer.close()) => if let Err(error) = closed {
+            tracing::debug!("could not leave the group: {error}");
+        },
+        () = env.sleep(settings.close_timeout) => tracing::debug!("leaving the group timed out"),
     }
     tell(env, terminal, "shutdown_complete", "")?;
     match ended {

@@ -1,9 +1,10 @@
 //! `kafka-verifiable-share-consumer`: reads a topic as a member of a share group and reports all
 //! events as JSON.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Admin, Cluster, ConfigChange, ConsumedRecord, ShareConsumer};
+use client::{AcknowledgeType, Admin, Cluster, ConfigChange, ConsumedRecord, ShareConsumer};
 use env::Env;
 use serde_json::Value;
 use wire::Str;
@@ -14,6 +15,7 @@ use crate::connect::{client_config, connect};
 use crate::error::{Error, exit_code_after};
 use crate::events::{event, object};
 use crate::exception::message;
+use crate::java::hash_order;
 use crate::options::{Given, Refusal};
 use crate::properties::Properties;
 use crate::terminal::Terminal;
@@ -40,6 +42,13 @@ pub(crate) const OPTIONS: Arguments = Arguments {
             "The acknowledgement mode: auto (the default), sync or async.",
         )
         .called("ACKNOWLEDGEMENT-MODE"),
+        optional(
+            &["--ack-pattern"],
+            Takes::Text,
+            "A comma-separated cycle of accept, release and reject. The record's offset modulo its \
+             length selects the acknowledgement.",
+        )
+        .called("ACK-PATTERN"),
         optional(
             &["--offset-reset-strategy"],
             Takes::Text,
@@ -69,6 +78,8 @@ struct Settings {
     is_verbose: bool,
     /// True if records are acknowledged before the next ones are fetched.
     commits: bool,
+    /// Empty if every record is accepted implicitly.
+    pattern: Vec<(&'static str, AcknowledgeType)>,
     reset: String,
     properties: Properties,
 }
@@ -95,9 +106,53 @@ fn settings(files: &env::Files, given: &Given) -> Result<Settings, Error> {
         count: usize::try_from(count).ok(),
         is_verbose: given.has("verbose"),
         commits: mode == "SYNC",
+        pattern: pattern(given, &mode)?,
         reset: given.one("offset-reset-strategy")?.unwrap_or_default().to_ascii_lowercase(),
         properties,
     })
+}
+
+fn pattern(given: &Given, mode: &str) -> Result<Vec<(&'static str, AcknowledgeType)>, Error> {
+    let text = given.one("ack-pattern")?.unwrap_or_default();
+    let step = |name: &str| match name.trim().to_ascii_uppercase().as_str() {
+        "ACCEPT" => Ok(("ACCEPT", AcknowledgeType::Accept)),
+        "RELEASE" => Ok(("RELEASE", AcknowledgeType::Release)),
+        "REJECT" => Ok(("REJECT", AcknowledgeType::Reject)),
+        "RENEW" => Err(Error::Refused(
+            "renew is not supported in --ack-pattern; use accept, release or reject".to_owned(),
+        )),
+        name => Err(Error::Refused(format!(
+            "No enum constant org.apache.kafka.clients.consumer.AcknowledgeType.{name}"
+        ))),
+    };
+    let pattern: Vec<_> = text.split_terminator(',').map(step).collect::<Result<_, _>>()?;
+    if !pattern.is_empty() && mode == "AUTO" {
+        return Err(OPTIONS.refused(
+            "--ack-pattern requires --acknowledgement-mode to be 'sync' or 'async', not 'auto'",
+        ));
+    }
+    Ok(pattern)
+}
+
+impl Settings {
+    fn acknowledgement(&self, offset: i64) -> Option<(&'static str, AcknowledgeType)> {
+        let at = usize::try_from(offset).ok()?.checked_rem(self.pattern.len())?;
+        self.pattern.get(at).copied()
+    }
+
+    /// Returns the field with the number of acknowledgements of each type, if there is a pattern.
+    fn type_counts(&self, offsets: &[i64]) -> String {
+        let mut counts = BTreeMap::<&str, u64>::new();
+        for (name, _) in offsets.iter().filter_map(|offset| self.acknowledgement(*offset)) {
+            *counts.entry(name).or_default() += 1;
+        }
+        if counts.is_empty() {
+            return String::new();
+        }
+        let counts = counts.into_iter().map(|(name, count)| (name, Value::from(count)));
+        let counts = hash_order(counts.collect(), |(name, _)| *name);
+        format!(",\"ackTypeCounts\":{}", object(&counts))
+    }
 }
 
 /// Runs the tool.
@@ -111,7 +166,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let config = consumer_config(&settings.properties)?;
     let asked_to_end = env.termination();
     let cluster = connect(env, client, terminal).await?;
-    let consumer = ShareConsumer::new(&cluster, config, true)?;
+    let consumer = ShareConsumer::new(&cluster, config, settings.pattern.is_empty())?;
     let mut run = Run { env, consumer, settings: &settings, terminal, acknowledged: 0 };
     let ended = tokio::select! {
         biased;
@@ -131,6 +186,9 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
             }
         },
     };
+    if ended.is_some() {
+        run.tell("shutdown_requested", &[])?;
+    }
     let closed = Box::pin(run.consumer.close()).await;
     if let Err(error) = closed {
         tracing::debug!("could not leave the group: {error}");
@@ -138,7 +196,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     run.tell_acknowledged()?;
     run.tell("shutdown_complete", &[])?;
     match ended {
-        None => Ok(()),
+        None => run.tell("shutdown_requested", &[]),
         Some(asked) => Err(Error::Ended(exit_code_after(asked?))),
     }
 }
@@ -167,6 +225,11 @@ impl Run<'_> {
             let records = self.consumer.poll(TIMEOUT).await?;
             self.tell_acknowledged()?;
             if !records.is_empty() {
+                for record in &records {
+                    if let Some((_, kind)) = self.settings.acknowledgement(record.offset) {
+                        self.consumer.acknowledge(record, kind);
+                    }
+                }
                 self.tell_of(&records)?;
                 if self.settings.commits {
                     Box::pin(self.consumer.commit()).await?;
@@ -240,7 +303,7 @@ impl Run<'_> {
             let more = match &acknowledged.result {
                 Ok(()) => {
                     self.acknowledged += count;
-                    ",\"success\":true".to_owned()
+                    format!(",\"success\":true{}", self.settings.type_counts(&acknowledged.offsets))
                 }
                 Err(error) => {
                     format!(",\"success\":false,\"error\":{}", Value::from(message(error)))

@@ -14,7 +14,8 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 pub const GROUP_VERSION: &str = "group.version";
 /// Eligible leader replicas (KIP-966).
 pub const ELIGIBLE_LEADER_REPLICAS_VERSION: &str = "eligible.leader.replicas.version";
-/// Share groups (KIP-932).
+/// Share groups (KIP-932). Apache Kafka needs level 2 for dead letter topics (KIP-1191); here they
+/// work from level 1.
 pub const SHARE_VERSION: &str = "share.version";
 /// Only in the registration of a broker, where it says that the broker obeys `encryption.key`. It is
 /// never finalized, and clients are not told of it.
@@ -73,7 +74,7 @@ const FEATURES: [Feature; 6] = [
     },
     Feature { name: GROUP_VERSION, levels: &[level(0, 7, 7), level(1, 22, 7)] },
     Feature { name: ELIGIBLE_LEADER_REPLICAS_VERSION, levels: &[level(0, 7, 7), level(1, 26, 23)] },
-    Feature { name: SHARE_VERSION, levels: &[level(0, 7, 7), level(1, 28, 7)] },
+    Feature { name: SHARE_VERSION, levels: &[level(0, 7, 7), level(1, 28, 7), level(2, 31, 7)] },
     Feature { name: STREAMS_VERSION, levels: &[level(0, 7, 7), level(1, 29, 7)] },
 ];
 
@@ -195,7 +196,7 @@ mod tests {
 
     #[test]
     fn kafka_semantics_224_levels_of_a_new_cluster() {
-        let levels = bootstrap_levels(MetadataVersion::LATEST).into_iter();
+        let levels = bootstrap_levels(MetadataVersion::INITIAL).into_iter();
         let expected = [
             (ELIGIBLE_LEADER_REPLICAS_VERSION, 1),
             (GROUP_VERSION, 1),
@@ -204,6 +205,7 @@ mod tests {
             (TRANSACTION_VERSION, 2),
         ];
         assert!(levels.eq(expected));
+        assert_eq!(bootstrap_levels(MetadataVersion::LATEST)[SHARE_VERSION], 2);
         assert!(bootstrap_levels(MetadataVersion::MINIMUM).is_empty());
     }
 

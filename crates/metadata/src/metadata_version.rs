@@ -10,7 +10,7 @@ use std::fmt;
 pub struct MetadataVersion(i16);
 
 /// Level, name, and whether records or their versions changed since the previous level.
-const LEVELS: [(i16, &str, bool); 25] = [
+const LEVELS: [(i16, &str, bool); 28] = [
     (7, "3.3-IV3", true),
     (8, "3.4-IV0", true),
     (9, "3.5-IV0", false),
@@ -36,16 +36,21 @@ const LEVELS: [(i16, &str, bool); 25] = [
     (29, "4.2-IV1", false),
     (30, "4.3-IV0", true),
     (31, "4.4-IV0", false),
+    (32, "4.4-IV1", true),
+    (33, "4.4-IV2", true),
+    (34, "4.5-IV0", false),
 ];
 
 impl MetadataVersion {
     pub const FEATURE_NAME: &'static str = "metadata.version";
     /// 3.3-IV3, the oldest level of a 4.x cluster.
     pub const MINIMUM: Self = Self(7);
-    /// 4.3-IV0, the newest level for production.
-    pub const LATEST: Self = Self(30);
-    /// 4.4-IV0, a level under test. Messages name it, but no release supports it.
-    pub const LATEST_TESTING: Self = Self(31);
+    /// 4.3-IV0, the level of a new cluster, which Apache Kafka 4.3 can then join or take over.
+    pub const INITIAL: Self = Self(30);
+    /// 4.4-IV2, the newest level for production.
+    pub const LATEST: Self = Self(33);
+    /// 4.5-IV0, a level under test. Messages name it, but no release supports it.
+    pub const LATEST_TESTING: Self = Self(34);
 
     const V3_4_IV0: Self = Self(8);
     const V3_5_IV2: Self = Self(11);
@@ -56,6 +61,8 @@ impl MetadataVersion {
     const V3_7_IV2: Self = Self(17);
     const V4_0_IV1: Self = Self(23);
     const V4_3_IV0: Self = Self(30);
+    const V4_4_IV1: Self = Self(32);
+    const V4_4_IV2: Self = Self(33);
 
     pub fn from_level(level: i16) -> Option<Self> {
         LEVELS.iter().find(|(known, ..)| *known == level).map(|(level, ..)| Self(*level))
@@ -118,6 +125,16 @@ impl MetadataVersion {
         self >= Self::V4_3_IV0
     }
 
+    /// Tells whether the host of a new ACL may be a CIDR range (4.4-IV1).
+    pub fn is_cidr_acl_supported(self) -> bool {
+        self >= Self::V4_4_IV1
+    }
+
+    /// Tells whether `UnregisterControllerRecord` may be written (4.4-IV2).
+    pub fn is_controller_unregistration_supported(self) -> bool {
+        self >= Self::V4_4_IV2
+    }
+
     /// Returns the version in which `RegisterBrokerRecord` is written.
     pub fn register_broker_record_version(self) -> i16 {
         match self {
@@ -158,13 +175,14 @@ mod tests {
 
     #[test]
     fn names_and_levels() {
-        assert_eq!(MetadataVersion::from_level(30), Some(MetadataVersion::LATEST));
+        assert_eq!(MetadataVersion::from_level(33), Some(MetadataVersion::LATEST));
         assert_eq!(MetadataVersion::from_level(6), None);
-        assert_eq!(MetadataVersion::from_name("4.3"), Some(MetadataVersion::LATEST));
+        assert_eq!(MetadataVersion::from_name("4.3"), Some(MetadataVersion::INITIAL));
+        assert_eq!(MetadataVersion::from_name("4.4"), Some(MetadataVersion::LATEST));
         assert_eq!(MetadataVersion::from_name("4.0"), MetadataVersion::from_level(25));
         assert_eq!(MetadataVersion::from_name("4.0-IV1"), MetadataVersion::from_level(23));
-        assert_eq!(MetadataVersion::from_name("4.4"), None);
-        assert_eq!(MetadataVersion::LATEST.to_string(), "4.3-IV0");
+        assert_eq!(MetadataVersion::from_name("4.5"), None);
+        assert_eq!(MetadataVersion::LATEST.to_string(), "4.4-IV2");
     }
 
     #[test]
@@ -173,6 +191,9 @@ mod tests {
         assert!(!level(30).did_metadata_change(level(30)));
         assert!(level(30).did_metadata_change(level(29)));
         assert!(!level(29).did_metadata_change(level(23)));
+        assert!(!level(31).did_metadata_change(level(30)));
+        assert!(level(32).did_metadata_change(level(31)));
+        assert!(level(33).did_metadata_change(level(32)));
         assert!(level(22).did_metadata_change(level(23)));
     }
 

@@ -106,7 +106,7 @@ pub(crate) fn feature(name: &str, feature_level: i16) -> MetadataRecord {
 }
 
 pub(crate) fn metadata_version() -> MetadataRecord {
-    feature(MetadataVersion::FEATURE_NAME, MetadataVersion::LATEST.level())
+    feature(MetadataVersion::FEATURE_NAME, MetadataVersion::INITIAL.level())
 }
 
 /// A source of random numbers that is the same in every run.

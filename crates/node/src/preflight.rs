@@ -34,7 +34,7 @@ pub(crate) async fn check(env: &Env, config: &ServerConfig) -> Result<(), StartE
 /// for the disk.
 pub(crate) fn read_bootstrap(files: &Files, dir: &Path) -> Result<Bootstrap, StartError> {
     let Some(records) = quorum_node::bootstrap::read(files, dir)? else {
-        return Ok(Bootstrap::latest());
+        return Ok(Bootstrap::initial());
     };
     let unusable = |reason: String| {
         StartError::Unsupported(format!(

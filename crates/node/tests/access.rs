@@ -516,6 +516,7 @@ async fn administration(world: &mut World) {
             ElectLeadersRequest,
             AlterPartitionReassignmentsRequest,
             UnregisterBrokerRequest,
+            UnregisterControllerRequest,
             UpdateFeaturesRequest,
             AddRaftVoterRequest,
             RemoveRaftVoterRequest,

@@ -1,8 +1,8 @@
 //! How clients find out which versions a listener speaks, on the simulated environment.
 
 use bytes::BytesMut;
-use wire::messages::ApiVersionsResponse;
-use wire::{ApiKey, ErrorCode, Reader};
+use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use wire::{ApiKey, ErrorCode, Reader, Str};
 
 use crate::support::*;
 
@@ -33,6 +33,41 @@ fn a_version_that_nobody_knows_is_answered_on_every_listener() {
                 assert_eq!(range.api_key, ApiKey::ApiVersions.code());
                 assert!(range.max_version >= 4);
             }
+        }
+    });
+}
+
+/// Returns the error code for a request that names the broker it is meant for.
+pub(crate) async fn ask_for(cluster: &client::Cluster, id: Option<&Str>, node_id: i32) -> i16 {
+    let request = ApiVersionsRequest {
+        client_software_name: "test".into(),
+        client_software_version: "1".into(),
+        cluster_id: id.cloned(),
+        node_id,
+        ..ApiVersionsRequest::default()
+    };
+    let broker = cluster.broker(1).await.expect("a connection");
+    broker.call(&request).await.expect("a response").error_code
+}
+
+/// KIP-1242.
+#[test]
+fn a_client_that_meant_another_broker_is_told_to_bootstrap_again() {
+    on_a_node(1, async |broker, user| {
+        let _node = start(&broker.start()).await;
+        let cluster = client(&user.start());
+        let described = client::Admin::new(&cluster).describe_cluster(false).await;
+        let (own, other) = (described.expect("an ID").cluster_id, Str::from("other"));
+        for (cluster_id, node_id, expected) in [
+            (None, -1, ErrorCode::None),
+            (Some(&own), 1, ErrorCode::None),
+            (Some(&own), 2, ErrorCode::RebootstrapRequired),
+            (Some(&other), 1, ErrorCode::RebootstrapRequired),
+            (Some(&own), -1, ErrorCode::InvalidRequest),
+            (None, 1, ErrorCode::InvalidRequest),
+        ] {
+            let code = ask_for(&cluster, cluster_id, node_id).await;
+            assert_eq!(code, expected.code(), "{cluster_id:?} {node_id}");
         }
     });
 }

@@ -24,7 +24,7 @@ use ottla::services::mcp::{self, McpArguments};
 use ottla::services::rest_proxy::{self, RestArguments};
 use ottla::services::schema_registry::{self, RegistryArguments};
 use ottla::services::sql::{self, SqlServerArguments};
-use ottla::services::{connect_worker, mirror_maker};
+use ottla::services::{connect_internal_topics, connect_worker, mirror_maker};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -103,6 +103,7 @@ fn all_tools() -> impl Iterator<Item = &'static str> {
     kafka_tools::tools()
         .chain([server_start::NAME, mirror_maker::NAME, sql_shell::TOOL_NAME])
         .chain(connect_worker::NAMES)
+        .chain([connect_internal_topics::NAME])
 }
 
 /// Runs a tool, if there is one of this name.
@@ -112,6 +113,9 @@ fn run_tool(name: &str, words: &[String]) -> Option<ExitCode> {
     }
     if connect_worker::NAMES.contains(&name) {
         return Some(connect_worker::run(name, words));
+    }
+    if name == connect_internal_topics::NAME {
+        return Some(connect_internal_topics::run(words));
     }
     if name == mirror_maker::NAME {
         return Some(mirror_maker::run(words));

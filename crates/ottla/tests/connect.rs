@@ -169,6 +169,37 @@ fn a_worker_by_itself_goes_on_where_it_was() {
 }
 
 #[test]
+fn without_automatic_creation_a_worker_needs_its_topics_created_first() {
+    let sim = Sim::new(2);
+    let (broker, node) = (sim.node("broker"), sim.node("one"));
+    sim.block_on(async {
+        let _broker = support::start_with(&broker.start(), BROKER).await;
+        let values = [
+            ("bootstrap.servers", "broker:9092"),
+            ("group.id", "workers"),
+            ("internal.topics.automatic.creation.enable", "false"),
+            ("config.storage.replication.factor", "1"),
+            ("offset.storage.replication.factor", "1"),
+            ("status.storage.replication.factor", "1"),
+        ];
+        let values = values.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let (env, settings) = (node.start(), WorkerSettings::new(values.into()).expect("valid"));
+        let open = || {
+            let catalogue = Catalogue::new(Vec::new(), &[]);
+            Worker::new(&env, format!("one:{PORT}"), settings.clone(), catalogue)
+        };
+        let error = open().await.err().expect("a missing topic").to_string();
+        assert!(error.contains("'connect-configs' specified via the 'config.storage.topic'"));
+        for is_new in [true, false] {
+            let topics = connect::create_internal_topics(&env, &settings).await.expect("created");
+            let names = ["connect-offsets", "connect-configs", "connect-status"];
+            assert_eq!(topics, names.map(|name| (name.to_owned(), is_new)));
+        }
+        assert!(open().await.is_ok());
+    });
+}
+
+#[test]
 fn workers_share_connectors_and_take_over() {
     let sim = Sim::new(2);
     let nodes = [sim.node("one"), sim.node("two")];

@@ -1,17 +1,20 @@
 //! `bootstrap.checkpoint`: the records the first active controller of a cluster starts from.
 //!
-//! Written into every log directory when it is formatted, in the format of a snapshot.
+//! Written into every log directory when it is formatted, in the format of a snapshot. Apache Kafka
+//! 4.4 reads this file too, but itself puts the records into the metadata log's first snapshot.
 
 use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
 use env::Files;
+use quorum::BOOTSTRAP_SNAPSHOT;
 use wire::Str;
 use wire::stored::metadata::{FeatureLevelRecord, MetadataRecord};
 
 use crate::error::Error;
-use crate::snapshot::{Head, SnapshotContents, encode};
+use crate::format::METADATA_LOG_DIR;
+use crate::snapshot::{Head, SnapshotContents, encode, file_name};
 
 /// Name of the file in each log directory.
 pub const BOOTSTRAP_FILE: &str = "bootstrap.checkpoint";
@@ -43,19 +46,27 @@ pub fn feature_records(features: &[(&str, i16)]) -> Result<Vec<Bytes>, wire::Enc
     features.iter().map(record).collect()
 }
 
-/// Reads the records of a log directory; `None` if it has no such file.
+/// Reads the records of a log directory; `None` if it has none. As in Apache Kafka 4.4, those in the
+/// first snapshot take precedence.
 ///
 /// # Errors
 /// The file cannot be read, or is not sound.
 pub fn read(files: &Files, log_dir: &Path) -> Result<Option<Vec<Bytes>>, Error> {
-    let path = log_dir.join(BOOTSTRAP_FILE);
-    let bytes = match files.read(&path) {
+    let snapshot = log_dir.join(METADATA_LOG_DIR).join(file_name(BOOTSTRAP_SNAPSHOT));
+    match read_file(files, &snapshot)? {
+        Some(records) if !records.is_empty() => Ok(Some(records)),
+        _ => read_file(files, &log_dir.join(BOOTSTRAP_FILE)),
+    }
+}
+
+fn read_file(files: &Files, path: &Path) -> Result<Option<Vec<Bytes>>, Error> {
+    let bytes = match files.read(path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(Error::io(&path)(error)),
+        Err(error) => return Err(Error::io(path)(error)),
     };
     let contents = SnapshotContents::decode(&bytes.into());
-    contents.map(|c| Some(c.records)).map_err(|error| Error::corrupt(&path, error))
+    contents.map(|c| Some(c.records)).map_err(|error| Error::corrupt(path, error))
 }
 
 /// Writes the file into a log directory.

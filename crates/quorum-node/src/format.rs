@@ -4,7 +4,8 @@
 //! What a new cluster needs beyond that is written here, the same that `kafka-storage format`
 //! writes: the bootstrap records into every directory, and the first voters into the metadata log.
 //! `bootstrap.checkpoint` of the metadata directory comes after its voters, and before those of
-//! the other directories: so its absence tells a directory that was not formatted to the end.
+//! the other directories: so its absence tells a directory that was not formatted to the end,
+//! unless Apache Kafka 4.4 has put the bootstrap records beside the voters.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -109,7 +110,9 @@ fn format_as(
     let metadata_dir = &options.metadata_log_dir;
     let mut formatted = Vec::new();
     let has_log = has_metadata_log(files, metadata_dir)?;
-    let is_formatted = has_log || exists(files, &metadata_dir.join(BOOTSTRAP_FILE))?;
+    let is_formatted = has_log
+        || exists(files, &metadata_dir.join(BOOTSTRAP_FILE))?
+        || bootstrap::read(files, metadata_dir)?.is_some();
     if !has_log {
         check_nothing_lost(files, options, is_formatted)?;
     }

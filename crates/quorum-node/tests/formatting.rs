@@ -61,6 +61,21 @@ fn every_directory_gets_the_features_of_a_fresh_cluster() {
     assert_eq!(format(&env, &options).unwrap(), Vec::<PathBuf>::new(), "nothing is left to do");
 }
 
+#[test]
+fn bootstrap_records_in_the_first_snapshot_are_kept_and_used() {
+    let env = Env::sim(1);
+    let (files, first) = (env.files(), Path::new(FIRST));
+    let mut options = options(&env, &[FIRST]);
+    let of_4_4 = bootstrap::feature_records(&[("metadata.version", 33)]).unwrap();
+    let own = std::mem::replace(&mut options.bootstrap_records, of_4_4.clone());
+    format(&env, &options).unwrap();
+    // This is how Apache Kafka 4.4 formats a directory.
+    files.rename(first.join(bootstrap::BOOTSTRAP_FILE), voters_file(FIRST)).unwrap();
+    options.bootstrap_records = own;
+    assert_eq!(format(&env, &options).unwrap(), Vec::<PathBuf>::new());
+    assert_eq!(bootstrap::read(files, first).unwrap(), Some(of_4_4));
+}
+
 fn voters_file(dir: &str) -> PathBuf {
     let name = quorum_node::snapshot::file_name(quorum_node::SnapshotId::new(0, 0));
     Path::new(dir).join(METADATA_LOG_DIR).join(name)

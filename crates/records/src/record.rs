@@ -126,6 +126,8 @@ pub(crate) struct RecordShape {
     pub(crate) key_size: i32,
     /// Negative for null.
     pub(crate) value_size: i32,
+    /// The size of the record without its length prefix.
+    pub(crate) body_size: i32,
 }
 
 /// The positions of a record's parts.
@@ -190,7 +192,7 @@ fn read_layout(cursor: &mut Cursor<'_>, base: &Base) -> Result<Layout, Malformed
         return Err(MalformedRecord("record size does not match the size of its fields"));
     }
     let timestamp = base.log_append_time.unwrap_or(timestamp);
-    let shape = RecordShape { offset, timestamp, key_size, value_size };
+    let shape = RecordShape { offset, timestamp, key_size, value_size, body_size };
     Ok(Layout { shape, key_at, value_at, headers_at, header_count })
 }
 

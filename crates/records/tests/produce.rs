@@ -19,6 +19,7 @@ fn rules() -> ProduceRules {
         timestamp_after_max_ms: HOUR,
         compression: None,
         max_decompressed_bytes: 1 << 24,
+        max_decompressed_record_bytes: i32::MAX,
     }
 }
 
@@ -153,6 +154,20 @@ fn kafka_semantics_6_count_and_offsets_agree() {
     assert!(is_misshapen(count(1, 2)), "fewer records than counted");
     let too_many = tamper(&tamper(&two, 23, &[0; 4]), 57, &1_i32.to_be_bytes());
     assert!(is_misshapen(validate(&too_many, &rules())), "more records than counted");
+}
+
+#[test]
+fn the_records_of_a_compressed_batch_have_a_size_limit() {
+    let limited = |limit| ProduceRules { max_decompressed_record_bytes: limit, ..rules() };
+    let batch = |compression: Compression| {
+        let mut builder = BatchBuilder::new(0).codec(compression);
+        builder.push(&record(NOW, None));
+        builder.build()
+    };
+    let rejected = invalid(validate(&batch(Compression::Gzip), &limited(10)));
+    assert_eq!(rejected, InvalidBatch::RecordSize { size: 11, limit: 10 });
+    assert!(validate(&batch(Compression::Gzip), &limited(11)).is_ok());
+    assert!(validate(&batch(Compression::None), &limited(10)).is_ok());
 }
 
 #[test]

@@ -42,6 +42,8 @@ pub struct TieredSettings {
     pub copies: bool,
     /// `local.retention.bytes` and `local.retention.ms`.
     pub local: Limits,
+    /// `remote.copy.lag.bytes` and `remote.copy.lag.ms`.
+    pub copy_lag: Limits,
 }
 
 /// What a broker sets for all of its topics.
@@ -83,6 +85,7 @@ impl TopicSettings {
                 max_decompressed_bytes: max_message_bytes
                     .saturating_mul(EXPANSION_MAX)
                     .max(64 << 20),
+                max_decompressed_record_bytes: config.max_decompressed_message_bytes,
             },
             min_insync_replicas: usize::try_from(config.min_insync_replicas).unwrap_or(1),
             throttled_leaders: config.leader_replication_throttled_replicas.clone(),
@@ -95,12 +98,16 @@ impl TopicSettings {
 }
 
 fn tiered_settings(config: &LogConfig) -> TieredSettings {
-    let or_total = |local, total| if local == -2 { total } else { local };
     let local = Limits {
-        bytes: or_total(config.local_retention_bytes, config.retention_bytes),
-        ms: or_total(config.local_retention_ms, config.retention_ms),
+        bytes: config.effective_local_retention_bytes(),
+        ms: config.effective_local_retention_ms(),
     };
-    TieredSettings { copies: !config.remote_log_copy_disable, local }
+    let or_local = |lag, local| if lag == -1 { local } else { lag };
+    let copy_lag = Limits {
+        bytes: or_local(config.remote_copy_lag_bytes, local.bytes),
+        ms: or_local(config.remote_copy_lag_ms, local.ms),
+    };
+    TieredSettings { copies: !config.remote_log_copy_disable, local, copy_lag }
 }
 
 fn log_settings(config: &LogConfig, broker: BrokerDefaults) -> LogSettings {

@@ -6,11 +6,30 @@ use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use wire::{ApiKey, ErrorCode, ErrorResponse, Str};
 
 use crate::context::RequestContext;
+use crate::tenant::Names;
 
 /// From this version on the client's name and version are in the request and checked.
 const NAMED_CLIENT: i16 = 3;
 /// Before this version, older Java clients fail on a supported feature that starts at 0.
 const ZERO_FEATURES: i16 = 4;
+/// The node ID of a request that does not say which node it is for.
+const NO_NODE: i32 = -1;
+
+/// Tells whether the client meant to connect to another broker (KIP-1242). The users of a tenant
+/// know the cluster by the tenant's cluster ID.
+pub fn is_misrouted(
+    context: &RequestContext,
+    request: &ApiVersionsRequest,
+    cluster_id: &Str,
+    node_id: i32,
+) -> bool {
+    let Some(expected) = &request.cluster_id else { return false };
+    let mut visible = cluster_id.clone();
+    if let Some(tenant) = context.access.tenant() {
+        Names::of_response(tenant).cluster_id(&mut visible);
+    }
+    *expected != visible || request.node_id != node_id
+}
 
 /// Answers with the APIs given, and with the features of the cluster. `kraft_version` is not in the
 /// image; 0 leaves it out.
@@ -22,7 +41,9 @@ pub fn api_versions(
     kraft_version: i16,
 ) -> ApiVersionsResponse {
     let named = [&request.client_software_name, &request.client_software_version];
-    if context.version >= NAMED_CLIENT && !named.into_iter().all(|text| is_software_word(text)) {
+    let is_misnamed =
+        context.version >= NAMED_CLIENT && !named.into_iter().all(|text| is_software_word(text));
+    if is_misnamed || request.cluster_id.is_some() != (request.node_id != NO_NODE) {
         return ApiVersionsResponse::of_error(ErrorCode::InvalidRequest);
     }
     let levels = image.features.levels().chain([(features::KRAFT_VERSION, kraft_version)]);

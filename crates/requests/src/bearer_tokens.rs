@@ -123,13 +123,30 @@ impl TokenSettings {
         let text = |name: &str, default: &str| get(name).unwrap_or(default).to_owned();
         let audience = get("sasl.oauthbearer.expected.audience").unwrap_or_default().split(',');
         let audience = audience.map(str::trim).filter(|name| !name.is_empty());
+        let allows_unverified = |claim: &str| {
+            let allowed = get(&format!("sasl.oauthbearer.allow.unverified.{claim}"));
+            allowed.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
+        };
         let rules = TokenRules {
             clock_skew_ms: number("sasl.oauthbearer.clock.skew.seconds").saturating_mul(1_000),
             expected_audience: audience.map(str::to_owned).collect(),
+            allow_unverified_audience: allows_unverified("audience"),
             expected_issuer: get("sasl.oauthbearer.expected.issuer").map(str::to_owned),
             scope_claim: text("sasl.oauthbearer.scope.claim.name", "scope"),
             sub_claim: text("sasl.oauthbearer.sub.claim.name", "sub"),
         };
+        let unset = [
+            ("audience", rules.expected_audience.is_empty()),
+            ("issuer", rules.expected_issuer.is_none()),
+        ];
+        for (claim, _) in unset.iter().filter(|(claim, unset)| *unset && !allows_unverified(claim))
+        {
+            tracing::warn!(
+                "{prefix}sasl.oauthbearer.expected.{claim} is not set, so tokens that were issued \
+                 for another service may be accepted, and Apache Kafka 4.4 would not start; set \
+                 it, or set sasl.oauthbearer.allow.unverified.{claim}=true"
+            );
+        }
         let millis =
             |name: &str| Duration::from_millis(u64::try_from(number(name)).unwrap_or(0).max(1));
         let location = Location::parse(url);

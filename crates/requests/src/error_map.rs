@@ -8,6 +8,7 @@ pub fn code(reason: Reason) -> ErrorCode {
     match reason {
         Reason::BrokerIdNotRegistered => ErrorCode::BrokerIdNotRegistered,
         Reason::ClusterAuthorizationFailed => ErrorCode::ClusterAuthorizationFailed,
+        Reason::ControllerIdNotRegistered => ErrorCode::ControllerIdNotRegistered,
         Reason::DelegationTokenExpired => ErrorCode::DelegationTokenExpired,
         Reason::DelegationTokenNotFound => ErrorCode::DelegationTokenNotFound,
         Reason::DelegationTokenOwnerMismatch => ErrorCode::DelegationTokenOwnerMismatch,

@@ -31,7 +31,7 @@ mod to_controller;
 mod token_keys;
 
 pub use access::{Access, AccessError, anyone, authorizer, each_item, on_cluster, on_own_cluster};
-pub use api_versions::{advertised, api_versions};
+pub use api_versions::{advertised, api_versions, is_misrouted};
 pub use audit_events::{AuditLog, AuditQueue, AuditRecord, HttpExchange};
 pub use bearer_tokens::{TokenSettingsError, token_setting};
 pub use bounds::{request_bytes_max, request_estimate};

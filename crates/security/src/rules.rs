@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use hashbrown::HashMap;
-use metadata::Acl;
+use metadata::{Acl, Cidr};
 use wire::Str;
 
 use crate::groups::Groups;
@@ -83,6 +83,7 @@ pub(crate) struct Rule {
 enum Host {
     Any,
     Address(IpAddr),
+    Range(Cidr),
     /// A text that is no address. No client comes from there.
     Nowhere,
 }
@@ -200,6 +201,7 @@ impl OfPattern {
     fn add(&mut self, acl: &Arc<Acl>) {
         let host = match &*acl.host {
             WILDCARD => Host::Any,
+            host if host.contains('/') => host.parse().map_or(Host::Nowhere, Host::Range),
             host => {
                 host.parse().map_or(Host::Nowhere, |ip: IpAddr| Host::Address(ip.to_canonical()))
             }
@@ -228,6 +230,7 @@ impl OfPattern {
         self.of_everybody.iter().chain(own).chain(possible).filter(|rule| match rule.host {
             Host::Any => true,
             Host::Address(address) => address == client.host,
+            Host::Range(range) => range.contains(client.host),
             Host::Nowhere => false,
         })
     }

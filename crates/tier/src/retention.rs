@@ -92,3 +92,14 @@ pub fn local(
         roll: due == segments.len() && count == closed.len() && active.size > 0,
     }
 }
+
+/// Tells whether the first of `segments` has reached `remote.copy.lag.ms` or
+/// `remote.copy.lag.bytes` (KIP-1241). The others are the newer local segments. A timestamp in the
+/// future does not delay the copy, because the segment could stay local for ever.
+pub fn is_copy_due(segments: &[Span], lag: Limits, now_ms: i64) -> bool {
+    let Some((segment, newer)) = segments.split_first() else { return false };
+    let age_ms = now_ms.saturating_sub(segment.timestamp_ms);
+    let newer_bytes: u64 = newer.iter().map(|span| span.size).sum();
+    lag.ms >= 0 && !(0..lag.ms).contains(&age_ms)
+        || u64::try_from(lag.bytes).is_ok_and(|bytes| newer_bytes >= bytes)
+}

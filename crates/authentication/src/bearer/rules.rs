@@ -14,6 +14,8 @@ pub struct TokenRules {
     pub clock_skew_ms: i64,
     /// `expected.audience`: a token is for one of them.
     pub expected_audience: Vec<String>,
+    /// `allow.unverified.audience`, which applies only without an expected audience.
+    pub allow_unverified_audience: bool,
     /// `expected.issuer`
     pub expected_issuer: Option<String>,
     /// `scope.claim.name`
@@ -78,6 +80,9 @@ impl TokenRules {
     fn check_addresses(&self, token: &Jwt<'_>) -> Result<(), NotValid> {
         if self.expected_issuer.is_some() && token.text("iss")? != self.expected_issuer.as_deref() {
             return Err(bad("the token issuer does not match sasl.oauthbearer.expected.issuer"));
+        }
+        if self.expected_audience.is_empty() && self.allow_unverified_audience {
+            return Ok(());
         }
         let audience = token.texts("aud")?;
         let is_expected = |name: &&str| self.expected_audience.iter().any(|known| known == name);
@@ -170,6 +175,7 @@ mod tests {
         TokenRules {
             clock_skew_ms: 30_000,
             expected_audience: vec!["kafka".to_owned()],
+            allow_unverified_audience: false,
             expected_issuer: Some("me".to_owned()),
             scope_claim: "scope".to_owned(),
             sub_claim: "sub".to_owned(),
@@ -212,6 +218,20 @@ mod tests {
             claims[claim] = value;
             assert!(matches!(check(&claims), Err(NotValid::Bad(_))), "{claims}");
         }
+    }
+
+    #[test]
+    fn any_audience_is_accepted_only_if_that_is_allowed_and_none_is_expected() {
+        let provider = Provider::new();
+        let claims = json!({"sub": "ada", "aud": "others", "iss": "me", "iat": 990, "exp": 1_060});
+        let token = provider.sign(json!({"alg": "ES256", "kid": "1"}), &claims);
+        let is_accepted = |expected_audience, allow_unverified_audience| {
+            let rules = TokenRules { expected_audience, allow_unverified_audience, ..rules() };
+            rules.check(&token, &provider.keys(), NOW).is_ok()
+        };
+        assert!(is_accepted(Vec::new(), true));
+        assert!(!is_accepted(Vec::new(), false));
+        assert!(!is_accepted(vec!["kafka".to_owned()], true));
     }
 
     #[test]

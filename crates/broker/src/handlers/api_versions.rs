@@ -1,8 +1,8 @@
 //! ApiVersions: what this broker understands (kafka-apis 17–25).
 
 use requests::advertised;
-use wire::ApiKey;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use wire::{ApiKey, ErrorCode, ErrorResponse};
 
 use crate::dispatch::SERVED;
 use crate::request::Request;
@@ -20,6 +20,19 @@ pub(crate) async fn handle(request: Request, message: ApiVersionsRequest) -> Api
     let kraft_version = (request.broker.kraft_version.0)();
     let image = &request.image;
     let response = requests::api_versions(&request, &message, served, image, kraft_version);
+    // Before SASL authentication the tenant is unknown, and so is its cluster ID. As with Apache
+    // Kafka, the check applies to the request that Java clients send afterwards.
+    if response.error_code == 0
+        && request.is_authenticated()
+        && requests::is_misrouted(
+            &request,
+            &message,
+            &request.broker.cluster_id,
+            request.broker.node_id,
+        )
+    {
+        return ApiVersionsResponse::of_error(ErrorCode::RebootstrapRequired);
+    }
     if response.error_code == 0 && !message.client_software_name.is_empty() {
         let (name, version) = (&message.client_software_name, &message.client_software_version);
         request.session().set_software(name, version);

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use client::Error as ClientError;
 use kafka_tools::error::Error;
+use metadata::Cidr;
 use security::{Decision, Principal, Role};
 use wire::{ErrorCode, Str};
 
@@ -111,12 +112,20 @@ fn answers(
     if usual.is_allowed() {
         rows.push(row("*", &usual));
     }
-    let hosts: BTreeSet<IpAddr> =
-        rights.acls.iter().filter_map(|acl| acl.host.parse().ok()).collect();
+    let hosts: BTreeSet<&str> = rights.acls.iter().map(|acl| acl.host.as_str()).collect();
+    let ranges: Vec<Cidr> = hosts.iter().filter_map(|host| host.parse().ok()).collect();
     for host in hosts {
-        let decision = rights.decide((principal, &groups), operation, resource, host);
-        if decision.is_allowed() != usual.is_allowed() {
-            rows.push(row(&host.to_string(), &decision));
+        let range = || host.parse().ok().map(Cidr::address);
+        let Some(address) = host.parse::<IpAddr>().ok().or_else(range) else { continue };
+        let decision = rights.decide((principal, &groups), operation, resource, address);
+        // Within a range that has a row, the usual decision is an exception too.
+        let differs = |address| {
+            rights.decide((principal, &groups), operation, resource, address).is_allowed()
+                != usual.is_allowed()
+        };
+        let in_listed_range = |range: &Cidr| range.contains(address) && differs(range.address());
+        if differs(address) || ranges.iter().any(in_listed_range) {
+            rows.push(row(host, &decision));
         }
     }
     rows

@@ -1,6 +1,9 @@
 //! The nodes of a cluster.
 
-use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest};
+use wire::messages::{
+    DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest,
+    UnregisterControllerRequest,
+};
 
 use super::Admin;
 use crate::CallFuture;
@@ -41,6 +44,18 @@ impl Admin {
         Box::pin(async move {
             let request =
                 UnregisterBrokerRequest { broker_id, ..UnregisterBrokerRequest::default() };
+            let response = self.cluster.call_control(&request).await?;
+            check(response.error_code, response.error_message.as_deref())
+        })
+    }
+
+    /// Removes the registration of a controller that will not return.
+    ///
+    /// # Errors
+    /// The server rejects the request.
+    pub fn unregister_controller(&self, controller_id: i32) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let request = UnregisterControllerRequest { controller_id, ..Default::default() };
             let response = self.cluster.call_control(&request).await?;
             check(response.error_code, response.error_message.as_deref())
         })

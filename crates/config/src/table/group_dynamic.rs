@@ -21,10 +21,9 @@ pub(super) const ROWS: &[Setting] = &[
         .synonyms(&[same_as("group.consumer.session.timeout.ms")])
         .doc("Session timeout of the consumer group's members."),
     boolean("errors.deadletterqueue.copy.record.enable", false)
-        .own()
         .works()
         .doc("Copy the key, value and headers of a record into its dead letter."),
-    string("errors.deadletterqueue.topic.name", "").own().works().doc(
+    string("errors.deadletterqueue.topic.name", "").works().doc(
         "Dead letter topic of the share group, for records that are rejected, expire, or reach \
          the delivery limit. It needs `errors.deadletterqueue.group.enable`. If empty, such \
          records are dropped.",

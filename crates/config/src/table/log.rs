@@ -175,6 +175,13 @@ pub(super) const ROWS: &[Setting] = &[
     boolean("log.preallocate", false)
         .cluster_wide()
         .doc("Default of `preallocate`: preallocate segment files at their full size."),
+    long("log.remote.copy.lag.bytes", -1).at_least(-1).cluster_wide().works().doc(
+        "Default of `remote.copy.lag.bytes`: the newer bytes that must follow a segment before it \
+         is copied to remote storage.",
+    ),
+    long("log.remote.copy.lag.ms", 0).at_least(-1).cluster_wide().works().doc(
+        "Default of `remote.copy.lag.ms`: the age at which a segment is copied to remote storage.",
+    ),
     long("log.retention.bytes", -1)
         .high()
         .cluster_wide()
@@ -236,6 +243,11 @@ pub(super) const ROWS: &[Setting] = &[
         "IDs (`directory.id` in `meta.properties`) of permanently lost log directories. Their \
          partitions are recreated empty; otherwise they stay offline until the directory returns.",
     ),
+    int("max.decompressed.message.bytes", 2_147_483_639)
+        .between(1, 2_147_483_639)
+        .cluster_wide()
+        .works()
+        .doc("Default of the topic setting: maximum decompressed size of one produced record."),
     int("message.max.bytes", 1_048_588)
         .at_least(0)
         .high()

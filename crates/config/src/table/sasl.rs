@@ -87,6 +87,12 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .per_broker()
         .doc("SASL mechanism for inter-broker traffic; must be in `sasl.enabled.mechanisms`."),
+    boolean("sasl.oauthbearer.allow.unverified.audience", false).works().doc(
+        "Without `sasl.oauthbearer.expected.audience`, accept tokens for any audience.",
+    ),
+    boolean("sasl.oauthbearer.allow.unverified.issuer", false).works().doc(
+        "Without `sasl.oauthbearer.expected.issuer`, accept tokens of any issuer without a warning.",
+    ),
     string("sasl.oauthbearer.assertion.algorithm", "RS256")
         .valid(Valid::OneOfAnyCase(&["ES256", "RS256"]))
         .doc("Signing algorithm of JWT assertions."),
@@ -129,7 +135,7 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .items(Items::ANY)
         .high()
-        .doc("Accepted token audiences; if empty, the audience is not checked."),
+        .doc("Accepted token audiences; if empty, only tokens without an audience are accepted."),
     string("sasl.oauthbearer.expected.issuer", "")
         .works()
         .null()

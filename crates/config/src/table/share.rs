@@ -7,12 +7,10 @@ use crate::valid::Items;
 pub(super) const ROWS: &[Setting] = &[
     boolean("errors.deadletterqueue.auto.create.topics.enable", false)
         .cluster_wide()
-        .own()
         .works()
         .doc("Create the dead letter topic of a share group if it does not exist."),
     string("errors.deadletterqueue.topic.name.prefix", "dlq.")
         .cluster_wide()
-        .own()
         .works()
         .doc("Required prefix of the names of dead letter topics. If empty, any name is allowed."),
     int("group.share.assignment.interval.ms", 1000)
@@ -27,6 +25,13 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .between(2, 10)
         .doc("Default maximum number of delivery attempts per record."),
+    string(
+        "group.share.dlq.manager.class.name",
+        "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager",
+    )
+    .internal()
+    .never()
+    .doc("Class that writes dead letters. Java classes are not loaded."),
     int("group.share.heartbeat.interval.ms", 5000)
         .at_least(1)
         .works()

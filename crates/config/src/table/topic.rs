@@ -64,7 +64,6 @@ pub(super) const ROWS: &[Setting] = &[
          only be set when the topic is created. If empty, they are not encrypted.",
     ),
     boolean("errors.deadletterqueue.group.enable", false)
-        .own()
         .works()
         .doc("Allow share groups to use this topic as their dead letter topic."),
     long("file.delete.delay.ms", 60_000)
@@ -121,6 +120,11 @@ pub(super) const ROWS: &[Setting] = &[
         .synonyms(&[same_as("log.cleaner.max.compaction.lag.ms")])
         .works()
         .doc("Maximum time a record stays uncompacted."),
+    int("max.decompressed.message.bytes", 2_147_483_639)
+        .between(1, 2_147_483_639)
+        .synonyms(&[same_as("max.decompressed.message.bytes")])
+        .works()
+        .doc("Maximum decompressed size of one record in a compressed batch that is produced."),
     int("max.message.bytes", 1_048_588)
         .at_least(0)
         .synonyms(&[same_as("message.max.bytes")])
@@ -172,6 +176,22 @@ pub(super) const ROWS: &[Setting] = &[
     boolean("preallocate", false)
         .synonyms(&[same_as("log.preallocate")])
         .doc("Preallocate segment files at their full size."),
+    long("remote.copy.lag.bytes", -1)
+        .at_least(-1)
+        .synonyms(&[same_as("log.remote.copy.lag.bytes")])
+        .works()
+        .doc(
+            "Copy a segment to remote storage once this many newer bytes follow it, or after \
+             `remote.copy.lag.ms`. 0 copies at once; -1 uses `local.retention.bytes`.",
+        ),
+    long("remote.copy.lag.ms", 0)
+        .at_least(-1)
+        .synonyms(&[same_as("log.remote.copy.lag.ms")])
+        .works()
+        .doc(
+            "Copy a segment to remote storage once its newest record is this old, or after \
+             `remote.copy.lag.bytes`. 0 copies at once; -1 uses `local.retention.ms`.",
+        ),
     boolean("remote.log.copy.disable", false)
         .works()
         .doc("Stop copying segments to remote storage; existing remote data stays readable."),

@@ -21,7 +21,7 @@ use crate::validate::{definitions, sections};
 type Answer = Result<Response, ApiError>;
 
 /// The release of Apache Kafka whose interface this is.
-const KAFKA: &str = "4.3.1";
+const KAFKA: &str = "4.4.0";
 /// How many characters of a value a test shows.
 const SHOWN_MAX: usize = 10_000;
 

@@ -12,7 +12,7 @@ pub(crate) use configs::{ConfigState, ConfigStore, Restart, Target};
 pub(crate) use log::{Apply, Entry, Log};
 pub(crate) use offsets::OffsetStore;
 pub(crate) use statuses::{State, Status, StatusStore};
-pub(crate) use topic::Producers;
+pub(crate) use topic::{Producers, create as create_topic};
 
 use serde::{Deserialize, Serialize};
 

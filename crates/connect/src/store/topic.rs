@@ -13,7 +13,7 @@ use wire::Str;
 
 use super::log::{Apply, Entry};
 use crate::error::ApiError;
-use crate::settings::InternalTopic;
+use crate::settings::{INTERNAL_TOPIC_CREATION, InternalTopic};
 
 /// How long reading what is stored already may take.
 const CATCH_UP_MAX: Duration = Duration::from_secs(60);
@@ -56,7 +56,16 @@ impl TopicLog {
         apply: Arc<Apply>,
     ) -> Result<Self, ApiError> {
         let (spec, topic) = (topic, StateTopic::new(cluster, Str::copy_from(&topic.name)));
-        create(&topic, spec).await?;
+        if spec.is_created {
+            create(&topic, spec).await?;
+        } else if !topic.exists().await? {
+            return Err(ApiError::internal(format!(
+                "Topic '{}' specified via the '{}' property is missing. The config '{}' is set to \
+                 'false', so automatic creation of internal topics is disabled. Either enable \
+                 automatic creation or create the topics manually.",
+                spec.name, spec.setting, INTERNAL_TOPIC_CREATION.name
+            )));
+        }
         let follow = Follow {
             task: "connect topic",
             partitions: partitions(&topic).await?,
@@ -166,9 +175,10 @@ async fn partitions(topic: &StateTopic) -> Result<Vec<i32>, client::Error> {
     Ok(partitions.iter().map(|partition| partition.partition_index).collect())
 }
 
-async fn create(topic: &StateTopic, spec: &InternalTopic) -> Result<(), ApiError> {
+/// Returns whether the topic was missing.
+pub(crate) async fn create(topic: &StateTopic, spec: &InternalTopic) -> Result<bool, ApiError> {
     if topic.exists().await? {
-        return Ok(());
+        return Ok(false);
     }
     let mut configs = vec![(Str::from("cleanup.policy"), Str::from("compact"))];
     for (name, value) in &spec.settings {
@@ -178,8 +188,9 @@ async fn create(topic: &StateTopic, spec: &InternalTopic) -> Result<(), ApiError
     let new = NewTopic { partitions, replication_factor, configs, ..NewTopic::default() };
     let name = topic.name();
     let failed = |error| ApiError::internal(format!("cannot create topic {name}: {error}"));
-    if topic.create(new).await.map_err(failed)? {
+    let is_created = topic.create(new).await.map_err(failed)?;
+    if is_created {
         tracing::info!("created topic {name}");
     }
-    Ok(())
+    Ok(is_created)
 }

@@ -215,6 +215,7 @@ impl Provider {
         let rules = TokenRules {
             clock_skew_ms: CLOCK_SKEW_MS,
             expected_audience: vec![self.settings.client_id.clone()],
+            allow_unverified_audience: false,
             expected_issuer: Some(self.settings.issuer.clone()),
             scope_claim: "scope".to_owned(),
             sub_claim: "sub".to_owned(),

@@ -26,4 +26,5 @@ mod list_partition_reassignments;
 mod push_owner;
 mod queue_rights;
 mod unregister_broker;
+mod unregister_controller;
 mod update_features;

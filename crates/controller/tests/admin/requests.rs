@@ -319,7 +319,7 @@ fn leaders() -> Vec<Step> {
 fn cluster() -> Vec<Step> {
     vec![
         step("unknown feature", 2, features(&[("nonsense", 1, 1)], false)),
-        step("metadata.version too high", 2, features(&[("metadata.version", 31, 1)], false)),
+        step("metadata.version too high", 2, features(&[("metadata.version", 34, 1)], false)),
         step("metadata.version too low", 2, features(&[("metadata.version", 6, 2)], false)),
         step("metadata.version negative", 2, features(&[("metadata.version", -1, 1)], false)),
         step("metadata.version down", 2, features(&[("metadata.version", 29, 1)], false)),

@@ -70,7 +70,7 @@ fn server_config(settings: &[(&str, &str)]) -> ServerConfig {
 impl Node {
     /// Opens the directory, formats it if it is new, and starts a node that is alone.
     pub(crate) async fn start(env: &Env, dir: &Path, settings: &[(&str, &str)]) -> Self {
-        Self::start_from(env, dir, settings, Bootstrap::latest()).await
+        Self::start_from(env, dir, settings, Bootstrap::initial()).await
     }
 
     /// The same with the features of `first` if the directory is new.

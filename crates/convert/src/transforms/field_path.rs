@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use connector::{Data, Schema, Setting, SettingError, Settings, Value};
+use connector::{Data, Field, Schema, Setting, SettingError, Settings, Value};
 
 /// `field.syntax.version`
 pub(super) const SYNTAX: Setting = Setting::string(
@@ -20,7 +20,15 @@ pub struct FieldPath(Vec<String>);
 impl FieldPath {
     /// Reads the path that the setting `field` has, in the syntax that the settings say.
     pub(super) fn of(settings: &Settings, field: &Setting) -> Result<Self, SettingError> {
-        let text = settings.required(field)?;
+        Self::with_syntax(settings, field, settings.required(field)?)
+    }
+
+    /// Reads `text`, which is one of the paths in the setting `field`.
+    pub(super) fn with_syntax(
+        settings: &Settings,
+        field: &Setting,
+        text: &str,
+    ) -> Result<Self, SettingError> {
         if settings.required(&SYNTAX)?.eq_ignore_ascii_case("V1") {
             return Ok(FieldPath(vec![text.to_owned()]));
         }
@@ -50,6 +58,13 @@ impl FieldPath {
                 None => return Ok(FieldPath(steps)),
             }
         }
+    }
+
+    /// Returns the field of a schema.
+    pub(super) fn field<'a>(&self, schema: &'a Schema) -> Option<&'a Field> {
+        let (last, outer) = self.0.split_last()?;
+        let step = |schema: &'a Schema, name: &String| Some(&*schema.field(name)?.1.schema);
+        Some(outer.iter().try_fold(schema, step)?.field(last)?.1)
     }
 
     /// Returns the field's value, and its schema if the data has one; `None` if there is no such

@@ -41,7 +41,7 @@ pub(super) const HOIST_FIELD: TransformPlugin = TransformPlugin {
 pub(super) const VALUE_TO_KEY: TransformPlugin = TransformPlugin {
     class: "org.apache.kafka.connect.transforms.ValueToKey",
     has_parts: false,
-    settings: &[FIELDS, REPLACE_NULL],
+    settings: &[FIELDS, SYNTAX, REPLACE_NULL],
     compat: &[],
     make: value_to_key,
 };
@@ -126,14 +126,17 @@ impl Transform for HoistField {
 }
 
 struct ValueToKey {
-    fields: Vec<String>,
+    /// The names in the key, and the paths that they stand for.
+    fields: Vec<(String, FieldPath)>,
     replace_null: bool,
     schemas: SchemaCache,
 }
 
 fn value_to_key(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError> {
+    let field =
+        |name: &str| Ok((name.to_owned(), FieldPath::with_syntax(settings, &FIELDS, name)?));
     Ok(Box::new(ValueToKey {
-        fields: settings.list(&FIELDS)?.into_iter().map(str::to_owned).collect(),
+        fields: settings.list(&FIELDS)?.into_iter().map(field).collect::<Result<_, _>>()?,
         replace_null: settings.boolean(&REPLACE_NULL)?,
         schemas: SchemaCache::default(),
     }))
@@ -149,25 +152,26 @@ impl Transform for ValueToKey {
         let purpose = "[copying fields from value to key]";
         record.key = match (&value.schema, &value.value) {
             (None, Value::Map(_)) => {
-                let fields = self.fields.iter().map(|name| {
-                    let found = value.field(name).map_or(Value::Null, |(value, _)| value.clone());
+                let fields = self.fields.iter().map(|(name, path)| {
+                    let found = path.find(value).map_or(Value::Null, |found| found.value);
                     (Value::text(name.as_str()), found)
                 });
                 Data::plain(Value::Map(fields.collect()))
             }
-            (Some(schema), Value::Struct(values)) => {
+            (Some(schema), Value::Struct(_)) => {
                 let names = &self.fields;
                 let missing = |name: &str| TransformError(format!("Field does not exist: {name}"));
                 let key = self.schemas.get(schema, |schema| {
-                    let fields = names
-                        .iter()
-                        .map(|name| Ok(schema.field(name).ok_or_else(|| missing(name))?.1.clone()));
+                    let fields = names.iter().map(|(name, path)| {
+                        let field = path.field(schema).ok_or_else(|| missing(name))?;
+                        Ok(Field { name: name.as_str().into(), ..field.clone() })
+                    });
                     Ok(Schema::new(Kind::Struct(fields.collect::<Result<_, TransformError>>()?)))
                 })?;
-                let fields = names.iter().map(|name| {
-                    let (at, field) = schema.field(name).ok_or_else(|| missing(name))?;
-                    let value = values.get(at).cloned().unwrap_or(Value::Null);
-                    Ok(or_default(field, value, self.replace_null))
+                let fields = names.iter().map(|(name, path)| {
+                    let field = path.field(schema).ok_or_else(|| missing(name))?;
+                    let found = path.find(value).map_or(Value::Null, |found| found.value);
+                    Ok(or_default(field, found, self.replace_null))
                 });
                 Data::new(key, Value::Struct(fields.collect::<Result<_, TransformError>>()?))
             }

@@ -181,6 +181,11 @@ fn times_change_their_form() {
 fn keys_headers_and_topics_change() {
     let key = apply("ValueToKey", &[("fields", "name,id")], with_schema()).expect("they exist").key;
     assert_eq!(java_text(&key), "Struct{name=a,id=1}");
+    let nested = [("fields", "place.city,id"), ("field.syntax.version", "V2")];
+    let key = apply("ValueToKey", &nested, with_schema()).expect("they exist").key;
+    assert_eq!(java_text(&key), "Struct{place.city=b,id=1}");
+    let key = apply("ValueToKey", &nested, without_schema()).expect("they exist").key;
+    assert_eq!(java_text(&key), "{place.city=b, id=1}");
     let moved = [("fields", "id"), ("headers", "no"), ("operation", "move")];
     let moved = apply("HeaderFrom$Value", &moved, without_schema()).expect("it exists");
     assert_eq!(java_text(&moved.value), "{name=a, place={city=b}}");

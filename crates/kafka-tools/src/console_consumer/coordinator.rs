@@ -7,6 +7,7 @@ use wire::shape::{Pair, key_json};
 use wire::stored::{group, share, txn};
 
 use crate::error::Error;
+use crate::transactions::with_status_name;
 
 /// The kind of records to show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +58,7 @@ pub(super) fn show(shown: Shown, record: &ConsumedRecord, out: &mut Vec<u8>) -> 
         None => "null".to_owned(),
         Some(value) => {
             let (version, data) = pair.value_json(value).map_err(unreadable)?;
+            let data = if shown == Shown::Transactions { with_status_name(data) } else { data };
             format!("{{\"version\":{version},\"data\":{data}}}")
         }
     };

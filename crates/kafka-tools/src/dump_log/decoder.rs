@@ -11,6 +11,7 @@ use wire::{Bytes, DecodeError, Reader};
 
 use super::{Error, remote};
 use crate::options::Given;
+use crate::transactions::with_status_name;
 
 /// The format of keys and values.
 #[derive(Debug, Clone, Copy)]
@@ -155,6 +156,9 @@ fn coordinator(
     let (version, mut data) = pair.value_json(value).map_err(of_value)?;
     if std::ptr::eq(table, group::SHAPES) && kind == GROUP_METADATA {
         data = with_members(data, value).map_err(of_value)?;
+    }
+    if std::ptr::eq(table, txn::SHAPES) {
+        data = with_status_name(data);
     }
     Ok((Some(key), Some(format!("{{\"version\":\"{version}\",\"data\":{data}}}"))))
 }

@@ -1,5 +1,6 @@
 //! The command line of `kafka-producer-perf-test`, and the resulting settings.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -93,6 +94,24 @@ pub(crate) const OPTIONS: Arguments = Arguments {
             "Milliseconds between reports (default: 5000).",
         )
         .called("INTERVAL-MS"),
+        optional(
+            &["--record-key-range"],
+            Takes::Integer,
+            "The number of different keys, which are the integers from 0.",
+        )
+        .called("KEY-RANGE"),
+        optional(
+            &["--key-distribution"],
+            Takes::OneOfTexts(&["none", "range", "random"]),
+            "The keys: none (the default), range for round-robin, or random.",
+        )
+        .called("KEY-DISTRIBUTION"),
+        optional(
+            &["--random-seed"],
+            Takes::Long,
+            "The seed for random keys and payloads (default: 0).",
+        )
+        .called("RANDOM-SEED"),
     ],
     commands: &[],
     example: "kafka-producer-perf-test --bootstrap-server localhost:9092 --topic orders --num-records 1000 --record-size 100 --throughput -1",
@@ -112,6 +131,14 @@ pub(super) enum Payload {
     Number,
 }
 
+/// The keys of the records, with the number of different ones.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Keys {
+    None,
+    RoundRobin(NonZeroU64),
+    Random(NonZeroU64),
+}
+
 /// The settings from the command line.
 #[derive(Debug)]
 pub(super) struct Settings {
@@ -119,6 +146,8 @@ pub(super) struct Settings {
     pub(super) record_count: u64,
     pub(super) warmup_count: u64,
     pub(super) payload: Payload,
+    pub(super) keys: Keys,
+    pub(super) seed: u64,
     pub(super) throughput: f64,
     pub(super) properties: Properties,
     pub(super) transaction_duration: Option<Duration>,
@@ -145,6 +174,7 @@ pub(super) fn settings(
     let duration = number("transaction-duration-ms")?;
     let interval = number("reporting-interval")?.unwrap_or(5_000);
     check(given, (record_count, warmup_count, record_size, duration, interval))?;
+    let keys = keys(given)?;
     let payload = match (given.one("payload-file")?, record_size) {
         (Some(path), _) => Payload::OneOf(payloads(files, given, path, terminal)?),
         (None, Some(size)) => Payload::Letters(usize::try_from(size).unwrap_or_default()),
@@ -173,12 +203,32 @@ pub(super) fn settings(
         record_count: record_count.unsigned_abs(),
         warmup_count: warmup_count.unsigned_abs(),
         payload,
+        keys,
+        seed: number("random-seed")?.unwrap_or_default().cast_unsigned(),
         throughput: given.parsed("throughput")?.unwrap_or(-1.0),
         properties,
         transaction_duration: is_transactional.then(|| ms(duration.unwrap_or(DURATION_MS))),
         print_metrics: given.has("print-metrics"),
         reporting_interval: ms(interval),
     })
+}
+
+fn keys(given: &Given) -> Result<Keys, Error> {
+    let range = given.parsed::<i32>("record-key-range")?.map(|range| {
+        let positive = u64::try_from(range).ok().and_then(NonZeroU64::new);
+        positive.ok_or_else(|| OPTIONS.refused("--record-key-range should be greater than zero."))
+    });
+    match (given.one("key-distribution")?.unwrap_or("none"), range.transpose()?) {
+        ("none", None) => Ok(Keys::None),
+        ("none", Some(_)) => Err(OPTIONS.refused(
+            "--key-distribution must be 'range' or 'random' when --record-key-range is specified.",
+        )),
+        (_, None) => Err(OPTIONS.refused(
+            "--record-key-range is required when --key-distribution is 'range' or 'random'.",
+        )),
+        ("range", Some(range)) => Ok(Keys::RoundRobin(range)),
+        (_, Some(range)) => Ok(Keys::Random(range)),
+    }
 }
 
 type Numbers = (i64, i64, Option<i32>, Option<i64>, i64);

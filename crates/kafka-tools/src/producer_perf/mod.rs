@@ -97,7 +97,7 @@ struct Sender<'a> {
 impl Sender<'_> {
     async fn send_all(self) -> Result<(), Error> {
         let Self { env, producer, settings, began, sent } = self;
-        let mut payloads = Payloads::new(&settings.payload, env.random().u64());
+        let mut payloads = Payloads::new(&settings.payload, settings.seed);
         let mut throughput = Throughput::new(settings.throughput, began);
         let mut transaction: Option<Instant> = None;
         for number in 0..settings.record_count {
@@ -110,6 +110,7 @@ impl Sender<'_> {
             let bytes = value.len() as u64;
             let record = ProducerRecord {
                 topic: settings.topic.clone(),
+                key: payloads.key(settings.keys, number),
                 value: Some(value),
                 ..ProducerRecord::default()
             };

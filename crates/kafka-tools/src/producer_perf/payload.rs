@@ -1,8 +1,8 @@
-//! Generates the values of the records.
+//! Generates the keys and values of the records.
 
 use bytes::Bytes;
 
-use super::arguments::Payload;
+use super::arguments::{Keys, Payload};
 
 pub(super) struct Payloads<'a> {
     payload: &'a Payload,
@@ -11,7 +11,18 @@ pub(super) struct Payloads<'a> {
 
 impl<'a> Payloads<'a> {
     pub(super) fn new(payload: &'a Payload, seed: u64) -> Self {
-        Self { payload, random: seed | 1 }
+        // The multiplication spreads small seeds, and the generator needs a state other than 0.
+        Self { payload, random: seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15).max(1) }
+    }
+
+    /// Returns the key of a record.
+    pub(super) fn key(&mut self, keys: Keys, number: u64) -> Option<Bytes> {
+        let key = match keys {
+            Keys::None => return None,
+            Keys::RoundRobin(range) => number % range,
+            Keys::Random(range) => (self.random() >> 32) % range,
+        };
+        Some(key.to_string().into())
     }
 
     /// Returns the value of a record.
@@ -54,6 +65,22 @@ impl<'a> Payloads<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn keys_stay_in_their_range_and_follow_the_seed() {
+        let keys = |keys, seed| {
+            let mut payloads = Payloads::new(&Payload::Number, seed);
+            let keys = (0..20).filter_map(|number| payloads.key(keys, number));
+            keys.map(|key| String::from_utf8_lossy(&key).into_owned()).collect::<String>()
+        };
+        let three = 3.try_into().unwrap();
+        assert_eq!(keys(Keys::None, 0), "");
+        assert_eq!(keys(Keys::RoundRobin(three), 0), "01201201201201201201");
+        let random = keys(Keys::Random(three), 0);
+        assert!(random.chars().all(|key| "012".contains(key)));
+        assert_eq!(random, keys(Keys::Random(three), 0));
+        assert_ne!(random, keys(Keys::Random(three), 1));
+    }
 
     #[test]
     fn letters_are_capitals_and_differ() {

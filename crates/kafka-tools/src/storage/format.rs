@@ -145,7 +145,7 @@ fn fresh(
 fn levels(given: &Given) -> Result<(MetadataVersion, Vec<(String, i16)>), Error> {
     let mut version = match given.one("release-version")? {
         Some(name) => version_named(name, MetadataVersion::LATEST)?,
-        None => MetadataVersion::LATEST,
+        None => MetadataVersion::INITIAL,
     };
     let mut asked = BTreeMap::new();
     for text in given.all("feature") {

@@ -134,6 +134,25 @@ fn failed(what: &str, because: &str) -> Error {
     Error::Refused(format!("{what}: {because}. Enable debug logging for additional detail."))
 }
 
+/// Replaces the number of the status in the JSON of a transaction log value by its name.
+pub(crate) fn with_status_name(json: String) -> String {
+    const FIELD: &str = "\"transactionStatus\":";
+    const NAMES: [&str; 8] = [
+        "Empty",
+        "Ongoing",
+        "PrepareCommit",
+        "PrepareAbort",
+        "CompleteCommit",
+        "CompleteAbort",
+        "Dead",
+        "PrepareEpochFence",
+    ];
+    let Some((before, rest)) = json.split_once(FIELD) else { return json };
+    let Some((id, after)) = rest.split_once(',') else { return json };
+    let name = id.parse::<usize>().ok().and_then(|id| NAMES.get(id).copied()).unwrap_or(id);
+    format!("{before}{FIELD}\"{name}\",{after}")
+}
+
 /// Returns the state in the spelling of Java's client.
 fn state(name: &str) -> &str {
     let known = [

@@ -11,7 +11,7 @@ use wire::stored::metadata::{
 use super::error::{Error, Reason, Result};
 use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Decision, RECORDS_PER_REQUEST_MAX, Random, check_record_count};
-use crate::image::{Acl, AclFilter, Tenant};
+use crate::image::{Acl, AclFilter, Cidr, Tenant};
 
 /// The codes that an ACL can have; those before stand for "unknown" and "any".
 const RESOURCE_TYPES: std::ops::RangeInclusive<i8> = 2..=7;
@@ -41,7 +41,7 @@ impl Controller {
         let mut results = Vec::with_capacity(acls.len());
         let mut usage = TenantUsage::new(&self.image);
         for acl in acls {
-            let mut valid = check(acl);
+            let mut valid = check(acl).and_then(|()| self.check_host(&acl.host));
             if valid.is_ok() && !existing.contains(acl) && !new.contains(acl) {
                 let tenant = acl.tenant().and_then(|name| self.image.tenants.get(name));
                 valid = usage.add(tenant, &[(Counted::Acls, 1)]).map(|()| {
@@ -54,6 +54,21 @@ impl Controller {
         }
         check_record_count(&records)?;
         Ok(Decision::atomic(records, results))
+    }
+
+    fn check_host(&self, host: &str) -> Result<()> {
+        if host.is_empty() {
+            return Err(invalid("Host pattern cannot be null or empty"));
+        }
+        if !host.contains('/') {
+            return Ok(());
+        }
+        if !self.metadata_version().is_cidr_acl_supported() {
+            let text = "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.";
+            return Err(Error::new(Reason::UnsupportedVersion, text));
+        }
+        let range = host.parse::<Cidr>();
+        range.map(drop).map_err(|why| invalid(format!("Invalid CIDR notation '{host}': {why}")))
     }
 
     fn new_id(&self, random: &mut dyn Random) -> Uuid {

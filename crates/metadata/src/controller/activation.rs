@@ -20,10 +20,9 @@ pub struct Bootstrap {
 }
 
 impl Bootstrap {
-    /// Returns the records that `format` writes with the newest `metadata.version` (kafka-semantics
-    /// 224).
-    pub fn latest() -> Self {
-        Self::at(MetadataVersion::LATEST)
+    /// Returns the records that `format` writes by default (kafka-semantics 224).
+    pub fn initial() -> Self {
+        Self::at(MetadataVersion::INITIAL)
     }
 
     /// Returns the records that `format` writes with this `metadata.version`.

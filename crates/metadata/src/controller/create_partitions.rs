@@ -51,9 +51,18 @@ impl Controller {
             .filter(|(_, count)| **count > 1)
             .map(|(name, _)| ((*name).clone(), Err(duplicate())))
             .collect();
+        let unique = || request.topics.iter().filter(|topic| counts[&topic.name] == 1);
+        let added = unique().filter_map(|topic| {
+            let current = self.image.topics.by_name(&topic.name)?.partition_count();
+            usize::try_from(topic.count).ok()?.checked_sub(current)
+        });
+        if added.fold(0, usize::saturating_add) > super::PARTITIONS_PER_REQUEST_MAX {
+            let text = "Excessively large number of additional partitions per request.";
+            return Err(Error::new(Reason::PolicyViolation, text));
+        }
         let mut records = Vec::new();
         let mut usage = TenantUsage::new(&self.image);
-        for topic in request.topics.iter().filter(|topic| counts[&topic.name] == 1) {
+        for topic in unique() {
             let result = self.grow_topic(topic, random, quota, &mut usage);
             results.push((topic.name.clone(), result.map(|mut new| records.append(&mut new))));
             check_record_count(&records)?;
@@ -97,7 +106,7 @@ impl Controller {
         replication_factor: usize,
     ) -> Result<Vec<Partition>> {
         let assigned = (start..).zip(assignments).map(|(index, replicas)| {
-            self.validate_replicas(replicas, Some(replication_factor))?;
+            self.validate_replicas(replicas, &[], Some(replication_factor))?;
             self.new_partition(replicas)
                 .ok_or_else(|| Error::new(Reason::InvalidReplicaAssignment, all_inactive(index)))
         });
@@ -110,9 +119,6 @@ impl Controller {
         replication_factor: usize,
         random: &mut dyn Random,
     ) -> Result<Vec<Partition>> {
-        if count > super::PARTITIONS_PER_REQUEST_MAX {
-            return Err(super::too_large());
-        }
         let brokers = self.usable_brokers();
         let wanted = i16::try_from(replication_factor).unwrap_or(i16::MAX);
         let placed = placement::place(&brokers, count, wanted, random)

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use wire::stored::metadata::{
-    MetadataRecord, RegisterBrokerRecord, RegisterControllerRecord, register_broker_record,
-    register_controller_record,
+    MetadataRecord, RegisterBrokerRecord, RegisterControllerRecord, UnregisterControllerRecord,
+    register_broker_record, register_controller_record,
 };
 use wire::{Str, Uuid};
 
@@ -269,6 +269,31 @@ impl Controller {
             ..RegisterControllerRecord::default()
         });
         Ok(Decision::atomic(vec![record], ()))
+    }
+
+    /// Deletes the registration of a controller, whose feature ranges then no longer limit upgrades.
+    /// A live controller registers again.
+    ///
+    /// # Errors
+    /// `InvalidRequest` for the active controller, `UnsupportedVersion` below metadata.version
+    /// 4.4-IV2, `ControllerIdNotRegistered` for an unknown controller.
+    pub fn unregister_controller(&self, controller_id: i32) -> Result<Decision<()>> {
+        if controller_id == self.settings.node_id() {
+            let text = "Controller cannot unregister itself while it is active.";
+            return Err(Error::new(Reason::InvalidRequest, text));
+        }
+        if !self.metadata_version().is_controller_unregistration_supported() {
+            return Err(Error::new(
+                Reason::UnsupportedVersion,
+                "The current MetadataVersion is too old to support controller unregistration.",
+            ));
+        }
+        if !self.image.cluster.controllers.contains_key(&controller_id) {
+            let text = format!("Controller ID {controller_id} is not currently registered.");
+            return Err(Error::new(Reason::ControllerIdNotRegistered, text));
+        }
+        let record = UnregisterControllerRecord { controller_id, ..Default::default() };
+        Ok(Decision::atomic(vec![MetadataRecord::UnregisterController(record)], ()))
     }
 
     /// Deletes the registration of a broker. A live broker registers again (kafka-semantics 213).

@@ -1,6 +1,7 @@
 //! The cluster's metadata at one offset of the log.
 
 mod acl_filter;
+mod cidr;
 mod client_quotas;
 mod cluster;
 mod configs;
@@ -17,6 +18,7 @@ mod topics;
 use std::sync::Arc;
 
 pub use acl_filter::AclFilter;
+pub use cidr::Cidr;
 pub use client_quotas::{ClientQuotasImage, QuotaEntity};
 pub use cluster::{BrokerRegistration, ClusterImage, ControllerRegistration, Endpoint};
 pub use configs::{ConfigMap, ConfigResource, ConfigsImage, ResourceType};

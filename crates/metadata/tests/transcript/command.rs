@@ -73,6 +73,41 @@ fn str(text: &str) -> Str {
     Str::copy_from(text)
 }
 
+/// `newest` is the highest `metadata.version` that the controller supports.
+fn controller_registration(world: &mut World, line: &str) -> Vec<String> {
+    let words = Words::of(line);
+    let controller_id = parse(words.plain[0]);
+    let decision = match line.starts_with("unregister") {
+        true => world.controller.unregister_controller(controller_id),
+        false => world.controller.register_controller(&metadata::controller::RegisterController {
+            controller_id,
+            incarnation_id: Uuid([1; 16]),
+            endpoints: Vec::new(),
+            features: vec![(str("metadata.version"), 7, words.number("newest", 33))],
+        }),
+    };
+    world.decide(decision, |()| vec!["ok".to_owned()])
+}
+
+/// Allows a user to read a topic from a host.
+fn acl(world: &mut World, words: &Words<'_>) -> Vec<String> {
+    let acl = metadata::Acl {
+        resource_type: 2,
+        resource_name: str("t"),
+        pattern_type: 3,
+        principal: str("User:a"),
+        host: str(words.get("host").unwrap_or_default()),
+        operation: 3,
+        permission_type: 3,
+    };
+    let decision = world.controller.create_acls(&[acl], &mut world.random);
+    let result = decision.and_then(|decision| {
+        decision.response[0].clone()?;
+        Ok(decision.map(drop))
+    });
+    world.decide(result, |()| vec!["ok".to_owned()])
+}
+
 pub(crate) fn run(world: &mut World, line: &str) -> Vec<String> {
     let words = Words::of(line);
     match line.split_whitespace().next().unwrap_or_default() {
@@ -116,6 +151,8 @@ pub(crate) fn run(world: &mut World, line: &str) -> Vec<String> {
             let decision = world.controller.unregister_broker(parse(words.plain[0]));
             world.decide(decision, |()| vec!["ok".to_owned()])
         }
+        "register-controller" | "unregister-controller" => controller_registration(world, line),
+        "acl" => acl(world, &words),
         "create" => create(world, &words),
         "delete" => delete(world, &words),
         "grow" => grow(world, &words),

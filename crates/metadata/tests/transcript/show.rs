@@ -46,6 +46,10 @@ pub(crate) fn record(image: &Image, record: &MetadataRecord) -> String {
         MetadataRecord::BrokerRegistrationChange(r) => broker_change(r),
         MetadataRecord::UnregisterBroker(r) => format!("UnregisterBroker {}", r.broker_id),
         MetadataRecord::RegisterController(r) => format!("RegisterController {}", r.controller_id),
+        MetadataRecord::UnregisterController(r) => {
+            format!("UnregisterController {}", r.controller_id)
+        }
+        MetadataRecord::AccessControlEntry(r) => format!("Acl host={}", r.host),
         MetadataRecord::FeatureLevel(r) => format!("FeatureLevel {}={}", r.name, r.feature_level),
         MetadataRecord::ProducerIds(r) => {
             format!("ProducerIds next={} broker={}", r.next_producer_id, r.broker_id)

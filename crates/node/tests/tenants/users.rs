@@ -187,3 +187,19 @@ fn roles_and_their_members_stay_in_their_tenant() {
         }
     });
 }
+
+/// KIP-1242.
+#[test]
+fn a_tenants_client_is_checked_against_the_tenants_cluster_id() {
+    use crate::api_versions::ask_for;
+
+    with_tenants(AUTHORIZER, async |world| {
+        let id = async |by: &Admin| by.describe_cluster(false).await.expect("an ID").cluster_id;
+        let acme = world.user("acme/admin");
+        let (own, real) = (id(&acme).await, id(&world.operator).await);
+        assert_eq!(ask_for(acme.cluster(), Some(&own), 1).await, 0);
+        let misrouted = ErrorCode::RebootstrapRequired.code();
+        assert_eq!(ask_for(acme.cluster(), Some(&real), 1).await, misrouted);
+        assert_eq!(ask_for(world.operator.cluster(), Some(&own), 1).await, misrouted);
+    });
+}

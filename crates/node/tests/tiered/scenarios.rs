@@ -295,3 +295,24 @@ fn settings_that_cannot_work_are_rejected_by_name() {
         }
     });
 }
+
+/// KIP-1241.
+#[test]
+fn a_copy_waits_for_its_lag_in_time_or_in_bytes() {
+    on_cluster(1, &[], async |world| {
+        let lag = [
+            ("local.retention.bytes", "-2"),
+            ("remote.copy.lag.ms", "60000"),
+            ("remote.copy.lag.bytes", "1000"),
+        ];
+        world.create(&[&[1]], &lag).await;
+        // Seven batches follow the first segment, and two the second.
+        world.produce(0..12).await;
+        world.until_offset(LATEST_TIERED, 4).await;
+        world.env.sleep(Duration::from_secs(30)).await;
+        assert_eq!(world.offset(LATEST_TIERED).await, 4);
+        assert_eq!(world.metric("ottla_remote_copy_lag_seconds").await, 0.0);
+        world.env.sleep(Duration::from_secs(30)).await;
+        world.until_offset(LATEST_TIERED, 9).await;
+    });
+}

@@ -265,8 +265,12 @@ pub(super) fn reject_unknown(spec: &Field<'_>, own: &[&str]) {
 }
 
 fn explain_ignored(spec: &Field<'_>) {
-    if spec.get("version").str().is_some_and(|version| !version.starts_with("4.3.")) {
-        spec.get("version").ignore("the workers have the API of Kafka Connect 4.3");
+    if spec
+        .get("version")
+        .str()
+        .is_some_and(|it| !it.starts_with("4.3.") && !it.starts_with("4.4."))
+    {
+        spec.get("version").ignore("the workers have the API of Kafka Connect 4.4");
     }
     for name in ["jvmOptions", "jmxOptions"] {
         spec.get(name).ignore("there is no JVM");

@@ -10,7 +10,7 @@ use std::process::{Command, ExitCode, Stdio};
 use clap::Arg;
 
 use crate::launch::start::{self, StartArguments};
-use crate::services::{connect_worker, mirror_maker};
+use crate::services::{connect_internal_topics, connect_worker, mirror_maker};
 
 /// The tool's name.
 pub const NAME: &str = "kafka-server-start";
@@ -34,6 +34,7 @@ pub(crate) fn with_other_tools() -> Vec<clap::Command> {
     let mut all = kafka_tools::definitions();
     all.extend([own, mirror_maker::definition()]);
     all.extend(connect_worker::definitions());
+    all.push(connect_internal_topics::definition());
     all.sort_by(|a, b| a.get_name().cmp(b.get_name()));
     all
 }

@@ -3,6 +3,7 @@
 pub(crate) mod amqp;
 pub(crate) mod backups;
 pub(crate) mod connect_beside;
+pub mod connect_internal_topics;
 pub(crate) mod connect_loggers;
 pub(crate) mod connect_tenants;
 pub(crate) mod connect_users;

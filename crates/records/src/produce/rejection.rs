@@ -31,7 +31,7 @@ pub enum Rejection {
         /// In bytes.
         limit: usize,
     },
-    /// A field of the batch header is wrong: `INVALID_RECORD`.
+    /// A field of the batch header is wrong, or a record is too large: `INVALID_RECORD`.
     #[error(transparent)]
     InvalidBatch(#[from] InvalidBatch),
     /// The records cannot be read. The answer to a record with a wrong format ([`Error::Record`])
@@ -76,7 +76,7 @@ impl From<Error> for Rejection {
     }
 }
 
-/// The reason why a batch header is invalid.
+/// The reason why a batch is invalid as a whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidBatch {
     /// The data is not exactly one batch of magic 2 (kafka-semantics 2).
@@ -94,6 +94,9 @@ pub enum InvalidBatch {
     /// An idempotent batch has no sequence numbers (kafka-semantics 8).
     #[error("invalid sequence number {0} in a record batch with a producer id")]
     Sequence(i32),
+    /// A record of a compressed batch is larger than `max.decompressed.message.bytes`.
+    #[error("Invalid record size: {size} exceeds the configured maximum record size of {limit}.")]
+    RecordSize { size: i32, limit: i32 },
 }
 
 /// The invalid records of a batch.

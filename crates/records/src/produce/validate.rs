@@ -29,6 +29,8 @@ pub struct ProduceRules {
     pub compression: Option<Codec>,
     /// The maximum decompressed size of a batch in bytes, which limits memory.
     pub max_decompressed_bytes: usize,
+    /// `max.decompressed.message.bytes`, which limits each record of a compressed batch.
+    pub max_decompressed_record_bytes: i32,
 }
 
 /// Buffers and codec contexts that are reused for every batch. Each thread needs its own.
@@ -171,8 +173,15 @@ impl RecordCheck<'_> {
         let mut errors = Vec::new();
         let mut total = 0;
         let mut has_invalid_timestamp = false;
+        let limit = match self.batch.compression()? {
+            Compression::None => i32::MAX,
+            _ => self.rules.max_decompressed_record_bytes,
+        };
         for (index, record) in records.shapes().enumerate() {
             let record = record.map_err(Error::from)?;
+            if record.body_size > limit {
+                return Err(InvalidBatch::RecordSize { size: record.body_size, limit }.into());
+            }
             if let Some(fault) = self.fault(&record) {
                 total += 1;
                 has_invalid_timestamp |= fault.is_timestamp();

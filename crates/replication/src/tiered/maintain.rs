@@ -216,9 +216,32 @@ impl Tiering {
         let since_ms = partition.view.with_reader(|reader| {
             (reader.closed_above(offset).0 > 0).then(|| reader.modified_ms_at(offset)).transpose()
         })?;
-        locked(&self.partitions).entry(id_of(partition)).or_default().uncopied_since_ms = since_ms;
+        let lag = partition.settings().tiered.map(|tiered| tiered.copy_lag);
+        let Some(lag) = lag.filter(|lag| lag.ms != 0 && lag.bytes != 0) else {
+            let mut partitions = locked(&self.partitions);
+            partitions.entry(id_of(partition)).or_default().uncopied_since_ms = since_ms;
+            return Ok(());
+        };
+        // A configured delay is no lag, so the wait starts when the copy is first found due.
+        let now_ms = self.now_ms();
+        let local = partition.view.with_reader(|reader| reader.local_segments(now_ms))?;
+        let spans = spans(&local, |segment| segment.timestamp_ms);
+        let uncopied = &spans[spans.partition_point(|span| span.end_offset <= offset)..];
+        let is_due = since_ms.is_some() && retention::is_copy_due(uncopied, lag, now_ms);
+        let mut partitions = locked(&self.partitions);
+        let known = &mut partitions.entry(id_of(partition)).or_default().uncopied_since_ms;
+        *known = is_due.then(|| known.unwrap_or(now_ms));
         Ok(())
     }
+}
+
+fn spans(local: &[log::LocalSegment], timestamp: fn(&log::LocalSegment) -> i64) -> Vec<Span> {
+    let span = |it: &log::LocalSegment| Span {
+        end_offset: it.end_offset,
+        size: it.size.into(),
+        timestamp_ms: timestamp(it),
+    };
+    local.iter().map(span).collect()
 }
 
 /// Reads timestamps from the disk.
@@ -239,18 +262,10 @@ fn decide(
         work.restored_epochs = tier::restore_epochs(segments, log.history(), log_start);
     }
     let local = partition.view.with_reader(|reader| reader.local_segments(now_ms))?;
-    let spans = |timestamp: fn(&log::LocalSegment) -> i64| -> Vec<Span> {
-        let span = |it: &log::LocalSegment| Span {
-            end_offset: it.end_offset,
-            size: it.size.into(),
-            timestamp_ms: timestamp(it),
-        };
-        local.iter().map(span).collect()
-    };
     let deletable_end =
         log.deletable_end(local_start, partition.log_end_offset()).min(high_watermark);
     let outdated_end = compaction::first_dirty_offset(log, log_start);
-    let local_spans = spans(|segment| segment.local_timestamp_ms);
+    let local_spans = spans(&local, |segment| segment.local_timestamp_ms);
     work.local = retention::local(&local_spans, deletable_end, outdated_end, tiered.local, now_ms);
     work.local.roll &= tiered.copies;
     // Segments below the log start are left to ordinary retention, which checkpoints it first.
@@ -265,15 +280,20 @@ fn decide(
         false => Limits::NONE,
     };
     let bounds = Bounds { log_start, local_start, high_watermark };
-    let start = retention::log_start(log, &spans(|it| it.timestamp_ms), bounds, limits, now_ms);
+    let spans = spans(&local, |segment| segment.timestamp_ms);
+    let start = retention::log_start(log, &spans, bounds, limits, now_ms);
     work.log_start = (start > log_start).then_some(start);
     work.obsolete = log.obsolete(segments, log_start);
     if !tiered.copies {
         return Ok(work);
     }
     let uncopied = log.first_uncopied(local_start);
-    let next = local[..local.len() - 1].iter().find(|segment| segment.end_offset > uncopied);
-    work.copy_from = next.filter(|segment| segment.end_offset <= stable).map(|_| uncopied);
+    let next = spans[..spans.len() - 1].iter().position(|segment| segment.end_offset > uncopied);
+    let is_due = |at: &usize| {
+        spans[*at].end_offset <= stable
+            && retention::is_copy_due(&spans[*at..], tiered.copy_lag, now_ms)
+    };
+    work.copy_from = next.filter(is_due).map(|_| uncopied);
     if cleanup.compact {
         let rules = compaction::Rules {
             min_cleanable_dirty_ratio: cleanup.min_cleanable_dirty_ratio,

@@ -107,7 +107,7 @@ impl<'a> Names<'a> {
     }
 
     /// Gives the tenant a cluster id of its own, so that mirrors and other tools tell tenants apart.
-    pub(super) fn cluster_id(self, id: &mut Str) -> bool {
+    pub(crate) fn cluster_id(self, id: &mut Str) -> bool {
         if !self.is_request && !id.is_empty() {
             // FNV-1a. The id must never change, so it cannot come from the standard library's hash.
             let bytes = id.bytes().chain([0]).chain(self.tenant.name.bytes()).chain([0; 16]);

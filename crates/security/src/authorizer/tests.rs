@@ -61,6 +61,25 @@ use Operation::{Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Wr
 use Resource::{AnyTopic, Group, Topic};
 
 #[test]
+fn a_host_can_be_a_cidr_range() {
+    check(
+        &[
+            "allow User:a 10.0.0.0/8 read topic orders",
+            "deny User:a 10.1.0.0/16 read topic orders",
+            "allow User:a 2001:db8::/32 read topic orders",
+            "allow User:b 10.0.0.0/99 read topic orders",
+        ],
+        &[
+            ("a@10.2.3.4", Read, Topic("orders"), true),
+            ("a@10.1.3.4", Read, Topic("orders"), false),
+            ("a@11.0.0.1", Read, Topic("orders"), false),
+            ("a@2001:db8::7", Read, Topic("orders"), true),
+            ("b@10.0.0.0", Read, Topic("orders"), false),
+        ],
+    );
+}
+
+#[test]
 fn patterns_hosts_and_principals_select_the_acls() {
     check(
         &[

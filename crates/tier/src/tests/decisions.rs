@@ -172,3 +172,23 @@ fn compaction_continues_where_the_last_cleaning_ended() {
     let sizes = |end| plan.groups(end, 250).iter().map(|group| group.len()).collect::<Vec<_>>();
     assert_eq!((plan.first_dirty_offset, sizes(60), sizes(40)), (35, vec![1, 2, 1], vec![1, 1]));
 }
+
+#[test]
+fn a_copy_is_due_when_either_lag_is_reached() {
+    let span = |end_offset, timestamp_ms| Span { end_offset, size: 100, timestamp_ms };
+    let segments = [span(10, 1_000), span(20, 2_000), span(30, 3_000)];
+    for (bytes, ms, now_ms, is_due) in [
+        (-1, 0, 1_000, true),
+        (0, 500, 1_000, true),
+        (-1, 500, 1_499, false),
+        (-1, 500, 1_500, true),
+        (-1, 500, 999, true),
+        (200, 500, 1_000, true),
+        (201, 500, 1_000, false),
+        (201, -1, 999, false),
+        (-1, -1, i64::MAX, false),
+    ] {
+        let lag = Limits { bytes, ms };
+        assert_eq!(retention::is_copy_due(&segments, lag, now_ms), is_due, "{lag:?} at {now_ms}");
+    }
+}

@@ -101,7 +101,10 @@ impl Target {
         };
         let Some(topic) = image.topics.by_name(name) else {
             if config.share.dead_letter_auto_create {
-                let mut settings = vec![(queue::DEAD_LETTER_ENABLE, Str::from_static("true"))];
+                let mut settings = vec![
+                    (queue::DEAD_LETTER_ENABLE, Str::from_static("true")),
+                    ("message.timestamp.type", Str::from_static("CreateTime")),
+                ];
                 settings.extend(key_of(source).map(|key| (ENCRYPTION_KEY, key)));
                 AutoCreation::start_with(broker, std::slice::from_ref(name), settings);
             }

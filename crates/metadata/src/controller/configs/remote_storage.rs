@@ -81,6 +81,7 @@ fn validate_local_retention(log: &LogConfig) -> Result<()> {
         let text = format!("Invalid value {local} for configuration local.{name}: {reason}");
         return Err(invalid_config(text));
     }
+    log.check_remote_copy_lag("").map_err(|error| invalid_config(error.to_string()))?;
     for (name, total, local) in limits {
         if log.remote_log_copy_disable && local != AS_TOTAL && local != total {
             return Err(invalid_config(format!(

@@ -16,7 +16,9 @@ use crate::cluster::Ca;
 use crate::pod::Metadata;
 
 /// The release of Apache Kafka whose protocol and formats Ottla has.
-pub(super) const KAFKA_VERSION: &str = "4.3";
+pub(super) const KAFKA_VERSION: &str = "4.4";
+/// The release whose feature levels a new cluster has.
+const INITIAL_RELEASE: &str = "4.3";
 /// The name and the level of the `metadata.version` of a new cluster.
 pub(super) const METADATA_VERSION: (&str, i16) = ("4.3-IV0", 30);
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -136,14 +138,14 @@ fn read_without_effect(spec: &Field<'_>, kafka: &Field<'_>) {
     spec.get("zookeeper").reject("Ottla has only KRaft; describe the nodes in a KafkaNodePool");
     kafka.get("quotas").reject("set quotas in each KafkaUser");
     let version = kafka.get("version");
-    if version
-        .scalar()
-        .is_some_and(|it| !format!("{it}.").starts_with(&format!("{KAFKA_VERSION}.")))
-    {
+    let is_implemented = |version: &str| {
+        [INITIAL_RELEASE, KAFKA_VERSION].iter().any(|it| version.starts_with(&format!("{it}.")))
+    };
+    if version.scalar().is_some_and(|it| !is_implemented(&format!("{it}."))) {
         version.ignore(format!("Ottla implements Apache Kafka {KAFKA_VERSION}"));
     }
     let (version, (name, _)) = (kafka.get("metadataVersion"), METADATA_VERSION);
-    if version.scalar().is_some_and(|version| version != name && version != KAFKA_VERSION) {
+    if version.scalar().is_some_and(|version| version != name && version != INITIAL_RELEASE) {
         version.ignore(format!("a new cluster has {name}"));
     }
     for field in [kafka.get("replicas"), kafka.get("storage")] {
