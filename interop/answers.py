@@ -30,6 +30,9 @@ def compare(part, only):
             folder = nodes.fresh(nodes.CACHE / "run" / f"{node_class.__name__.lower()}-answers-{part}")
             pair.append(node_class(folder, SETTINGS).start())
         apache, ottla = [node.wait_ready(300) for node in pair]
+        if nodes.KAFKA >= "4.4":
+            features = [nodes.Ottla.binary(), "kafka-features", "--bootstrap-server", ottla.bootstrap, "upgrade"]
+            subprocess.run([*features, "--feature", "metadata.version=33", "--feature", "share.version=2"], check=True)
         ports = [node.controller_port if part == "controller" else node.port for node in (apache, ottla)]
         command = [os.environ["XTASK"], "answers", "--part", part,
                    "--apache", f"127.0.0.1:{ports[0]}", "--ottla", f"127.0.0.1:{ports[1]}"]

@@ -30,7 +30,9 @@ from nodes import CACHE, Apache, Ottla
 
 REASSIGN, ELECT, LOG_DIRS = "kafka-reassign-partitions", "kafka-leader-election", "kafka-log-dirs"
 QUORUM, TOPICS, STORAGE = "kafka-metadata-quorum", "kafka-topics", "kafka-storage"
+CLUSTER, FEATURES = "kafka-cluster", "kafka-features"
 CLASSES = {
+    CLUSTER: "org.apache.kafka.tools.ClusterTool", FEATURES: "org.apache.kafka.tools.FeatureCommand",
     QUORUM: "org.apache.kafka.tools.MetadataQuorumCommand", TOPICS: "org.apache.kafka.tools.TopicCommand",
     STORAGE: "kafka.tools.StorageTool", REASSIGN: "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
     ELECT: "org.apache.kafka.tools.LeaderElectionCommand", LOG_DIRS: "org.apache.kafka.tools.LogDirsCommand",
@@ -167,6 +169,17 @@ def change_voters(cluster):
     until("two voters", lambda: cluster.voters(first) == [1, 2])
     change("--command-config", last.folder / "server.properties", "add-controller", apache=False)
     until("three voters", lambda: cluster.voters(first) == [1, 2, 3])
+
+
+def use_features_of_4_4(cluster: Cluster) -> None:
+    """Raises the feature levels, and unregisters the controllers that do not lead, which then register again."""
+    at = ("--bootstrap-server", cluster.bootstrap())
+    until("the upgrade", lambda: run(FEATURES, *at, "upgrade", "--feature", "metadata.version=33", "--feature", "share.version=2"))
+    leader = cluster.leader(cluster.nodes)
+    for number, node in enumerate(node for node in cluster.nodes if node is not leader):
+        run(CLUSTER, "unregister-controller", "--bootstrap-server", node.bootstrap, "--id", node.id, apache=number == 0)
+    # An upgrade needs the registration of every voter.
+    until("registrations", lambda: run(FEATURES, *at, "upgrade", "--feature", "share.version=2", "--dry-run"))
 
 
 def kill_leaders(cluster, kills):
@@ -350,6 +363,8 @@ def play(name, kills, rounds):
         for node in cluster.nodes:
             seen = [cluster.voters(node, apache=apache) for apache in (False, True)]
             assert seen == [[1, 2, 3]] * 2, seen
+        if nodes.KAFKA >= "4.4":
+            use_features_of_4_4(cluster)
         gaps = kill_leaders(cluster, kills)
         print(f"{name}: leaders killed, and seconds until the next topic: {gaps}", flush=True)
     finally:

@@ -22,7 +22,9 @@ import org.apache.kafka.common.record.internal.CompressionType;
 import org.apache.kafka.common.requests.*;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.common.telemetry.internals.ClientTelemetryUtils;
-import org.apache.kafka.common.utils.Utils;
+// ByteBufferOutputStream is in the first package until Apache Kafka 4.3, and then in the second.
+import org.apache.kafka.common.utils.*;
+import org.apache.kafka.common.utils.internals.*;
 import org.apache.kafka.server.telemetry.*;
 import org.apache.kafka.shaded.com.google.protobuf.*;
 import org.apache.kafka.shaded.io.opentelemetry.proto.common.v1.*;
@@ -277,7 +279,7 @@ public class Telemetry {
             byte[] zeros = new byte[100_000];
             for (CompressionType type : List.of(CompressionType.GZIP, CompressionType.SNAPPY, CompressionType.LZ4, CompressionType.ZSTD)) {
                 ByteArrayOutputStream packed = new ByteArrayOutputStream();
-                try (org.apache.kafka.common.utils.ByteBufferOutputStream out = new org.apache.kafka.common.utils.ByteBufferOutputStream(512)) {
+                try (ByteBufferOutputStream out = new ByteBufferOutputStream(512)) {
                     try (OutputStream inner = Compression.of(type).build().wrapForOutput(out, (byte) 2)) { inner.write(zeros, 0, type == CompressionType.SNAPPY ? 30_000 : 100_000); }
                     out.buffer().flip();
                     subscription = next.call();

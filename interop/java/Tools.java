@@ -10,7 +10,9 @@ import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.util.ArrayList;
 import java.util.List;
-import org.apache.kafka.common.utils.Exit;
+// Exit is in the first package until Apache Kafka 4.3, and then in the second.
+import org.apache.kafka.common.utils.*;
+import org.apache.kafka.common.utils.internals.*;
 
 /**
  * Runs tools of Apache Kafka one after the other in one process, as starting a process for each takes a second.

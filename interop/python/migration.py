@@ -2,7 +2,8 @@
 
 Runs the commands of docs/guide/migration.md as they stand there, on three nodes of Apache Kafka, first those of the way there
 for each node, then those of the way back. An idempotent producer writes meanwhile, and a group reads and commits: nothing
-that was acknowledged may be lost or doubled, and what the group read is what the log holds.
+that was acknowledged may be lost or doubled, and what the group read is what the log holds. Java clients produce and
+consume once all nodes are Ottla's.
 
 The nodes run in a namespace for processes of their own, so that the command that stops a server sees no others.
 """
@@ -70,6 +71,20 @@ def replace(node: nodes.Node, stop: str, start: str) -> None:
           f"{time.time() - stopped:.1f} s later", file=sys.stderr, flush=True)
 
 
+def check_java_clients(bootstrap: str) -> None:
+    """Apache Kafka's own producer and consumers, of both group protocols, work on the cluster."""
+    count, at = 1000, ("--bootstrap-server", bootstrap, "--topic", "java")
+    cluster.run(cluster.TOPICS, *at, "--create", "--partitions", 3)
+    producer = nodes.java("org.apache.kafka.tools.VerifiableProducer", *at, "--max-messages", str(count))
+    subprocess.run(producer, check=True, stdout=subprocess.DEVNULL, timeout=120)
+    for protocol in ("classic", "consumer"):
+        consumer = nodes.java("org.apache.kafka.tools.consumer.ConsoleConsumer", *at, "--from-beginning", "--max-messages",
+                              str(count), "--consumer-property", f"group.protocol={protocol}")
+        lines = subprocess.run(consumer, check=True, capture_output=True, text=True, timeout=120).stdout.splitlines()
+        assert sorted(int(line) for line in lines if line.isdigit()) == list(range(count)), protocol
+    print(f"migration: Java {nodes.KAFKA} clients produced and consumed {count} records on Ottla", flush=True)
+
+
 def scenario(three: Cluster) -> bool:
     there_stop, there_start, back_stop, back_start = blocks()
     admin = AdminClient({"bootstrap.servers": three.bootstrap(), "logger": QUIET})
@@ -84,6 +99,8 @@ def scenario(three: Cluster) -> bool:
     for stop, start in ((there_stop, there_start), (back_stop, back_start)):
         for node in three.nodes:
             replace(node, stop, start)
+        if start is there_start:
+            check_java_clients(three.bootstrap())
         counts.append(len(senders[0].acknowledged))
         until("records after that", lambda: len(senders[0].acknowledged) > counts[-1] + 1000, 120)
     stop_sending.set()

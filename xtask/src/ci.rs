@@ -14,7 +14,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use self::steps::{Action, STEPS, Step, Tier};
+use self::steps::{Action, PREVIOUS_KAFKA, STEPS, Step, Tier};
 use crate::{Outcome, workspace};
 
 /// The numbers of tests and steps that passed and failed.
@@ -133,8 +133,13 @@ fn run_steps(options: &Options) -> Outcome {
 fn command(action: &Action, xtask: &Path) -> Command {
     let (mut command, arguments) = match action {
         Action::Cargo(arguments) => (workspace::cargo(), arguments),
-        Action::Xtask(arguments) => (Command::new(xtask), arguments),
+        Action::Xtask(arguments) | Action::XtaskWithPreviousKafka(arguments) => {
+            (Command::new(xtask), arguments)
+        }
     };
+    if matches!(action, Action::XtaskWithPreviousKafka(_)) {
+        command.env("KAFKA_VERSION", PREVIOUS_KAFKA);
+    }
     command.args(arguments.split(' ')).current_dir(workspace::root());
     command
 }

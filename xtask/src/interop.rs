@@ -23,6 +23,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--cdc-postgres", "interop/cdc/postgres_cases.py"),
     ("--connect", "interop/connect.py"),
     ("--console", "interop/console.py"),
+    ("--dead-letters", "interop/dead_letters.py"),
     ("--differential", "interop/differential.py"),
     ("--identity", "interop/identity/run.py"),
     ("--pipeline", "interop/pipeline.py"),

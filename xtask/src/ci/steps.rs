@@ -24,13 +24,21 @@ pub(super) enum Tier {
 pub(super) enum Action {
     Cargo(&'static str),
     Xtask(&'static str),
+    /// An interop suite against [`PREVIOUS_KAFKA`].
+    XtaskWithPreviousKafka(&'static str),
 }
+
+/// The release of Apache Kafka before the one that the interop suites use by default.
+pub(super) const PREVIOUS_KAFKA: &str = "4.3.1";
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Cargo(arguments) => write!(f, "cargo {arguments}"),
             Self::Xtask(arguments) => write!(f, "cargo xtask {arguments}"),
+            Self::XtaskWithPreviousKafka(arguments) => {
+                write!(f, "KAFKA_VERSION={PREVIOUS_KAFKA} cargo xtask {arguments}")
+            }
         }
     }
 }
@@ -66,6 +74,15 @@ const fn xtask(tier: Tier, name: &'static str, arguments: &'static str) -> Step 
 /// An interop suite of `ci --full`.
 const fn suite(name: &'static str, arguments: &'static str, needs: &'static [Requirement]) -> Step {
     xtask(Tier::Full, name, arguments).needs(needs)
+}
+
+const fn with_previous_kafka(step: Step) -> Step {
+    match step.action {
+        Action::Xtask(arguments) => {
+            Step { action: Action::XtaskWithPreviousKafka(arguments), ..step }
+        }
+        _ => step,
+    }
 }
 
 const PYTHON: Requirement = Commands("python3");
@@ -134,12 +151,14 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Full, "sim-mirror", "sim --mirror --seeds 200"),
     xtask(Tier::Full, "sim-canaries", "sim --canaries"),
     suite("clients-live", "interop", &[KAFKA, NODE, KCAT]),
+    with_previous_kafka(suite("clients-4.3", "interop", &[KAFKA, NODE, KCAT])),
     suite("guide", "interop --guide", &[KAFKA, NODE, GO]),
     suite("tools", "interop --tools", &[KAFKA]),
     suite("answers", "interop --answers", &[KAFKA]),
     suite("compaction", "interop --compaction", &[KAFKA]),
     suite("old-formats", "interop --old-formats", &[KAFKA]),
     suite("directories", "interop --directories", &[KAFKA]),
+    with_previous_kafka(suite("directories-4.3", "interop --directories", &[KAFKA])),
     suite("crash", "interop --crash", &[KAFKA]),
     suite("copier", "interop --copier", &[KAFKA]),
     suite("streams", "interop --streams", &[KAFKA]),
@@ -153,6 +172,11 @@ pub(super) const STEPS: &[Step] = &[
     ),
     suite("streams-smoke", "interop --streams-smoke", &[KAFKA]),
     suite("cluster", "interop --cluster", &[KAFKA, Commands("ip"), NetworkNamespaces]),
+    with_previous_kafka(suite(
+        "cluster-4.3",
+        "interop --cluster",
+        &[KAFKA, Commands("ip"), NetworkNamespaces],
+    )),
     suite("runbooks", "interop --runbooks", &[PYTHON, Commands("ip ss"), NetworkNamespaces]),
     suite(
         "secure-running",
@@ -200,6 +224,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("encryption", "interop --encryption", &[KAFKA, CONDA]),
     suite("tiered", "interop --tiered", &[KAFKA, NODE, CONDA]),
     suite("queues", "interop --queues", &[KAFKA]),
+    suite("dead-letters", "interop --dead-letters", &[KAFKA]),
     suite("pipeline", "interop --pipeline", &[KAFKA, Postgres, CONDA]),
     suite("sql", "interop --sql", &[KAFKA, Postgres, OPENSSL]),
     suite("kubernetes", "interop --kubernetes", KUBERNETES),

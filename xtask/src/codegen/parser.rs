@@ -193,6 +193,9 @@ fn fields(
 }
 
 /// `Name: type[?[VERSIONS]] [VERSIONS] [tag N] [= DEFAULT] [ignorable] [inflexible] [@MARK]`
+/// Ottla's extensions use the tags from here on, so no definition of Apache Kafka's may.
+const FIRST_OWN_TAG: u32 = 10_000;
+
 fn field(line: &Line<'_>, outer: Versions) -> Result<Field, String> {
     let [name, ty, rest @ ..] = line.words.as_slice() else {
         return Err(line.error("expected: NAME: TYPE"));
@@ -222,6 +225,9 @@ fn field(line: &Line<'_>, outer: Versions) -> Result<Field, String> {
             "tag" => {
                 let tag = words.next().and_then(|tag| tag.parse().ok());
                 field.tag = Some(tag.ok_or_else(|| line.error("bad tag"))?);
+                if field.tag >= Some(FIRST_OWN_TAG) {
+                    return Err(line.error("the tag is in the range of Ottla's extensions"));
+                }
             }
             "=" => {
                 let default = words.next().ok_or_else(|| line.error("want a default"))?;
@@ -264,6 +270,12 @@ fn parse_versions(text: &str, outer: Versions) -> Option<Versions> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_tags_of_extensions_are_reserved() {
+        assert!(parse(&FETCH.replace("tag 0", "tag 9999")).is_ok());
+        assert!(parse(&FETCH.replace("tag 0", "tag 10000")).is_err());
+    }
 
     const FETCH: &str = "\
 api 1 Fetch broker controller forwarded   # a comment
