@@ -133,6 +133,8 @@ served! {
             |r, by| by.needs(Read, Group(&r.group_id));
         DeleteShareGroupOffsets => delete_share_group_offsets::handle,
             |r, by| by.needs(Delete, Group(&r.group_id));
+        StreamsGroupTopologyDescriptionUpdate => streams_group_topology_description_update::handle,
+            |r, by| by.needs(Read, Group(&r.group_id));
     }
     by_controller {
         CreateTopics,

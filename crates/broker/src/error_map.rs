@@ -189,15 +189,21 @@ pub(crate) fn about_group(error: &group::Error) -> Option<Str> {
     is_about.then(|| Str::from(error.to_string()))
 }
 
-/// Why a streams group refuses a heartbeat (kafka-semantics 171, 172).
+/// Why a streams group rejects a request (kafka-semantics 171, 172, 175).
 pub(crate) fn streams(refused: &group::StreamsRefused) -> ErrorCode {
     match refused {
         group::StreamsRefused::InvalidRequest(_) => ErrorCode::InvalidRequest,
         group::StreamsRefused::InvalidTopology(_) => ErrorCode::StreamsInvalidTopology,
         group::StreamsRefused::GroupIdNotFound(_) => ErrorCode::GroupIdNotFound,
-        group::StreamsRefused::UnknownMemberId { .. } => ErrorCode::UnknownMemberId,
+        group::StreamsRefused::UnknownMemberId { .. }
+        | group::StreamsRefused::UnknownInstanceId(_) => ErrorCode::UnknownMemberId,
         group::StreamsRefused::FencedMemberEpoch(_) => ErrorCode::FencedMemberEpoch,
         group::StreamsRefused::GroupMaxSizeReached(_) => ErrorCode::GroupMaxSizeReached,
+        group::StreamsRefused::FencedInstanceId(_) => ErrorCode::FencedInstanceId,
+        group::StreamsRefused::UnreleasedInstanceId(_) => ErrorCode::UnreleasedInstanceId,
+        group::StreamsRefused::DescriptionNotKept(_) => {
+            ErrorCode::StreamsTopologyDescriptionUpdateFailed
+        }
     }
 }
 

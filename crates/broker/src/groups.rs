@@ -109,6 +109,7 @@ fn share_settings(share: &ShareConfig) -> ShareSettings {
 
 /// Settings of streams groups.
 fn streams_settings(group: &GroupCoordinatorConfig) -> StreamsSettings {
+    let tags = &group.streams_rack_aware_assignment_tags;
     StreamsSettings {
         max_size: usize::try_from(group.streams_max_size).unwrap_or(0),
         session_timeout_ms: Bounded {
@@ -132,6 +133,13 @@ fn streams_settings(group: &GroupCoordinatorConfig) -> StreamsSettings {
             max: group.streams_max_standby_replicas,
         },
         initial_rebalance_delay_ms: group.streams_initial_rebalance_delay_ms,
+        task_offset_interval_ms: Bounded {
+            value: group.streams_task_offset_interval_ms,
+            min: group.streams_min_task_offset_interval_ms,
+            max: i32::MAX,
+        },
+        acceptable_recovery_lag: group.streams_acceptable_recovery_lag,
+        rack_aware_tags: tags.iter().map(|tag| Str::copy_from(tag)).collect(),
     }
 }
 

@@ -264,7 +264,9 @@ impl ServerConfig {
         let values = parse_own(table::GROUP, own)?;
         let value = |row: &Setting| {
             let of_broker = || row.synonyms.iter().find_map(|synonym| self.value(synonym.name));
-            let value = values.get(row.name).or_else(of_broker).cloned();
+            // `streams.assignor.name` is one name, but its synonym is a list of names or classes.
+            let fits = |value: &&Value| matches!(value, Value::List(_)) == (row.kind == Kind::List);
+            let value = values.get(row.name).or_else(|| of_broker().filter(fits)).cloned();
             value.or_else(|| Value::default_of(row)).map(|value| value.to_string())
         };
         let behind = |row: &Setting| match row.synonyms.first() {

@@ -186,6 +186,6 @@ mod tests {
     fn the_table_is_complete() {
         // kafka-configs, preface; besides, three client metrics settings and three throttles
         let counts = ALL.map(|areas| rows(areas).filter(|row| !row.own).count());
-        assert_eq!(counts, [368, 3, 38, 19, 3, 30, 26]);
+        assert_eq!(counts, [379, 3, 38, 27, 3, 30, 26]);
     }
 }

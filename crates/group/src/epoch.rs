@@ -44,6 +44,12 @@ impl TargetEpoch {
     pub(crate) const FIRST: Self = Self { epoch: 1, timestamp_ms: 0 };
     /// The epoch after the target assignment was removed.
     pub(crate) const GONE: Self = Self { epoch: -1, timestamp_ms: 0 };
+
+    /// The epoch after the last member has left. An empty group needs no assignor, and the next
+    /// member does not wait for the assignment interval.
+    pub(crate) fn of_empty_group(epoch: i32) -> Self {
+        Self { epoch, timestamp_ms: 0 }
+    }
 }
 
 // Each kind of group has stored types of its own, whose fields are the same.

@@ -74,9 +74,10 @@ pub use streams::{
     ActiveTasks, AssignedTasks, CopartitionGroup, CurrentAssignment, DescribeStreamsGroups,
     DescribedStreamsGroup, DescribedStreamsMember, DescribedSubtopology, Endpoint,
     EndpointPartitions, GroupHead, InternalTopic, MemberMetadata,
-    MemberState as StreamsMemberState, Part as StreamsPart, StreamsBeat, StreamsHeartbeat,
-    StreamsRefused, StreamsSettings, StreamsStatus, Subtopology, TaskList, TaskSets, Tasks,
-    Topology, TopologyError, TopologyTopic,
+    MemberState as StreamsMemberState, NodeKind, OffsetList, OffsetSums, Part as StreamsPart,
+    StreamsBeat, StreamsHeartbeat, StreamsRefused, StreamsSettings, StreamsStatus, Subtopology,
+    TaskList, TaskOffsets, TaskSets, Tasks, Topology, TopologyDescription, TopologyError,
+    TopologyNode, TopologyTopic, UpdateDescription,
 };
 pub use survey::{Survey, SurveyPage, SurveyedGroup};
 pub use timer::Timer;

@@ -16,3 +16,12 @@ pub const TOPOLOGY_ITEMS_MAX: usize = 100_000;
 
 /// The most tasks of a streams group, without standbys.
 pub const STREAMS_TASKS_MAX: i64 = 1_000_000;
+
+/// The most task offsets, or task end offsets, in a heartbeat. Kafka has no bound.
+pub(crate) const TASK_OFFSETS_MAX: usize = 100_000;
+
+/// The most memory for the topology description of a streams group, in bytes.
+pub(crate) const DESCRIPTION_BYTES_MAX: usize = 1 << 20;
+
+/// The most memory for the topology descriptions of a partition of `__consumer_offsets`, in bytes.
+pub(crate) const SHARD_DESCRIPTION_BYTES_MAX: usize = 4 << 20;

@@ -27,6 +27,7 @@ use crate::share::request::{
 use crate::state::State;
 use crate::streams::{
     DescribeStreamsGroups, DescribedStreamsGroup, StreamsBeat, StreamsHeartbeat, StreamsRefused,
+    UpdateDescription,
 };
 use crate::survey::{Survey, SurveyPage};
 
@@ -50,6 +51,7 @@ coordinator::requests! {
     RegexesResolved(RegexesResolved) -> ();
     StreamsHeartbeat(StreamsHeartbeat) -> Result<StreamsBeat, StreamsRefused>;
     DescribeStreamsGroups(DescribeStreamsGroups) -> Vec<Result<DescribedStreamsGroup, Error>>;
+    UpdateDescription(UpdateDescription) -> Result<(), StreamsRefused>;
     ShareHeartbeat(ShareHeartbeat) -> Result<ShareBeat, Error>;
     DescribeShareGroups(DescribeShareGroups) -> Vec<Result<DescribedShareGroup, Error>>;
     StatesBegun(StatesBegun) -> ();
@@ -107,6 +109,9 @@ impl Request {
             }
             Self::StreamsHeartbeat(request) => {
                 request.refusal().map(|refused| Response::StreamsHeartbeat(Err(refused)))
+            }
+            Self::UpdateDescription(request) => {
+                request.refusal().map(|refused| Response::UpdateDescription(Err(refused)))
             }
             Self::ConsumerHeartbeat(request) => {
                 request.refusal(settings).map(|error| Response::ConsumerHeartbeat(Err(error)))

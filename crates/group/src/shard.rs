@@ -169,9 +169,9 @@ impl coordinator::Shard for Shard {
             Request::StreamsHeartbeat(request) => {
                 streams::heartbeat(state, request, hashes, &mut ctx);
             }
-            Request::DescribeStreamsGroups(request) => {
-                let described = streams::describe(state, &request);
-                ctx.out.answer(Response::DescribeStreamsGroups(described));
+            Request::DescribeStreamsGroups(request) => streams::describe(state, &request, &mut ctx),
+            Request::UpdateDescription(request) => {
+                streams::update_description(state, &request, &mut ctx);
             }
             Request::ShareHeartbeat(request) => {
                 serve::heartbeat(state, &request, hashes, &mut ctx);
@@ -478,7 +478,7 @@ fn txn_commit(state: &State, request: CommitOffsets, ctx: &mut Context<'_>) {
     let valid = match state.groups.get(group_id) {
         Some(group) => group.validate_commit(&request, true),
         None if *generation_id < 0 => Ok(()),
-        None => Err(Error::IllegalGeneration),
+        None => Err(Error::GroupIdNotFound(group_id.clone())),
     };
     if let Err(error) = valid {
         ctx.out.answer(Response::TxnCommitOffsets(Err(error)));

@@ -52,6 +52,7 @@ fn version_of(api: ApiKey) -> i16 {
         ApiKey::Fetch => FETCH,
         ApiKey::OffsetCommit | ApiKey::OffsetFetch => 9,
         ApiKey::AddPartitionsToTxn => 3,
+        ApiKey::TxnOffsetCommit => 5,
         _ => i16::MAX,
     }
 }
@@ -314,6 +315,9 @@ async fn groups(world: &mut World) {
         .await;
     world
         .needs(&[(Describe, g)], |r: &mut StreamsGroupDescribeRequest| r.group_ids = vec![G])
+        .await;
+    world
+        .needs(&[(Read, g)], |r: &mut StreamsGroupTopologyDescriptionUpdateRequest| r.group_id = G)
         .await;
     world
         .needs(&[(Delete, g), (Read, t)], |r: &mut OffsetDeleteRequest| {

@@ -4,18 +4,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::Cluster;
+use client::{Admin, Cluster, CommittedOffset, GroupMetadata, ProducerConfig};
 use env::Env;
 use records::{BatchBuilder, EndTxnMarker, batches};
 use wire::messages::{
     DeleteTopicsRequest, EndTxnRequest, FetchRequest, FindCoordinatorRequest,
-    InitProducerIdRequest, ProduceRequest, WriteTxnMarkersRequest,
+    InitProducerIdRequest, ProduceRequest, StreamsGroupHeartbeatRequest, TxnOffsetCommitRequest,
+    WriteTxnMarkersRequest,
     delete_topics_request::DeleteTopicState,
     fetch_request::{FetchPartition, FetchTopic},
     produce_request::{PartitionProduceData, TopicProduceData},
+    streams_group_heartbeat_request::{Subtopology, Topology},
+    txn_offset_commit_request::TxnOffsetCommitRequestTopic,
     write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic},
 };
-use wire::{ErrorCode, Records, Str};
+use wire::{ErrorCode, Records, Str, Uuid};
 
 use crate::support::*;
 
@@ -348,6 +351,126 @@ fn a_transaction_ends_though_one_of_its_topics_is_gone() {
         assert!(producer.end(true).await.is_ok());
         assert!(transaction(&mut producer, &["next".to_owned()], true).await.is_ok());
         assert_eq!(committed_values(&cluster).await, ["kept", "next"]);
+    });
+}
+
+/// Commits an offset of partition 0 with `version`, and returns the error code.
+async fn commit_offset(
+    producer: &Producer<'_>,
+    version: i16,
+    topic_id: Uuid,
+    (group_id, member_epoch): (&'static str, i32),
+) -> ErrorCode {
+    let partitions = vec![Default::default()];
+    let topic =
+        TxnOffsetCommitRequestTopic { name: TOPIC, topic_id, partitions, ..Default::default() };
+    let request = TxnOffsetCommitRequest {
+        transactional_id: ID,
+        group_id: group_id.into(),
+        producer_id: producer.producer_id,
+        producer_epoch: producer.epoch,
+        generation_id_or_member_epoch: member_epoch,
+        member_id: if member_epoch < 0 { Str::new() } else { "m".into() },
+        topics: vec![topic],
+        ..TxnOffsetCommitRequest::default()
+    };
+    let connection = producer.cluster.any().await.expect("a connection");
+    let response = connection.call_version(&request, version, LIMIT).await.expect("a response");
+    assert_eq!(response.topics[0].topic_id, if version < 6 { Uuid::ZERO } else { topic_id });
+    ErrorCode::from(response.topics[0].partitions[0].error_code)
+}
+
+async fn topic_id(cluster: &Cluster) -> Uuid {
+    cluster.metadata(Some(&[TOPIC])).await.expect("metadata").topics[0].topic_id
+}
+
+async fn recreate_topic(cluster: &Cluster) {
+    let topic = DeleteTopicState { name: Some(TOPIC), ..DeleteTopicState::default() };
+    let delete =
+        DeleteTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
+    assert_eq!(cluster.call(&delete).await.expect("a response").responses[0].error_code, 0);
+    create_other_topic(cluster, "t").await;
+    cluster.env().sleep(Duration::from_secs(1)).await;
+}
+
+/// Starts a node whose group coordinators are loaded.
+async fn start_with_groups(broker: &Env, cluster: &Cluster) -> node::Node {
+    let settings = [SETTINGS, &[("offsets.topic.replication.factor", "1")]].concat();
+    let node = start_with(broker, &settings).await;
+    create_other_topic(cluster, "t").await;
+    cluster.retrying(|| cluster.coordinator("g")).await.expect("a coordinator");
+    cluster.env().sleep(Duration::from_secs(5)).await;
+    node
+}
+
+#[test]
+fn kafka_semantics_153_version_6_has_topic_ids_and_errors_of_its_own() {
+    on_a_node(1, async |broker, user| {
+        let env = user.start();
+        let cluster = client(&env);
+        let _node = start_with_groups(&broker.start(), &cluster).await;
+        let old = topic_id(&cluster).await;
+        recreate_topic(&cluster).await;
+        let id = topic_id(&cluster).await;
+        let part = Subtopology { source_topics: vec![TOPIC], ..Subtopology::default() };
+        let join = StreamsGroupHeartbeatRequest {
+            group_id: "app".into(),
+            member_id: "m".into(),
+            rebalance_timeout_ms: 1_000,
+            topology: Some(Topology { subtopologies: vec![part], ..Topology::default() }),
+            active_tasks: Some(Vec::new()),
+            standby_tasks: Some(Vec::new()),
+            warmup_tasks: Some(Vec::new()),
+            ..StreamsGroupHeartbeatRequest::default()
+        };
+        let epoch = cluster.call(&join).await.expect("a response").member_epoch;
+        let producer = Producer::begin(&cluster, &env).await.ok().expect("a producer");
+        for (version, topic_id, member, expected) in [
+            (6, id, ("g", -1), ErrorCode::None),
+            (6, id, ("app", epoch), ErrorCode::None),
+            (6, old, ("g", -1), ErrorCode::UnknownTopicId),
+            (6, Uuid::ZERO, ("g", -1), ErrorCode::UnknownTopicId),
+            (6, id, ("none", 1), ErrorCode::GroupIdNotFound),
+            (5, id, ("none", 1), ErrorCode::IllegalGeneration),
+            (6, id, ("app", epoch + 1), ErrorCode::StaleMemberEpoch),
+            (5, id, ("app", epoch + 1), ErrorCode::IllegalGeneration),
+        ] {
+            let found = commit_offset(&producer, version, topic_id, member).await;
+            assert_eq!(found, expected, "version {version}, {topic_id}, {member:?}");
+        }
+    });
+}
+
+#[test]
+fn the_client_commits_no_offsets_of_a_deleted_topic_for_its_successor() {
+    on_a_node(1, async |broker, user| {
+        let env = user.start();
+        let cluster = client(&env);
+        let _node = start_with_groups(&broker.start(), &cluster).await;
+        let config = ProducerConfig { transactional_id: Some(ID), ..ProducerConfig::default() };
+        let producer = client::Producer::new(&cluster, config);
+        producer.init_transactions().await.expect("an ID");
+        let group = GroupMetadata::without_member("g".into());
+        let commit = async |offset: i64, member: &GroupMetadata| {
+            producer.begin_transaction().expect("begun");
+            let offsets = BTreeMap::from([((TOPIC, 0), CommittedOffset::new(offset))]);
+            let sent = producer.send_offsets_to_transaction(&offsets, member).await;
+            match sent {
+                Ok(()) => producer.commit_transaction().await.expect("committed"),
+                Err(_) => producer.abort_transaction().await.expect("aborted"),
+            }
+            env.sleep(Duration::from_secs(1)).await;
+            let found = Admin::new(&cluster).group_offsets(&group.group_id, None).await;
+            (sent, found.expect("offsets").get(&(TOPIC, 0)).map(|found| found.offset))
+        };
+        assert!(matches!(commit(7, &group).await, (Ok(()), Some(7))));
+        recreate_topic(&cluster).await;
+        let (sent, committed) = commit(8, &group).await;
+        let error = sent.expect_err("the topic is another one").to_string();
+        assert!(error.contains("of t: deleted or re-created") && committed.is_none(), "{error}");
+        assert!(matches!(commit(1, &group).await, (Ok(()), Some(1))));
+        let gone = GroupMetadata { group_id: "none".into(), epoch: 1, ..group.clone() };
+        assert!(commit(2, &gone).await.0.is_err_and(|error| error.is_fenced()));
     });
 }
 

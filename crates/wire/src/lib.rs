@@ -15,6 +15,7 @@ mod primitives;
 pub mod queue;
 mod record_frame;
 pub mod shape;
+pub mod topology_description;
 
 pub use api::{ApiRequest, ApiResponse, ApiSpec, Encode, ErrorResponse, Message};
 pub use bytes::Bytes;

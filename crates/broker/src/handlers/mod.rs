@@ -55,6 +55,7 @@ pub(crate) mod share_group_heartbeat;
 mod share_group_state;
 pub(crate) mod streams_group_describe;
 pub(crate) mod streams_group_heartbeat;
+pub(crate) mod streams_group_topology_description_update;
 pub(crate) mod sync_group;
 pub(crate) mod txn_offset_commit;
 pub(crate) mod write_share_group_state;

@@ -2,16 +2,18 @@
 
 use group::{
     DescribeStreamsGroups, DescribedStreamsGroup, DescribedStreamsMember, DescribedSubtopology,
-    TaskSets, Tasks, TopologyTopic,
+    NodeKind, OffsetSums, TaskSets, Tasks, TopologyNode, TopologyTopic,
 };
 use requests::{Operation, Resource};
 use wire::messages::{
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
     streams_group_describe_response::{
-        Assignment, DescribedGroup, Endpoint, KeyValue, Member, Subtopology, TaskIds, TopicInfo,
-        Topology,
+        Assignment, DescribedGroup, Endpoint, KeyValue, Member, Subtopology, TaskIds, TaskOffset,
+        TopicInfo, Topology, TopologyDescription, TopologyDescriptionGlobalStore,
+        TopologyDescriptionNode, TopologyDescriptionSubtopology,
     },
 };
+use wire::topology_description::{AVAILABLE, NOT_REQUESTED, NOT_STORED, PROCESSOR, SINK, SOURCE};
 use wire::{ErrorCode, Str};
 
 use crate::coordinators::call_shards;
@@ -24,6 +26,9 @@ use crate::rights::{may_describe_all, take_denied_groups};
 const HIDDEN_TOPICS: Str = Str::from_static(
     "The described group uses topics that the client is not authorized to describe.",
 );
+
+/// The only task assignor.
+const ASSIGNOR: Str = Str::from_static("sticky");
 
 /// Describes streams groups; each shard is asked once.
 pub(crate) async fn handle(
@@ -50,7 +55,9 @@ pub(crate) async fn handle(
         match answer {
             Ok(described) => {
                 let each = group_ids.into_iter().zip(described);
-                response.groups.extend(each.map(|(group_id, group)| to_wire(group_id, group)));
+                let describe =
+                    |(id, group)| to_wire(id, group, message.include_topology_description);
+                response.groups.extend(each.map(describe));
             }
             Err(error) => {
                 let code = error_map::coordination(error);
@@ -77,22 +84,32 @@ pub(crate) async fn handle(
     response
 }
 
-/// All topics of a group's topology.
+/// All topics of a group's topology. Its description adds output topics and those of global stores.
 fn topics_of(group: &DescribedGroup) -> impl Iterator<Item = &Str> {
     let topology = group.topology.iter();
     let parts = topology.flat_map(|topology| topology.subtopologies.iter().flatten());
-    parts.flat_map(|part| {
+    let described = group.topology_description.iter().flat_map(|description| {
+        let nodes = description.subtopologies.iter().flat_map(|part| &part.nodes);
+        let nodes = nodes.chain(description.global_stores.iter().map(|store| &store.source));
+        nodes.flat_map(|node| node.source_topics.iter().chain(&node.sink_topic))
+    });
+    let topics = parts.flat_map(|part| {
         let internal = part.repartition_source_topics.iter().chain(&part.state_changelog_topics);
         let named = part.source_topics.iter().chain(&part.repartition_sink_topics);
         named.chain(internal.map(|topic| &topic.name))
-    })
+    });
+    topics.chain(described)
 }
 
 fn failed(group_id: Str, error: ErrorCode) -> DescribedGroup {
     DescribedGroup { group_id, error_code: error.code(), ..DescribedGroup::default() }
 }
 
-fn to_wire(group_id: Str, group: Result<DescribedStreamsGroup, group::Error>) -> DescribedGroup {
+fn to_wire(
+    group_id: Str,
+    group: Result<DescribedStreamsGroup, group::Error>,
+    with_description: bool,
+) -> DescribedGroup {
     let group = match group {
         Ok(group) => group,
         Err(error) => {
@@ -107,8 +124,16 @@ fn to_wire(group_id: Str, group: Result<DescribedStreamsGroup, group::Error>) ->
         subtopologies: Some(group.subtopologies.into_iter().map(subtopology).collect()),
         ..Topology::default()
     };
+    let (topology_description, topology_description_status) = match &group.description {
+        _ if !with_description => (None, NOT_REQUESTED),
+        Some(kept) => (Some(description(kept)), AVAILABLE),
+        None => (None, NOT_STORED),
+    };
     DescribedGroup {
         group_id,
+        topology_description,
+        topology_description_status,
+        assignor_name: Some(ASSIGNOR),
         group_state: Str::from_static(group.state),
         group_epoch: group.epoch,
         assignment_epoch: group.assignment_epoch,
@@ -116,6 +141,45 @@ fn to_wire(group_id: Str, group: Result<DescribedStreamsGroup, group::Error>) ->
         members: group.members.into_iter().map(member).collect(),
         ..DescribedGroup::default()
     }
+}
+
+fn description(description: &group::TopologyDescription) -> TopologyDescription {
+    let part = |(id, nodes): &(Str, Vec<TopologyNode>)| TopologyDescriptionSubtopology {
+        subtopology_id: id.clone(),
+        nodes: nodes.iter().map(node).collect(),
+        ..TopologyDescriptionSubtopology::default()
+    };
+    let store = |[source, processor]: &[TopologyNode; 2]| TopologyDescriptionGlobalStore {
+        source: node(source),
+        processor: node(processor),
+        ..TopologyDescriptionGlobalStore::default()
+    };
+    TopologyDescription {
+        subtopologies: description.subtopologies.iter().map(part).collect(),
+        global_stores: description.global_stores.iter().map(store).collect(),
+        ..TopologyDescription::default()
+    }
+}
+
+fn node(node: &TopologyNode) -> TopologyDescriptionNode {
+    let TopologyNode { name, kind, successors } = node.clone();
+    let mut node = TopologyDescriptionNode { name, successors, ..Default::default() };
+    match kind {
+        NodeKind::Source { topics } => (node.node_type, node.source_topics) = (SOURCE, topics),
+        NodeKind::Processor { stores } => (node.node_type, node.stores) = (PROCESSOR, stores),
+        NodeKind::Sink { topic } => (node.node_type, node.sink_topic) = (SINK, topic),
+    }
+    node
+}
+
+fn task_offsets(sums: &OffsetSums) -> Vec<TaskOffset> {
+    let each = sums.iter().map(|((id, partition), offset)| TaskOffset {
+        subtopology_id: id.clone(),
+        partition: *partition,
+        offset: *offset,
+        ..TaskOffset::default()
+    });
+    each.collect()
 }
 
 fn subtopology(part: DescribedSubtopology) -> Subtopology {
@@ -163,6 +227,8 @@ fn member(member: DescribedStreamsMember) -> Member {
         process_id: metadata.process_id.clone(),
         user_endpoint: endpoint,
         client_tags: tags.map(|(key, value)| key_value((key.clone(), value.clone()))).collect(),
+        task_offsets: task_offsets(&member.task_offsets.offsets),
+        task_end_offsets: task_offsets(&member.task_offsets.end_offsets),
         assignment: assignment(&member.assignment),
         target_assignment: assignment(&member.target),
         ..Member::default()

@@ -151,6 +151,10 @@ fn from_wire(message: StreamsGroupHeartbeatRequest, request: &Request) -> Stream
         let each = |ids: ask::TaskIds| (ids.subtopology_id, ids.partitions);
         tasks.map(|tasks| tasks.into_iter().map(each).collect())
     };
+    let offsets = |offsets: Option<Vec<ask::TaskOffset>>| {
+        let each = |it: ask::TaskOffset| (it.subtopology_id, it.partition, it.offset);
+        offsets.map(|offsets| offsets.into_iter().map(each).collect())
+    };
     let endpoint = |it: ask::Endpoint| Endpoint { host: it.host, port: it.port };
     let tags = message.client_tags;
     StreamsHeartbeat {
@@ -172,8 +176,9 @@ fn from_wire(message: StreamsGroupHeartbeatRequest, request: &Request) -> Stream
         process_id: message.process_id,
         user_endpoint: message.user_endpoint.map(endpoint),
         client_tags: tags.map(|tags| tags.into_iter().map(|it| (it.key, it.value)).collect()),
-        has_task_offsets: message.task_offsets.is_some(),
-        has_task_end_offsets: message.task_end_offsets.is_some(),
+        task_offsets: offsets(message.task_offsets),
+        task_end_offsets: offsets(message.task_end_offsets),
+        is_version_1: request.version >= 1,
         shutdown_application: message.shutdown_application,
     }
 }
@@ -224,6 +229,9 @@ fn to_wire(beat: StreamsBeat) -> StreamsGroupHeartbeatResponse {
         member_id: beat.member_id,
         member_epoch: beat.member_epoch,
         heartbeat_interval_ms: beat.heartbeat_interval_ms,
+        task_offset_interval_ms: beat.task_offset_interval_ms,
+        acceptable_recovery_lag: beat.acceptable_recovery_lag.unwrap_or(-1),
+        topology_description_required: beat.needs_description,
         status: Some(beat.statuses.into_iter().map(status).collect()),
         active_tasks: active,
         standby_tasks: standby,

@@ -21,6 +21,8 @@ use crate::transactions::membership::{MembershipCheck, Support};
 
 /// The first version whose clients can handle COORDINATOR_LOAD_IN_PROGRESS (kafka-apis 44).
 const LOAD_IN_PROGRESS_FROM: i16 = 2;
+/// The first version that has topic IDs, GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319).
+const TOPIC_IDS_FROM: i16 = 6;
 /// A coordinator's batches carry no sequence numbers.
 const NO_SEQUENCE: i32 = -1;
 
@@ -53,9 +55,11 @@ pub(crate) async fn handle(
     if topics.is_empty() {
         return response.finish();
     }
-    let asked: Vec<(Str, Vec<i32>)> = topics
+    let asked: Vec<(TopicKey, Vec<i32>)> = topics
         .iter()
-        .map(|topic| (topic.name.clone(), topic.partitions.iter().map(|it| it.index).collect()))
+        .map(|topic| {
+            ((topic.name.clone(), topic.id), topic.partitions.iter().map(|it| it.index).collect())
+        })
         .collect();
     let commit = TxnCommitOffsets(CommitOffsets {
         group_id: group_id.clone(),
@@ -68,21 +72,24 @@ pub(crate) async fn handle(
     });
     match commit_in(&request, transactional_id, producer, commit).await {
         Ok(committed) => {
-            for (name, partitions) in committed {
-                partitions.into_iter().for_each(|(index, code)| response.add(&name, index, code));
+            for (topic, partitions) in committed {
+                partitions.into_iter().for_each(|(index, code)| response.add(&topic, index, code));
             }
         }
         Err(code) => {
-            for (name, partitions) in asked {
-                partitions.into_iter().for_each(|index| response.add(&name, index, code));
+            for (topic, partitions) in asked {
+                partitions.into_iter().for_each(|index| response.add(&topic, index, code));
             }
         }
     }
     response.finish()
 }
 
+/// The name and the ID of a topic. A response has one of them, depending on its version.
+type TopicKey = (Str, Uuid);
+
 /// The result for each partition, by topic.
-type Committed = Vec<(Str, Vec<(i32, ErrorCode)>)>;
+type Committed = Vec<(TopicKey, Vec<(i32, ErrorCode)>)>;
 
 /// Adds the group's partition to the transaction, then commits there.
 async fn commit_in(
@@ -101,13 +108,20 @@ async fn commit_in(
         InTransaction { producer_id: producer.id, producer_epoch: producer.epoch, verified };
     let committed = broker.groups.call_in(transaction, partition, commit).await;
     let committed = committed.map_err(error_map::coordination)?;
-    let topics = committed.map_err(|error| error_map::group(&error))?;
+    let topics = committed.map_err(|error| match error {
+        group::Error::GroupIdNotFound(_) | group::Error::StaleMemberEpoch
+            if request.version < TOPIC_IDS_FROM =>
+        {
+            ErrorCode::IllegalGeneration
+        }
+        error => error_map::group(&error),
+    })?;
     let code = |result: Result<(), group::Error>| {
         result.as_ref().err().map_or(ErrorCode::None, error_map::group)
     };
     let of_topic = |topic: group::CommittedTopic| {
         let partitions = topic.partitions.into_iter();
-        (topic.name, partitions.map(|(index, result)| (index, code(result))).collect())
+        ((topic.name, topic.id), partitions.map(|(index, result)| (index, code(result))).collect())
     };
     Ok(topics.into_iter().map(of_topic).collect())
 }
@@ -158,22 +172,33 @@ fn in_terms_of_groups(code: ErrorCode) -> ErrorCode {
     }
 }
 
-/// The partitions of a topic that exist. Offsets of transactions are stored without the topic's id.
+/// The partitions of a topic that exist.
 fn check_topic(
     request: &Request,
     asked: TxnOffsetCommitRequestTopic,
     response: &mut Response,
 ) -> Option<CommitTopic> {
-    if !request.may(Operation::Read, Resource::Topic(&asked.name)) {
-        response.refuse(&asked, ErrorCode::TopicAuthorizationFailed);
-        return None;
-    }
-    let topic = request.image.topics.by_name(&asked.name);
+    let by_id = request.version >= TOPIC_IDS_FROM;
+    let topics = &request.image.topics;
+    let known = match by_id {
+        true => topics.by_id(asked.topic_id),
+        false => topics.by_name(&asked.name),
+    };
+    let name = if by_id { known.map(|topic| &topic.name) } else { Some(&asked.name) };
+    let may_read = |name: &Str| request.may(Operation::Read, Resource::Topic(name));
+    let found = match (name, known) {
+        (None, _) => Err(ErrorCode::UnknownTopicId),
+        (Some(name), _) if !may_read(name) => Err(ErrorCode::TopicAuthorizationFailed),
+        (Some(_), None) => Err(ErrorCode::UnknownTopicOrPartition),
+        (Some(_), Some(topic)) => Ok(topic),
+    };
+    let topic = found.inspect_err(|error| response.refuse(&asked, *error)).ok()?;
+    let key = (topic.name.clone(), topic.id);
     let mut partitions = Vec::with_capacity(asked.partitions.len());
     for partition in asked.partitions {
         let index = partition.partition_index;
-        if topic.is_none_or(|topic| topic.partition(index).is_none()) {
-            response.add(&asked.name, index, ErrorCode::UnknownTopicOrPartition);
+        if topic.partition(index).is_none() {
+            response.add(&key, index, ErrorCode::UnknownTopicOrPartition);
             continue;
         }
         partitions.push(CommitPartition {
@@ -183,7 +208,7 @@ fn check_topic(
             metadata: partition.committed_metadata.unwrap_or_default(),
         });
     }
-    (!partitions.is_empty()).then_some(CommitTopic { name: asked.name, id: Uuid::ZERO, partitions })
+    (!partitions.is_empty()).then_some(CommitTopic { name: key.0, id: key.1, partitions })
 }
 
 /// The response, with the topics in the order of their first result.
@@ -191,25 +216,26 @@ fn check_topic(
 struct Response {
     version: i16,
     topics: Vec<TxnOffsetCommitResponseTopic>,
-    places: HashMap<Str, usize>,
+    places: HashMap<TopicKey, usize>,
 }
 
 impl Response {
     fn refuse(&mut self, topic: &TxnOffsetCommitRequestTopic, error: ErrorCode) {
+        let key = (topic.name.clone(), topic.topic_id);
         let partitions = topic.partitions.iter();
-        partitions.for_each(|partition| self.add(&topic.name, partition.partition_index, error));
+        partitions.for_each(|partition| self.add(&key, partition.partition_index, error));
     }
 
-    fn add(&mut self, name: &Str, partition_index: i32, error: ErrorCode) {
+    fn add(&mut self, topic: &TopicKey, partition_index: i32, error: ErrorCode) {
         let error = match error {
             ErrorCode::CoordinatorLoadInProgress if self.version < LOAD_IN_PROGRESS_FROM => {
                 ErrorCode::CoordinatorNotAvailable
             }
             error => error,
         };
-        let place = *self.places.entry(name.clone()).or_insert_with(|| {
-            let name = name.clone();
-            self.topics.push(TxnOffsetCommitResponseTopic { name, ..Default::default() });
+        let place = *self.places.entry(topic.clone()).or_insert_with(|| {
+            let (name, topic_id) = topic.clone();
+            self.topics.push(TxnOffsetCommitResponseTopic { name, topic_id, ..Default::default() });
             self.topics.len() - 1
         });
         self.topics[place].partitions.push(TxnOffsetCommitResponsePartition {

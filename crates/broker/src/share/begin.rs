@@ -30,9 +30,8 @@ impl Broker {
         self: &Arc<Self>,
         begin: &BeginStates,
     ) -> BTreeMap<(Uuid, i32), StateRefusal> {
-        let BeginStates { group_id, state_epoch, partitions } = begin;
-        let is_reset = partitions.iter().any(|(.., offset)| *offset != FROM_LEADER);
-        if is_reset {
+        let BeginStates { group_id, state_epoch, partitions, is_reset } = begin;
+        if *is_reset {
             self.forget_shares(group_id);
         }
         let start_offsets: BTreeMap<ShareKey, i64> = partitions
@@ -70,7 +69,7 @@ impl Broker {
             }
         }
         // A queue is loaded again at once, perhaps still with its old state.
-        if is_reset && self.share_settings(group_id).is_queue {
+        if *is_reset && self.share_settings(group_id).is_queue {
             self.forget_shares(group_id);
         }
         // If the group has moved away, it tries again where it is loaded next.

@@ -186,7 +186,7 @@ impl Admin {
             };
             self.call_coordinator(group, i16::MAX, request, |response| {
                 let result = response.results.into_iter().next().ok_or_else(nothing)?;
-                check(result.error_code, None)
+                check(result.error_code, result.error_message.as_deref())
             })
             .await
         })

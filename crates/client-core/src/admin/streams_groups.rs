@@ -15,9 +15,30 @@ impl Admin {
     /// # Errors
     /// The coordinator refuses the request.
     pub fn describe_streams_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, DescribedGroup> {
+        self.streams_group(group, false)
+    }
+
+    /// Also asks for the description of the topology (KIP-1331). Brokers before Kafka 4.4 leave its
+    /// status at [`NOT_REQUESTED`](wire::topology_description::NOT_REQUESTED).
+    ///
+    /// # Errors
+    /// The coordinator rejects the request.
+    pub fn describe_streams_topology<'a>(
+        &'a self,
+        group: &'a Str,
+    ) -> CallFuture<'a, DescribedGroup> {
+        self.streams_group(group, true)
+    }
+
+    fn streams_group<'a>(
+        &'a self,
+        group: &'a Str,
+        with_description: bool,
+    ) -> CallFuture<'a, DescribedGroup> {
         Box::pin(async move {
-            let request = |_| StreamsGroupDescribeRequest {
+            let request = |version| StreamsGroupDescribeRequest {
                 group_ids: vec![group.clone()],
+                include_topology_description: with_description && version >= 1,
                 ..StreamsGroupDescribeRequest::default()
             };
             self.call_coordinator(group, i16::MAX, request, |response| {

@@ -8,6 +8,7 @@ use wire::messages::{AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdReq
 use wire::{ApiKey, Str};
 
 use super::identity::Identity;
+use super::transaction_offsets::TopicIds;
 use super::{Producer, Shared};
 use crate::CallFuture;
 use crate::connection::Connection;
@@ -32,6 +33,7 @@ pub(super) fn by_producing(connection: &Connection) -> bool {
 #[derive(Debug)]
 pub(super) struct Transaction {
     pub(super) id: Str,
+    pub(super) topic_ids: TopicIds,
     state: Mutex<State>,
 }
 
@@ -48,7 +50,7 @@ struct State {
 
 impl Transaction {
     pub(super) fn new(id: Str) -> Self {
-        Self { id, state: Mutex::default() }
+        Self { id, topic_ids: TopicIds::default(), state: Mutex::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

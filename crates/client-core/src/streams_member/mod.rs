@@ -94,6 +94,7 @@ pub enum StreamsStatus {
     MissingInternalTopics,
     ShutdownApplication,
     AssignmentDelayed,
+    MissingClientTags,
     Unknown(i8),
 }
 

@@ -166,6 +166,7 @@ fn status(status: response::Status) -> (StreamsStatus, String) {
         3 => StreamsStatus::MissingInternalTopics,
         4 => StreamsStatus::ShutdownApplication,
         5 => StreamsStatus::AssignmentDelayed,
+        6 => StreamsStatus::MissingClientTags,
         other => StreamsStatus::Unknown(other),
     };
     (kind, status.status_detail.to_string())

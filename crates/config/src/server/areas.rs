@@ -308,6 +308,7 @@ typed! {
         offsets_topic_replication_factor: i16 = "offsets.topic.replication.factor",
         offsets_topic_segment_bytes: i32 = "offsets.topic.segment.bytes",
         rebalance_protocols: Vec<String> = "group.coordinator.rebalance.protocols",
+        streams_acceptable_recovery_lag: i64 = "group.streams.acceptable.recovery.lag",
         streams_assignment_interval_ms: i32 = "group.streams.assignment.interval.ms",
         streams_heartbeat_interval_ms: i32 = "group.streams.heartbeat.interval.ms",
         streams_initial_rebalance_delay_ms: i32 = "group.streams.initial.rebalance.delay.ms",
@@ -319,8 +320,12 @@ typed! {
         streams_min_assignment_interval_ms: i32 = "group.streams.min.assignment.interval.ms",
         streams_min_heartbeat_interval_ms: i32 = "group.streams.min.heartbeat.interval.ms",
         streams_min_session_timeout_ms: i32 = "group.streams.min.session.timeout.ms",
+        streams_min_task_offset_interval_ms: i32 = "group.streams.min.task.offset.interval.ms",
         streams_num_standby_replicas: i32 = "group.streams.num.standby.replicas",
+        streams_rack_aware_assignment_tags: Vec<String> =
+            "group.streams.rack.aware.assignment.tags",
         streams_session_timeout_ms: i32 = "group.streams.session.timeout.ms",
+        streams_task_offset_interval_ms: i32 = "group.streams.task.offset.interval.ms",
     }
 }
 

@@ -1,6 +1,6 @@
 //! Group coordinators: classic, consumer and streams groups, committed offsets.
 
-use crate::setting::{Setting, int, list, long, short, string};
+use crate::setting::{Setting, boolean, class, int, list, long, short, string};
 use crate::valid::{Items, Valid};
 
 /// The rows, by name.
@@ -10,6 +10,11 @@ pub(super) const ROWS: &[Setting] = &[
         .cluster_wide()
         .works()
         .doc("Default minimum interval between assignment updates of a consumer group."),
+    boolean("group.consumer.assignor.offload.enable", true)
+        .cluster_wide()
+        .internal()
+        .never()
+        .doc("Run the assignor of consumer groups on a background thread."),
     list("group.consumer.assignors", "uniform,range").items(Items::SOME).works().doc(
         "Server-side assignors for consumer groups: `uniform`, `range`. The first is the default.",
     ),
@@ -97,11 +102,25 @@ pub(super) const ROWS: &[Setting] = &[
     int("group.min.session.timeout.ms", 6000)
         .works()
         .doc("Minimum session timeout of classic group members."),
+    long("group.streams.acceptable.recovery.lag", 10_000)
+        .at_least(0)
+        .internal()
+        .works()
+        .doc("Default changelog lag up to which a member reports a warm-up task as caught up."),
     int("group.streams.assignment.interval.ms", 1000)
         .at_least(0)
         .cluster_wide()
         .works()
         .doc("Default minimum interval between assignment updates of a streams group."),
+    boolean("group.streams.assignor.offload.enable", true)
+        .cluster_wide()
+        .internal()
+        .never()
+        .doc("Run the assignor of streams groups on a background thread."),
+    list("group.streams.assignors", "sticky")
+        .items(Items::SOME)
+        .works()
+        .doc("Task assignors of streams groups; `sticky` is the only one."),
     int("group.streams.heartbeat.interval.ms", 5000)
         .at_least(1)
         .works()
@@ -129,6 +148,11 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(0)
         .works()
         .doc("Maximum allowed `streams.num.standby.replicas`."),
+    int("group.streams.max.warmup.replicas", 20)
+        .at_least(0)
+        .internal()
+        .works()
+        .doc("Maximum allowed `streams.num.warmup.replicas`."),
     int("group.streams.min.assignment.interval.ms", 0)
         .at_least(0)
         .works()
@@ -141,14 +165,38 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(1)
         .works()
         .doc("Minimum allowed `streams.session.timeout.ms`."),
+    int("group.streams.min.task.offset.interval.ms", 15_000)
+        .at_least(1)
+        .internal()
+        .works()
+        .doc("Minimum allowed `streams.task.offset.interval.ms`."),
     int("group.streams.num.standby.replicas", 0)
         .at_least(0)
         .works()
         .doc("Default number of standby replicas per stateful task."),
+    int("group.streams.num.warmup.replicas", 2)
+        .at_least(0)
+        .internal()
+        .doc("Default maximum number of warm-up tasks. As in Kafka 4.4, none are assigned."),
+    list("group.streams.rack.aware.assignment.tags", "")
+        .items(Items::ANY)
+        .low()
+        .works()
+        .doc("Default client tags over whose values the replicas of a stateful task are spread."),
     int("group.streams.session.timeout.ms", 45_000)
         .at_least(1)
         .works()
         .doc("Default session timeout of streams group members."),
+    int("group.streams.task.offset.interval.ms", 60_000)
+        .at_least(1)
+        .internal()
+        .works()
+        .doc("Default interval at which members report the changelog offsets of their tasks."),
+    class("group.streams.topology.description.plugin.class", "").null().works().doc(
+        "Storage of the topology descriptions of streams groups. They are kept in memory whether \
+         this is unset or `org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin`. \
+         Other classes are rejected.",
+    ),
     int("offset.metadata.max.bytes", 4096)
         .high()
         .works()

@@ -10,6 +10,11 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .synonyms(&[same_as("group.consumer.assignment.interval.ms")])
         .doc("Minimum interval between assignment updates of the consumer group."),
+    boolean("consumer.assignor.offload.enable", true)
+        .internal()
+        .never()
+        .synonyms(&[same_as("group.consumer.assignor.offload.enable")])
+        .doc("Run the assignor of the consumer group on a background thread."),
     int("consumer.heartbeat.interval.ms", 5000)
         .at_least(1)
         .works()
@@ -77,6 +82,11 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .synonyms(&[same_as("group.share.assignment.interval.ms")])
         .doc("Minimum interval between assignment updates of the share group."),
+    boolean("share.assignor.offload.enable", true)
+        .internal()
+        .never()
+        .synonyms(&[same_as("group.share.assignor.offload.enable")])
+        .doc("Run the assignor of the share group on a background thread."),
     string("share.auto.offset.reset", "latest").works().valid(Valid::OffsetReset).doc(
         "Initial offset of the share group in a partition: `latest`, `earliest`, or \
          `by_duration:` with an ISO 8601 duration.",
@@ -116,11 +126,26 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .synonyms(&[same_as("group.share.session.timeout.ms")])
         .doc("Session timeout of the share group's members."),
+    long("streams.acceptable.recovery.lag", 10_000)
+        .at_least(0)
+        .internal()
+        .works()
+        .synonyms(&[same_as("group.streams.acceptable.recovery.lag")])
+        .doc("Changelog lag up to which a member reports a warm-up task as caught up."),
     int("streams.assignment.interval.ms", 1000)
         .works()
         .at_least(0)
         .synonyms(&[same_as("group.streams.assignment.interval.ms")])
         .doc("Minimum interval between assignment updates of the streams group."),
+    string("streams.assignor.name", "sticky")
+        .works()
+        .synonyms(&[same_as("group.streams.assignors")])
+        .doc("Task assignor of the streams group; `sticky` is the only one."),
+    boolean("streams.assignor.offload.enable", true)
+        .internal()
+        .never()
+        .synonyms(&[same_as("group.streams.assignor.offload.enable")])
+        .doc("Run the assignor of the streams group on a background thread."),
     int("streams.heartbeat.interval.ms", 5000)
         .works()
         .at_least(1)
@@ -136,9 +161,26 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(0)
         .synonyms(&[same_as("group.streams.num.standby.replicas")])
         .doc("Number of standby replicas per stateful task."),
+    int("streams.num.warmup.replicas", 2)
+        .at_least(0)
+        .internal()
+        .synonyms(&[same_as("group.streams.num.warmup.replicas")])
+        .doc("Maximum number of warm-up tasks. As in Kafka 4.4, none are assigned."),
+    list("streams.rack.aware.assignment.tags", "")
+        .items(Items::ANY)
+        .low()
+        .works()
+        .synonyms(&[same_as("group.streams.rack.aware.assignment.tags")])
+        .doc("Client tags over whose values the replicas of a stateful task are spread."),
     int("streams.session.timeout.ms", 45_000)
         .works()
         .at_least(1)
         .synonyms(&[same_as("group.streams.session.timeout.ms")])
         .doc("Session timeout of the streams group's members."),
+    int("streams.task.offset.interval.ms", 60_000)
+        .at_least(1)
+        .internal()
+        .works()
+        .synonyms(&[same_as("group.streams.task.offset.interval.ms")])
+        .doc("Interval at which members report the changelog offsets of their tasks."),
 ];

@@ -18,6 +18,11 @@ pub(super) const ROWS: &[Setting] = &[
         .cluster_wide()
         .works()
         .doc("Default minimum interval between assignment updates of a share group."),
+    boolean("group.share.assignor.offload.enable", true)
+        .cluster_wide()
+        .internal()
+        .never()
+        .doc("Run the assignor of share groups on a background thread."),
     list("group.share.assignors", "simple")
         .items(Items::SOME)
         .doc("Assignors of share groups; `simple` is the only one."),

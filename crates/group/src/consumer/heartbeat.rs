@@ -42,7 +42,7 @@ impl ConsumerGroup {
             true => Str::from(request.random.to_string()),
             false => request.member_id.detach(),
         };
-        self.check_room(&member_id, ctx.settings.consumer.max_size)?;
+        self.check_room(&member_id, request.instance_id.as_ref(), ctx.settings.consumer.max_size)?;
         let owned = request.owned.as_deref();
         let arrival = Arrival {
             member_id: &member_id,
@@ -108,7 +108,10 @@ impl ConsumerGroup {
         let has_new_topics =
             !is_same && before.map_or(&nothing, |before| &before.topics) != &after.topics;
         let change = self.update_regexes(before, after, records, ctx)?;
-        let must_bump = has_new_topics || change == Change::Resolved;
+        let has_new_assignor = !is_same
+            && self.preferred_assignor(before, Some(after), ctx)
+                != self.preferred_assignor(None, None, ctx);
+        let must_bump = has_new_topics || has_new_assignor || change == Change::Resolved;
         let mut epoch = self.epoch.epoch;
         if must_bump || self.is_check_due() {
             epoch = self.check_topics(must_bump, before, after, hashes, records, ctx);
@@ -127,8 +130,17 @@ impl ConsumerGroup {
         Ok(current)
     }
 
-    pub(super) fn check_room(&self, member_id: &Str, max_size: usize) -> Result<(), Error> {
-        if self.members.len() >= max_size && self.members.get(member_id).is_none() {
+    /// A static member that replaces another takes no more room.
+    pub(super) fn check_room(
+        &self,
+        member_id: &Str,
+        instance_id: Option<&Str>,
+        max_size: usize,
+    ) -> Result<(), Error> {
+        if self.members.len() >= max_size
+            && self.members.get(member_id).is_none()
+            && instance_id.is_none_or(|id| self.static_member(id).is_none())
+        {
             return Err(Error::ConsumerGroupFull(max_size));
         }
         Ok(())
@@ -205,7 +217,7 @@ impl ConsumerGroup {
             return Target { epoch: made.epoch, partitions: None };
         }
         let (candidates, partitions) = self.candidates(subject, after, ctx);
-        let assignor = self.preferred_assignor(subject.subscription.as_deref(), after, ctx);
+        let assignor = self.preferred_assignor(subject.subscription.as_deref(), Some(after), ctx);
         let assignment = assignor.assign(&candidates, &partitions);
         let mut own = Arc::default();
         for (candidate, partitions) in candidates.iter().zip(assignment) {
@@ -276,18 +288,18 @@ impl ConsumerGroup {
         (candidates, partitions)
     }
 
-    /// The assignor that most members prefer.
+    /// The assignor that most members prefer, once a member has changed its subscription.
     fn preferred_assignor(
         &self,
         before: Option<&Subscription>,
-        after: &Subscription,
+        after: Option<&Subscription>,
         ctx: &Context<'_>,
     ) -> Assignor {
         let mut counts = self.assignor_counts.clone();
         if let Some(before) = before.and_then(|before| before.server_assignor.as_ref()) {
             counts.entry(before.clone()).and_modify(|count| *count -= 1);
         }
-        if let Some(after) = &after.server_assignor {
+        if let Some(after) = after.and_then(|after| after.server_assignor.as_ref()) {
             *counts.entry(after.clone()).or_default() += 1;
         }
         let preferred = counts.iter().filter(|(_, count)| **count > 0).max_by_key(|it| it.1);

@@ -12,7 +12,7 @@ use super::request::{AWAY, ConsumerBeat, ConsumerHeartbeat};
 use super::state::ConsumerGroup;
 use super::subscribe::fenced;
 use crate::context::Context;
-use crate::epoch::Epoch;
+use crate::epoch::{Epoch, TargetEpoch};
 use crate::error::Error;
 use crate::timer::Timer;
 
@@ -72,6 +72,7 @@ impl ConsumerGroup {
         if leaving.is_empty() || self.downgrade_without(member_ids, ctx) {
             return;
         }
+        let is_emptied = leaving.len() >= self.members.len();
         let mut counts = self.topic_counts.clone();
         let mut regex_counts = self.regex_counts.clone();
         let mut regexes = self.regexes.clone();
@@ -95,6 +96,10 @@ impl ConsumerGroup {
         let metadata_hash = hashes.of(names.into_iter(), &**ctx.cluster);
         let epoch = Epoch { epoch: self.epoch.epoch.saturating_add(1), metadata_hash };
         ctx.out.records.push(self.record(Part::Epoch(Some(epoch))));
+        if is_emptied {
+            let part = Part::TargetEpoch(Some(TargetEpoch::of_empty_group(epoch.epoch)));
+            ctx.out.records.push(self.record(part));
+        }
     }
 
     fn cancel_timers(&self, member_id: &Str, ctx: &mut Context<'_>) {

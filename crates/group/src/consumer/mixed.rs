@@ -40,7 +40,7 @@ impl ConsumerGroup {
             true => Str::from(request.random.to_string()),
             false => request.member_id.detach(),
         };
-        self.check_room(&member_id, settings.max_size)
+        self.check_room(&member_id, request.group_instance_id.as_ref(), settings.max_size)
             .and_then(|()| self.check_protocols(request))
             .map_err(refused)?;
         if is_new && request.group_instance_id.is_none() && request.abilities.known_member_id {

@@ -30,8 +30,7 @@ impl ConsumerGroup {
         if !transactional && !speaks_classic && !request.knows_member_epochs {
             return Err(Error::UnsupportedVersion);
         }
-        // TxnOffsetCommit has no error for member epochs.
-        let stale = || match speaks_classic || transactional {
+        let stale = || match speaks_classic {
             true => Error::IllegalGeneration,
             false => Error::StaleMemberEpoch,
         };

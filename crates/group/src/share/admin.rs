@@ -73,7 +73,8 @@ impl ShareGroup {
         // A group that has never had a member is stored with epoch 0, but its first states got 1.
         let state_epoch = self.epoch.epoch.max(crate::Epoch::FIRST.epoch);
         let group_id = self.id.clone();
-        let begins = BeginStates { group_id, state_epoch, partitions };
+        let is_reset = partitions.iter().any(|(.., offset)| *offset != -1);
+        let begins = BeginStates { group_id, state_epoch, partitions, is_reset };
         if begin.is_empty() {
             return (altered, begins, Vec::new());
         }

@@ -104,12 +104,16 @@ impl ShareGroup {
         let metadata_hash = hashes.of(topics.iter(), &**ctx.cluster);
         let epoch = self.epoch.epoch.wrapping_add(1);
         let member_id = member_id.detach();
-        Ok(vec![
+        let mut parts = vec![
             Part::Current(member_id.clone(), None),
             Part::Target(member_id.clone(), None),
             Part::Member(member_id, None),
             Part::Epoch(Some(Epoch { epoch, metadata_hash })),
-        ])
+        ];
+        if self.members.len() == 1 {
+            parts.push(Part::TargetEpoch(Some(TargetEpoch::of_empty_group(epoch))));
+        }
+        Ok(parts)
     }
 
     fn not_a_member(&self, member_id: &Str) -> Error {
@@ -242,13 +246,18 @@ impl ShareGroup {
             return None;
         }
         let partitions = begin.iter().flat_map(|(topic_id, tracked)| {
-            tracked.partitions.iter().map(|index| (*topic_id, *index, -1))
+            // A partition that is added to a topic which the group reads starts at its first record.
+            // With `share.auto.offset.reset=latest`, those before the first fetch would be skipped.
+            let last = states.initialized.get(topic_id).and_then(|known| known.partitions.last());
+            let start =
+                move |index: &i32| if last.is_some_and(|last| index > last) { 0 } else { -1 };
+            tracked.partitions.iter().map(move |index| (*topic_id, *index, start(index)))
         });
         let partitions = partitions.collect();
         let mut states = (**states).clone();
         states.begin(begin);
         parts.push(Part::States(Some(Arc::new(states))));
-        Some(BeginStates { group_id: self.id.clone(), state_epoch, partitions })
+        Some(BeginStates { group_id: self.id.clone(), state_epoch, partitions, is_reset: false })
     }
 }
 

@@ -74,6 +74,8 @@ pub struct BeginStates {
     pub state_epoch: i32,
     /// Topic, partition and start offset; with -1 the partition's leader chooses it.
     pub partitions: Vec<(Uuid, i32, i64)>,
+    /// The offsets replace existing states, so the leaders must load the partitions again.
+    pub is_reset: bool,
 }
 
 /// The result of [`BeginStates`].

@@ -1,6 +1,6 @@
-//! The `sticky` assignor of Apache Kafka 4.3. Tasks stay where they are if the balance allows it,
-//! and move to a standby if possible. Processes get equal shares, and so do the members of a
-//! process.
+//! The `sticky` assignor of Apache Kafka 4.4. Tasks stay where they are if the balance allows it,
+//! and otherwise move to a member that has their state. Processes get equal shares, and so do the
+//! members of a process. Unlike Kafka's, it spreads standbys over the values of client tags.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap};
@@ -8,16 +8,20 @@ use std::collections::{BTreeMap, BinaryHeap, HashMap};
 use wire::Str;
 
 use super::configure::ConfiguredSubtopology;
+use super::member::MemberMetadata;
 use super::process::{Added, Process};
-use super::tasks::{TaskSets, Tasks};
+use super::target::AssignmentConfigs;
+use super::task_offsets::OffsetSums;
+use super::tasks::{AssignedTasks, TaskSets, Tasks};
 
 /// A member in the input of the assignor.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MemberSpec<'a> {
-    /// The process of the member's thread.
-    pub(crate) process_id: &'a Str,
-    /// The target assignment so far.
-    pub(crate) target: &'a TaskSets,
+    pub(crate) metadata: &'a MemberMetadata,
+    /// The current assignment.
+    pub(crate) tasks: &'a AssignedTasks,
+    /// The offsets of the member's local state, if it has reported them.
+    pub(crate) offsets: Option<&'a OffsetSums>,
 }
 
 /// A task: the index of its subtopology, ordered by id, and its partition.
@@ -27,13 +31,14 @@ pub(super) struct TaskId {
     partition: i32,
 }
 
-/// The target of every member. Like Apache Kafka 4.3, it assigns no warm-up tasks.
+/// The target of every member. Like Apache Kafka 4.4, it assigns no warm-up tasks.
 pub(crate) fn assign(
     members: &BTreeMap<&Str, MemberSpec<'_>>,
     subtopologies: &BTreeMap<Str, ConfiguredSubtopology>,
-    standby_replicas: u32,
+    configs: &AssignmentConfigs,
 ) -> BTreeMap<Str, TaskSets> {
-    let mut assignor = Assignor::new(members, subtopologies, standby_replicas);
+    let standby_replicas = configs.standby_replicas;
+    let mut assignor = Assignor::new(members, subtopologies, configs);
     assignor.assign_active(task_ids(subtopologies, false));
     if standby_replicas > 0 {
         assignor.assign_standby(task_ids(subtopologies, true), standby_replicas);
@@ -111,43 +116,45 @@ struct Assignor {
     active_quota: Quota,
     total_quota: Quota,
     active_before: HashMap<TaskId, usize>,
+    /// The members that have state of a task: standbys first, then by their offsets.
     standby_before: HashMap<TaskId, Vec<usize>>,
+    is_rack_aware: bool,
 }
 
 impl Assignor {
     fn new(
         members: &BTreeMap<&Str, MemberSpec<'_>>,
         parts: &BTreeMap<Str, ConfiguredSubtopology>,
-        standby_replicas: u32,
+        configs: &AssignmentConfigs,
     ) -> Self {
         let tasks = |part: &ConfiguredSubtopology| u64::try_from(part.task_count).unwrap_or(0);
         let active: u64 = parts.values().map(tasks).sum();
         let stateful = parts.values().filter(|part| !part.state_changelog_topics.is_empty());
-        let standby = stateful.map(tasks).sum::<u64>() * u64::from(standby_replicas);
+        let standby = stateful.map(tasks).sum::<u64>() * u64::from(configs.standby_replicas);
         let count = members.len() as u64;
+        let places: HashMap<&Str, u32> = parts.keys().zip(0..).collect();
         let mut assignor = Self {
             members: Vec::with_capacity(members.len()),
             processes: Vec::new(),
             active_quota: Quota::new(active, count),
             total_quota: Quota::new(active + standby, count),
             active_before: HashMap::new(),
-            standby_before: HashMap::new(),
+            standby_before: members_with_state(members, &places),
+            is_rack_aware: !configs.rack_aware_tags.is_empty(),
         };
-        let places: HashMap<&Str, u32> = parts.keys().zip(0..).collect();
         let mut process_of: HashMap<&Str, usize> = HashMap::new();
         for (index, spec) in members.values().enumerate() {
-            let process = *process_of.entry(spec.process_id).or_insert(assignor.processes.len());
+            let MemberMetadata { process_id, client_tags, .. } = spec.metadata;
+            let process = *process_of.entry(process_id).or_insert(assignor.processes.len());
             if process == assignor.processes.len() {
-                assignor.processes.push(Process::default());
+                let tags = configs.rack_aware_tags.iter().map(|tag| client_tags.get(tag).cloned());
+                assignor.processes.push(Process::new(tags.collect()));
             }
             let place = assignor.processes[process].add_member(index);
             let (active, standby) = (Vec::new(), Vec::new());
             assignor.members.push(Member { process, place, active, standby });
-            for task in known_tasks(&spec.target.active, &places) {
+            for task in known_tasks(&spec.tasks.active_tasks(), &places) {
                 assignor.active_before.insert(task, index);
-            }
-            for task in known_tasks(&spec.target.standby, &places) {
-                assignor.standby_before.entry(task).or_default().push(index);
             }
         }
         assignor
@@ -162,7 +169,7 @@ impl Assignor {
         });
         tasks.retain(|task| {
             let before = self.standby_before.get(task).map(Vec::as_slice).unwrap_or_default();
-            let before = self.least_loaded(before, None);
+            let before = self.least_loaded(before.iter().copied());
             !self.keep_active(*task, before)
         });
         tasks.sort_by_key(|task| (task.part, task.partition));
@@ -217,17 +224,29 @@ impl Assignor {
         }
     }
 
-    /// Gives the standby to a member that has the state already. It needs room, and its process
-    /// must not have the task.
+    /// Tells which processes may get the next standby of a task: those that do not have the task, and
+    /// among them those that add the most new tag values.
+    fn takers(&self, task: TaskId) -> impl Fn(&Process) -> bool + use<> {
+        let processes = self.processes.iter().filter(|_| self.is_rack_aware);
+        let (holders, others): (Vec<_>, Vec<_>) = processes.partition(|it| it.has_task(task));
+        let taken: Vec<_> = holders.into_iter().map(|holder| holder.tags().to_vec()).collect();
+        let most = others.into_iter().map(|process| process.new_tag_values(&taken)).max();
+        move |process| {
+            !process.has_task(task) && most.is_none_or(|it| process.new_tag_values(&taken) == it)
+        }
+    }
+
+    /// Gives the standby to a member that has the state already, and room.
     fn keep_standby(&mut self, task: TaskId) -> bool {
-        let active = self.active_before.get(&task).copied();
-        let active = active.filter(|member| !self.process_of(*member).has_task(task));
+        let may_take = self.takers(task);
+        let may_take = |member: &usize| may_take(self.process_of(*member));
+        let active = self.active_before.get(&task).copied().filter(may_take);
         let fits = |assignor: &Self, member: &usize| {
             assignor.task_count(*member) < assignor.total_quota.per_member
         };
         let member = active.filter(|member| fits(self, member)).or_else(|| {
-            let before = self.standby_before.get(&task)?;
-            self.least_loaded(before, Some(task)).filter(|member| fits(self, member))
+            let before = self.standby_before.get(&task)?.iter().copied().filter(may_take);
+            self.least_loaded(before).filter(|member| fits(self, member))
         });
         let Some(member) = member else { return false };
         let Member { process, place, .. } = self.members[member];
@@ -237,16 +256,17 @@ impl Assignor {
         true
     }
 
-    /// Gives the standby to the least loaded process that does not have the task.
+    /// Gives the standby to the least loaded process that may take it.
     fn add_standby(
         &mut self,
         task: TaskId,
         queue: &mut BinaryHeap<Reverse<(u64, usize)>>,
     ) -> Option<Added> {
+        let may_take = self.takers(task);
         let mut passed = Vec::new();
         let mut added = None;
         while let Some(Reverse((load, process))) = queue.pop() {
-            if self.processes[process].has_task(task) {
+            if !may_take(&self.processes[process]) {
                 passed.push(Reverse((load, process)));
                 continue;
             }
@@ -258,21 +278,13 @@ impl Assignor {
         added
     }
 
-    /// The member with the least load. Like Kafka, only the first member's process is checked for
-    /// the task.
-    fn least_loaded(&self, members: &[usize], task: Option<TaskId>) -> Option<usize> {
-        let (&first, others) = members.split_first()?;
-        let has_task =
-            |member: usize| task.is_some_and(|task| self.process_of(member).has_task(task));
+    /// The first member, unless a later one has a lower load in both its process and itself.
+    fn least_loaded(&self, members: impl Iterator<Item = usize>) -> Option<usize> {
         let load = |member: usize| (self.process_of(member).load(), self.task_count(member));
-        let mut candidate = first;
-        for &member in others {
+        members.reduce(|candidate, member| {
             let ((process, own), (least_process, least)) = (load(member), load(candidate));
-            if process < least_process && !has_task(member) && own < least {
-                candidate = member;
-            }
-        }
-        (!has_task(first)).then_some(candidate)
+            if process < least_process && own < least { member } else { candidate }
+        })
     }
 
     fn queue(&self) -> BinaryHeap<Reverse<(u64, usize)>> {
@@ -286,6 +298,30 @@ impl Assignor {
     fn task_count(&self, member: usize) -> u64 {
         self.process_of(member).member_task_count(self.members[member].place)
     }
+}
+
+fn members_with_state(
+    members: &BTreeMap<&Str, MemberSpec<'_>>,
+    places: &HashMap<&Str, u32>,
+) -> HashMap<TaskId, Vec<usize>> {
+    let mut ranked: HashMap<TaskId, Vec<_>> = HashMap::new();
+    for (index, spec) in members.values().enumerate() {
+        let mut ranks: HashMap<TaskId, (bool, i64)> =
+            known_tasks(&spec.tasks.standby, places).map(|task| (task, (true, 0))).collect();
+        for ((id, partition), offset) in spec.offsets.into_iter().flatten() {
+            if let Some(&part) = places.get(id) {
+                ranks.entry(TaskId { part, partition: *partition }).or_default().1 = *offset;
+            }
+        }
+        for (task, rank) in ranks {
+            ranked.entry(task).or_default().push((Reverse(rank), index));
+        }
+    }
+    let in_order = ranked.into_iter().map(|(task, mut members)| {
+        members.sort_unstable();
+        (task, members.into_iter().map(|(_, member)| member).collect())
+    });
+    in_order.collect()
 }
 
 fn known_tasks<'a>(

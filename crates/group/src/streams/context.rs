@@ -23,13 +23,22 @@ pub(crate) enum RevocationTimer {
     Stop,
 }
 
+/// The change of the member's session timer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum SessionTimer {
+    #[default]
+    Restart,
+    /// A static member has left, and has the rest of its session to come back.
+    Keep,
+    Stop,
+}
+
 /// The effects of a heartbeat, besides its answer.
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
     pub(crate) parts: Vec<Part>,
     pub(crate) revocation_timer: RevocationTimer,
-    /// The member leaves, so its timers stop. Otherwise its session starts again.
-    pub(crate) leaves: bool,
+    pub(crate) session_timer: SessionTimer,
     /// The time that the group waits for more members.
     pub(crate) initial_delay_ms: Option<i32>,
 }

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use wire::Str;
 
 use super::configure::{ConfiguredSubtopology, InternalTopic};
+use super::description::TopologyDescription;
 use super::member::MemberMetadata;
 use super::state::StreamsGroup;
+use super::task_offsets::TaskOffsets;
 use super::tasks::TaskSets;
 use super::topology::{Subtopology, TopologyTopic};
 
@@ -22,6 +24,8 @@ pub struct DescribedStreamsGroup {
     /// Subtopologies by id, with sizes if their topics exist.
     pub subtopologies: Vec<DescribedSubtopology>,
     pub members: Vec<DescribedStreamsMember>,
+    /// `None` until a member has sent it to this coordinator.
+    pub description: Option<Arc<TopologyDescription>>,
 }
 
 /// A subtopology.
@@ -46,6 +50,7 @@ pub struct DescribedStreamsMember {
     pub metadata: Arc<MemberMetadata>,
     pub assignment: TaskSets,
     pub target: Arc<TaskSets>,
+    pub task_offsets: Arc<TaskOffsets>,
 }
 
 impl StreamsGroup {
@@ -67,6 +72,7 @@ impl StreamsGroup {
                 metadata: Arc::clone(metadata),
                 assignment: current.assigned.without_epochs(),
                 target: target.cloned().unwrap_or_default(),
+                task_offsets: self.task_offsets.get(member_id).cloned().unwrap_or_default(),
             }
         });
         Some(DescribedStreamsGroup {
@@ -77,6 +83,7 @@ impl StreamsGroup {
             topology_epoch: topology.epoch,
             subtopologies,
             members: members.collect(),
+            description: self.description.get().cloned(),
         })
     }
 }

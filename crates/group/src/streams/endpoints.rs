@@ -19,10 +19,14 @@ pub(super) fn endpoint_partitions(
     cluster: &dyn Cluster,
 ) -> Option<EndpointPartitions> {
     let assigned = &current.assigned;
+    let mut standby = assigned.standby.clone();
+    for (id, tasks) in &assigned.warmup {
+        standby.entry(id.clone()).or_default().extend(tasks);
+    }
     Some(EndpointPartitions {
         endpoint: metadata.user_endpoint.clone()?,
         active: partitions(&assigned.active_tasks(), configured, cluster),
-        standby: partitions(&assigned.standby, configured, cluster),
+        standby: partitions(&standby, configured, cluster),
     })
 }
 
@@ -35,9 +39,11 @@ fn partitions(tasks: &Tasks, configured: &ConfiguredTopology, cluster: &dyn Clus
         let sources: BTreeSet<&Str> = part.source_topics.iter().chain(repartition).collect();
         for topic in sources {
             // Some tasks have no partition of a smaller topic.
-            let Some(count) = cluster.topic(topic) else { continue };
-            let count = usize::try_from(count.partitions).unwrap_or(0);
-            list.push((topic.clone(), tasks.iter().copied().take(count).collect()));
+            let count = cluster.topic(topic).map_or(0, |topic| topic.partitions);
+            let partitions: Vec<i32> = tasks.range(..count).copied().collect();
+            if !partitions.is_empty() {
+                list.push((topic.clone(), partitions));
+            }
         }
     }
     list

@@ -1,7 +1,6 @@
 //! StreamsGroupHeartbeat. It checks the member and the topology, assigns tasks again if something
 //! has changed, and moves the member one step towards its target.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use wire::Str;
@@ -14,7 +13,9 @@ use super::part::{GroupHead, Part};
 use super::reconcile::{CurrentAssignment, Goal, MemberState};
 use super::request::{StreamsBeat, StreamsHeartbeat, StreamsRefused, StreamsStatus, TaskList};
 use super::state::{Refresh, StreamsGroup};
-use super::target::Target;
+use super::subject::Subject;
+use super::target::{AssignmentConfigs, Sender, Target};
+use super::task_offsets::TaskOffsets;
 use super::tasks::TaskSets;
 use super::topology::Topology;
 use crate::consumer::TopicHashes;
@@ -32,11 +33,9 @@ pub(crate) struct GroupStatus {
 }
 
 /// The result of a heartbeat.
-struct Found {
-    metadata: Arc<MemberMetadata>,
+struct Found<'a> {
+    sender: Sender<'a>,
     current: Arc<CurrentAssignment>,
-    /// Whether the answer has the member's tasks.
-    tells_tasks: bool,
     configured: Arc<ConfiguredTopology>,
 }
 
@@ -55,52 +54,31 @@ impl StreamsGroup {
         hashes: &mut TopicHashes,
         ctx: StreamsContext<'_>,
     ) -> Result<(StreamsBeat, Effects), StreamsRefused> {
-        let joins = request.member_epoch == 0;
-        let max_size = ctx.settings.max_size;
-        if joins && self.members.len() >= max_size {
-            return Err(StreamsRefused::GroupMaxSizeReached(max_size));
-        }
-        let (told, before) = self.member_for(&request)?;
-        let owned = request.owned();
-        check_epoch(&request, owned.as_ref(), &before)?;
         let mut beat = Beat { effects: Effects::default(), statuses: Vec::new() };
-        let metadata = Arc::new(updated(&told, &request));
-        let has_changed = metadata != told;
-        if has_changed {
-            let member_id = request.member_id.detach();
-            beat.effects.parts.push(Part::Member(member_id, Some(Arc::clone(&metadata))));
-        }
+        let before = self.subject(&request, ctx.settings.max_size, &mut beat.effects.parts)?;
+        let owned = request.owned();
+        check_epoch(&request, owned.as_ref(), &before.current)?;
+        let (metadata, has_changed) = update_member(&before, &request, &mut beat);
         let topology = self.topology_for(&request, &mut beat)?;
         self.tell_stale_topology(&metadata, &mut beat);
         let (configured, metadata_hash) = self.configure(&topology, hashes, ctx)?;
         if configured.is_ready() {
             check_tasks(&configured, &request)?;
         }
+        self.update_task_offsets(&request, &topology)?;
         let head = GroupHead {
             epoch: self.head.epoch,
             metadata_hash,
             validated_topology_epoch: if configured.is_ready() { topology.epoch } else { -1 },
-            assignment_configs: assignment_configs(ctx),
+            assignment_configs: AssignmentConfigs::of(ctx.settings).stored(),
+            stored_description_epoch: self.head.stored_description_epoch,
+            failed_description_epoch: self.head.failed_description_epoch,
         };
         let epoch = self.change_head(head, has_changed, ctx, &mut beat);
         let is_delayed = self.delay(status, ctx, &mut beat.effects);
-        let member_id = request.member_id.clone();
-        let target = self.update_target(
-            epoch,
-            (&member_id, &metadata),
-            &configured,
-            is_delayed,
-            ctx,
-            &mut beat,
-        );
-        let process_id = &metadata.process_id;
-        let current = self.reconcile_member(
-            (&member_id, process_id),
-            &before,
-            &target,
-            owned.as_ref(),
-            &mut beat,
-        )?;
+        let sender = Sender { member_id: &request.member_id, metadata: &metadata, before: &before };
+        let target = self.update_target(epoch, sender, &configured, is_delayed, ctx, &mut beat);
+        let current = self.reconcile_member(sender, &target, owned.as_ref(), &mut beat)?;
         if let Some(current) = &current
             && current.state == MemberState::UnrevokedTasks
         {
@@ -108,12 +86,10 @@ impl StreamsGroup {
                 RevocationTimer::Start { after_ms: metadata.rebalance_timeout_ms.into() };
         }
         if request.shutdown_application && self.shutdown_by.is_none() {
-            self.shutdown_by = Some(member_id.detach());
+            self.shutdown_by = Some(request.member_id.detach());
         }
-        let tells_tasks =
-            joins || current.as_ref().is_some_and(|current| current.assigned != before.assigned);
-        let current = current.unwrap_or(before);
-        let found = Found { metadata, current, tells_tasks, configured };
+        let current = current.unwrap_or_else(|| Arc::clone(&before.current));
+        let found = Found { sender, current, configured };
         Ok(self.answer(&request, &found, status, ctx, beat))
     }
 
@@ -133,23 +109,25 @@ impl StreamsGroup {
         head.epoch
     }
 
-    /// The member's metadata and assignment so far.
-    fn member_for(
-        &self,
+    fn update_task_offsets(
+        &mut self,
         request: &StreamsHeartbeat,
-    ) -> Result<(Arc<MemberMetadata>, Arc<CurrentAssignment>), StreamsRefused> {
-        match self.members.get(&request.member_id) {
-            Some((member, metadata)) => Ok((Arc::clone(metadata), member.current())),
-            None if request.member_epoch == 0 => Ok((Arc::default(), Arc::default())),
-            None => Err(self.unknown_member(&request.member_id)),
+        topology: &Topology,
+    ) -> Result<(), StreamsRefused> {
+        if request.member_epoch == 0 {
+            // A join whose records were not written has left its report behind.
+            self.task_offsets.retain(|member_id, _| self.members.get(member_id).is_some());
         }
+        if request.task_offsets.is_some() || request.task_end_offsets.is_some() {
+            let nothing = TaskOffsets::default();
+            let before = self.task_offsets.get(&request.member_id).map_or(&nothing, |it| &**it);
+            let after = before.updated(request, topology)?;
+            self.task_offsets.insert(request.member_id.detach(), Arc::new(after));
+        }
+        Ok(())
     }
 
-    pub(super) fn unknown_member(&self, member_id: &Str) -> StreamsRefused {
-        StreamsRefused::UnknownMemberId { member_id: member_id.clone(), group_id: self.id.clone() }
-    }
-
-    /// The first topology becomes the group's. As in Kafka 4.3, it never changes.
+    /// The first topology becomes the group's. As in Kafka 4.4, it never changes.
     fn topology_for(
         &self,
         request: &StreamsHeartbeat,
@@ -234,7 +212,7 @@ impl StreamsGroup {
     fn update_target(
         &mut self,
         epoch: i32,
-        member: (&Str, &MemberMetadata),
+        sender: Sender<'_>,
         configured: &ConfiguredTopology,
         is_delayed: bool,
         ctx: StreamsContext<'_>,
@@ -250,29 +228,29 @@ impl StreamsGroup {
         let is_allowed = self.may_assign(epoch, ctx);
         if self.target_epoch.epoch < epoch {
             if is_allowed {
-                let standbys = ctx.settings.num_standby_replicas;
-                let assignment = self.assign(epoch, Some(member), configured, standbys, ctx.now_ms);
-                let target = assignment.target_of(member.0);
+                let configs = AssignmentConfigs::of(ctx.settings);
+                let assignment = self.assign(epoch, Some(sender), configured, &configs, ctx.now_ms);
+                let target = assignment.target_of(sender.member_id);
                 beat.effects.parts.extend(assignment.records);
                 return target;
             }
             delayed("Assignment delayed due to the configured assignment interval.");
         }
-        let tasks = self.targets.get(member.0).cloned().unwrap_or_default();
+        let tasks = self.target_of(sender).cloned().unwrap_or_default();
         Target { epoch: self.target_epoch.epoch, tasks }
     }
 
     fn reconcile_member(
         &self,
-        (member_id, process_id): (&Str, &Str),
-        current: &CurrentAssignment,
+        sender: Sender<'_>,
         target: &Target,
         owned: Option<&TaskSets>,
         beat: &mut Beat,
     ) -> Result<Option<Arc<CurrentAssignment>>, StreamsRefused> {
         let (target_epoch, target) = (target.epoch, &*target.tasks);
+        let (member_id, process_id) = (sender.member_id, &sender.metadata.process_id);
         let goal = Goal { target_epoch, target, process_id, owned, owners: &self.owners };
-        let next = current.reconcile(goal).map_err(|_| {
+        let next = sender.before.current.reconcile(goal).map_err(|_| {
             StreamsRefused::FencedMemberEpoch(
                 "The streams group member is in a unknown state. The member must abandon all its \
                  tasks and rejoin."
@@ -290,26 +268,34 @@ impl StreamsGroup {
     fn answer(
         &mut self,
         request: &StreamsHeartbeat,
-        found: &Found,
+        found: &Found<'_>,
         status: GroupStatus,
         ctx: StreamsContext<'_>,
         beat: Beat,
     ) -> (StreamsBeat, Effects) {
         let Beat { effects, mut statuses } = beat;
-        let Found { metadata, current, tells_tasks, configured } = found;
-        if *tells_tasks && metadata.user_endpoint.is_some() {
+        let Found { sender, current, configured } = found;
+        let (metadata, before) = (sender.metadata, sender.before);
+        let joins = request.member_epoch == 0;
+        let has_moved = current.assigned != before.current.assigned;
+        if metadata.user_endpoint != before.metadata.user_endpoint
+            || ((joins || has_moved) && metadata.user_endpoint.is_some())
+        {
             self.endpoint_epoch = self.endpoint_epoch.wrapping_add(1);
         }
         let endpoints = (self.endpoint_epoch != request.endpoint_epoch).then(|| {
-            let others = self.members.iter().filter(|(id, _, _)| **id != request.member_id);
+            let others = self.members.iter().filter(|(id, _, _)| !sender.stands_for(id));
             others
-                .map(|(_, member, metadata)| (metadata, member.current()))
+                .map(|(_, member, metadata)| (&**metadata, member.current()))
                 .chain([(metadata, Arc::clone(current))])
                 .filter_map(|(metadata, current)| {
                     endpoint_partitions(metadata, &current, configured, ctx.cluster)
                 })
                 .collect()
         });
+        let is_stale = statuses.iter().any(|(status, _)| *status == StreamsStatus::StaleTopology);
+        let needs_description =
+            request.is_version_1 && !is_stale && self.description.ask(joins, ctx.now_ms);
         let problem = configured.problem.as_ref().map(|problem| match problem {
             TopicProblem::MissingSource(detail) => (StreamsStatus::MissingSourceTopics, detail),
             TopicProblem::IncorrectlyPartitioned(detail) => {
@@ -325,11 +311,17 @@ impl StreamsGroup {
             );
             (StreamsStatus::ShutdownApplication, text)
         }));
+        if request.is_version_1 {
+            statuses.extend(missing_tags(metadata, &ctx.settings.rack_aware_tags));
+        }
         let answer = StreamsBeat {
             member_id: request.member_id.clone(),
             member_epoch: current.member_epoch,
             heartbeat_interval_ms: ctx.settings.heartbeat_interval_ms,
-            tasks: tells_tasks.then(|| current.assigned.without_epochs()),
+            task_offset_interval_ms: ctx.settings.task_offset_interval_ms,
+            acceptable_recovery_lag: Some(ctx.settings.acceptable_recovery_lag),
+            needs_description,
+            tasks: (joins || has_moved).then(|| current.assigned.without_epochs()),
             endpoint_epoch: if status.is_stored { self.endpoint_epoch } else { 0 },
             endpoints,
             statuses,
@@ -339,10 +331,33 @@ impl StreamsGroup {
     }
 }
 
-/// The settings that change an assignment, as they are stored.
-fn assignment_configs(ctx: StreamsContext<'_>) -> BTreeMap<Str, Str> {
-    let standbys = ctx.settings.num_standby_replicas.to_string();
-    BTreeMap::from([(Str::from_static("num.standby.replicas"), Str::from(standbys))])
+/// The status for a member that lacks client tags of the rack-aware assignment.
+fn missing_tags(metadata: &MemberMetadata, tags: &[Str]) -> Option<(StreamsStatus, String)> {
+    let missing = tags.iter().filter(|tag| !metadata.client_tags.contains_key(*tag));
+    let missing: Vec<&str> = missing.map(Str::as_str).collect();
+    (!missing.is_empty()).then(|| {
+        let text = format!(
+            "Missing required client tags for rack-aware standby assignment: [{}]. Configure them \
+             via 'client.tag.<tagKey>' in your Streams config.",
+            missing.join(", ")
+        );
+        (StreamsStatus::MissingClientTags, text)
+    })
+}
+
+/// Writes the member's metadata if it changes. Returns it, and whether the group needs a new epoch.
+fn update_member(
+    before: &Subject,
+    request: &StreamsHeartbeat,
+    beat: &mut Beat,
+) -> (Arc<MemberMetadata>, bool) {
+    let after = Arc::new(updated(&before.metadata, request));
+    if after == before.metadata {
+        return (after, false);
+    }
+    beat.effects.parts.push(Part::Member(request.member_id.detach(), Some(Arc::clone(&after))));
+    let rebalances = request.instance_id.is_none() || after.is_assigned_unlike(&before.metadata);
+    (after, rebalances)
 }
 
 /// A member that is one epoch behind may have missed an answer. Others have to join again.
@@ -373,6 +388,9 @@ fn check_epoch(
 /// The member's metadata with the changes of this heartbeat.
 fn updated(before: &MemberMetadata, request: &StreamsHeartbeat) -> MemberMetadata {
     let mut after = before.clone();
+    if let Some(instance_id) = &request.instance_id {
+        after.instance_id = Some(instance_id.detach());
+    }
     if let Some(rack_id) = &request.rack_id {
         after.rack_id = Some(rack_id.detach());
     }
@@ -395,6 +413,8 @@ fn updated(before: &MemberMetadata, request: &StreamsHeartbeat) -> MemberMetadat
         let mut endpoint = endpoint.clone();
         endpoint.host = endpoint.host.detach();
         after.user_endpoint = Some(endpoint);
+    } else if request.member_epoch == 0 {
+        after.user_endpoint = None;
     }
     after
 }

@@ -4,14 +4,16 @@ use std::sync::Arc;
 
 use wire::Str;
 
-use super::context::{Effects, RevocationTimer, StreamsContext};
+use super::context::{Effects, RevocationTimer, SessionTimer, StreamsContext};
 use super::member::{Member, MemberMetadata};
 use super::part::Part;
-use super::reconcile::MemberState;
-use super::request::{StreamsBeat, StreamsHeartbeat, StreamsRefused};
+use super::reconcile::{CurrentAssignment, MemberState};
+use super::request::{AWAY, StreamsBeat, StreamsHeartbeat, StreamsRefused};
 use super::state::StreamsGroup;
-
-const NUM_STANDBY_REPLICAS: &str = "num.standby.replicas";
+use super::subject::tombstones;
+use super::target::AssignmentConfigs;
+use super::tasks::AssignedTasks;
+use crate::epoch::TargetEpoch;
 
 impl StreamsGroup {
     pub(crate) fn leave(
@@ -21,15 +23,20 @@ impl StreamsGroup {
         if request.shutdown_application && self.shutdown_by.is_none() {
             self.shutdown_by = Some(request.member_id.detach());
         }
-        if self.members.get(&request.member_id).is_none() {
-            return Err(self.unknown_member(&request.member_id));
-        }
+        self.check_instance(request)?;
+        let member_id = &request.member_id;
+        let (member, _) =
+            self.members.get(member_id).ok_or_else(|| self.unknown_member(member_id))?;
         let answer = StreamsBeat {
             member_id: request.member_id.clone(),
             member_epoch: request.member_epoch,
             ..StreamsBeat::default()
         };
-        Ok((answer, self.fence(&request.member_id)))
+        let effects = match request.member_epoch {
+            AWAY => keep_tasks(member_id, &member.current()),
+            _ => self.fence(member_id),
+        };
+        Ok((answer, effects))
     }
 
     /// Removes a member whose session expired.
@@ -40,15 +47,14 @@ impl StreamsGroup {
     /// Removes a member that did not give up its tasks in time.
     pub(super) fn revocation_expired(&self, member_id: &Str) -> Option<Effects> {
         let (member, _) = self.members.get(member_id)?;
-        let is_late = member.current().state == MemberState::UnrevokedTasks;
-        is_late.then(|| self.fence(member_id))
+        is_revoking(member).then(|| self.fence(member_id))
     }
 
     /// The timers of all members after the group was loaded.
     pub(super) fn clocks(&self) -> Vec<(Str, Effects)> {
         let clock = |(member_id, member, metadata): (&Str, &Member, &Arc<MemberMetadata>)| {
             let mut effects = Effects::default();
-            if member.current().state == MemberState::UnrevokedTasks {
+            if is_revoking(member) {
                 let after_ms = metadata.rebalance_timeout_ms.into();
                 effects.revocation_timer = RevocationTimer::Start { after_ms };
             }
@@ -65,23 +71,50 @@ impl StreamsGroup {
             return effects;
         };
         if epoch > assigned && self.may_assign(epoch, ctx) {
-            let standbys = self.head.assignment_configs.get(NUM_STANDBY_REPLICAS);
-            let standbys = standbys.and_then(|count| count.parse().ok()).unwrap_or(0);
-            effects.parts = self.assign(epoch, None, &configured, standbys, ctx.now_ms).records;
+            let configs = AssignmentConfigs::load(&self.head.assignment_configs);
+            effects.parts = self.assign(epoch, None, &configured, &configs, ctx.now_ms).records;
         }
         effects
     }
 
     fn fence(&self, member_id: &Str) -> Effects {
-        let member_id = || member_id.detach();
         let mut head = self.head.clone();
         head.epoch = head.epoch.saturating_add(1);
-        let parts = vec![
-            Part::Current(member_id(), None),
-            Part::Target(member_id(), None),
-            Part::Member(member_id(), None),
-            Part::Group(Some(head)),
-        ];
-        Effects { parts, leaves: true, ..Effects::default() }
+        let emptied = (self.members.len() == 1).then(|| TargetEpoch::of_empty_group(head.epoch));
+        let mut parts = Vec::from(tombstones(member_id));
+        parts.push(Part::Group(Some(head)));
+        parts.extend(emptied.map(|epoch| Part::TargetEpoch(Some(epoch))));
+        Effects {
+            parts,
+            revocation_timer: RevocationTimer::Stop,
+            session_timer: SessionTimer::Stop,
+            ..Effects::default()
+        }
+    }
+}
+
+/// A static member that is away has given up everything, whatever its state says.
+fn is_revoking(member: &Member) -> bool {
+    let current = member.current();
+    current.state == MemberState::UnrevokedTasks && current.member_epoch != AWAY
+}
+
+/// A static member leaves, and its tasks wait for it until its session expires.
+fn keep_tasks(member_id: &Str, current: &CurrentAssignment) -> Effects {
+    let mut current = current.clone();
+    current.member_epoch = AWAY;
+    current.pending_revocation = AssignedTasks::default();
+    // The member that comes back has had its tasks from the start.
+    current
+        .assigned
+        .active
+        .values_mut()
+        .flat_map(|tasks| tasks.values_mut())
+        .for_each(|it| *it = 0);
+    Effects {
+        parts: vec![Part::Current(member_id.detach(), Some(Arc::new(current)))],
+        revocation_timer: RevocationTimer::Stop,
+        session_timer: SessionTimer::Keep,
+        ..Effects::default()
     }
 }

@@ -18,7 +18,7 @@ pub struct Endpoint {
 /// The metadata of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberMetadata {
-    /// Set for static members, which Kafka 4.3 does not support.
+    /// Set for static members.
     pub instance_id: Option<Str>,
     pub rack_id: Option<Str>,
     pub client: Client,
@@ -45,6 +45,17 @@ impl Default for MemberMetadata {
             user_endpoint: None,
             client_tags: BTreeMap::new(),
         }
+    }
+}
+
+impl MemberMetadata {
+    /// Whether the difference can change an assignment. A static member that restarts with another
+    /// client ID, host or endpoint causes no rebalance.
+    pub(super) fn is_assigned_unlike(&self, other: &Self) -> bool {
+        self.topology_epoch != other.topology_epoch
+            || self.rack_id != other.rack_id
+            || self.client_tags != other.client_tags
+            || self.process_id != other.process_id
     }
 }
 

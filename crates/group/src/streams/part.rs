@@ -43,6 +43,11 @@ pub struct GroupHead {
     pub validated_topology_epoch: i32,
     /// Settings by name.
     pub assignment_configs: BTreeMap<Str, Str>,
+    /// The topology epoch whose description a plugin of Apache Kafka has stored; negative if none.
+    /// Ottla only carries it along, so that the plugin can still find and delete the description.
+    pub stored_description_epoch: i32,
+    /// The topology epoch whose description such a plugin has rejected; -1 if none.
+    pub failed_description_epoch: i32,
 }
 
 impl Default for GroupHead {
@@ -53,6 +58,8 @@ impl Default for GroupHead {
             metadata_hash: 0,
             validated_topology_epoch: 0,
             assignment_configs: BTreeMap::new(),
+            stored_description_epoch: -1,
+            failed_description_epoch: -1,
         }
     }
 }

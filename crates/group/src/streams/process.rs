@@ -3,11 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashSet};
 
+use wire::Str;
+
 use super::assign::TaskId;
 
 /// A process and its members.
 #[derive(Debug, Default)]
 pub(super) struct Process {
+    /// The values of the rack-aware tags, in the order of the setting.
+    tags: Vec<Option<Str>>,
     members: Vec<Load>,
     tasks: HashSet<TaskId>,
     /// The number of tasks; a task can count twice.
@@ -32,6 +36,22 @@ pub(super) struct Added {
 }
 
 impl Process {
+    pub(super) fn new(tags: Vec<Option<Str>>) -> Self {
+        Self { tags, ..Self::default() }
+    }
+
+    pub(super) fn tags(&self) -> &[Option<Str>] {
+        &self.tags
+    }
+
+    /// The number of tags in which this process has a value that none of the others has.
+    pub(super) fn new_tag_values(&self, others: &[Vec<Option<Str>>]) -> usize {
+        let is_new = |(at, value): &(usize, &Option<Str>)| {
+            value.is_some() && others.iter().all(|other| other.get(*at) != Some(value))
+        };
+        self.tags.iter().enumerate().filter(is_new).count()
+    }
+
     /// Adds a member and returns its index in the process.
     pub(super) fn add_member(&mut self, member: usize) -> usize {
         self.members.push(Load { member, task_count: 0 });

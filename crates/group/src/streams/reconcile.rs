@@ -117,27 +117,43 @@ impl CurrentAssignment {
     }
 
     fn next(&self, epoch: i32, goal: Goal<'_>) -> Self {
-        let Goal { target, process_id, owners, .. } = goal;
-        let in_process = |id: &str, task: i32| {
-            owners.has_standby(id, task, process_id) || owners.has_warmup(id, task, process_id)
-        };
-        let active = active_difference(
-            &self.assigned.active,
-            &target.active,
-            goal.target_epoch,
-            |id, task| owners.active(id, task).is_some() || in_process(id, task),
-        );
-        let copy_taken = |id: &str, task: i32| {
-            owners.active(id, task) == Some(process_id) || in_process(id, task)
-        };
-        let standby = difference(&self.assigned.standby, &target.standby, copy_taken);
-        let warmup = difference(&self.assigned.warmup, &target.warmup, copy_taken);
+        let (active, mut standby, mut warmup) = self.differences(goal);
+        // A task that stays with the member changes its role in place, so its stores stay open.
+        let AssignedTasks { standby: standbys, warmup: warmups, .. } = &self.assigned;
+        for (id, task) in each(&self.assigned.active_tasks()) {
+            standby.grant(id, task);
+        }
+        for (id, task) in each(standbys).filter(|(id, task)| warmup.grant(id, *task)) {
+            remove(&mut standby.revoked, id, task);
+        }
+        for (id, task) in each(warmups).filter(|(id, task)| standby.grant(id, *task)) {
+            remove(&mut warmup.revoked, id, task);
+        }
+        let mut promoted = [(standbys, &mut standby), (warmups, &mut warmup)].map(|(own, role)| {
+            let mut promoted = Tasks::new();
+            for (id, task) in each(own).filter(|(id, task)| has(&goal.target.active, id, *task)) {
+                remove(&mut role.revoked, id, task);
+                promoted.entry(id.clone()).or_default().insert(task);
+            }
+            promoted
+        });
         let is_waiting = active.is_waiting || standby.is_waiting || warmup.is_waiting;
         let sets = |active, standby, warmup| AssignedTasks { active, standby, warmup };
         let mut assigned = sets(active.kept, standby.kept, warmup.kept);
         let revoked = sets(active.revoked, standby.revoked, warmup.revoked);
         let has_revoked = goal.owned.is_none_or(|owned| owned.contains_any(&revoked));
-        if !revoked.is_empty() && has_revoked {
+        let must_revoke = !revoked.is_empty() && has_revoked;
+        // A replica that becomes active keeps its role until the member gets the active task.
+        for (id, tasks) in active.added.iter().filter(|_| !must_revoke) {
+            for role in &mut promoted {
+                for task in tasks.keys() {
+                    remove(role, id, *task);
+                }
+            }
+        }
+        let [standbys, warmups] = promoted;
+        assigned.merge(sets(ActiveTasks::new(), standbys, warmups));
+        if must_revoke {
             return Self {
                 member_epoch: epoch,
                 previous_member_epoch: self.member_epoch,
@@ -158,6 +174,69 @@ impl CurrentAssignment {
             pending_revocation: AssignedTasks::default(),
         }
     }
+
+    /// The changes of the active, standby and warm-up tasks. A task is active in one process at
+    /// most, and a process has it in one role at most.
+    fn differences(&self, goal: Goal<'_>) -> (ActiveDifference, CopyDifference, CopyDifference) {
+        let Goal { target, target_epoch, process_id, owners, .. } = goal;
+        let own = &self.assigned;
+        let runs = |id: &str, task| owners.active(id, task) == Some(process_id);
+        // A sibling is another member in the same process.
+        let sibling_runs = |id: &str, task| {
+            runs(id, task) && !own.active.get(id).is_some_and(|own| own.contains_key(&task))
+        };
+        let sibling_has_standby = |id: &str, task| {
+            owners.has_standby(id, task, process_id) && !has(&own.standby, id, task)
+        };
+        let sibling_has_warmup =
+            |id: &str, task| owners.has_warmup(id, task, process_id) && !has(&own.warmup, id, task);
+        let sibling_has_copy =
+            |id: &str, task| sibling_has_standby(id, task) || sibling_has_warmup(id, task);
+        (
+            active_difference(&own.active, &target.active, target_epoch, |id, task| {
+                owners.active(id, task).is_some() || sibling_has_copy(id, task)
+            }),
+            difference(&own.standby, &target.standby, |id, task| {
+                sibling_runs(id, task) || sibling_has_copy(id, task)
+            }),
+            difference(&own.warmup, &target.warmup, |id, task| {
+                runs(id, task) || sibling_has_copy(id, task)
+            }),
+        )
+    }
+}
+
+fn each(tasks: &Tasks) -> impl Iterator<Item = (&Str, i32)> {
+    tasks.iter().flat_map(|(id, tasks)| tasks.iter().map(move |task| (id, *task)))
+}
+
+fn has(tasks: &Tasks, id: &str, task: i32) -> bool {
+    tasks.get(id).is_some_and(|tasks| tasks.contains(&task))
+}
+
+/// Returns whether the task was there.
+fn remove(tasks: &mut Tasks, id: &str, task: i32) -> bool {
+    let Some(partitions) = tasks.get_mut(id) else { return false };
+    let was_there = partitions.remove(&task);
+    if partitions.is_empty() {
+        tasks.remove(id);
+    }
+    was_there
+}
+
+type ActiveDifference = Difference<BTreeMap<i32, i32>>;
+type CopyDifference = Difference<BTreeSet<i32>>;
+
+impl CopyDifference {
+    /// Gives the member a new task without waiting for its revocations. Returns whether the task is
+    /// one of its new ones.
+    fn grant(&mut self, id: &Str, task: i32) -> bool {
+        let is_new = remove(&mut self.added, id, task);
+        if is_new {
+            self.kept.entry(id.clone()).or_default().insert(task);
+        }
+        is_new
+    }
 }
 
 /// The change of the tasks of one role.
@@ -173,7 +252,7 @@ fn difference(
     current: &Tasks,
     target: &Tasks,
     is_taken: impl Fn(&str, i32) -> bool,
-) -> Difference<BTreeSet<i32>> {
+) -> CopyDifference {
     let (mut kept, mut revoked, mut added) = (Tasks::new(), Tasks::new(), Tasks::new());
     let mut is_waiting = false;
     for (id, tasks) in current {
@@ -201,7 +280,7 @@ fn active_difference(
     target: &Tasks,
     target_epoch: i32,
     is_taken: impl Fn(&str, i32) -> bool,
-) -> Difference<BTreeMap<i32, i32>> {
+) -> ActiveDifference {
     let mut result = Difference {
         kept: ActiveTasks::new(),
         revoked: ActiveTasks::new(),

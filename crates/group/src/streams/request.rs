@@ -11,6 +11,12 @@ use crate::classic::request::Client;
 /// Tasks in a request: subtopologies and their partitions.
 pub type TaskList = Vec<(Str, Vec<i32>)>;
 
+/// Task offsets in a request: subtopology, partition and offset.
+pub type OffsetList = Vec<(Str, i32, i64)>;
+
+/// The epoch of a static member that has left and intends to come back.
+pub(super) const AWAY: i32 = -2;
+
 /// StreamsGroupHeartbeat. Epoch 0 joins, -1 and -2 leave.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StreamsHeartbeat {
@@ -40,10 +46,12 @@ pub struct StreamsHeartbeat {
     pub user_endpoint: Option<Endpoint>,
     /// For rack-aware assignments.
     pub client_tags: Option<Vec<(Str, Str)>>,
-    /// The request has offsets of tasks, which Kafka 4.3 does not support.
-    pub has_task_offsets: bool,
-    /// The request has end offsets of tasks, which Kafka 4.3 does not support.
-    pub has_task_end_offsets: bool,
+    /// The changelog offsets of the member's local state; `None` if unchanged.
+    pub task_offsets: Option<OffsetList>,
+    /// The end offsets of those changelogs; `None` if unchanged.
+    pub task_end_offsets: Option<OffsetList>,
+    /// Version 1 and later know topology descriptions and the status for missing client tags.
+    pub is_version_1: bool,
     /// The application asks all members to stop.
     pub shutdown_application: bool,
 }
@@ -62,6 +70,12 @@ pub struct StreamsBeat {
     pub member_epoch: i32,
     /// The time until the next heartbeat.
     pub heartbeat_interval_ms: i32,
+    /// The time between two reports of task offsets.
+    pub task_offset_interval_ms: i32,
+    /// `None` for a member that leaves.
+    pub acceptable_recovery_lag: Option<i64>,
+    /// The member should send the description of its topology.
+    pub needs_description: bool,
     /// The member's tasks; `None` if unchanged.
     pub tasks: Option<TaskSets>,
     pub endpoint_epoch: i32,
@@ -97,9 +111,11 @@ pub enum StreamsStatus {
     ShutdownApplication,
     /// Tasks will be assigned after a delay.
     AssignmentDelayed,
+    /// The member lacks client tags for rack-aware assignment.
+    MissingClientTags,
 }
 
-/// Why a heartbeat is refused. The texts are Apache Kafka's: responses carry them.
+/// Why a request is rejected. The texts are Apache Kafka's: responses carry them.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StreamsRefused {
     /// The request contradicts itself, or needs something that is not supported.
@@ -120,6 +136,18 @@ pub enum StreamsRefused {
     /// The group has its maximum number of members.
     #[error("The streams group has reached its maximum capacity of {0} members.")]
     GroupMaxSizeReached(usize),
+    /// No member has the instance ID.
+    #[error("Instance id {0} is unknown.")]
+    UnknownInstanceId(Str),
+    /// Another member has the instance ID.
+    #[error("{0}")]
+    FencedInstanceId(String),
+    /// Another member has the instance ID and has not left.
+    #[error("{0}")]
+    UnreleasedInstanceId(String),
+    /// A topology description exceeds a memory limit.
+    #[error("{0}")]
+    DescriptionNotKept(String),
 }
 
 impl StreamsStatus {
@@ -132,6 +160,7 @@ impl StreamsStatus {
             Self::MissingInternalTopics => 3,
             Self::ShutdownApplication => 4,
             Self::AssignmentDelayed => 5,
+            Self::MissingClientTags => 6,
         }
     }
 }
@@ -153,18 +182,8 @@ impl StreamsHeartbeat {
         let has_regex = |topology: &Topology| {
             topology.subtopologies.iter().any(|part| !part.source_topic_regex.is_empty())
         };
-        let has_warmups = self.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty());
-        let checks = [
-            (self.instance_id.is_some(), "Static membership is not yet supported."),
-            (self.has_task_offsets, "TaskOffsets are not supported yet."),
-            (self.has_task_end_offsets, "TaskEndOffsets are not supported yet."),
-            (has_warmups, "WarmupTasks are not supported yet."),
-            (
-                self.topology.as_ref().is_some_and(has_regex),
-                "Regular expressions for source topics are not supported yet.",
-            ),
-        ];
-        first(&checks)
+        let is_unsupported = self.topology.as_ref().is_some_and(has_regex);
+        is_unsupported.then_some("Regular expressions for source topics are not supported yet.")
     }
 
     fn invalid(&self) -> Option<StreamsRefused> {
@@ -182,6 +201,7 @@ impl StreamsHeartbeat {
         let checks = [
             (blank(&self.member_id), "MemberId can't be empty."),
             (blank(&self.group_id), "GroupId can't be empty."),
+            (self.instance_id.as_deref().is_some_and(blank), "InstanceId can't be empty."),
             (self.rack_id.as_deref().is_some_and(blank), "RackId can't be empty."),
             (
                 joins && self.rebalance_timeout_ms == -1,
@@ -191,8 +211,7 @@ impl StreamsHeartbeat {
             (joins && filled(&self.standby_tasks), "StandbyTasks must be empty when (re-)joining."),
             (joins && filled(&self.warmup_tasks), "WarmupTasks must be empty when (re-)joining."),
             (joins && self.topology.is_none(), "Topology must be non-null when (re-)joining."),
-            // Static members are refused above, so no member can leave for a while.
-            (self.member_epoch == -2, "InstanceId can't be null."),
+            (self.member_epoch == AWAY && self.instance_id.is_none(), "InstanceId can't be null."),
         ];
         let text = first(&checks);
         let topology = || self.topology.as_ref().filter(|_| joins)?.check().err();

@@ -2,8 +2,8 @@
 
 use wire::Str;
 
-use super::context::{Effects, RevocationTimer, StreamsContext};
-use super::describe::DescribedStreamsGroup;
+use super::context::{Effects, RevocationTimer, SessionTimer, StreamsContext};
+use super::description::{self, UpdateDescription};
 use super::heartbeat::GroupStatus;
 use super::part::Part;
 use super::request::{DescribeStreamsGroups, StreamsBeat, StreamsHeartbeat, StreamsRefused};
@@ -94,10 +94,7 @@ fn not_streams(group_id: &Str) -> StreamsRefused {
 }
 
 /// Describes the committed state of groups.
-pub(crate) fn describe(
-    state: &State,
-    request: &DescribeStreamsGroups,
-) -> Vec<Result<DescribedStreamsGroup, Error>> {
+pub(crate) fn describe(state: &State, request: &DescribeStreamsGroups, ctx: &mut Context<'_>) {
     let describe = |group_id: &Str| match state.committed_group(group_id).as_deref() {
         Some(Group::Streams(group)) => {
             group.describe().ok_or_else(|| Error::GroupIdNotFound(group_id.clone()))
@@ -105,7 +102,17 @@ pub(crate) fn describe(
         Some(_) => Err(Error::NotStreamsGroup(group_id.clone())),
         None => Err(Error::GroupIdNotFound(group_id.clone())),
     };
-    request.group_ids.iter().map(describe).collect()
+    let described = request.group_ids.iter().map(describe).collect();
+    ctx.out.answer(Response::DescribeStreamsGroups(described));
+}
+
+/// Handles StreamsGroupTopologyDescriptionUpdate, which writes no record.
+pub(crate) fn update_description(
+    state: &mut State,
+    request: &UpdateDescription,
+    ctx: &mut Context<'_>,
+) {
+    ctx.out.answer(Response::UpdateDescription(description::update(state, request)));
 }
 
 /// Ends the wait for more members.
@@ -151,22 +158,22 @@ impl StreamsGroup {
 }
 
 fn carry_out(group_id: &Str, member_id: &Str, effects: Effects, ctx: &mut Context<'_>) {
-    let Effects { parts, revocation_timer, leaves, initial_delay_ms } = effects;
+    let Effects { parts, revocation_timer, session_timer, initial_delay_ms } = effects;
     ctx.out.records.extend(parts.into_iter().map(|part| record(group_id, part)));
     let session = Timer::Session { group_id: group_id.clone(), member_id: member_id.clone() };
     let revocation = Timer::Revocation { group_id: group_id.clone(), member_id: member_id.clone() };
-    if leaves {
-        ctx.out.cancel(session);
-        ctx.out.cancel(revocation);
-        return;
+    if session_timer == SessionTimer::Stop {
+        ctx.out.cancel(session.clone());
     }
     match revocation_timer {
         RevocationTimer::Keep => {}
         RevocationTimer::Start { after_ms } => ctx.out.schedule(revocation, after_ms),
         RevocationTimer::Stop => ctx.out.cancel(revocation),
     }
-    let settings = ctx.settings.streams.of_group(&**ctx.cluster, group_id);
-    ctx.out.schedule(session, settings.session_timeout_ms.into());
+    if session_timer == SessionTimer::Restart {
+        let settings = ctx.settings.streams.of_group(&**ctx.cluster, group_id);
+        ctx.out.schedule(session, settings.session_timeout_ms.into());
+    }
     if let Some(delay_ms) = initial_delay_ms {
         ctx.out.schedule(Timer::InitialDelay { group_id: group_id.clone() }, delay_ms.into());
     }

@@ -1,5 +1,7 @@
 //! Settings of streams groups.
 
+use wire::Str;
+
 use crate::bounded::Bounded;
 use crate::cluster::Cluster;
 
@@ -18,6 +20,12 @@ pub struct StreamsSettings {
     pub num_standby_replicas: Bounded,
     /// `initial.rebalance.delay.ms`: the time that an empty group waits for more members.
     pub initial_rebalance_delay_ms: i32,
+    /// `task.offset.interval.ms`: how often members report the offsets of their tasks.
+    pub task_offset_interval_ms: Bounded,
+    /// `acceptable.recovery.lag`, in records.
+    pub acceptable_recovery_lag: i64,
+    /// `rack.aware.assignment.tags`: the client tags over whose values standbys are spread.
+    pub rack_aware_tags: Vec<Str>,
 }
 
 /// The settings of one group.
@@ -29,6 +37,9 @@ pub(crate) struct GroupSettings {
     pub(crate) assignment_interval_ms: i32,
     pub(crate) num_standby_replicas: u32,
     pub(crate) initial_rebalance_delay_ms: i32,
+    pub(crate) task_offset_interval_ms: i32,
+    pub(crate) acceptable_recovery_lag: i64,
+    pub(crate) rack_aware_tags: Vec<Str>,
 }
 
 impl StreamsSettings {
@@ -37,6 +48,9 @@ impl StreamsSettings {
         let standbys = bounded("streams.num.standby.replicas", self.num_standby_replicas);
         let delay_ms = cluster.group_setting(group_id, "streams.initial.rebalance.delay.ms");
         let delay_ms = delay_ms.and_then(|own| own.parse().ok());
+        let lag = cluster.group_setting(group_id, "streams.acceptable.recovery.lag");
+        let lag = lag.and_then(|own| own.trim().parse().ok());
+        let tags = cluster.group_setting(group_id, "streams.rack.aware.assignment.tags");
         GroupSettings {
             max_size: self.max_size,
             session_timeout_ms: bounded("streams.session.timeout.ms", self.session_timeout_ms),
@@ -50,8 +64,19 @@ impl StreamsSettings {
             ),
             num_standby_replicas: u32::try_from(standbys).unwrap_or(0),
             initial_rebalance_delay_ms: delay_ms.unwrap_or(self.initial_rebalance_delay_ms),
+            task_offset_interval_ms: bounded(
+                "streams.task.offset.interval.ms",
+                self.task_offset_interval_ms,
+            ),
+            acceptable_recovery_lag: lag.unwrap_or(self.acceptable_recovery_lag),
+            rack_aware_tags: tags.map_or_else(|| self.rack_aware_tags.clone(), |own| list(&own)),
         }
     }
+}
+
+/// Splits the value of a list setting.
+pub(super) fn list(text: &str) -> Vec<Str> {
+    text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(Str::copy_from).collect()
 }
 
 impl Default for StreamsSettings {
@@ -65,6 +90,9 @@ impl Default for StreamsSettings {
             assignment_interval_ms: bounded(1_000, 0, 15_000),
             num_standby_replicas: bounded(0, 0, 2),
             initial_rebalance_delay_ms: 3_000,
+            task_offset_interval_ms: bounded(60_000, 15_000, i32::MAX),
+            acceptable_recovery_lag: 10_000,
+            rack_aware_tags: Vec::new(),
         }
     }
 }

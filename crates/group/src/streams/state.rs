@@ -6,10 +6,12 @@ use std::sync::Arc;
 use wire::Str;
 
 use super::configure::ConfiguredTopology;
+use super::description::DescriptionSlot;
 use super::member::{Member, MemberMetadata};
 use super::owners::TaskOwners;
 use super::part::{GroupHead, Part};
 use super::reconcile::CurrentAssignment;
+use super::task_offsets::TaskOffsets;
 use super::tasks::TaskSets;
 use super::topology::Topology;
 use crate::epoch::TargetEpoch;
@@ -40,6 +42,9 @@ pub(crate) struct StreamsGroup {
     pub(super) shutdown_by: Option<Str>,
     /// Grows when endpoints or their partitions change.
     pub(super) endpoint_epoch: i32,
+    /// The last report of each member.
+    pub(super) task_offsets: BTreeMap<Str, Arc<TaskOffsets>>,
+    pub(super) description: DescriptionSlot,
 }
 
 /// When topics have to be checked again. A new group checks them at once.
@@ -66,6 +71,8 @@ impl StreamsGroup {
             pace: Pace::default(),
             shutdown_by: None,
             endpoint_epoch: 0,
+            task_offsets: BTreeMap::new(),
+            description: DescriptionSlot::default(),
         }
     }
 
@@ -150,8 +157,9 @@ impl StreamsGroup {
             self.owners.remove(member, metadata);
         }
         let before = change(&mut self.members);
-        if let Some((member, metadata)) = self.members.get(member_id) {
-            self.owners.add(member, metadata);
+        match self.members.get(member_id) {
+            Some((member, metadata)) => self.owners.add(member, metadata),
+            None => drop(self.task_offsets.remove(member_id)),
         }
         if self.is_empty() {
             self.shutdown_by = None;

@@ -35,6 +35,8 @@ impl StoredAs<GroupValue> for GroupHead {
             metadata_hash: self.metadata_hash,
             validated_topology_epoch: self.validated_topology_epoch,
             last_assignment_configs: Some(self.assignment_configs.iter().map(config).collect()),
+            stored_description_topology_epoch: self.stored_description_epoch,
+            failed_description_topology_epoch: self.failed_description_epoch,
             ..GroupValue::default()
         }
     }
@@ -48,6 +50,8 @@ impl StoredAs<GroupValue> for GroupHead {
             assignment_configs: configs
                 .map(|config| (config.key.detach(), config.value.detach()))
                 .collect(),
+            stored_description_epoch: value.stored_description_topology_epoch,
+            failed_description_epoch: value.failed_description_topology_epoch,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use wire::{Reader, Str, Uuid, Writer};
 
-use super::context::{Effects, RevocationTimer, StreamsContext};
+use super::context::{Effects, RevocationTimer, SessionTimer, StreamsContext};
 use super::heartbeat::GroupStatus;
 use super::settings::GroupSettings;
 use super::*;
@@ -396,12 +396,15 @@ fn what_contradicts_itself_is_refused() {
         change(&mut request);
         assert_eq!(world.beat(request), text);
     };
-    check(&|it| it.instance_id = Some("i".into()), "Static membership is not yet supported.");
-    check(&|it| it.has_task_offsets = true, "TaskOffsets are not supported yet.");
-    check(&|it| it.has_task_end_offsets = true, "TaskEndOffsets are not supported yet.");
+    check(&|it| it.instance_id = Some("".into()), "InstanceId can't be empty.");
+    check(&|it| it.member_epoch = -2, "InstanceId can't be null.");
+    check(
+        &|it| it.task_offsets = Some(vec![("0".into(), 1, 5), ("0".into(), 1, 6)]),
+        "Task offsets contain a duplicate entry for subtopology 0 and partition 1.",
+    );
     check(
         &|it| it.warmup_tasks = Some(vec![("0".into(), vec![0])]),
-        "WarmupTasks are not supported yet.",
+        "WarmupTasks must be empty when (re-)joining.",
     );
     check(
         &|it| {
@@ -452,7 +455,7 @@ fn one_member_can_stop_all() {
     let mut last = going_on("b", -1);
     last.shutdown_application = true;
     assert_eq!(world.beat(last), "epoch -1");
-    assert!(world.effects.leaves);
+    assert_eq!(world.effects.session_timer, SessionTimer::Stop);
     let beat = world.send(going_on("a", 2)).expect("a beat");
     let (status, detail) = beat.statuses.last().expect("a status");
     assert_eq!(*status, StreamsStatus::ShutdownApplication);
@@ -520,6 +523,48 @@ fn endpoints_are_told_with_their_epoch() {
     assert_eq!(world.send(knows.clone()).expect("a beat").endpoints, Some(vec![of_a]));
     knows.endpoint_epoch = 1;
     assert_eq!(world.send(knows).expect("a beat").endpoints, None);
+}
+
+/// Task 0_1 reads partition 1, which the smaller topic does not have.
+#[test]
+fn endpoints_have_only_partitions_that_exist() {
+    let mut world = World::new(&[("lines", 2), ("few", 1), ("repartition", 2), ("changelog", 2)]);
+    let join = |member: &str| {
+        let mut request = joining(member);
+        let topology = request.topology.as_mut().expect("a topology");
+        topology.subtopologies[0].source_topics.push("few".into());
+        request.user_endpoint = Some(Endpoint { host: str(member), port: 1 });
+        request
+    };
+    world.beat(join("a"));
+    world.beat(join("b"));
+    world.beat(owning(going_on("a", 2), "0_0 1_0"));
+    let endpoints = world.send(going_on("b", 3)).expect("a beat").endpoints.expect("endpoints");
+    assert_eq!(endpoints[1].active, [(str("lines"), vec![1]), (str("repartition"), vec![1])]);
+}
+
+/// Apache Kafka's plugin finds its descriptions by these epochs when the group moves back.
+#[test]
+fn description_epochs_of_apache_kafka_are_carried_along() {
+    let mut world = World::new(&ALL);
+    world.beat(joining("a"));
+    let head = world.group.as_ref().expect("a group").head.clone();
+    assert_eq!((head.stored_description_epoch, head.failed_description_epoch), (-1, -1));
+    let head = GroupHead { stored_description_epoch: 0, failed_description_epoch: 7, ..head };
+    world.take(Effects { parts: vec![Part::Group(Some(head))], ..Effects::default() });
+    world.beat(going_on("a", 2));
+    assert!(world.effects.parts.is_empty());
+    world.beat(joining("b"));
+    world.beat(going_on("b", -1));
+    let last = world.log.last().expect("a record");
+    let value = last.encode(&mut Writer::contiguous()).expect("encoded");
+    let read =
+        Part::decode(last.record_type(), &mut Reader::new(Default::default()), value.as_ref());
+    let Ok(Some(Part::Group(Some(head)))) = read else { panic!("{read:?}") };
+    assert_eq!(
+        (head.epoch, head.stored_description_epoch, head.failed_description_epoch),
+        (4, 0, 7)
+    );
 }
 
 /// A coordinator that loads the group goes on where the other was; only what is soft starts anew.

@@ -8,7 +8,7 @@ use group::{
     DescribeShareGroups, DescribeStreamsGroups, FetchOffsets, FetchTopic, Heartbeat, JoinAbilities,
     JoinGroup, KeepStates, LeaveGroup, Leaving, ListGroups, ListStates, Partitions, Protocol,
     Request, ShareHeartbeat, StatesBegun, StatesDeleted, StreamsHeartbeat, Survey, SyncGroup,
-    TopicsDeleted, TxnCommitOffsets,
+    TopicsDeleted, TxnCommitOffsets, UpdateDescription,
 };
 use wire::{Bytes, Str, Uuid};
 
@@ -205,6 +205,7 @@ impl Words {
             "leave" => self.leave().into(),
             "consume" => self.consume().into(),
             "stream" => self.stream().into(),
+            "push-description" => self.push_description().into(),
             "describe-streams" => DescribeStreamsGroups { group_ids: self.rest() }.into(),
             "describe-consumers" => DescribeConsumerGroups { group_ids: self.rest() }.into(),
             "describe" => DescribeGroups { group_ids: self.rest() }.into(),
@@ -356,7 +357,22 @@ impl Words {
             standby_tasks: standby,
             process_id: joins.then_some(process_id),
             shutdown_application: self.get("shutdown").is_some(),
+            instance_id: self.option("instance"),
+            client_tags: self.get("tags").map(streams::tags),
+            task_offsets: self.get("offsets").map(streams::offsets),
+            is_version_1: self.number("version", 0) == 1,
             ..StreamsHeartbeat::default()
+        }
+    }
+
+    /// `source=in padding=1000`: one source node, whose name has that many more bytes.
+    fn push_description(&mut self) -> UpdateDescription {
+        let padding = usize::try_from(self.number("padding", 0)).expect("a size");
+        UpdateDescription {
+            group_id: self.next_str(),
+            member_id: self.str_or("member", ""),
+            topology_epoch: self.number("topology-epoch", 0),
+            description: streams::description(self.str_or("source", "t"), padding),
         }
     }
 

@@ -115,7 +115,10 @@ pub(crate) fn response(response: &Response) -> String {
         Response::ConsumerHeartbeat(Ok(beat)) => consumer::beat(beat),
         Response::ConsumerHeartbeat(Err(error)) => format!("{}: {error}", name(error)),
         Response::StreamsHeartbeat(Ok(beat)) => streams::beat(beat),
-        Response::StreamsHeartbeat(Err(refused)) => format!("refused: {refused}"),
+        Response::UpdateDescription(Ok(())) => String::from("kept"),
+        Response::StreamsHeartbeat(Err(refused)) | Response::UpdateDescription(Err(refused)) => {
+            format!("refused: {refused}")
+        }
         Response::DescribeStreamsGroups(groups) => lines(groups.iter().map(|group| match group {
             Ok(group) => streams::described(group),
             Err(error) => format!("{}: {error}", name(error)),

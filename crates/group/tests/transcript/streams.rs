@@ -3,8 +3,9 @@
 use std::fmt::Write;
 
 use group::{
-    ActiveTasks, AssignedTasks, DescribedStreamsGroup, StreamsBeat, StreamsPart, Subtopology,
-    TaskList, TaskSets, Tasks, Topology, TopologyTopic,
+    ActiveTasks, AssignedTasks, DescribedStreamsGroup, NodeKind, OffsetList, StreamsBeat,
+    StreamsPart, Subtopology, TaskList, TaskSets, Tasks, Topology, TopologyDescription,
+    TopologyNode, TopologyTopic,
 };
 use wire::Str;
 
@@ -44,10 +45,39 @@ pub(crate) fn tasks(text: &str) -> TaskList {
     tasks.map(|(id, task)| (Str::copy_from(id), vec![task.parse().expect("a task")])).collect()
 }
 
+/// Client tags such as `zone:a,rack:1`.
+pub(crate) fn tags(text: &str) -> Vec<(Str, Str)> {
+    let tags = text.split(',').filter_map(|tag| tag.split_once(':'));
+    tags.map(|(key, value)| (Str::copy_from(key), Str::copy_from(value))).collect()
+}
+
+/// Task offsets such as `0_0:15,0_1:7`.
+pub(crate) fn offsets(text: &str) -> OffsetList {
+    let each = text.split(',').filter_map(|entry| {
+        let (task, offset) = entry.split_once(':')?;
+        let (id, partition) = task.split_once('_')?;
+        Some((Str::copy_from(id), partition.parse().ok()?, offset.parse().ok()?))
+    });
+    each.collect()
+}
+
+pub(crate) fn description(topic: Str, padding: usize) -> TopologyDescription {
+    let source = TopologyNode {
+        name: Str::from("n".repeat(1 + padding)),
+        kind: NodeKind::Source { topics: vec![topic] },
+        successors: Vec::new(),
+    };
+    let subtopologies = vec![(Str::from("0"), vec![source])];
+    TopologyDescription { subtopologies, global_stores: Vec::new() }
+}
+
 pub(crate) fn beat(beat: &StreamsBeat) -> String {
     let mut line = format!("{} epoch={}", beat.member_id, beat.member_epoch);
     if let Some(tasks) = &beat.tasks {
         let _ = write!(line, " has {}", sets(tasks));
+    }
+    if beat.needs_description {
+        line.push_str(", asked for the description");
     }
     for (status, detail) in &beat.statuses {
         let _ = write!(line, "\n    {status:?}: {detail}");
@@ -80,6 +110,13 @@ pub(crate) fn described(group: &DescribedStreamsGroup) -> String {
             sets(&member.assignment),
             sets(&member.target),
         );
+        for ((id, task), offset) in &member.task_offsets.offsets {
+            let _ = write!(line, ", {id}_{task} at {offset}");
+        }
+    }
+    let parts = group.description.iter().flat_map(|description| &description.subtopologies);
+    for node in parts.flat_map(|(_, nodes)| nodes) {
+        let _ = write!(line, "\n    described: {:?}", node.kind);
     }
     line
 }

@@ -6,7 +6,7 @@ use crate::options::{Given, Options, Refusal, Spec, Takes, flag, value};
 use crate::terminal::Terminal;
 
 pub(crate) const OPTIONS: Options = Options {
-    about: "This tool helps to list all consumer groups, describe a consumer group, delete consumer group info, or reset consumer group offsets.",
+    about: "This tool helps to list, describe, delete and manage the offsets of consumer groups.",
     example: "kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group billing",
     specs: &[
         flag("all-groups", "All consumer groups."),
@@ -133,7 +133,7 @@ pub(super) fn check(given: &Given, terminal: &mut Terminal) -> Result<&'static s
     }
     let has_group = given.has("group") || given.has("all-groups");
     if given.has("describe") {
-        check_describe(given)?;
+        check_describe(given, &["members", "offsets", "state"])?;
     }
     if given.has("delete") {
         if !has_group {

@@ -234,15 +234,13 @@ pub(crate) fn available(given: &Given, depending: &[(&str, &[&str])]) -> Result<
 ///
 /// # Errors
 /// No group is given, or more than one thing to describe.
-pub(crate) fn check_describe(given: &Given) -> Result<(), Error> {
+pub(crate) fn check_describe(given: &Given, parts: &[&str]) -> Result<(), Error> {
     if !given.has("group") && !given.has("all-groups") {
         return usage("Option [describe] takes one of these options: [all-groups], [group]");
     }
-    let parts = ["members", "offsets", "state"];
     if parts.iter().filter(|part| given.has(part)).count() > 1 {
-        return usage(
-            "Option [describe] takes at most one of these options: [members], [offsets], [state]",
-        );
+        let parts = parts.join("], [");
+        return usage(format!("Option [describe] takes at most one of these options: [{parts}]"));
     }
     if !given.all("state").is_empty() {
         return usage("Option [describe] does not take a value for [state]");

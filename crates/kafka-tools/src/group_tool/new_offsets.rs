@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use client::{Error as ClientError, GroupOffset, Partitions};
 use wire::{ErrorCode, Str};
 
-use super::{Context, plan};
+use super::{Context, Kind, plan};
 use crate::error::Error;
 use crate::java::hash_order;
 use crate::json::read_text;
@@ -158,7 +158,7 @@ impl Context<'_> {
             match plan::parse(&text, given.all("group"))?.get(group) {
                 Some(offsets) => self.in_range(offsets.clone()).await?,
                 None => {
-                    self.tell_error(format!("No reset plan for group {group} found"))?;
+                    self.tell_error(format!("No reset plan for group {group} found."))?;
                     Offsets::new()
                 }
             }
@@ -170,14 +170,20 @@ impl Context<'_> {
         Ok(Some(offsets))
     }
 
-    /// Returns the committed offsets, or the ends of partitions without one.
+    /// Returns the committed offsets or start offsets, or the ends of partitions without one.
     async fn as_committed(
         &self,
         group: &Str,
         partitions: Vec<(Str, i32)>,
     ) -> Result<Offsets, Error> {
-        let committed = self.admin.group_offsets(group, None).await?;
-        let of = |key: &(Str, i32)| committed.get(key).map(|committed| committed.offset);
+        let committed: Offsets = if self.kind == Kind::Share {
+            let found = self.admin.share_group_offsets(group).await?.into_iter();
+            found.filter_map(|(key, found)| Some((key, found?.start_offset))).collect()
+        } else {
+            let found = self.admin.group_offsets(group, None).await?.into_iter();
+            found.map(|(key, found)| (key, found.offset)).collect()
+        };
+        let of = |key: &(Str, i32)| committed.get(key).copied();
         let (with, without): (Vec<_>, Vec<_>) =
             partitions.into_iter().partition(|key| committed.contains_key(key));
         let mut offsets =
@@ -227,7 +233,7 @@ impl Context<'_> {
                 let (topic, partition) = &key;
                 self.terminal.complain(format!(
                     "WARN New offset ({offset}) is {how} offset for topic partition \
-                     {topic}-{partition}. Value will be set to {moved}"
+                     {topic}-{partition}. Value will be set to {moved}."
                 ));
             }
             offsets.insert(key, moved);

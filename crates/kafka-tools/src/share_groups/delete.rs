@@ -15,9 +15,10 @@ pub(super) async fn groups(context: &mut Context<'_>) -> Result<(), Error> {
     let (mut done, mut failed) = (Vec::new(), Vec::new());
     for group in context.groups().await? {
         let problem = match there.iter().find(|listed| listed.group_id == group) {
-            None => Some(format!(
-                "java.lang.IllegalArgumentException: Group '{group}' is not a share group."
-            )),
+            None => {
+                let class = class_of(ErrorCode::GroupIdNotFound);
+                Some(format!("{class}: Group '{group}' is not a share group."))
+            }
             Some(listed) if &*listed.group_state != "Empty" => {
                 let class = class_of(ErrorCode::NonEmptyGroup);
                 Some(format!("{class}: Share group '{group}' is not EMPTY."))

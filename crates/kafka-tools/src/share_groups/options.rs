@@ -5,7 +5,7 @@ use crate::group_tool::{available, check_describe, usage};
 use crate::options::{Given, Options, Refusal, Spec, Takes, flag, value};
 
 pub(crate) const OPTIONS: Options = Options {
-    about: "This tool helps to list, describe, reset and delete share groups.",
+    about: "This tool helps to list, describe, delete and manage the offsets of share groups.",
     example: "kafka-share-groups --bootstrap-server localhost:9092 --describe --group workers",
     specs: &[
         flag("all-groups", "All share groups."),
@@ -25,6 +25,8 @@ pub(crate) const OPTIONS: Options = Options {
         flag("describe", "Describe groups."),
         flag("dry-run", "With --reset-offsets: show the new offsets without applying them."),
         flag("execute", "With --reset-offsets: apply the new offsets."),
+        flag("export", "With --reset-offsets: print the offsets as CSV."),
+        value("from-file", "String: path to CSV file", "Reset to the offsets in a CSV file."),
         value("group", "String: share group", "The group. May be repeated."),
         flag("list", "List share groups."),
         flag("members", "With --describe: show the members."),
@@ -37,6 +39,7 @@ pub(crate) const OPTIONS: Options = Options {
                  filtered, as in stable,empty.",
         },
         value("timeout", "Long: timeout (ms)", "The timeout in milliseconds. (default: 30000)"),
+        flag("to-current", "Reset to the current start offset."),
         value(
             "to-datetime",
             "String: datetime",
@@ -44,6 +47,7 @@ pub(crate) const OPTIONS: Options = Options {
         ),
         flag("to-earliest", "Reset to the earliest offset."),
         flag("to-latest", "Reset to the latest offset."),
+        value("to-offset", "Long: offset", "Reset to this offset."),
         value(
             "topic",
             "String: topic",
@@ -74,18 +78,18 @@ pub(super) fn check(given: &Given) -> Result<&'static str, Error> {
     )?;
     given.require(&["bootstrap-server"])?;
     if given.has("describe") {
-        check_describe(given)?;
+        check_describe(given, &["members", "offsets", "state"])?;
     }
     if given.has("delete") {
         match (given.has("group"), given.has("all-groups")) {
             (false, false) => {
-                return usage("Option [delete] takes the options [group] or [all-groups]");
+                return usage("Option [delete] takes the options [group] or [all-groups].");
             }
             (true, true) => {
                 return usage("Option [delete] takes either [group] or [all-groups], not both.");
             }
-            _ if given.has("topic") => {
-                return usage("Option [delete] does not take the option: [topic]");
+            _ if given.has("topic") || given.has("all-topics") => {
+                return usage("Option [delete] does not take the options [topic] or [all-topics].");
             }
             _ => {}
         }
@@ -119,16 +123,23 @@ fn reset(given: &Given) -> Result<(), Error> {
     if !given.has("group") {
         return refuse("takes the option: [group]");
     }
-    if !given.has("topic") && !given.has("all-topics") {
-        return refuse("takes one of these options: [all-topics], [topic]");
+    one_of(given, &["topic", "all-topics", "from-file"])?;
+    let scenarios =
+        ["to-offset", "to-datetime", "to-earliest", "to-latest", "to-current", "from-file"];
+    one_of(given, &scenarios)
+}
+
+/// Checks that a reset has exactly one of these options.
+fn one_of(given: &Given, options: &[&str]) -> Result<(), Error> {
+    if !options.iter().any(|option| given.has(option)) {
+        let mut names: Vec<String> = options.iter().map(|name| format!("[{name}]")).collect();
+        names.sort();
+        let names = names.join(", ");
+        return usage(format!("Option [reset-offsets] takes one of these options: {names}"));
     }
-    let scenarios = ["to-datetime", "to-earliest", "to-latest"];
-    if !scenarios.iter().any(|scenario| given.has(scenario)) {
-        return refuse("takes one of these options: [to-datetime], [to-earliest], [to-latest]");
-    }
-    for scenario in scenarios {
-        let others = scenarios.into_iter().filter(|other| *other != scenario);
-        given.forbid_with(scenario, &others.collect::<Vec<_>>())?;
+    for option in options {
+        let others = options.iter().copied().filter(|other| other != option);
+        given.forbid_with(option, &others.collect::<Vec<_>>())?;
     }
     Ok(())
 }

@@ -34,6 +34,8 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let group = group(context)?;
     let partitions = if context.given.has("topic") {
         Box::pin(context.existing_partitions()).await?
+    } else if context.given.has("from-file") {
+        Vec::new()
     } else {
         context.admin.share_group_offsets(&group).await?.into_keys().collect()
     };
@@ -41,5 +43,8 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     if context.given.has("execute") {
         context.admin.alter_share_group_offsets(&group, &offsets).await?;
     }
-    context.show_offsets(&[(group, offsets)], (15, 15))
+    match context.given.has("export") {
+        true => context.export_offsets(&[(group, offsets)]),
+        false => context.show_offsets(&[(group, offsets)], (15, 15)),
+    }
 }

@@ -56,23 +56,27 @@ async fn state(
     let (epoch, assignment) = (group.group_epoch.to_string(), group.assignment_epoch.to_string());
     let members = group.members.len().to_string();
     let (first, second) = (widest([&**name].into_iter()), coordinator.len().max(25));
-    let line = |cells: [&str; 6]| {
-        let mut line = vec![(cells[0], first), (cells[1], second), (cells[2], 25)];
+    let assignor = group.assignor_name.as_deref().unwrap_or_default();
+    let third = widest([assignor].into_iter());
+    let line = |cells: [&str; 7]| {
+        let mut line =
+            vec![(cells[0], first), (cells[1], second), (cells[2], third), (cells[3], 25)];
         if verbose {
-            line.extend([(cells[3], WIDTH), (cells[4], 25)]);
+            line.extend([(cells[4], WIDTH), (cells[5], 25)]);
         }
-        line.push((cells[5], 0));
+        line.push((cells[6], 0));
         padded(line)
     };
     context.terminal.say(line([
         "GROUP",
         "COORDINATOR (ID)",
+        "ASSIGNOR",
         "STATE",
         "GROUP-EPOCH",
         "TARGET-ASSIGNMENT-EPOCH",
         "#MEMBERS",
     ]))?;
-    let row = [&**name, &coordinator, &group.group_state, &epoch, &assignment, &members];
+    let row = [&**name, &coordinator, assignor, &group.group_state, &epoch, &assignment, &members];
     context.terminal.say(line(row))?;
     Ok(())
 }

@@ -6,6 +6,7 @@ mod describe;
 pub(crate) mod internal_topics;
 mod options;
 mod reset;
+mod topology;
 
 use env::Env;
 
@@ -21,6 +22,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let mut context = Context::open(env, Kind::Streams, given, terminal).await?;
     let result = match action {
         "list" => context.list().await,
+        "describe" if given.has("topology") => Box::pin(topology::run(&mut context)).await,
         "describe" => Box::pin(describe::run(&mut context)).await,
         "delete" => Box::pin(delete::groups(&mut context)).await,
         "delete-offsets" => delete::offsets(&mut context).await,

@@ -5,7 +5,7 @@ use crate::group_tool::{available, check_describe, usage};
 use crate::options::{Given, Options, Refusal, Spec, Takes, flag, value};
 
 pub(crate) const OPTIONS: Options = Options {
-    about: "This tool helps to list, or describe streams groups.",
+    about: "This tool helps to list, describe, delete and manage the offsets of streams groups.",
     example: "kafka-streams-groups --bootstrap-server localhost:9092 --describe --group word-count",
     specs: &[
         flag("all-groups", "All streams groups."),
@@ -72,6 +72,7 @@ pub(crate) const OPTIONS: Options = Options {
         flag("to-earliest", "Reset to the earliest offset."),
         flag("to-latest", "Reset to the latest offset."),
         value("to-offset", "Long: offset", "Reset to this offset."),
+        flag("topology", "With --describe: show the topology that the members have reported."),
         flag("verbose", "With --describe: show more columns."),
     ],
     required: &[],
@@ -110,13 +111,14 @@ pub(super) fn check(given: &Given) -> Result<&'static str, Error> {
             ("members", &["describe"]),
             ("verbose", &["describe"]),
             ("offsets", &["describe"]),
+            ("topology", &["describe"]),
             ("state", &["describe", "list"]),
         ],
     )?;
     given.require(&["bootstrap-server"])?;
     let has_group = given.has("group") || given.has("all-groups");
     if given.has("describe") {
-        check_describe(given)?;
+        check_describe(given, &["members", "offsets", "state", "topology"])?;
     }
     if given.has("delete") {
         if !has_group {

@@ -65,7 +65,9 @@ async fn scope(
         if context.given.has("from-file") {
             return Ok(Vec::new());
         }
-        return usage("One of the reset scopes should be defined: --all-topics, --topic.");
+        return usage(
+            "One of the reset scopes should be defined: --all-input-topics, --input-topic.",
+        );
     }
     let partitions = context.existing_partitions().await?;
     let committed = context.admin.group_offsets(group, None).await?;

@@ -175,7 +175,16 @@ fn other_groups(names: &Names) -> Vec<Request> {
                 add(&mut it.state_changelog_topics, |it| it.name = names.of("changelog"));
             });
         };
-        StreamsGroupDescribeRequest |r| r.group_ids = vec![streams.clone()];
+        StreamsGroupTopologyDescriptionUpdateRequest |r| {
+            (r.group_id, r.member_id) = (streams.clone(), member.clone());
+            add(&mut r.topology_description.subtopologies, |part| {
+                add(&mut part.nodes, |it| (it.node_type, it.source_topics) = (1, vec![t.clone()]));
+                add(&mut part.nodes, |it| (it.node_type, it.sink_topic) = (3, Some(t.clone())));
+            });
+        };
+        StreamsGroupDescribeRequest |r| {
+            (r.group_ids, r.include_topology_description) = (vec![streams.clone()], true);
+        };
     }
 }
 
@@ -194,7 +203,7 @@ fn transactions(names: &Names) -> Vec<Request> {
         };
         TxnOffsetCommitRequest |r| {
             (r.transactional_id, r.producer_id, r.group_id) = (x.clone(), producer, g.clone());
-            topic!(r.topics, name = t; partitions);
+            topic!(r.topics, name = t, topic_id = names.topic_id; partitions);
         };
         DescribeTransactionsRequest |r| r.transactional_ids = vec![x.clone()];
         ListTransactionsRequest |_| {};

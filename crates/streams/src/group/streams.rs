@@ -158,6 +158,13 @@ impl StreamsGroupMember {
                     return Err(StreamsError::ShutdownRequested(detail));
                 }
                 StreamsStatus::AssignmentDelayed => is_delayed = true,
+                StreamsStatus::MissingClientTags => {
+                    tracing::warn!(
+                        "group {} has rack-aware assignment tags, but this library sends no client \
+                         tags; standby tasks are placed without them",
+                        self.instance.id()
+                    );
+                }
                 StreamsStatus::Unknown(code) => {
                     tracing::warn!("group {} has the status {code}: {detail}", self.instance.id());
                 }

@@ -54,6 +54,18 @@ const LESS: &[(&str, &str)] = &[
     ("group.streams.heartbeat.interval.ms", "group.streams.session.timeout.ms"),
 ];
 
+/// The first of each pair must not exceed the second.
+const AT_MOST: &[(&str, &str)] = &[
+    ("group.streams.num.standby.replicas", "group.streams.max.standby.replicas"),
+    ("group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"),
+];
+
+/// The name and the class of the built-in task assignor.
+const STICKY_ASSIGNOR: [&str; 2] =
+    ["sticky", "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor"];
+
+const IN_MEMORY_PLUGIN: &str = "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin";
+
 /// Refuses bounds that are crossed.
 pub(super) fn check(values: &Values) -> Result<(), Error> {
     let number = |name: &str| i32::take(values.get(name)).unwrap_or_default();
@@ -78,12 +90,38 @@ pub(super) fn check(values: &Values) -> Result<(), Error> {
             return Err(relation(lesser, "less than", greater));
         }
     }
-    let (standby, max) =
-        ("group.streams.num.standby.replicas", "group.streams.max.standby.replicas");
-    if number(standby) > number(max) {
-        return Err(relation(standby, "less than or equal to", max));
+    for (name, max) in AT_MOST {
+        if number(name) > number(max) {
+            return Err(relation(name, "less than or equal to", max));
+        }
     }
-    check_lists(values)
+    let (interval, min) =
+        ("group.streams.task.offset.interval.ms", "group.streams.min.task.offset.interval.ms");
+    if number(interval) < number(min) {
+        return Err(relation(interval, "greater than or equal to", min));
+    }
+    check_lists(values)?;
+    check_streams_plugins(values)
+}
+
+/// Rejects Java classes that Ottla has no equivalent of.
+fn check_streams_plugins(values: &Values) -> Result<(), Error> {
+    let name = "group.streams.assignors";
+    let assignors = Vec::<String>::take(values.get(name)).unwrap_or_default();
+    if let Some(other) = assignors.iter().find(|it| !STICKY_ASSIGNOR.contains(&it.as_str())) {
+        let reason = "Ottla cannot load Java classes; its only task assignor is sticky";
+        return Err(Error::invalid(name, other, reason));
+    }
+    let name = "group.streams.topology.description.plugin.class";
+    match values.get(name).map(Value::to_string) {
+        Some(class) if class != IN_MEMORY_PLUGIN => Err(Error::invalid(
+            name,
+            &class,
+            "Ottla cannot load Java classes; without this setting it keeps topology descriptions \
+             in memory",
+        )),
+        _ => Ok(()),
+    }
 }
 
 fn relation(name: &str, relation: &str, other: &str) -> Error {
@@ -107,5 +145,24 @@ fn check_lists(values: &Values) -> Result<(), Error> {
             assignors.len()
         ))),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn java_classes_for_streams_groups_are_rejected_by_name() {
+        for (name, text) in [
+            ("group.streams.assignors", "sticky,com.example.Mine"),
+            ("group.streams.topology.description.plugin.class", "com.example.Mine"),
+        ] {
+            let row = crate::table::find(crate::table::BROKER, name).unwrap();
+            let values = Values::from([(row.name, row.parse(text).unwrap())]);
+            let error = check_streams_plugins(&values).unwrap_err().to_string();
+            let expected = format!("Invalid value com.example.Mine for configuration {name}: ");
+            assert!(error.starts_with(&expected), "{error}");
+        }
     }
 }

@@ -10,6 +10,9 @@ struct Group {
     members: Vec<(Str, Str)>,
     standbys: u32,
     targets: BTreeMap<Str, TaskSets>,
+    offsets: BTreeMap<Str, OffsetSums>,
+    /// The first letter of a process is its zone.
+    is_rack_aware: bool,
 }
 
 fn str(text: &str) -> Str {
@@ -44,6 +47,8 @@ fn group(parts: &str, members: &str, standbys: u32) -> Group {
         members: Vec::new(),
         standbys,
         targets: BTreeMap::new(),
+        offsets: BTreeMap::new(),
+        is_rack_aware: false,
     };
     group.set_members(members);
     group
@@ -56,16 +61,25 @@ impl Group {
     }
 
     fn assign(&mut self) -> String {
-        let nothing = TaskSets::default();
-        let specs: BTreeMap<&Str, MemberSpec<'_>> = self
-            .members
-            .iter()
-            .map(|(id, process_id)| {
-                let target = self.targets.get(id).unwrap_or(&nothing);
-                (id, MemberSpec { process_id, target })
-            })
-            .collect();
-        self.targets = assign(&specs, &self.parts, self.standbys);
+        let state = |(id, process_id): &(Str, Str)| {
+            let client_tags = BTreeMap::from([(str("zone"), str(&process_id[..1]))]);
+            let process_id = process_id.clone();
+            let TaskSets { active, standby, warmup } =
+                self.targets.get(id).cloned().unwrap_or_default();
+            let in_epoch = |tasks: BTreeSet<i32>| tasks.into_iter().map(|task| (task, 1)).collect();
+            let active = active.into_iter().map(|(id, tasks)| (id, in_epoch(tasks))).collect();
+            let metadata = MemberMetadata { process_id, client_tags, ..MemberMetadata::default() };
+            (metadata, AssignedTasks { active, standby, warmup })
+        };
+        let states: Vec<_> = self.members.iter().map(state).collect();
+        let specs = self.members.iter().zip(&states).map(|((id, _), (metadata, tasks))| {
+            (id, MemberSpec { metadata, tasks, offsets: self.offsets.get(id) })
+        });
+        let configs = AssignmentConfigs {
+            standby_replicas: self.standbys,
+            rack_aware_tags: self.is_rack_aware.then(|| str("zone")).into_iter().collect(),
+        };
+        self.targets = assign(&specs.collect(), &self.parts, &configs);
         self.show()
     }
 
@@ -223,5 +237,43 @@ fn keeps_every_task_while_members_come_and_go() {
 
 #[test]
 fn no_members_get_nothing() {
-    assert!(assign(&BTreeMap::new(), &group("0=3", "", 1).parts, 1).is_empty());
+    assert_eq!(group("0=3*", "", 1).assign(), "");
+}
+
+/// After a restart of the whole application, nobody has tasks but all have state on disk.
+#[test]
+fn tasks_go_to_the_member_with_the_most_state() {
+    let mut group = group("0=3*", "a@a b@b c@c", 0);
+    let mut report = |member: &str, tasks: &[(i32, i64)]| {
+        let sums = tasks.iter().map(|(task, offset)| ((str("0"), *task), *offset));
+        group.offsets.insert(str(member), sums.collect());
+    };
+    report("a", &[(0, 10), (2, 500)]);
+    report("b", &[(1, 7), (9, 1)]);
+    report("c", &[(0, 900)]);
+    assert_eq!(group.assign(), "a: 0_2; b: 0_1; c: 0_0");
+}
+
+#[test]
+fn standbys_are_spread_over_the_values_of_rack_aware_tags() {
+    let zones = |group: &Group| {
+        let copies = [group.tasks(|sets| &sets.active), group.tasks(|sets| &sets.standby)].concat();
+        let each = copies.iter().map(|(process, _, task)| (*task, process.as_bytes()[0]));
+        each.collect::<BTreeSet<_>>().len()
+    };
+    for standbys in [1, 2] {
+        let mut group = group("0=6*", "a@x1 b@x2 c@y1 d@y2 e@z1 f@z2", standbys);
+        group.assign();
+        let all_apart = 6 * (standbys as usize + 1);
+        assert!(zones(&group) < all_apart, "{}", group.show());
+        group.is_rack_aware = true;
+        let spread = group.assign();
+        group.check();
+        assert_eq!(zones(&group), all_apart, "{spread}");
+    }
+    // With fewer zones than replicas, every standby is still assigned.
+    let mut group = group("0=4*", "a@x1 b@x2 c@y1", 2);
+    group.is_rack_aware = true;
+    group.assign();
+    group.check();
 }

@@ -180,12 +180,38 @@ fn copies_wait_only_for_the_own_process() {
     );
 }
 
-/// A task changes its role in one process: given up first, taken over afterwards.
 #[test]
-fn a_standby_becomes_active_after_it_was_given_up() {
+fn a_standby_becomes_active_in_place() {
     let behind = member(8, MemberState::Stable, "+0_0", "");
-    let next = step(&behind, "0_0", None, Taken::by("me", "+0_0"));
-    assert_eq!(show(next), "UnrevokedTasks 8<-8: - +0_0");
+    assert_eq!(show(step(&behind, "0_0", None, Taken::by("me", "+0_0"))), "Stable 9<-8: 0_0@9 -");
+    // It stays a standby while another process has the active task,
+    let mut taken = Taken::by("me", "+0_0");
+    taken.0.extend(Taken::by("other", "0_0").0);
+    assert_eq!(show(step(&behind, "0_0", None, taken)), "UnreleasedTasks 9<-8: +0_0 -");
+    // and while the member gives up other tasks.
+    let behind = member(8, MemberState::Stable, "0_1 +0_0", "");
+    assert_eq!(
+        show(step(&behind, "0_0", None, Taken::by("me", "0_1 +0_0"))),
+        "UnrevokedTasks 8<-8: +0_0 - 0_1@8"
+    );
+}
+
+#[test]
+fn an_active_task_becomes_a_standby_in_place() {
+    let behind = member(8, MemberState::Stable, "0_0", "");
+    assert_eq!(
+        show(step(&behind, "+0_0", None, Taken::by("me", "0_0"))),
+        "UnrevokedTasks 8<-8: +0_0 - 0_0@8"
+    );
+}
+
+#[test]
+fn standbys_and_warm_ups_change_roles_in_place() {
+    let behind = member(8, MemberState::Stable, "+0_0 ~0_1", "");
+    assert_eq!(
+        show(step(&behind, "~0_0 +0_1", None, Taken::by("me", "+0_0 ~0_1"))),
+        "Stable 9<-8: +0_1 ~0_0 -"
+    );
 }
 
 #[test]

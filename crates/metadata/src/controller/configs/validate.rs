@@ -1,6 +1,6 @@
 //! Checks the configurations that a resource would have.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use config::table::{self, CLIENT_METRICS, GROUP};
 use config::{Setting, Value};
@@ -42,6 +42,7 @@ pub(super) fn validate(
                 return Err(invalid_request("Default group resources are not allowed."));
             }
             validate_group(settings, configs)?;
+            validate_streams_group(configs)?;
             validate_queue(configs)
         }
         ResourceType::BrokerLogger => {
@@ -141,7 +142,7 @@ fn is_match_pattern(pattern: &str) -> bool {
 }
 
 /// The group settings that must lie between two settings of the broker.
-const BOUNDED: [&str; 13] = [
+const BOUNDED: [&str; 15] = [
     "consumer.heartbeat.interval.ms",
     "consumer.session.timeout.ms",
     "consumer.assignment.interval.ms",
@@ -155,6 +156,8 @@ const BOUNDED: [&str; 13] = [
     "streams.session.timeout.ms",
     "streams.num.standby.replicas",
     "streams.assignment.interval.ms",
+    "streams.task.offset.interval.ms",
+    "streams.num.warmup.replicas",
 ];
 
 fn validate_group(settings: &Settings, configs: &Configs) -> Result<()> {
@@ -187,6 +190,22 @@ fn validate_group(settings: &Settings, configs: &Configs) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn validate_streams_group(configs: &Configs) -> Result<()> {
+    let name = "streams.rack.aware.assignment.tags";
+    let mut tags = configs.get(name).into_iter().flat_map(|tags| tags.split(','));
+    let mut seen = BTreeSet::new();
+    if !tags.all(|tag| seen.insert(tag.trim())) {
+        return Err(invalid_config(format!("{name} must not contain duplicate tag keys.")));
+    }
+    match configs.get("streams.assignor.name").map(|assignor| assignor.trim()) {
+        None | Some("sticky") => Ok(()),
+        Some(other) => Err(invalid_config(format!(
+            "streams.assignor.name '{other}' is not a registered task assignor. Registered \
+             assignors are: [sticky]."
+        ))),
+    }
 }
 
 /// Checks the topics that a queue names, and settings that contradict each other.
