@@ -5,7 +5,8 @@ use web::api::{About, Parameter, Route};
 
 use crate::api::{
     access, alerts, assistants, brokers, flow, groups, history, metrics, mirrors, moves, overview,
-    policies, produce, queues, records, reset, roles, settings, sql, storage, tenants, topics,
+    policies, produce, queues, records, reset, roles, settings, sql, storage, streams_topology,
+    tenants, topics,
 };
 use crate::call::Action;
 use crate::chat;
@@ -210,6 +211,11 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         "/api/groups/{group}",
         |call| Box::pin(groups::show(call)),
         "Get a group: members, offsets, and lag in records and time",
+    ),
+    get(
+        "/api/groups/{group}/topology",
+        |call| Box::pin(streams_topology::show(call)),
+        "Get the topology of a streams group: its topics, processors and state stores",
     ),
     change(
         ("DELETE", "/api/groups/{group}"),

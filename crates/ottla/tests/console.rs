@@ -137,6 +137,92 @@ fn assistants_use_what_the_page_uses() {
     transcript::check("console/assistants", |text| play(&[], text));
 }
 
+/// A member joins the streams group `app` with two subtopologies.
+async fn join_streams_group(cluster: &client::Cluster) {
+    use wire::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
+    let topic = |name: &'static str| vec![TopicInfo { name: name.into(), ..Default::default() }];
+    let reads = Subtopology {
+        subtopology_id: "0".into(),
+        source_topics: vec!["lines".into()],
+        repartition_sink_topics: vec!["by-word".into()],
+        ..Default::default()
+    };
+    let counts = Subtopology {
+        subtopology_id: "1".into(),
+        repartition_source_topics: topic("by-word"),
+        state_changelog_topics: topic("counts-changelog"),
+        ..Default::default()
+    };
+    let join = wire::messages::StreamsGroupHeartbeatRequest {
+        group_id: "app".into(),
+        member_id: "m".into(),
+        rebalance_timeout_ms: 1_000,
+        topology: Some(Topology { subtopologies: vec![reads, counts], ..Default::default() }),
+        active_tasks: Some(Vec::new()),
+        standby_tasks: Some(Vec::new()),
+        warmup_tasks: Some(Vec::new()),
+        ..Default::default()
+    };
+    let send = || async {
+        client::check(cluster.coordinator("app").await?.call(&join).await?.error_code, None)
+    };
+    cluster.retrying(send).await.expect("a member");
+}
+
+/// That member describes its processors.
+async fn describe_processors(cluster: &client::Cluster) {
+    use wire::messages::streams_group_topology_description_update_request::*;
+    use wire::topology_description::{PROCESSOR, SINK, SOURCE};
+    let node = |node_type, name: &'static str, uses: &'static str, next: &[&'static str]| {
+        let uses = |of| (node_type == of).then(|| uses.into());
+        TopologyDescriptionNode {
+            name: name.into(),
+            node_type,
+            source_topics: uses(SOURCE).into_iter().collect(),
+            stores: uses(PROCESSOR).into_iter().collect(),
+            sink_topic: uses(SINK),
+            successors: next.iter().map(|name| (*name).into()).collect(),
+            ..Default::default()
+        }
+    };
+    let part = |id: &'static str, nodes| TopologyDescriptionSubtopology {
+        subtopology_id: id.into(),
+        nodes,
+        ..Default::default()
+    };
+    let reads = vec![node(SOURCE, "in", "lines", &["group"]), node(SINK, "group", "by-word", &[])];
+    let counts = vec![
+        node(SOURCE, "grouped", "by-word", &["count"]),
+        node(PROCESSOR, "count", "counts", &["no-such-node"]),
+    ];
+    let mut update = StreamsGroupTopologyDescriptionUpdateRequest::default();
+    (update.group_id, update.member_id) = ("app".into(), "m".into());
+    update.topology_description.subtopologies = vec![part("0", reads), part("1", counts)];
+    update.topology_description.global_stores = vec![TopologyDescriptionGlobalStore {
+        source: node(SOURCE, "read-rates", "rates", &["keep-rates"]),
+        processor: node(PROCESSOR, "keep-rates", "rates", &[]),
+        ..Default::default()
+    }];
+    assert_eq!(cluster.call(&update).await.expect("a response").error_code, 0);
+}
+
+#[test]
+fn streams_groups_have_a_topology() {
+    transcript::check("console/streams", |text| {
+        with_console(&[], async |console, cluster| {
+            join_streams_group(cluster).await;
+            let ask = async |request: &str, body: &str| {
+                if request == "the member describes its processors" {
+                    describe_processors(cluster).await;
+                    return String::new();
+                }
+                transcript::ask(console, request, body).await
+            };
+            transcript::play(text, ask).await
+        })
+    });
+}
+
 #[test]
 fn the_flow_names_who_writes() {
     with_console(&[], async |console, cluster| {

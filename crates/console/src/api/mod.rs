@@ -23,5 +23,6 @@ pub(crate) mod roles;
 pub(crate) mod settings;
 pub(crate) mod sql;
 pub(crate) mod storage;
+pub(crate) mod streams_topology;
 pub(crate) mod tenants;
 pub(crate) mod topics;

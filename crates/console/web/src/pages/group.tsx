@@ -1,10 +1,12 @@
 // A consumer group: its lag and the cause, its partitions and its members.
 
 import type { JSX } from "preact";
-import { Button, Card, Chart, type Column, count, duration, exact, Facts, go, Heading, Notice, rate, setQuery, Share, Table, Title, to, Trouble, useAddress, useData, useMetrics, utc, Waiting } from "../ui";
+import { Button, Card, Chart, type Column, count, duration, exact, Facts, go, Heading, lazy, Notice, rate, setQuery, Share, Table, Title, to, Trouble, useAddress, useData, useMetrics, utc, Waiting } from "../ui";
 import { DeleteGroups, groupPath, ResetOffsets } from "./group-dialogs";
 import { type GroupRow, GroupState, groupType, Lag, LagTrend } from "./lag";
 import { MetricsHeading } from "./traffic";
+
+const StreamsTopology = lazy(async () => (await import("./topology/streams")).StreamsTopology);
 
 interface Part {
   topic: string;
@@ -86,6 +88,7 @@ export function GroupPage({ id }: { id: string }): JSX.Element {
             { name: "Coordinator", value: <a href={to("brokers", group.coordinator)}>Broker {group.coordinator}</a> },
           ]}
         />
+        {group.kind === "streams" && <StreamsTopology path={groupPath(id)} />}
         <MetricsHeading />
         <div class="columns">
           <Chart title="Lag" unit="count" color={4} metrics={metrics} lines={{ lag: "Records" }} hideLatest />

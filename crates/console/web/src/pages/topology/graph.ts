@@ -70,6 +70,12 @@ const KINDS: Record<string, { title: string; icon: IconName; color: number } | u
   group: { title: "Consumer group", icon: "group", color: 2 },
   query: { title: "SQL query", icon: "sql", color: 4 },
   sink: { title: "Sink connector", icon: "connector", color: 3 },
+  // Within the topology of a streams group.
+  subtopology: { title: "Subtopology", icon: "app", color: 2 },
+  "source-node": { title: "Source", icon: "download", color: 3 },
+  "processor-node": { title: "Processor", icon: "app", color: 2 },
+  stateful: { title: "Stateful processor", icon: "database", color: 4 },
+  "sink-node": { title: "Sink", icon: "producer", color: 6 },
 };
 
 export const kindOf = ({ kind }: FlowNode): { title: string; icon: IconName; color: number } => KINDS[kind] ?? APPLICATION;
