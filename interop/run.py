@@ -76,6 +76,10 @@ SCENARIOS = {
     "streams": java_scenario("Streams"),
     "kcat": (["kcat"], lambda: None, lambda b: [HERE / "kcat" / "scenario.sh", b]),
 }
+if nodes.KAFKA >= "4.4":
+    SCENARIOS["group_versions"] = java_scenario("GroupVersions")
+#: Ottla's group coordinator behaves like that of Kafka 4.4, so older clients are compared on that broker too.
+OF_GROUP_COORDINATOR = ("consumer_groups", "consumer_group_requests", "share_groups", "streams")
 
 
 #: Assignments at once, not a second after the last, so that answers do not depend on when requests come; and short
@@ -98,6 +102,8 @@ def settings(name, node_class, folder):
         return CONSUMER_GROUPS
     if name == "share_groups":
         return SHARE_GROUPS
+    if name == "group_versions":
+        return {"group.streams.topology.description.plugin.class": "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin"}
     if name != "telemetry":
         return {}
     received = folder / "telemetry"
@@ -196,7 +202,7 @@ def main():
         SCENARIOS[name][1]()
         expected_file = EXPECTED / f"{name}.txt"
         if options.record or not (options.quick and expected_file.exists()):
-            expected = run(name, nodes.Apache)
+            expected = run(name, nodes.apache(max(nodes.KAFKA, "4.4.0")) if name in OF_GROUP_COORDINATOR else nodes.Apache)
             if options.record:
                 EXPECTED.mkdir(exist_ok=True)
                 expected_file.write_text("".join(line + "\n" for line in expected))

@@ -322,6 +322,9 @@ public class Streams {
     static final String NOTHING = ", memberId='', memberEpoch=0, heartbeatIntervalMs=0, acceptableRecoveryLag=0, taskOffsetIntervalMs=0, status=[], "
         + "activeTasks=null, standbyTasks=null, warmupTasks=null, endpointInformationEpoch=0, partitionsByUserEndpoint=null";
 
+    /** Fields that the classes of Kafka 4.3 lack. */
+    static final String OF_VERSION_1 = ", (acceptableRecoveryLag=-1|topologyDescription(Required|Status)?=\\w+|assignorName=null)";
+
     /** What a raw request is answered; groups and members come in no order. */
     static void raw(String name, ApiMessage request) throws Exception {
         ApiMessage answer = ask(request);
@@ -329,12 +332,12 @@ public class Streams {
             data.groups().sort(Comparator.comparing(StreamsGroupDescribeResponseData.DescribedGroup::groupId));
             data.groups().forEach(g -> g.members().sort(Comparator.comparing(StreamsGroupDescribeResponseData.Member::memberId)));
         }
-        say("raw " + name, String.valueOf(answer).replaceAll("throttleTimeMs=\\d+, ", "").replace(NOTHING, ""));
+        say("raw " + name, String.valueOf(answer).replaceAll("throttleTimeMs=\\d+, ", "").replaceAll(OF_VERSION_1, "").replace("LagLegacy=", "Lag=").replace(NOTHING, ""));
     }
 
     static void rawRefusals() throws Exception {
         StreamsGroupHeartbeatRequestData.Topology plain = topology(0, part("0", "r-in"));
-        raw("static", joining("r", "m", plain).setInstanceId("i"));
+        raw("blank instance", joining("r", "m", plain).setInstanceId(""));
         raw("warm-ups", owns(beat("r", "m", 1)).setWarmupTasks(List.of(ids("0", 0))));
         raw("task offsets", beat("r", "m", 1).setTaskOffsets(List.of()));
         raw("regex", joining("r", "m", topology(0, part("0").setSourceTopicRegex(List.of(".*")))));
