@@ -1,32 +1,42 @@
 //! The client's view of a cluster: its brokers, the connections to them, and the coordinators.
 
-use std::collections::BTreeMap;
+mod lookups;
+mod servers;
+mod watchdog;
+
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use env::Env;
-use tokio::sync::Mutex;
 use wire::extension::{PRINCIPAL_TAG, TENANT_TAG};
+use wire::messages::metadata_response::MetadataResponsePartition;
 use wire::messages::{
-    DescribeClusterRequest, DescribeClusterResponse, FindCoordinatorRequest, MetadataRequest,
-    MetadataResponse, metadata_request::MetadataRequestTopic,
-    metadata_response::MetadataResponsePartition,
+    ApiVersionsRequest, DescribeClusterRequest, DescribeClusterResponse, MetadataResponse,
 };
 use wire::{ApiKey, ApiRequest, Bytes, ErrorCode, Str};
 
+use lookups::CoordinatorKey;
+use servers::{Address, Ask, Pool, Servers, Via};
+use watchdog::Watchdog;
+pub(crate) use watchdog::{Role, Watch};
+
 use crate::CallFuture;
-use crate::connection::{Connection, Dialing};
+use crate::api_kind::is_lookup;
+use crate::connection::{Connection, Dialing, Outgoing, decode};
+use crate::consumer::TopicPartition;
 use crate::error::{Error, check};
+use crate::retry_log::RetryLog;
 use crate::security::Security;
 
-/// The key type of groups in FindCoordinator.
-const GROUP: i8 = 0;
-/// The key type of transactional ids in FindCoordinator.
-const TRANSACTION: i8 = 1;
 /// The endpoint type of controllers in DescribeCluster.
 const CONTROLLERS: i8 = 2;
 /// The pause before a retry.
-const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+/// A server that has responded within this time is taken to be alive. No failover is as fast.
+const RECENT: Duration = Duration::from_millis(500);
+
+/// Encodes a request for a connection, and returns it with its version.
+type Encoder<'a> = dyn Fn(&Connection) -> Result<(Outgoing, i16), Error> + Sync + 'a;
 
 /// The settings of the connection to a cluster.
 #[derive(Debug, Clone)]
@@ -43,6 +53,17 @@ pub struct ClientConfig {
     pub controllers: bool,
     /// How the connections are made.
     pub security: Security,
+    /// The broker in whose process the client runs, if its group members are to be removed when that
+    /// broker is fenced. They name it in their client id; see [`node_of_member`].
+    pub node_id: Option<i32>,
+}
+
+/// Separates the client id of a group member from its [node](ClientConfig::node_id).
+const NODE_SUFFIX: &str = "@node-";
+
+/// Returns the [node](ClientConfig::node_id) of a group member with this client id.
+pub fn node_of_member(client_id: &str) -> Option<i32> {
+    client_id.rsplit_once(NODE_SUFFIX)?.1.parse().ok()
 }
 
 impl ClientConfig {
@@ -63,6 +84,7 @@ impl ClientConfig {
             api_timeout: Duration::from_secs(60),
             controllers: false,
             security: Security::default(),
+            node_id: None,
         })
     }
 
@@ -92,8 +114,9 @@ pub struct Cluster(Arc<Inner>);
 struct Inner {
     env: Env,
     config: ClientConfig,
-    client_id: Str,
-    state: Mutex<State>,
+    servers: Arc<Servers>,
+    watchdog: Arc<Watchdog>,
+    connections: Pool,
     sender: OnceLock<Sender>,
 }
 
@@ -104,34 +127,48 @@ struct Sender {
     principal: Option<Str>,
 }
 
-#[derive(Debug, Default)]
-struct State {
-    connections: BTreeMap<(String, u16), Connection>,
-    brokers: BTreeMap<i32, (String, u16)>,
-    /// How often a connection to any server was looked for. Each time another one comes first: the
-    /// last one may have closed its connection because it is cut off from the cluster.
-    searches: usize,
-}
-
 impl Cluster {
     /// Creates the client. It connects with the first request.
     pub fn new(env: &Env, config: ClientConfig) -> Self {
-        let client_id = Str::copy_from(&config.client_id);
-        let state = Mutex::default();
+        let dialing = Dialing {
+            env: env.clone(),
+            thread: None,
+            security: config.security.clone(),
+            client_id: Str::copy_from(&config.client_id),
+            timeout: config.request_timeout,
+            silence_max: None,
+        };
+        let servers = Arc::new(Servers::new(dialing, config.bootstrap_servers.clone()));
         Self(Arc::new(Inner {
             env: env.clone(),
             config,
-            client_id,
-            state,
+            watchdog: Arc::new(Watchdog::new(Arc::clone(&servers))),
+            servers,
+            connections: Pool::default(),
             sender: OnceLock::new(),
         }))
     }
 
     /// Returns a client with the same settings and its own connections. A connection answers in
-    /// order, so requests that must not wait for each other need separate clients.
+    /// order, so requests that must not wait for each other need separate clients. They share
+    /// what they know of the brokers.
     #[must_use]
     pub fn separate(&self) -> Self {
-        Self::new(&self.0.env, self.0.config.clone())
+        Self(Arc::new(Inner {
+            env: self.0.env.clone(),
+            config: self.0.config.clone(),
+            servers: Arc::clone(&self.0.servers),
+            watchdog: Arc::clone(&self.0.watchdog),
+            connections: self.0.connections.separate(),
+            sender: OnceLock::new(),
+        }))
+    }
+
+    /// Returns the client of a group member that names its [node](ClientConfig::node_id), if any.
+    pub(crate) fn naming_node(&self) -> Option<Self> {
+        let config = self.config();
+        let client_id = format!("{}{NODE_SUFFIX}{}", config.client_id, config.node_id?);
+        Some(Self::new(self.env(), ClientConfig { client_id, node_id: None, ..config.clone() }))
     }
 
     pub fn env(&self) -> &Env {
@@ -207,34 +244,61 @@ impl Cluster {
         Ok(response)
     }
 
-    /// Connects to any server.
+    /// Connects to any server that has just responded, so that a request that must not be repeated
+    /// is not sent to a host that is known to hang.
     ///
     /// # Errors
     /// [`Error::NoBootstrapServer`].
     pub fn any(&self) -> CallFuture<'_, Connection> {
         Box::pin(async move {
-            let (known, search) = {
-                let mut state = self.0.state.lock().await;
-                if let Some(open) = state.connections.values().find(|open| open.is_open()) {
-                    return Ok(open.clone());
-                }
-                state.searches += 1;
-                (state.brokers.values().cloned().collect::<Vec<_>>(), state.searches - 1)
+            let Inner { env, servers, watchdog, connections, .. } = &*self.0;
+            let in_order = servers.in_order(connections);
+            let has_choice = in_order.len() > 1 || servers.broker_count().is_none();
+            let confirm = |connection: Connection| -> CallFuture<'_, Connection> {
+                Box::pin(async move {
+                    if has_choice && env.now() > connection.last_response() + RECENT {
+                        self.ping(&connection).await?;
+                    }
+                    Ok(connection)
+                })
             };
-            let mut servers: Vec<_> =
-                self.0.config.bootstrap_servers.iter().chain(&known).collect();
-            let count = servers.len().max(1);
-            servers.rotate_left(search % count);
-            let mut reasons = Vec::new();
-            for (host, port) in servers {
-                match self.to(host, *port).await {
-                    Ok(connection) => return Ok(connection),
-                    Err(error) if error.is_denial() => return Err(error),
-                    Err(error) => reasons.push(error),
-                }
-            }
-            Err(Error::NoBootstrapServer(reasons))
+            let (server, connection) =
+                servers.ask((in_order, Via::Pool(connections)), &confirm).await?;
+            connections.prefer(&server);
+            Ok(match servers.broker_at(&server) {
+                Some(broker) => connection.watched(watchdog.watch(broker, server, Role::Broker)),
+                None => connection,
+            })
         })
+    }
+
+    async fn ping(&self, connection: &Connection) -> Result<(), Error> {
+        if connection.version(ApiKey::Metadata, i16::MAX).is_ok() {
+            self.0.servers.set_brokers(&lookups::metadata(connection, Some(&[]), false).await?);
+            return Ok(());
+        }
+        let timeout = self.0.config.request_timeout;
+        connection.call_version(&ApiVersionsRequest::default(), 0, timeout).await.map(drop)
+    }
+
+    /// Sends a lookup to one server, and to others as well while there is no response.
+    async fn hedged<'a, T: Send>(&'a self, ask: &Ask<'a, T>) -> Result<T, Error> {
+        let Inner { servers, connections, .. } = &*self.0;
+        let in_order = (servers.in_order(connections), Via::PoolIfFree(connections));
+        let (server, response) = servers.ask(in_order, ask).await?;
+        connections.prefer(&server);
+        Ok(response)
+    }
+
+    /// Requests the brokers unless they are known: the bootstrap server may be the next to fail.
+    async fn discover_brokers(&self) -> Result<(), Error> {
+        if self.0.config.controllers || self.0.servers.broker_count().is_some() {
+            return Ok(());
+        }
+        match self.metadata(Some(&[])).await {
+            Ok(_) | Err(Error::Unsupported(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Connects to a server that accepts changes of the cluster: any broker, or the active
@@ -244,15 +308,14 @@ impl Cluster {
     /// No such server can be reached.
     pub fn control(&self) -> CallFuture<'_, Connection> {
         Box::pin(async move {
-            let any = self.any().await?;
             if !self.0.config.controllers {
-                return Ok(any);
+                return self.any().await;
             }
             let request = DescribeClusterRequest {
                 endpoint_type: CONTROLLERS,
                 ..DescribeClusterRequest::default()
             };
-            let response = any.call(&request).await?;
+            let response = self.call_hedged(&request).await?;
             check(response.error_code, response.error_message.as_deref())?;
             let active =
                 response.brokers.iter().find(|node| node.broker_id == response.controller_id);
@@ -269,52 +332,70 @@ impl Cluster {
     ///
     /// # Errors
     /// The same as [`Connection::call`].
-    pub async fn call_control<R: ApiRequest>(&self, request: &R) -> Result<R::Response, Error> {
-        self.retrying(|| async { self.control().await?.call(request).await }).await
+    pub async fn call_control<R: ApiRequest + Sync>(
+        &self,
+        request: &R,
+    ) -> Result<R::Response, Error> {
+        self.retrying(|| self.call_control_once(request)).await
     }
 
-    /// Connects to a broker.
+    pub(crate) async fn call_control_once<R: ApiRequest + Sync>(
+        &self,
+        request: &R,
+    ) -> Result<R::Response, Error> {
+        match self.0.config.controllers {
+            true => self.control().await?.call(request).await,
+            false => self.call(request).await,
+        }
+    }
+
+    /// Connects to a broker. A request on the connection is [abandoned](Error::Abandoned) if the
+    /// cluster fences the broker before it responds.
     ///
     /// # Errors
     /// The broker is unknown or cannot be reached.
     pub fn broker(&self, id: i32) -> CallFuture<'_, Connection> {
-        Box::pin(async move {
-            let (host, port) = self.address(id).await?;
-            self.advertised(id, &host, port).await
-        })
+        self.broker_as(id, Role::Broker)
+    }
+
+    /// Connects to the leader of partitions. A request is also abandoned if they all get other
+    /// leaders.
+    pub(crate) fn leader(
+        &self,
+        id: i32,
+        partitions: Vec<TopicPartition>,
+    ) -> CallFuture<'_, Connection> {
+        self.broker_as(id, Role::Leader(partitions))
+    }
+
+    fn broker_as(&self, id: i32, role: Role) -> CallFuture<'_, Connection> {
+        Box::pin(async move { self.advertised(id, self.address(id).await?, role).await })
     }
 
     /// Opens a connection to a broker that nobody else uses.
-    pub(crate) async fn dial_broker(&self, broker: i32) -> Result<Connection, Error> {
-        let (host, port) = self.address(broker).await?;
-        let opened = self.dialing().open(&host, port).await;
-        opened.map_err(|source| Error::Advertised { broker, source: Box::new(source) })
+    pub(crate) async fn dial_broker(&self, id: i32, role: Role) -> Result<Connection, Error> {
+        let (host, port) = self.address(id).await?;
+        let watch = self.0.watchdog.watch(id, (host.clone(), port), role);
+        watch.connect(self.0.servers.dialing.open(&host, port)).await
     }
 
-    async fn address(&self, broker: i32) -> Result<(String, u16), Error> {
-        if !self.0.state.lock().await.brokers.contains_key(&broker) {
-            self.metadata(Some(&[])).await?;
+    async fn address(&self, broker: i32) -> Result<Address, Error> {
+        if let Some(address) = self.0.servers.address_of(broker) {
+            return Ok(address);
         }
-        let address = self.0.state.lock().await.brokers.get(&broker).cloned();
+        self.metadata(Some(&[])).await?;
+        let address = self.0.servers.address_of(broker);
         address.ok_or_else(|| Error::refused(ErrorCode::BrokerNotAvailable.code(), None))
     }
 
-    fn dialing(&self) -> Dialing {
-        let Inner { env, config, client_id, .. } = &*self.0;
-        Dialing {
-            env: env.clone(),
-            thread: None,
-            security: config.security.clone(),
-            client_id: client_id.clone(),
-            timeout: config.request_timeout,
-            silence_max: None,
-        }
-    }
-
     /// Connects to the address that a broker advertises.
-    async fn advertised(&self, broker: i32, host: &str, port: u16) -> Result<Connection, Error> {
-        let opened = self.to(host, port).await;
-        opened.map_err(|source| Error::Advertised { broker, source: Box::new(source) })
+    async fn advertised(&self, id: i32, server: Address, role: Role) -> Result<Connection, Error> {
+        let Inner { servers, watchdog, connections, .. } = &*self.0;
+        if let Some(connection) = connections.get(&server) {
+            return Ok(connection.watched(watchdog.watch(id, server, role)));
+        }
+        let watch = watchdog.watch(id, server.clone(), role);
+        Box::pin(watch.connect(connections.connect(&servers.dialing, &server))).await
     }
 
     /// Connects to a server by its address, or returns the open connection.
@@ -323,29 +404,46 @@ impl Cluster {
     /// The server cannot be reached.
     pub fn to<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
         Box::pin(async move {
-            let key = (host.to_owned(), port);
-            let found = self.0.state.lock().await.connections.get(&key).cloned();
-            if let Some(connection) = found.filter(Connection::is_open) {
-                return Ok(connection);
-            }
-            let opened = self.dialing().open(host, port).await?;
-            let connections = &mut self.0.state.lock().await.connections;
-            // Another task may have connected first. All tasks must use the same connection, because
-            // requests on two connections can change their order.
-            if let Some(first) = connections.get(&key).filter(|first| first.is_open()) {
-                return Ok(first.clone());
-            }
-            connections.insert(key, opened.clone());
-            Ok(opened)
+            self.0.connections.connect(&self.0.servers.dialing, &(host.to_owned(), port)).await
         })
     }
 
-    /// Sends a request to any server.
+    /// Sends a request to any server. One that only reads is also sent to others while there is no
+    /// response.
     ///
     /// # Errors
     /// The same as [`Connection::call`].
-    pub async fn call<R: ApiRequest>(&self, request: &R) -> Result<R::Response, Error> {
+    pub async fn call<R: ApiRequest + Sync>(&self, request: &R) -> Result<R::Response, Error> {
+        if is_lookup(R::API) {
+            return self.call_hedged(request).await;
+        }
         self.any().await?.call(request).await
+    }
+
+    /// Sends a request that several servers may execute without harm.
+    pub(crate) async fn call_hedged<R: ApiRequest + Sync>(
+        &self,
+        request: &R,
+    ) -> Result<R::Response, Error> {
+        let encode = |connection: &Connection| {
+            let version = connection.version(R::API, i16::MAX)?;
+            Ok((connection.encode(R::API, request, version)?, version))
+        };
+        let (body, version) = self.hedged_round_trip(&encode).await?;
+        decode(R::API, version, body)
+    }
+
+    fn hedged_round_trip<'a>(&'a self, encode: &'a Encoder<'a>) -> CallFuture<'a, (Bytes, i16)> {
+        let ask = move |connection: Connection| -> CallFuture<'a, _> {
+            Box::pin(async move {
+                let (request, version) = encode(&connection)?;
+                Ok((connection.round_trip(request, self.0.config.request_timeout).await?, version))
+            })
+        };
+        Box::pin(async move {
+            self.discover_brokers().await?;
+            self.hedged(&ask).await
+        })
     }
 
     /// Returns the brokers and these topics; all topics for `None`. The request does not create
@@ -366,24 +464,12 @@ impl Cluster {
         topics: Option<&'a [Str]>,
         may_create: bool,
     ) -> CallFuture<'a, MetadataResponse> {
+        let ask = move |connection| -> CallFuture<'a, _> {
+            Box::pin(async move { lookups::metadata(&connection, topics, may_create).await })
+        };
         Box::pin(async move {
-            let connection = self.any().await?;
-            let version = connection.version(ApiKey::Metadata, i16::MAX)?;
-            let named = |name: &Str| MetadataRequestTopic {
-                name: Some(name.clone()),
-                ..MetadataRequestTopic::default()
-            };
-            let request = MetadataRequest {
-                topics: topics.map(|topics| topics.iter().map(named).collect()),
-                allow_auto_topic_creation: may_create || version < 4,
-                ..MetadataRequest::default()
-            };
-            let response = connection.call(&request).await?;
-            let brokers = response.brokers.iter().filter_map(|broker| {
-                let port = u16::try_from(broker.port).ok()?;
-                Some((broker.node_id, (broker.host.to_string(), port)))
-            });
-            self.0.state.lock().await.brokers = brokers.collect();
+            let response = self.hedged(&ask).await?;
+            self.0.servers.set_brokers(&response);
             Ok(response)
         })
     }
@@ -429,7 +515,8 @@ impl Cluster {
     /// # Errors
     /// The same as [`coordinator`](Self::coordinator).
     pub fn coordinator_node<'a>(&'a self, group_id: &'a str) -> CallFuture<'a, (Connection, i32)> {
-        Box::pin(async move { self.retrying(|| self.find_coordinator(GROUP, group_id)).await })
+        let key = CoordinatorKey::Group(Str::copy_from(group_id));
+        Box::pin(async move { self.retrying(|| self.find_coordinator(&key)).await })
     }
 
     /// Connects to the coordinator of a transactional id.
@@ -449,41 +536,27 @@ impl Cluster {
         &'a self,
         id: &'a str,
     ) -> CallFuture<'a, (Connection, i32)> {
-        Box::pin(async move { self.retrying(|| self.find_coordinator(TRANSACTION, id)).await })
+        let key = CoordinatorKey::Transaction(Str::copy_from(id));
+        Box::pin(async move { self.retrying(|| self.find_coordinator(&key)).await })
     }
 
-    async fn find_coordinator(&self, kind: i8, key: &str) -> Result<(Connection, i32), Error> {
-        let request = FindCoordinatorRequest {
-            key: Str::copy_from(key),
-            key_type: kind,
-            coordinator_keys: vec![Str::copy_from(key)],
-            ..FindCoordinatorRequest::default()
+    fn find_coordinator<'a>(
+        &'a self,
+        key: &'a CoordinatorKey,
+    ) -> CallFuture<'a, (Connection, i32)> {
+        let ask = move |connection| -> CallFuture<'a, _> {
+            Box::pin(async move { lookups::coordinator(&connection, key).await })
         };
-        let connection = self.any().await?;
-        let version = connection.version(ApiKey::FindCoordinator, i16::MAX)?;
-        let request = if version >= 4 {
-            FindCoordinatorRequest { key: Str::new(), ..request }
-        } else {
-            FindCoordinatorRequest { coordinator_keys: Vec::new(), ..request }
-        };
-        let response = connection.call(&request).await?;
-        let (node, host, port) = match response.coordinators.into_iter().next() {
-            Some(found) => {
-                check(found.error_code, found.error_message.as_deref())?;
-                (found.node_id, found.host, found.port)
-            }
-            None => {
-                check(response.error_code, response.error_message.as_deref())?;
-                (response.node_id, response.host, response.port)
-            }
-        };
-        let port = u16::try_from(port)
-            .map_err(|_| Error::refused(ErrorCode::CoordinatorNotAvailable.code(), None))?;
-        self.0.state.lock().await.brokers.insert(node, (host.to_string(), port));
-        Ok((self.advertised(node, &host, port).await?, node))
+        Box::pin(async move {
+            self.discover_brokers().await?;
+            let (broker, address) = self.hedged(&ask).await??;
+            self.0.servers.add_broker(broker, address.clone());
+            Ok((self.advertised(broker, address, Role::Coordinator(key.clone())).await?, broker))
+        })
     }
 
-    /// Repeats a call after temporary errors, within `default.api.timeout.ms`.
+    /// Repeats a call after temporary errors, within `default.api.timeout.ms`. An abandoned change
+    /// that may have taken effect is not repeated.
     ///
     /// # Errors
     /// The first permanent error, or the last temporary one.
@@ -493,10 +566,12 @@ impl Cluster {
         F: Future<Output = Result<T, Error>>,
     {
         let deadline = self.0.env.now() + self.0.config.api_timeout;
+        let mut log = RetryLog::default();
         loop {
             match call().await {
+                Err(error) if error.is_in_doubt() => return Err(error),
                 Err(error) if error.is_retriable() && self.0.env.now() < deadline => {
-                    tracing::debug!("retrying: {error}");
+                    log.failed(self.0.env.now(), format_args!("{error}"));
                     self.0.env.sleep(RETRY_BACKOFF).await;
                 }
                 result => return result,

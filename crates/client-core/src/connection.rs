@@ -1,35 +1,39 @@
 //! One connection to a server. Requests are sent in order, and the responses arrive in the same
 //! order.
 
+mod transport;
+
 use std::collections::HashMap;
 use std::io;
 use std::marker::PhantomData;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
-use env::{Env, Executor, Instant, SocketReader, SocketWriter, Task};
+use bytes::Bytes;
+use env::{Env, Executor, Instant, Task};
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 use wire::header::ResponseHeader;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use wire::{
-    ApiKey, ApiRequest, Encode, ErrorCode, Frame, Message, Reader, Request, Response, Str,
-    request_frame,
+    ApiKey, ApiRequest, Encode, ErrorCode, Message, Reader, Request, Response, Str, request_frame,
 };
 
+pub(crate) use transport::Outgoing;
+use transport::Transport;
+
 use crate::CallFuture;
-use crate::error::Error;
-use crate::foreign::Speaks;
+use crate::api_kind::is_change;
+use crate::cluster::{Role, Watch};
+use crate::error::{Error, Failover};
 use crate::security::Security;
 
-/// The maximum number of requests without a response.
+/// The maximum number of requests that wait to be written.
 const IN_FLIGHT_MAX: usize = 64;
-/// A longer response means that the connection is broken.
-const RESPONSE_BYTES_MAX: usize = 256 << 20;
-/// The bounds of the buffer for a response whose length is not known yet.
-const FIRST_READ_MIN: usize = 4 << 10;
-const FIRST_READ_MAX: usize = 512 << 10;
+/// A connection whose lookups have had no response for this time is replaced if nobody uses it.
+const LOOKUP_SILENCE_MAX: Duration = Duration::from_secs(2);
 /// The part of a session in which new requests begin.
 const SESSION_USED: f64 = 0.8;
 /// The first request, when the supported versions are not known yet. Every server since 0.10
@@ -38,7 +42,11 @@ const API_VERSIONS_FIRST: i16 = 4;
 
 /// A connection. Clones share it.
 #[derive(Debug, Clone)]
-pub struct Connection(Arc<Shared>);
+pub struct Connection {
+    shared: Arc<Shared>,
+    /// Ends the requests of this clone if the cluster replaces the broker.
+    watch: Option<Watch>,
+}
 
 /// How connections are made.
 #[derive(Clone, Debug)]
@@ -84,10 +92,10 @@ impl Dialing {
                 security.open(env, socket, host).await
             };
             let halves = within(env, timeout, opening).await.ok_or_else(timed_out)?;
-            let (reader, writer) = halves.map_err(failed)?;
+            let halves = halves.map_err(failed)?;
             let (requests, outgoing) = mpsc::channel(IN_FLIGHT_MAX);
-            let foreign = Arc::new(OnceLock::new());
-            let running = run(reader, writer, outgoing, Arc::clone(&foreign));
+            let transport = Arc::new(Transport::new(env.now()));
+            let running = Arc::clone(&transport).run(env.clock().clone(), halves, outgoing);
             let task = match thread {
                 Some(thread) => thread.spawn("client connection", running),
                 None => env.spawn("client connection", running),
@@ -100,18 +108,19 @@ impl Dialing {
                 versions: HashMap::new(),
                 api_versions: ApiVersionsResponse::default(),
                 timeout,
-                foreign,
+                transport,
                 ends: OnceLock::new(),
-                _task: AbortOnDrop(task),
+                abandoned: OnceLock::new(),
+                task: AbortOnDrop(task),
             };
             shared.api_versions = shared.ask_versions().await?;
             let keys = shared.api_versions.api_keys.iter();
             shared.versions =
                 keys.map(|key| (key.api_key, (key.min_version, key.max_version))).collect();
-            let connection = Connection(Arc::new(shared));
+            let connection = Connection { shared: Arc::new(shared), watch: None };
             if let Some(lifetime) = security.begin(env, &connection).await? {
                 // The requests of the last moments still get their answers.
-                let _ = connection.0.ends.set(env.now() + lifetime.mul_f64(SESSION_USED));
+                let _ = connection.shared.ends.set(env.now() + lifetime.mul_f64(SESSION_USED));
             }
             Ok(connection)
         })
@@ -127,19 +136,12 @@ struct Shared {
     versions: HashMap<i16, (i16, i16)>,
     api_versions: ApiVersionsResponse,
     timeout: Duration,
-    /// The protocol of the server, once it is known not to be Kafka's.
-    foreign: Arc<OnceLock<Speaks>>,
+    transport: Arc<Transport>,
     /// When another connection has to take its place, because the server ends the session.
     ends: OnceLock<Instant>,
-    _task: AbortOnDrop,
-}
-
-#[derive(Debug)]
-struct Outgoing {
-    frame: Frame,
-    correlation_id: i32,
-    /// Receives the body of the response; `None` if there will be none.
-    answer: Option<oneshot::Sender<Bytes>>,
+    /// The id of the broker, if the client has closed the connection because that was fenced.
+    abandoned: OnceLock<i32>,
+    task: AbortOnDrop,
 }
 
 #[derive(Debug)]
@@ -178,28 +180,57 @@ impl Connection {
 
     /// Returns the server's address as host:port.
     pub fn address(&self) -> &str {
-        &self.0.address
+        &self.shared.address
     }
 
     /// Returns the server's ApiVersions response from the start of the connection.
     pub fn api_versions(&self) -> &ApiVersionsResponse {
-        &self.0.api_versions
+        &self.shared.api_versions
     }
 
     /// Tells whether both are the same connection.
     pub fn is_same(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
+        Arc::ptr_eq(&self.shared, &other.shared)
     }
 
     /// Tells whether the connection can still be used.
     pub fn is_open(&self) -> bool {
-        let has_ended = || self.0.ends.get().is_some_and(|end| self.0.env.now() >= *end);
-        !self.0.requests.is_closed() && !has_ended()
+        let has_ended = || self.shared.ends.get().is_some_and(|end| self.shared.env.now() >= *end);
+        !self.shared.requests.is_closed() && self.shared.abandoned.get().is_none() && !has_ended()
+    }
+
+    /// Tells whether a lookup would not wait behind a long poll or a write.
+    pub(crate) fn is_free(&self) -> bool {
+        self.shared.transport.has_only_lookups()
+    }
+
+    /// Tells whether this is the last clone, and the server has long owed a response to a caller
+    /// that has given up. After packet loss, TCP can take minutes to resume such a connection.
+    pub(crate) fn is_stuck(&self) -> bool {
+        let Shared { env, transport, timeout, .. } = &*self.shared;
+        Arc::strong_count(&self.shared) == 1
+            && transport.silent_since().is_some_and(|since| {
+                env.now() >= since + if self.is_free() { LOOKUP_SILENCE_MAX } else { *timeout }
+            })
+    }
+
+    pub(crate) fn last_response(&self) -> Instant {
+        self.shared.transport.last_response()
+    }
+
+    pub(crate) fn watched(self, watch: Watch) -> Self {
+        Self { watch: Some(watch), ..self }
+    }
+
+    /// Returns the same connection for requests that go to the broker in another role.
+    pub(crate) fn with_role(&self, role: Role) -> Self {
+        let watch = self.watch.as_ref().map(|watch| watch.with_role(role));
+        Self { shared: Arc::clone(&self.shared), watch }
     }
 
     /// Waits until the connection is closed, by the server or because its process has ended.
     pub async fn closed(&self) {
-        self.0.requests.closed().await;
+        self.shared.requests.closed().await;
     }
 
     /// Returns the highest version of an API that both sides support and that is not above
@@ -209,7 +240,7 @@ impl Connection {
     /// [`Error::Unsupported`].
     pub fn version(&self, api: ApiKey, at_most: i16) -> Result<i16, Error> {
         let (min, max) =
-            self.0.versions.get(&api.code()).copied().ok_or(Error::Unsupported(api))?;
+            self.shared.versions.get(&api.code()).copied().ok_or(Error::Unsupported(api))?;
         let spec = api.spec();
         let version = max.min(spec.stable_max_version()).min(at_most);
         if version < min || version < spec.min_version {
@@ -224,10 +255,11 @@ impl Connection {
     /// The connection fails, the response takes too long, or it is invalid.
     pub async fn call<R: ApiRequest>(&self, request: &R) -> Result<R::Response, Error> {
         let version = self.version(R::API, i16::MAX)?;
-        self.0.exchange(request, version, self.0.timeout).await
+        self.call_version(request, version, self.shared.timeout).await
     }
 
-    /// Does the same as [`call`](Self::call), with a given version and time limit.
+    /// Does the same as [`call`](Self::call), with a given version and time limit. What exceeds
+    /// the connection's own limit is the time for which the server may hold the request.
     ///
     /// # Errors
     /// The same as [`call`](Self::call).
@@ -237,7 +269,8 @@ impl Connection {
         version: i16,
         timeout: Duration,
     ) -> Result<R::Response, Error> {
-        self.0.exchange(request, version, timeout).await
+        let request = self.encode(R::API, request, version)?;
+        decode(R::API, version, self.round_trip(request, timeout).await?)
     }
 
     /// Sends a request of whatever API in a given version, and waits for its answer.
@@ -252,7 +285,7 @@ impl Connection {
     ) -> CallFuture<'a, Response> {
         Box::pin(async move {
             let api = request.api_key();
-            let body = self.0.answer_to(api, request, version, timeout).await?;
+            let body = self.round_trip(self.encode(api, request, version)?, timeout).await?;
             let mut reader = Reader::new(body);
             ResponseHeader::decode(&mut reader, api.response_header_version(version))?;
             let response = Response::decode(api, &mut reader, version)?;
@@ -273,15 +306,15 @@ impl Connection {
     ) -> Result<Answer<R>, Error> {
         let version = self.version(R::API, at_most)?;
         let (answer, body) = oneshot::channel();
-        let request = self.0.encode(R::API, request, version)?;
-        self.0.put(Outgoing { answer: Some(answer), ..request }).await?;
-        let due = self.0.env.now() + self.0.timeout;
-        Ok(Answer { connection: self.clone(), body, version, due, request: PhantomData })
+        let request = Outgoing { answer: Some(answer), ..self.encode(R::API, request, version)? };
+        self.shared.put(request, self.watch.as_ref()).await?;
+        let times = Times::new(self.shared.env.now(), self.shared.timeout, Duration::ZERO);
+        Ok(Answer { connection: self.clone(), body, version, times, request: PhantomData })
     }
 
     /// Returns the finalized level of a feature, 0 if there is none.
     pub fn finalized(&self, feature: &str) -> i16 {
-        let all = &self.0.api_versions.finalized_features;
+        let all = &self.shared.api_versions.finalized_features;
         let found = all.iter().find(|finalized| finalized.name == *feature);
         found.map_or(0, |finalized| finalized.max_version_level)
     }
@@ -292,7 +325,37 @@ impl Connection {
     /// The connection is closed.
     pub async fn send<R: ApiRequest>(&self, request: &R) -> Result<(), Error> {
         let version = self.version(R::API, i16::MAX)?;
-        self.0.put(self.0.encode(R::API, request, version)?).await
+        self.shared.put(self.encode(R::API, request, version)?, self.watch.as_ref()).await
+    }
+
+    /// Encodes a request, which is all that depends on its type.
+    pub(crate) fn encode(
+        &self,
+        api: ApiKey,
+        request: &impl Encode,
+        version: i16,
+    ) -> Result<Outgoing, Error> {
+        self.shared.encode(api, request, version)
+    }
+
+    /// Sends a request, and returns the undecoded response.
+    pub(crate) fn round_trip(&self, request: Outgoing, timeout: Duration) -> CallFuture<'_, Bytes> {
+        Box::pin(self.shared.round_trip(request, timeout, self.watch.as_ref()))
+    }
+}
+
+/// The times of a request that is being waited for.
+#[derive(Clone, Copy)]
+struct Times {
+    began: Instant,
+    timeout: Duration,
+    /// For how long the server may hold the request, as in a long poll.
+    hold: Duration,
+}
+
+impl Times {
+    fn new(began: Instant, timeout: Duration, hold: Duration) -> Self {
+        Self { began, timeout, hold }
     }
 }
 
@@ -301,29 +364,25 @@ pub struct Answer<R> {
     connection: Connection,
     body: oneshot::Receiver<Bytes>,
     version: i16,
-    due: Instant,
+    times: Times,
     request: PhantomData<fn(R)>,
 }
 
 impl<R: ApiRequest> Answer<R> {
+    /// Allows the server to hold the request for this time.
+    pub(crate) fn held_for(self, hold: Duration) -> Self {
+        Self { times: Times::new(self.times.began, self.times.timeout + hold, hold), ..self }
+    }
+
     /// Waits for the response. The future can be dropped while it waits. After the response has
     /// come, this must not be called again.
     ///
     /// # Errors
     /// The connection fails, the response takes too long, or it is invalid.
     pub async fn wait(&mut self) -> Result<R::Response, Error> {
-        let Shared { env, address, timeout, .. } = &*self.connection.0;
-        tokio::select! {
-            biased;
-            body = &mut self.body => match body {
-                Ok(body) => decode(R::API, self.version, body),
-                Err(_) => Err(self.connection.0.closed()),
-            },
-            () = env.sleep_until(self.due) => Err(Error::TimedOut {
-                address: address.clone(),
-                timeout_ms: timeout.as_millis() as u64,
-            }),
-        }
+        let Connection { shared, watch } = &self.connection;
+        let body = shared.response(R::API, &mut self.body, self.times, watch.as_ref()).await?;
+        decode(R::API, self.version, body)
     }
 }
 
@@ -336,8 +395,8 @@ impl Shared {
         };
         let mut version = API_VERSIONS_FIRST;
         loop {
-            let api = ApiKey::ApiVersions;
-            let body = self.answer_to(api, &request, version, self.timeout).await?;
+            let encoded = self.encode(ApiKey::ApiVersions, &request, version)?;
+            let body = self.round_trip(encoded, self.timeout, None).await?;
             // If a server does not support the version, it answers in version 0 (KIP-511).
             let unknown = ErrorCode::UnsupportedVersion.code().to_be_bytes();
             let answered = if body.get(4..6) == Some(&unknown) { 0 } else { version };
@@ -354,60 +413,92 @@ impl Shared {
         }
     }
 
-    async fn exchange<R: ApiRequest>(
+    async fn round_trip(
         &self,
-        request: &R,
-        version: i16,
+        request: Outgoing,
         timeout: Duration,
-    ) -> Result<R::Response, Error> {
-        let body = self.answer_to(R::API, request, version, timeout).await?;
-        decode(R::API, version, body)
-    }
-
-    /// Encodes a request, which is all that depends on its type, and returns its round trip.
-    fn answer_to(
-        &self,
-        api: ApiKey,
-        request: &impl Encode,
-        version: i16,
-        timeout: Duration,
-    ) -> CallFuture<'_, Bytes> {
-        self.round_trip(self.encode(api, request, version), timeout)
-    }
-
-    fn round_trip(
-        &self,
-        request: Result<Outgoing, Error>,
-        timeout: Duration,
-    ) -> CallFuture<'_, Bytes> {
-        Box::pin(async move {
-            let (answer, body) = oneshot::channel();
-            self.put(Outgoing { answer: Some(answer), ..request? }).await?;
-            match within(&self.env, timeout, body).await {
-                Some(Ok(body)) => Ok(body),
-                Some(Err(_)) => Err(self.closed()),
-                None => Err(Error::TimedOut {
-                    address: self.address.clone(),
-                    timeout_ms: timeout.as_millis() as u64,
-                }),
-            }
-        })
+        watch: Option<&Watch>,
+    ) -> Result<Bytes, Error> {
+        let (api, (answer, mut body)) = (request.api, oneshot::channel());
+        self.put(Outgoing { answer: Some(answer), ..request }, watch).await?;
+        let times = Times::new(self.env.now(), timeout, timeout.saturating_sub(self.timeout));
+        self.response(api, &mut body, times, watch).await
     }
 
     fn encode(&self, api: ApiKey, request: &impl Encode, version: i16) -> Result<Outgoing, Error> {
         let correlation_id = (self.env.random().u64() >> 33) as i32;
         let client_id = Some(self.client_id.clone());
         let frame = request_frame(api, version, correlation_id, client_id, request)?;
-        Ok(Outgoing { frame, correlation_id, answer: None })
+        Ok(Outgoing { api, frame, correlation_id, answer: None })
     }
 
-    async fn put(&self, request: Outgoing) -> Result<(), Error> {
-        self.requests.send(request).await.map_err(|_| self.closed())
+    async fn put(&self, request: Outgoing, watch: Option<&Watch>) -> Result<(), Error> {
+        let request = match self.requests.try_send(request) {
+            Ok(()) => return Ok(()),
+            Err(TrySendError::Closed(_)) => return Err(self.closed(false)),
+            Err(TrySendError::Full(request)) => request,
+        };
+        // A server that does not read fills the socket, and then the queue.
+        let times = Times::new(self.env.now(), self.timeout, Duration::ZERO);
+        let sent = Box::pin(self.wait(self.requests.send(request), times, watch, false)).await?;
+        sent.map_err(|_| self.closed(false))
     }
 
-    fn closed(&self) -> Error {
+    async fn response(
+        &self,
+        api: ApiKey,
+        body: &mut oneshot::Receiver<Bytes>,
+        times: Times,
+        watch: Option<&Watch>,
+    ) -> Result<Bytes, Error> {
+        let body = self.wait(body, times, watch, is_change(api)).await?;
+        body.map_err(|_| self.closed(is_change(api)))
+    }
+
+    /// Waits for `progress` until the time is over, or the cluster has replaced the broker.
+    async fn wait<F: Future>(
+        &self,
+        progress: F,
+        Times { began, timeout, hold }: Times,
+        watch: Option<&Watch>,
+        is_in_doubt: bool,
+    ) -> Result<F::Output, Error> {
+        let mut progress = pin!(progress);
+        // A response that comes in time costs one timer, and nothing else.
+        let first = watch.map_or(timeout, |_| Watch::first_check(hold).min(timeout));
+        tokio::select! {
+            biased;
+            output = &mut progress => return Ok(output),
+            () = self.env.sleep_until(began + first) => {}
+        }
+        if let Some(watch) = watch.filter(|_| first < timeout) {
+            tokio::select! {
+                biased;
+                output = progress => return Ok(output),
+                failover = watch.failover(began + hold) => {
+                    return Err(self.abandon(watch.broker(), failover, is_in_doubt));
+                }
+                () = self.env.sleep_until(began + timeout) => {}
+            }
+        }
+        let timeout_ms = timeout.as_millis() as u64;
+        Err(Error::TimedOut { address: self.address.clone(), timeout_ms })
+    }
+
+    /// Gives up a request; and the connection with all its requests if the broker is fenced.
+    fn abandon(&self, broker: i32, failover: Failover, is_in_doubt: bool) -> Error {
+        if failover == Failover::Fenced && self.abandoned.set(broker).is_ok() {
+            self.task.0.abort();
+        }
+        Error::Abandoned { address: self.address.clone(), broker, failover, is_in_doubt }
+    }
+
+    fn closed(&self, is_in_doubt: bool) -> Error {
+        if let Some(broker) = self.abandoned.get() {
+            return self.abandon(*broker, Failover::Fenced, is_in_doubt);
+        }
         let address = self.address.clone();
-        if let Some(speaks) = self.foreign.get() {
+        if let Some(speaks) = self.transport.foreign.get() {
             return Error::Foreign { address, speaks: *speaks };
         }
         let source = io::Error::new(io::ErrorKind::ConnectionReset, "closed by the server");
@@ -415,7 +506,7 @@ impl Shared {
     }
 }
 
-fn decode<T: Message>(api: ApiKey, version: i16, frame: Bytes) -> Result<T, Error> {
+pub(crate) fn decode<T: Message>(api: ApiKey, version: i16, frame: Bytes) -> Result<T, Error> {
     let mut reader = Reader::new(frame);
     ResponseHeader::decode(&mut reader, api.response_header_version(version))?;
     let message = T::decode(&mut reader, version)?;
@@ -455,109 +546,5 @@ pub(crate) async fn within<F: Future>(env: &Env, limit: Duration, future: F) -> 
         biased;
         output = future => Some(output),
         () = env.sleep(limit) => None,
-    }
-}
-
-type Waiting = Mutex<std::collections::VecDeque<(i32, oneshot::Sender<Bytes>)>>;
-
-/// Writes requests and distributes responses until either side closes the connection.
-async fn run(
-    mut reader: SocketReader,
-    mut writer: SocketWriter,
-    mut outgoing: mpsc::Receiver<Outgoing>,
-    foreign: Arc<OnceLock<Speaks>>,
-) {
-    let waiting = Waiting::default();
-    let write = async {
-        while let Some(request) = outgoing.recv().await {
-            if let Some(answer) = request.answer {
-                lock(&waiting).push_back((request.correlation_id, answer));
-            }
-            if write_frame(&mut writer, request.frame).await.is_err() {
-                return;
-            }
-        }
-    };
-    let read = async {
-        let (mut buffer, mut previous) = (BytesMut::new(), 0);
-        loop {
-            let frame = match read_frame(&mut reader, &mut buffer, previous).await {
-                Ok(Some(frame)) => frame,
-                Ok(None) => return,
-                Err(error) => {
-                    if error.kind() == io::ErrorKind::InvalidData {
-                        let _ = foreign.set(Speaks::of(&buffer));
-                    }
-                    return;
-                }
-            };
-            previous = frame.len();
-            let Some((expected, answer)) = lock(&waiting).pop_front() else { return };
-            if frame.get(..4) != Some(&expected.to_be_bytes()) {
-                tracing::warn!(
-                    "a response has an unexpected correlation ID; closing the connection"
-                );
-                return;
-            }
-            // The caller may have stopped waiting.
-            let _ = answer.send(frame);
-        }
-    };
-    tokio::select! {
-        biased;
-        () = write => {}
-        () = read => {}
-    }
-}
-
-fn lock(
-    waiting: &Waiting,
-) -> std::sync::MutexGuard<'_, std::collections::VecDeque<(i32, oneshot::Sender<Bytes>)>> {
-    waiting.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-async fn write_frame(writer: &mut SocketWriter, frame: Frame) -> io::Result<()> {
-    let mut rest = frame.flatten()?;
-    while !rest.is_empty() {
-        let slices = [io::IoSlice::new(&rest)];
-        let sent =
-            std::future::poll_fn(|cx| writer.poll_write_vectored(cx, &slices, false)).await?;
-        rest.advance(sent);
-    }
-    Ok(())
-}
-
-/// Returns the next frame without its length; `None` at the end of the stream. A frame that is about
-/// as long as the `previous` one takes one read and no copy.
-async fn read_frame(
-    reader: &mut SocketReader,
-    buffer: &mut BytesMut,
-    previous: usize,
-) -> io::Result<Option<Bytes>> {
-    if buffer.is_empty() {
-        // An idle connection keeps no buffer, and the last one is free again when the next is made.
-        *buffer = BytesMut::new();
-        std::future::poll_fn(|cx| reader.poll_readable(cx)).await?;
-    }
-    loop {
-        let mut missing = 0;
-        if let Some(prefix) = buffer.first_chunk::<4>() {
-            let length = usize::try_from(i32::from_be_bytes(*prefix)).unwrap_or(usize::MAX);
-            if length > RESPONSE_BYTES_MAX {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "invalid response size"));
-            }
-            if buffer.len() >= 4 + length {
-                buffer.advance(4);
-                return Ok(Some(buffer.split_to(length).freeze()));
-            }
-            missing = 4 + length - buffer.len();
-            // Only a read that leaves room shows that the socket is empty.
-            buffer.reserve(missing + 1);
-        } else {
-            buffer.reserve((previous + FIRST_READ_MIN).min(FIRST_READ_MAX));
-        }
-        if std::future::poll_fn(|cx| reader.poll_read_rest(cx, buffer, missing)).await? == 0 {
-            return Ok(None);
-        }
     }
 }

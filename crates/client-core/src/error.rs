@@ -41,6 +41,18 @@ pub enum Error {
     /// The server did not answer in time.
     #[error("no response from {address} within {timeout_ms} ms")]
     TimedOut { address: String, timeout_ms: u64 },
+    /// A broker did not respond, and other brokers say that it was replaced.
+    #[error(
+        "no response from broker {broker} at {address}, and {failover}{}",
+        if *is_in_doubt { "; the request may or may not have taken effect" } else { "" }
+    )]
+    Abandoned {
+        address: String,
+        broker: i32,
+        failover: Failover,
+        /// True for a batch or an administrative change that was sent.
+        is_in_doubt: bool,
+    },
     /// Client and server have no common version of an API.
     #[error("the server supports no version of {0} that this client supports")]
     Unsupported(ApiKey),
@@ -125,12 +137,28 @@ pub enum Error {
     },
 }
 
+/// How the cluster has replaced a broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Failover {
+    #[error("the cluster has fenced it")]
+    Fenced,
+    #[error("another broker is now the leader")]
+    NewLeader,
+    #[error("another broker is now the coordinator")]
+    NewCoordinator,
+}
+
 impl Error {
     /// Creates an error with the server's message, if there is one.
     pub fn refused(code: i16, message: Option<&str>) -> Self {
         let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
         let message = message.map_or_else(|| code.text().to_owned(), str::to_owned);
         Self::Refused { code, message }
+    }
+
+    /// Tells whether the request was abandoned, and may have taken effect all the same.
+    pub fn is_in_doubt(&self) -> bool {
+        matches!(self, Self::Abandoned { is_in_doubt: true, .. })
     }
 
     /// Tells whether nothing listens at the address: its process has ended, or was never there.
@@ -190,6 +218,7 @@ impl Error {
         match self {
             Self::Connection { .. }
             | Self::TimedOut { .. }
+            | Self::Abandoned { .. }
             | Self::Unresolved { .. }
             | Self::Foreign { .. } => true,
             Self::Advertised { source, .. } => source.is_retriable(),

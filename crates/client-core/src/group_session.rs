@@ -107,7 +107,7 @@ impl<P: Protocol> GroupSession<P> {
             coordinator: None,
         };
         let shared = Arc::new(Shared {
-            cluster: cluster.separate(),
+            cluster: cluster.naming_node().unwrap_or_else(|| cluster.separate()),
             poll_interval_max,
             state: Mutex::new(state),
             wake: Notify::new(),

@@ -2,6 +2,7 @@
 //! `ottla-client`.
 
 mod admin;
+mod api_kind;
 mod cluster;
 mod connection;
 mod consumer;
@@ -14,6 +15,7 @@ mod kerberos;
 mod membership;
 mod producer;
 mod properties;
+mod retry_log;
 mod security;
 mod state_topic;
 mod streams_member;
@@ -27,7 +29,7 @@ pub use admin::{
     ScramChange, ShareOffset, TOPIC_RESOURCE, TenantDescription, TopicDescription,
     TransactionFilter,
 };
-pub use cluster::{ClientConfig, Cluster};
+pub use cluster::{ClientConfig, Cluster, node_of_member};
 pub use connection::{Connection, Dialing};
 pub use consumer::{
     AcknowledgeType, Acknowledged, CommittedOffset, CommittedOffsets, ConsumedRecord, Consumer,
@@ -35,7 +37,7 @@ pub use consumer::{
     Rebalance, ShareConsumer, ShareEvent, ShareHandle, ShareStream, TopicPartition, commit_offsets,
     committed_offsets,
 };
-pub use error::{Error, check};
+pub use error::{Error, Failover, check};
 pub use foreign::{Speaks, probe};
 pub use impersonation::impersonating;
 pub use membership::{

@@ -97,6 +97,7 @@ fn cluster(env: &Env, settings: &Settings) -> Cluster {
         request_timeout: REQUEST_TIMEOUT,
         api_timeout: CALL_MAX,
         controllers: false,
+        node_id: None,
         security: settings.security.clone(),
     };
     Cluster::new(env, config)

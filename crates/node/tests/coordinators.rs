@@ -37,7 +37,7 @@ const SETTINGS: Settings = &[
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Starts node `id` on host `n{id}`, broker and voter.
-async fn start_node(env: &Env, id: usize, more: Settings) -> Node {
+pub(crate) async fn start_node(env: &Env, id: usize, more: Settings) -> Node {
     let node_id = id.to_string();
     let addresses = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
     let mut settings = vec![("node.id", &*node_id), ("advertised.listeners", &*addresses)];
@@ -80,19 +80,19 @@ fn in_a_cluster_with(seed: u64, more: Settings, test: impl AsyncFnOnce(&World, &
     });
 }
 
-fn client_of(env: &Env, servers: &str) -> Cluster {
+pub(crate) fn client_of(env: &Env, servers: &str) -> Cluster {
     Cluster::new(env, ClientConfig::new(servers, "test").expect("addresses"))
 }
 
 /// The values that a poll brings.
-async fn values(consumer: &mut Consumer) -> Vec<String> {
+pub(crate) async fn values(consumer: &mut Consumer) -> Vec<String> {
     let records = consumer.poll(POLL_TIMEOUT).await.expect("records");
     assert!(!records.is_empty(), "nothing comes any more");
     let value = |record: client::ConsumedRecord| record.value.expect("a value");
     records.into_iter().map(value).map(|it| String::from_utf8_lossy(&it).into_owned()).collect()
 }
 
-fn record(partition: i32, value: &str) -> ProducerRecord {
+pub(crate) fn record(partition: i32, value: &str) -> ProducerRecord {
     ProducerRecord {
         topic: TOPIC,
         partition: Some(partition),
@@ -101,7 +101,7 @@ fn record(partition: i32, value: &str) -> ProducerRecord {
     }
 }
 
-fn consumer_config(group: &'static str) -> ConsumerConfig {
+pub(crate) fn consumer_config(group: &'static str) -> ConsumerConfig {
     ConsumerConfig {
         group_id: Some(Str::from(group)),
         offset_reset: OffsetReset::Earliest,

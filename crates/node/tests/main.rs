@@ -26,6 +26,7 @@ mod replication;
 mod settings;
 mod share_groups;
 mod share_members;
+mod silent_broker;
 mod support;
 mod tenants;
 mod tiered;

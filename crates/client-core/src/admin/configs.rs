@@ -4,7 +4,8 @@ use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::DescribeConfigsResourceResult;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use wire::messages::{
-    DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest,
+    DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest,
+    ListConfigResourcesRequest,
 };
 use wire::{ErrorCode, Str};
 
@@ -99,8 +100,8 @@ impl Admin {
         names: &'a [Str],
     ) -> CallFuture<'a, Vec<(Str, DescribedConfigs)>> {
         Box::pin(async move {
-            let connection = self.cluster.control().await?;
-            ask(&connection, resource_type, names, false).await
+            let request = describe(resource_type, names, false);
+            Ok(described(self.cluster.call_control_once(&request).await?))
         })
     }
 
@@ -141,7 +142,8 @@ impl Admin {
     ) -> CallFuture<'a, Vec<ConfigEntry>> {
         Box::pin(async move {
             let connection = self.connection_for(kind, name).await?;
-            let found = ask(&connection, kind, std::slice::from_ref(name), true).await?;
+            let request = describe(kind, std::slice::from_ref(name), true);
+            let found = described(connection.call(&request).await?);
             found.into_iter().next().map_or(Ok(Vec::new()), |(_, entries)| entries)
         })
     }
@@ -206,7 +208,7 @@ impl Admin {
                 resource_types: kinds.to_vec(),
                 ..ListConfigResourcesRequest::default()
             };
-            let response = self.cluster.control().await?.call(&request).await?;
+            let response = self.cluster.call_control_once(&request).await?;
             check(response.error_code, None)?;
             let resources = response.config_resources.into_iter().map(|resource| ConfigResource {
                 kind: resource.resource_type,
@@ -245,28 +247,25 @@ async fn alter(
     Ok(())
 }
 
-async fn ask(
-    connection: &Connection,
-    resource_type: i8,
-    names: &[Str],
-    include_synonyms: bool,
-) -> Result<Vec<(Str, Result<Vec<ConfigEntry>, Error>)>, Error> {
+fn describe(resource_type: i8, names: &[Str], include_synonyms: bool) -> DescribeConfigsRequest {
     let resource = |name: &Str| DescribeConfigsResource {
         resource_type,
         resource_name: name.clone(),
         configuration_keys: None,
         ..DescribeConfigsResource::default()
     };
-    let request = DescribeConfigsRequest {
+    DescribeConfigsRequest {
         resources: names.iter().map(resource).collect(),
         include_synonyms,
         include_documentation: false,
         ..DescribeConfigsRequest::default()
-    };
-    let response = connection.call(&request).await?;
+    }
+}
+
+fn described(response: DescribeConfigsResponse) -> Vec<(Str, DescribedConfigs)> {
     let results = response.results.into_iter().map(|result| {
         let checked = check(result.error_code, result.error_message.as_deref());
         (result.resource_name, checked.map(|()| result.configs))
     });
-    Ok(results.collect())
+    results.collect()
 }

@@ -87,17 +87,17 @@ impl Admin {
         states: &'a [Str],
         types: &'a [Str],
     ) -> CallFuture<'a, Vec<ListedGroup>> {
-        Box::pin(async move {
-            let brokers = self.cluster.metadata(Some(&[])).await?.brokers;
+        // A retry starts again, since the groups of a failed broker move to the others.
+        let list = move || async move {
             let mut groups = BTreeMap::new();
-            for broker in brokers {
-                let found = self.cluster.retrying(|| self.list_at(broker.node_id, states, types));
-                for group in found.await? {
+            for broker in self.cluster.metadata(Some(&[])).await?.brokers {
+                for group in self.list_at(broker.node_id, states, types).await? {
                     groups.insert(group.group_id.clone(), group);
                 }
             }
             Ok(groups.into_values().collect())
-        })
+        };
+        Box::pin(self.cluster.retrying(list))
     }
 
     async fn list_at(

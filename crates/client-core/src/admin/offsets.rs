@@ -9,6 +9,7 @@ use wire::{ErrorCode, Str};
 
 use super::{Admin, CHANGE_TIMEOUT_MS, Partitions, by_topic};
 use crate::CallFuture;
+use crate::cluster::RETRY_BACKOFF;
 use crate::error::{Error, check};
 
 /// The result of a look-up.
@@ -69,19 +70,32 @@ impl Admin {
         read_committed: bool,
     ) -> CallFuture<'_, Partitions<Result<OffsetResult, Error>>> {
         Box::pin(async move {
-            let (led, without) = self.leaders(timestamps).await?;
-            let mut results: Partitions<Result<OffsetResult, Error>> =
-                without.into_iter().map(|(key, error)| (key, Err(error))).collect();
-            for (leader, asked) in led {
-                let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
-                match self.list_offsets_at(leader, asked, read_committed).await {
-                    Ok(found) => results.extend(found),
-                    Err(error) => {
-                        results.extend(keys.into_iter().map(|key| (key, Err(error.clone()))))
+            let env = self.cluster.env();
+            let deadline = env.now() + self.cluster.config().api_timeout;
+            let (mut results, mut wanted) = (Partitions::new(), timestamps.clone());
+            let mut has_failed_over = false;
+            loop {
+                let (led, without) = self.leaders(std::mem::take(&mut wanted)).await?;
+                results.extend(without.into_iter().map(|(key, error)| (key, Err(error))));
+                for (leader, asked) in led {
+                    let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
+                    let found = self.list_offsets_at(leader, asked, read_committed).await;
+                    let failed =
+                        |error: Error| keys.iter().map(move |at| (at.clone(), Err(error.clone())));
+                    for (at, result) in found.unwrap_or_else(|error| failed(error).collect()) {
+                        has_failed_over |= matches!(result, Err(Error::Abandoned { .. }));
+                        // A new leader needs a moment before it knows its high watermark.
+                        if has_failed_over && result.as_ref().is_err_and(Error::may_pass) {
+                            wanted.extend(timestamps.get(&at).map(|time| (at.clone(), *time)));
+                        }
+                        results.insert(at, result);
                     }
                 }
+                if wanted.is_empty() || env.now() >= deadline {
+                    return Ok(results);
+                }
+                env.sleep(RETRY_BACKOFF).await;
             }
-            Ok(results)
         })
     }
 
@@ -91,6 +105,7 @@ impl Admin {
         timestamps: Partitions<i64>,
         read_committed: bool,
     ) -> Result<Partitions<Result<OffsetResult, Error>>, Error> {
+        let connection = self.cluster.leader(leader, timestamps.keys().cloned().collect()).await?;
         let partition = |(partition_index, timestamp)| ListOffsetsPartition {
             partition_index,
             current_leader_epoch: -1,
@@ -109,7 +124,7 @@ impl Admin {
             timeout_ms: CHANGE_TIMEOUT_MS,
             ..ListOffsetsRequest::default()
         };
-        let response = self.cluster.broker(leader).await?.call(&request).await?;
+        let response = connection.call(&request).await?;
         let mut results = BTreeMap::new();
         for topic in response.topics {
             for partition in topic.partitions {

@@ -46,6 +46,19 @@ impl Admin {
         topics: &'a [Str],
     ) -> CallFuture<'a, Partitions<QueueStats>> {
         Box::pin(async move {
+            match self.try_queue_stats(group, topics).await {
+                Err(Error::Abandoned { .. }) => self.try_queue_stats(group, topics).await,
+                result => result,
+            }
+        })
+    }
+
+    fn try_queue_stats<'a>(
+        &'a self,
+        group: &'a Str,
+        topics: &'a [Str],
+    ) -> CallFuture<'a, Partitions<QueueStats>> {
+        Box::pin(async move {
             let mut wanted = Partitions::new();
             for topic in self.cluster.metadata(Some(topics)).await?.topics {
                 let name = topic.name.unwrap_or_default();
@@ -61,7 +74,8 @@ impl Admin {
                 return Err(error);
             }
             for (leader, partitions) in led {
-                let connection = self.cluster.broker(leader).await?;
+                let connection =
+                    self.cluster.leader(leader, partitions.keys().cloned().collect()).await?;
                 let response = connection.call(&request(group, partitions)?).await?;
                 let found = response.groups.into_iter().next().ok_or_else(nothing)?;
                 check(found.error_code, found.error_message.as_deref())?;

@@ -182,7 +182,7 @@ impl Admin {
                     cursor: cursor.take(),
                     ..DescribeTopicPartitionsRequest::default()
                 };
-                let response = connection.call(&request).await?;
+                let response = self.cluster.call(&request).await?;
                 let came = response.topics.len();
                 for topic in response.topics {
                     if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {

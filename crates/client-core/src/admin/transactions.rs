@@ -55,17 +55,18 @@ impl Admin {
                 transactional_id_pattern: filter.pattern.clone(),
                 ..ListTransactionsRequest::default()
             };
-            let mut brokers = BTreeMap::new();
-            for broker in self.cluster.metadata(Some(&[])).await?.brokers {
-                let id = broker.node_id;
-                let ask = || async {
-                    let response = self.cluster.broker(id).await?.call(&request).await?;
+            // A retry starts again, since the transactions of a failed broker move to the others.
+            let list = || async {
+                let mut brokers = BTreeMap::new();
+                for broker in self.cluster.metadata(Some(&[])).await?.brokers {
+                    let connection = self.cluster.broker(broker.node_id).await?;
+                    let response = connection.call(&request).await?;
                     check(response.error_code, None)?;
-                    Ok(response.transaction_states)
-                };
-                brokers.insert(id, self.cluster.retrying(ask).await?);
-            }
-            Ok(brokers)
+                    brokers.insert(broker.node_id, response.transaction_states);
+                }
+                Ok(brokers)
+            };
+            self.cluster.retrying(list).await
         })
     }
 

@@ -12,7 +12,7 @@ use wire::{ApiKey, Str, Uuid};
 use super::config::ConsumerConfig;
 use super::fetch_session::{FetchDelta, FetchSession};
 use super::offsets::TopicPartition;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Role};
 use crate::connection::Connection;
 use crate::error::Error;
 
@@ -127,11 +127,12 @@ impl Fetches {
         self.requests += 1;
         let (number, sender, cluster) = (self.requests, self.sender.clone(), self.cluster.clone());
         let (is_own, kept) = (self.is_long_lived, leader.connection.take());
+        let partitions = asked.keys().cloned().collect();
         let fetch = async move {
             let connection = match kept.filter(Connection::is_open) {
-                Some(connection) => connection,
-                None if is_own => cluster.dial_broker(id).await?,
-                None => cluster.broker(id).await?,
+                Some(connection) => connection.with_role(Role::Leader(partitions)),
+                None if is_own => cluster.dial_broker(id, Role::Leader(partitions)).await?,
+                None => cluster.leader(id, partitions).await?,
             };
             let version = connection.version(ApiKey::Fetch, at_most)?;
             let timeout = cluster.config().request_timeout + wait;

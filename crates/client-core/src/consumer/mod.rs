@@ -35,6 +35,7 @@ pub use share::{
 use crate::CallFuture;
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::retry_log::RetryLog;
 use fetch::Fetches;
 use partition::PartitionState;
 use rebalance::GroupState;
@@ -118,6 +119,7 @@ pub struct Consumer {
     fetches: Fetches,
     /// After errors, no fetches are sent before this time.
     fetch_not_before: Instant,
+    retries: RetryLog,
     commit_due: Option<Instant>,
     /// While true, no records are fetched or returned.
     is_paused: bool,
@@ -153,6 +155,7 @@ impl Consumer {
             rebalances: VecDeque::new(),
             fetches: Fetches::new(cluster, false),
             fetch_not_before: now,
+            retries: RetryLog::default(),
             is_paused: false,
             is_long_lived: false,
             has_new_lag: false,

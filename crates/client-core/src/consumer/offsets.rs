@@ -95,7 +95,7 @@ pub(crate) async fn list_offsets(
         partitions: indexes.into_iter().map(partition).collect(),
         ..ListOffsetsTopic::default()
     });
-    let connection = cluster.broker(leader).await?;
+    let connection = cluster.leader(leader, partitions.to_vec()).await?;
     let version = connection.version(ApiKey::ListOffsets, i16::MAX)?;
     let request = ListOffsetsRequest {
         replica_id: -1,

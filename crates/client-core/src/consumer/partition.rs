@@ -21,14 +21,16 @@ pub(super) struct PartitionState {
     pub(super) validated: Option<i32>,
     /// The end of what the consumer may read, by the last response.
     pub(super) end_offset: Option<i64>,
+    /// The epoch of the leader that sent it.
+    pub(super) end_epoch: i32,
     pub(super) paused_since: Option<Instant>,
 }
 
 impl PartitionState {
     /// Continues at an offset, or where a reset leads. The pause and the end offset stay.
     pub(super) fn restart(&mut self, position: Option<i64>, reset: Option<OffsetReset>) {
-        let Self { end_offset, paused_since, .. } = *self;
-        *self = Self { position, reset, end_offset, paused_since, ..Self::default() };
+        let Self { end_offset, end_epoch, paused_since, .. } = *self;
+        *self = Self { position, reset, end_offset, end_epoch, paused_since, ..Self::default() };
     }
 
     pub(super) fn lag(&self) -> Option<i64> {

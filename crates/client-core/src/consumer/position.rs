@@ -151,7 +151,7 @@ impl Consumer {
         match result {
             Ok(found) => Ok(Some(found)),
             Err(error) if error.may_pass() => {
-                tracing::debug!("retrying: {error}");
+                self.retries.failed(self.cluster.env().now(), format_args!("reading: {error}"));
                 self.later();
                 Ok(None)
             }
@@ -187,13 +187,15 @@ impl Consumer {
                 continue;
             }
             let plan = plans.entry(leader).or_default();
-            let is_behind = state.lag() != Some(0);
+            // A new leader may hold a fetch that lacks the partition, which must not wait for that.
+            let is_end_known = state.end_offset.is_some() && state.end_epoch == leader_epoch;
+            let is_behind = state.lag() != Some(0) || !is_end_known;
             if state.paused_since.is_some() {
                 plan.paused = plan.paused.max(state.paused_since.filter(|_| is_behind));
             } else if state.fetched.is_some() {
                 plan.is_draining = true;
             } else if !(self.is_long_lived && state.needs_validation(leader_epoch)) {
-                let needs_answer = self.is_long_lived && state.end_offset.is_none();
+                let needs_answer = self.is_long_lived && !is_end_known;
                 let wanted = PartitionFetch {
                     topic_id: topic.id,
                     offset,
@@ -226,6 +228,10 @@ impl Consumer {
             .response
             .and_then(|response| check(response.error_code, None).map(|()| response));
         let Some(response) = self.or_later(checked)? else { return Ok(()) };
+        let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        if partitions.all(|partition| partition.error_code == 0) {
+            self.retries.succeeded();
+        }
         for topic in response.responses {
             let name = answer.asked.iter().find_map(|((name, _), wanted)| {
                 let same = if topic.topic.is_empty() {
@@ -243,6 +249,7 @@ impl Consumer {
                 let Some(state) = self.assigned.get_mut(&at) else { continue };
                 if partition.error_code == 0 {
                     self.has_new_lag |= state.end_offset.is_none();
+                    state.end_epoch = asked.leader_epoch;
                     state.end_offset = Some(match self.config.isolation {
                         Isolation::ReadCommitted => partition.last_stable_offset,
                         Isolation::ReadUncommitted => partition.high_watermark,

@@ -11,6 +11,7 @@ use super::config::ConsumerConfig;
 use super::offsets::TopicPartition;
 use crate::cluster::Cluster;
 use crate::error::{Error, check};
+use crate::retry_log::RetryLog;
 
 /// The last known state of a topic: its id, and the leader and leader epoch of each partition.
 #[derive(Debug, Clone)]
@@ -30,6 +31,7 @@ pub(super) struct Topics {
     due: Option<Instant>,
     /// How often in a row a topic or a leader was missing.
     missed: u32,
+    retries: RetryLog,
 }
 
 /// The longest pause while something is missing, as `retry.backoff.max.ms` of Java's clients.
@@ -89,11 +91,13 @@ impl Topics {
         {
             Ok(response) => response,
             Err(error) if error.may_pass() => {
+                self.retries.failed(now, format_args!("requesting metadata: {error}"));
                 self.due = Some(now + config.retry_backoff);
                 return Ok(());
             }
             Err(error) => return Err(error),
         };
+        self.retries.succeeded();
         let mut incomplete = false;
         let (mut known, mut ids) = (BTreeMap::new(), BTreeMap::new());
         for topic in response.topics {

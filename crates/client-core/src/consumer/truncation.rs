@@ -38,6 +38,10 @@ impl Consumer {
             }
         }
         for (leader, topics) in leaders {
+            let of_topics = topics.iter().flat_map(|(name, partitions)| {
+                partitions.iter().map(|it: &OffsetForLeaderPartition| (name.clone(), it.partition))
+            });
+            let connection = self.cluster.leader(leader, of_topics.collect());
             let topic = |(topic, partitions)| OffsetForLeaderTopic {
                 topic,
                 partitions,
@@ -48,7 +52,7 @@ impl Consumer {
                 topics: topics.into_iter().map(topic).collect(),
                 ..Default::default()
             };
-            let response = async { self.cluster.broker(leader).await?.call(&request).await }.await;
+            let response = async { connection.await?.call(&request).await }.await;
             let Some(response) = self.or_later(response)? else { continue };
             for topic in response.topics {
                 for end in topic.partitions {

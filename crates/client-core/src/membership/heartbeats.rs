@@ -63,6 +63,7 @@ impl Heartbeats {
             cluster: member.cluster.clone(),
             request,
             interval: member.config.heartbeat_interval,
+            retry_backoff: member.config.retry_backoff,
             session_timeout: member.config.session_timeout,
             poll_interval_max: member.config.poll_interval_max,
             polled: Arc::clone(&polled),
@@ -94,6 +95,7 @@ struct HeartbeatTask {
     cluster: Cluster,
     request: HeartbeatRequest,
     interval: Duration,
+    retry_backoff: Duration,
     session_timeout: Duration,
     poll_interval_max: Option<Duration>,
     polled: Arc<AtomicI64>,
@@ -104,8 +106,9 @@ impl HeartbeatTask {
     async fn run(self, sender: watch::Sender<GroupChange>) {
         let env = self.cluster.env().clone();
         let mut confirmed = env.now();
+        let mut pause = self.interval;
         loop {
-            env.sleep(self.interval).await;
+            env.sleep(std::mem::replace(&mut pause, self.interval)).await;
             if self.is_idle(env.now()) {
                 let HeartbeatRequest { group_id, member_id, .. } = self.request.clone();
                 let reason = "the member did not poll for max.poll.interval.ms";
@@ -125,7 +128,15 @@ impl HeartbeatTask {
                 other => {
                     tracing::debug!("heartbeat: {other:?}");
                     if env.now().saturating_duration_since(confirmed) < self.session_timeout {
+                        // The coordinator has probably moved, and the session runs out meanwhile.
+                        pause = self.retry_backoff.min(self.interval);
                         continue;
+                    }
+                    if *sender.borrow() == GroupChange::Steady {
+                        let group = &self.request.group_id;
+                        tracing::warn!(
+                            "no heartbeat in group {group} has succeeded for session.timeout.ms"
+                        );
                     }
                     GroupChange::Unconfirmed
                 }

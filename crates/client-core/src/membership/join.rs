@@ -13,6 +13,7 @@ use wire::{ApiKey, ErrorCode, Str};
 use super::heartbeats::{GroupChange, Heartbeats};
 use super::{Assignment, GroupProtocol, JoinedMember, JoinedMembers, Membership};
 use crate::error::{Error, check};
+use crate::retry_log::RetryLog;
 
 /// The coordinator answers a join when all members have joined. The client waits this much longer.
 const JOIN_GRACE: Duration = Duration::from_secs(5);
@@ -29,6 +30,7 @@ impl Membership {
         }
         // The coordinator knows that a member lives while it waits for an answer.
         self.heartbeats = None;
+        let mut log = RetryLog::default();
         loop {
             match Box::pin(self.attempt(protocol)).await {
                 Ok(Some(assignment)) => {
@@ -37,7 +39,8 @@ impl Membership {
                 }
                 Ok(None) => {}
                 Err(error) if error.may_pass() => {
-                    tracing::debug!("joining group {}: {error}", self.config.group_id);
+                    let (now, group) = (self.cluster.env().now(), &self.config.group_id);
+                    log.failed(now, format_args!("joining group {group}: {error}"));
                     self.cluster.env().sleep(self.config.retry_backoff).await;
                 }
                 Err(error) => return Err(error),

@@ -114,7 +114,7 @@ pub struct Membership {
 impl Membership {
     /// Creates a member that has not joined yet.
     pub fn new(cluster: &Cluster, config: GroupConfig) -> Self {
-        let cluster = cluster.clone();
+        let cluster = cluster.naming_node().unwrap_or_else(|| cluster.clone());
         Self { cluster, config, member_id: Str::new(), generation_id: -1, heartbeats: None }
     }
 

@@ -43,7 +43,8 @@ impl Identities {
             producer_epoch: records::NO_PRODUCER_EPOCH,
             ..InitProducerIdRequest::default()
         };
-        let response = cluster.call(&request).await?;
+        // An id that is allocated twice is only never used.
+        let response = cluster.call_hedged(&request).await?;
         check(response.error_code, None)?;
         let identity = Identity { id: response.producer_id, epoch: response.producer_epoch };
         *current = Some(identity);

@@ -16,6 +16,7 @@ use super::outbox::Sent;
 use super::partition_queue::{Memory, PartitionQueue, Pending, PendingResult};
 use super::sequence::Sequence;
 use crate::error::Error;
+use crate::retry_log::RetryLog;
 
 /// A batch that is being delivered.
 pub(super) struct InFlightBatch {
@@ -98,7 +99,10 @@ impl InFlightBatch {
     /// Waits for the result of the batch. The future can be dropped while it waits.
     pub(super) async fn finish(&mut self) -> Result<i64, Error> {
         if let State::Sent(sent) = &self.state {
-            let result = sent.wait().await;
+            let mut result = sent.wait().await;
+            if let Err(Error::Abandoned { is_in_doubt, .. }) = &mut result {
+                *is_in_doubt = true;
+            }
             self.state = State::Done(result);
         }
         match std::mem::replace(&mut self.state, State::Over) {
@@ -228,7 +232,7 @@ impl InFlightBatch {
     ) -> Result<i64, Error> {
         let (config, env) = (&shared.config, shared.cluster.env());
         let deadline = self.since + config.delivery_timeout;
-        let mut tries = 0;
+        let (mut tries, mut log) = (0, RetryLog::default());
         loop {
             // The previous batch was missing, so the broker refused this one.
             let may_overtake = is_behind && config.idempotent;
@@ -248,7 +252,14 @@ impl InFlightBatch {
                     return Err(Error::Expired { timeout_ms, last: error.to_string() });
                 }
                 Some(error) => {
-                    tracing::debug!(topic = %queue.topic, partition = queue.partition, "retrying: {error}");
+                    let PartitionQueue { topic, partition, .. } = queue;
+                    log.failed(env.now(), format_args!("writing to {topic}-{partition}: {error}"));
+                    if !config.idempotent && error.is_in_doubt() {
+                        tracing::warn!(
+                            "sending a batch to {topic}-{partition} again, which may duplicate it \
+                             without enable.idempotence: {error}"
+                        );
+                    }
                     *shared.retried() = Some(queue.locate(&error));
                     tries += 1;
                     shared.stats.retried();
@@ -294,7 +305,7 @@ async fn send(
     if leader < 0 {
         return Err(Error::refused(ErrorCode::LeaderNotAvailable.code(), None));
     }
-    let connection = cluster.broker(leader).await?;
+    let connection = cluster.leader(leader, vec![(queue.topic.clone(), queue.partition)]).await?;
     if let Some(transaction) = &shared.transaction {
         transaction.enlist(shared, (&queue.topic, queue.partition), &connection).await?;
     }

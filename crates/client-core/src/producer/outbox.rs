@@ -15,6 +15,7 @@ use wire::{ErrorCode, Records};
 use super::config::Acks;
 use super::topics::Topic;
 use super::{Shared, transaction};
+use crate::cluster::Role;
 use crate::connection::{Answer, Connection};
 use crate::error::{Error, check};
 
@@ -111,6 +112,8 @@ async fn send_request(shared: &Shared, connection: &Connection, batches: Vec<Wai
     let adds_partitions = shared.transaction.is_none() || transaction::by_producing(connection);
     let at_most = if adds_partitions { i16::MAX } else { transaction::PRODUCE_BEFORE };
     shared.stats.requested();
+    let partitions = batches.iter().map(|it| (it.topic.name.clone(), it.partition)).collect();
+    let connection = connection.with_role(Role::Leader(partitions));
     let response = match config.acks {
         Acks::None => connection.send(&request).await.map(|()| Response::Never),
         _ => connection.begin(&request, at_most).await.map(|it| Response::Awaited(Box::new(it))),

@@ -10,7 +10,7 @@ use wire::Str;
 
 use super::{Offsets, StateTopic};
 use crate::connection::within;
-use crate::{Cluster, ConsumedRecord, Consumer, ConsumerConfig, Error, Isolation};
+use crate::{ConsumedRecord, Consumer, ConsumerConfig, Error, Isolation};
 
 /// Transaction markers move the position without ending a poll. So while a caller waits for a
 /// position in a transactional topic, polls are this short.
@@ -59,7 +59,7 @@ impl Follower {
     pub fn start(topic: &StateTopic, follow: Follow, apply: Apply) -> Self {
         let env = topic.cluster.env().clone();
         // A broker responds in order, so a long poll needs a connection of its own.
-        let own = Cluster::new(&env, topic.cluster.config().clone());
+        let own = topic.cluster.separate();
         let consumer = topic.consumer(&own, &follow.partitions, follow.consumer.clone());
         let (sender, positions) = watch::channel(Offsets::new());
         let waiters = Arc::new(Waiters::default());

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use client::{Cluster, ConsumedRecord, Consumer, ConsumerConfig, OffsetReset, TopicPartition};
+use client::{ConsumedRecord, Consumer, ConsumerConfig, OffsetReset, TopicPartition};
 use env::Instant;
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::{Anchored, Input};
@@ -102,7 +102,7 @@ impl Instance {
         })?;
         let now = proxy.cluster().env().now();
         // A fetch that waits holds up everything behind it on its connection.
-        let own = Cluster::new(proxy.cluster().env(), proxy.cluster().config().clone());
+        let own = proxy.cluster().separate();
         Ok(Self {
             consumer: Consumer::new(&own, config),
             format,

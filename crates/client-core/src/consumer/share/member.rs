@@ -11,6 +11,7 @@ use wire::{ErrorCode, Str, Uuid};
 
 use crate::cluster::Cluster;
 use crate::error::{Error, check};
+use crate::retry_log::RetryLog;
 
 /// The epochs of a member that joins, and of one that leaves.
 const JOINING: i32 = 0;
@@ -89,11 +90,12 @@ impl HeartbeatTask {
     async fn run(mut self, sender: watch::Sender<Share>) {
         let env = self.cluster.env().clone();
         // Heartbeats since the member joined. They are frequent until it has partitions.
-        let mut attempt = 0_u32;
+        let (mut attempt, mut log) = (0_u32, RetryLog::default());
         loop {
             attempt = attempt.saturating_add(1);
             let pause = match self.beat().await {
                 Ok(beat) => {
+                    log.succeeded();
                     let interval = u64::try_from(beat.heartbeat_interval_ms).unwrap_or_default();
                     let interval = Duration::from_millis(interval).max(PAUSE_MIN);
                     if let Some(assignment) = beat.assignment {
@@ -124,7 +126,7 @@ impl HeartbeatTask {
                     return;
                 }
                 Err(error) => {
-                    tracing::debug!("heartbeat: {error}");
+                    log.failed(env.now(), format_args!("heartbeat in {}: {error}", self.group_id));
                     Backoff::delay(PAUSE_MIN, Duration::from_secs(1), attempt, env.random())
                 }
             };

@@ -221,7 +221,7 @@ impl ShareConsumer {
                 continue;
             }
             let request = session.acknowledge(&asker, (&sent, &ids), is_last);
-            let response = session.connection.call(&request).await;
+            let response = session.leader(&ids).call(&request).await;
             self.take_settled(leader, sent, response);
         }
         let left = std::mem::take(&mut self.waiting);
@@ -280,6 +280,11 @@ impl ShareConsumer {
             if self.sessions.get(&leader).is_none_or(|session| !session.connection.is_open()) {
                 let lost = self.take_waiting(leader);
                 self.note_lost(lost);
+                // A former leader may be silent, and there is nothing to ask it.
+                if wanted.is_empty() {
+                    self.sessions.remove(&leader);
+                    continue;
+                }
                 match self.cluster.broker(leader).await {
                     Ok(connection) => self.sessions.insert(leader, Session::new(connection)),
                     Err(error) => {
@@ -306,7 +311,7 @@ impl ShareConsumer {
             session.is_waiting = true;
             let timeout = self.cluster.config().request_timeout + self.config.fetch_wait_max;
             let question = answer::LeaderRequest { leader, sent, request, timeout };
-            let (sender, connection) = (self.answers.0.clone(), session.connection.clone());
+            let (sender, connection) = (self.answers.0.clone(), session.leader(&ids));
             let ask = question.ask(connection, sender);
             drop(self.cluster.env().spawn("share fetch", Box::pin(ask)));
         }

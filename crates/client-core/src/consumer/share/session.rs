@@ -13,6 +13,7 @@ use wire::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 use wire::{Str, Uuid};
 
 use super::acknowledgements::{Waiting, batches};
+use crate::cluster::Role;
 use crate::connection::Connection;
 use crate::consumer::config::ConsumerConfig;
 
@@ -22,6 +23,13 @@ const ENDING: i32 = -1;
 
 /// The partitions by topic id.
 pub(super) type Partitions = BTreeSet<(Uuid, i32)>;
+
+pub(super) fn leader_of(partitions: &Partitions, ids: &BTreeMap<Str, Uuid>) -> Role {
+    let of_topics = ids.iter().flat_map(|(name, id)| {
+        partitions.range((*id, 0)..=(*id, i32::MAX)).map(|(_, index)| (name.clone(), *index))
+    });
+    Role::Leader(of_topics.collect())
+}
 
 /// A session with one leader.
 #[derive(Debug)]
@@ -48,6 +56,16 @@ impl Session {
     /// Tells whether the leader has opened the session. Only then it accepts acknowledgements.
     pub(super) fn is_open(&self) -> bool {
         self.epoch != OPENING && self.connection.is_open()
+    }
+
+    /// Tells whether the last fetch had all these partitions.
+    pub(super) fn has(&self, partitions: &Partitions) -> bool {
+        partitions.is_subset(&self.partitions)
+    }
+
+    /// Returns the connection for a request about the session's partitions.
+    pub(super) fn leader(&self, ids: &BTreeMap<Str, Uuid>) -> Connection {
+        self.connection.with_role(leader_of(&self.partitions, ids))
     }
 
     /// Counts a request that the leader accepted.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use env::Instant;
 use tokio::sync::oneshot;
@@ -135,9 +136,10 @@ impl Link {
         }
         self.paused_until = self.paused_until.filter(|until| *until > now);
         let has_acknowledgements = is_due(self.send_at);
-        // A running fetch ends if its records are not wanted any more, or a single fetch is next.
-        let is_in_the_way =
-            self.fetching == Some(false) && demand.is_none_or(|demand| demand.is_single);
+        // A running fetch ends if its records are not wanted any more, a single fetch is next, or it
+        // lacks partitions that the broker has become the leader of.
+        let is_in_the_way = self.fetching == Some(false)
+            && demand.is_none_or(|it| it.is_single || !self.session.has(it.partitions));
         match demand.filter(|_| self.fetching.is_none() && self.paused_until.is_none()) {
             Some(demand) => self.fetch(sender, demand, has_acknowledgements).await,
             None if has_acknowledgements || is_in_the_way => self.flush(sender, None).await,
@@ -163,7 +165,9 @@ impl Link {
             request.max_wait_ms = 0;
         }
         self.session.advance();
-        let mut answer = self.session.connection.begin(&request, VERSION).await?;
+        let answer = self.session.leader(sender.ids).begin(&request, VERSION).await?;
+        let hold = if is_single { Duration::ZERO } else { sender.config.fetch_wait_max };
+        let mut answer = answer.held_for(hold);
         let reply = async move { Ok(Reply::Fetched(answer.wait().await?, is_single)) };
         self.replies.push_back(Box::pin(reply));
         self.fetching = Some(is_single);
@@ -178,14 +182,14 @@ impl Link {
     ) -> Result<(), Error> {
         let sent = self.take_waiting();
         let request = self.session.acknowledge(sender.member, (&sent, sender.ids), false);
-        self.send(&request, Offsets::new(), flushes).await
+        self.send(sender, &request, Offsets::new(), flushes).await
     }
 
     /// Sends the waiting acknowledgements, and ends the session.
     pub(super) async fn close(&mut self, sender: &Sender<'_>) -> Result<(), Error> {
         let sent = self.take_waiting();
         let request = self.session.acknowledge(sender.member, (&sent, sender.ids), true);
-        self.send(&request, Offsets::new(), None).await
+        self.send(sender, &request, Offsets::new(), None).await
     }
 
     /// Renews all locks.
@@ -205,17 +209,18 @@ impl Link {
         for batch in partitions.flat_map(|partition| &mut partition.acknowledgement_batches) {
             batch.acknowledge_types = vec![RENEW];
         }
-        self.send(&request, self.locked.clone(), None).await
+        self.send(sender, &request, self.locked.clone(), None).await
     }
 
     async fn send(
         &mut self,
+        sender: &Sender<'_>,
         request: &ShareAcknowledgeRequest,
         renewed: Offsets,
         flushes: Option<Flushes>,
     ) -> Result<(), Error> {
         self.session.advance();
-        let mut answer = self.session.connection.begin(request, VERSION).await?;
+        let mut answer = self.session.leader(sender.ids).begin(request, VERSION).await?;
         self.replies.push_back(Box::pin(async move {
             let response = answer.wait().await?;
             drop(flushes);

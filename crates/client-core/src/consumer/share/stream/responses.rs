@@ -26,6 +26,7 @@ impl StreamTask {
             self.drop_link(leader, &error);
             return if error.may_pass() || is_of_session(&error) { Ok(()) } else { Err(error) };
         }
+        self.retries.remove(&leader);
         let renew_at =
             self.now() + Duration::from_millis(u64::from(lock_ms.unsigned_abs()).max(300) / 3);
         if let Some(link) = self.links.get_mut(&leader) {
@@ -121,7 +122,9 @@ impl StreamTask {
 
     /// Closes a connection, which releases its records.
     pub(super) fn drop_link(&mut self, leader: i32, why: &dyn std::fmt::Display) {
-        tracing::debug!("share session with broker {leader} has ended: {why}");
+        let (now, group) = (self.now(), self.config.group_id.clone().unwrap_or_default());
+        let log = self.retries.entry(leader).or_default();
+        log.failed(now, format_args!("share session of {group} with broker {leader}: {why}"));
         if let Some(link) = self.links.remove(&leader) {
             self.lose(leader, link.locked);
         }

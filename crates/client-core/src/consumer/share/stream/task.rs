@@ -12,7 +12,7 @@ use wire::{Str, Uuid};
 
 use super::super::AcknowledgeType;
 use super::super::member::Member;
-use super::super::session::{Partitions, SessionMember};
+use super::super::session::{Partitions, SessionMember, leader_of};
 use super::link::{Demand, Link, Reply, Sender};
 use super::{Mail, Mailbox, ShareEvent};
 use crate::CallFuture;
@@ -24,6 +24,7 @@ use crate::consumer::offsets::TopicPartition;
 use crate::consumer::record::ConsumedRecord;
 use crate::consumer::topics::Topics;
 use crate::error::{Error, check};
+use crate::retry_log::RetryLog;
 
 /// This many acknowledgements of a partition do not linger.
 const LINGERING_MAX: usize = 500;
@@ -43,6 +44,8 @@ pub(super) struct StreamTask {
     dialing: BTreeMap<i32, CallFuture<'static, Connection>>,
     /// Leaders whose last connection has failed.
     pub(super) failed: BTreeSet<i32>,
+    /// By leader.
+    pub(super) retries: BTreeMap<i32, RetryLog>,
     limit: usize,
     /// The records that the caller has, with the leaders that they came from.
     pub(super) held: BTreeMap<(TopicPartition, i64), i32>,
@@ -90,6 +93,7 @@ impl StreamTask {
             links: BTreeMap::new(),
             dialing: BTreeMap::new(),
             failed: BTreeSet::new(),
+            retries: BTreeMap::new(),
             limit: 0,
             held: BTreeMap::new(),
             surplus: VecDeque::new(),
@@ -309,15 +313,16 @@ impl StreamTask {
             }
         }
         broken.into_iter().for_each(|leader| self.drop_link(leader, &"the connection has ended"));
-        for leader in leaders.into_keys().filter(|leader| !self.links.contains_key(leader)) {
+        for (leader, partitions) in leaders.into_iter().filter(|it| !self.links.contains_key(&it.0))
+        {
             self.dialing.entry(leader).or_insert_with(|| {
                 let pause = self.failed.remove(&leader).then_some(self.config.retry_backoff);
-                let cluster = self.cluster.clone();
+                let (cluster, role) = (self.cluster.clone(), leader_of(&partitions, &self.ids));
                 Box::pin(async move {
                     if let Some(pause) = pause {
                         cluster.env().sleep(pause).await;
                     }
-                    cluster.dial_broker(leader).await
+                    cluster.dial_broker(leader, role).await
                 })
             });
         }
