@@ -23,8 +23,8 @@ const SESSION: Duration = Duration::from_secs(10);
 /// `kafkagroup.heartbeat.interval.ms`
 const HEARTBEAT: Duration = Duration::from_secs(3);
 /// The registries beside brokers join with their first request, which waits until the other members
-/// notice the rebalance.
-const LOOPBACK_HEARTBEAT: Duration = Duration::from_millis(500);
+/// notice the rebalance. So does a write after the leader's broker was fenced.
+const EMBEDDED_HEARTBEAT: Duration = Duration::from_millis(500);
 /// `kafkagroup.rebalance.timeout.ms`
 const REBALANCE: Duration = Duration::from_mins(5);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -89,8 +89,8 @@ impl Election {
             instance_id: None,
             protocol_type: PROTOCOL_TYPE,
             session_timeout: SESSION,
-            heartbeat_interval: if relay_client_id.is_some() {
-                LOOPBACK_HEARTBEAT
+            heartbeat_interval: if relay_client_id.is_some() || cluster.config().node_id.is_some() {
+                EMBEDDED_HEARTBEAT
             } else {
                 HEARTBEAT
             },

@@ -224,8 +224,7 @@ impl Inbox {
             ..ConsumerConfig::default()
         };
         // Responses come in order, so a long poll needs its own connection.
-        let mut consumer =
-            Consumer::new(&Cluster::new(cluster.env(), cluster.config().clone()), config);
+        let mut consumer = Consumer::new(&cluster.separate(), config);
         consumer.assign(&[(TOPIC, 0)]);
         loop {
             match consumer.poll(FETCH_WAIT).await {

@@ -57,6 +57,16 @@ impl Group {
         }
     }
 
+    /// Waits until the worker at `url` neither leads the group nor runs a task.
+    pub(crate) async fn departed(&self, url: &str) {
+        let has_departed = |standing: &MemberStatus| {
+            standing.is_member
+                && standing.leader_url != url
+                && standing.owners.values().all(|owner| owner != url)
+        };
+        _ = self.standing.subscribe().wait_for(has_departed).await;
+    }
+
     pub(crate) fn leave(&self) {
         self.standing.send_replace(MemberStatus::default());
     }

@@ -57,6 +57,8 @@ const KEY_TTL: Setting = Setting::int(
 
 /// How long another worker may take to answer.
 const LIMIT: Duration = Duration::from_secs(90);
+/// How long it may still take once the group has gone on without that worker, whose host may hang.
+const DEPARTURE_GRACE: Duration = Duration::from_millis(500);
 
 impl Herder {
     /// Starts the tasks of a member, if this worker has a group.
@@ -228,7 +230,21 @@ impl Herder {
             headers.insert(TENANT_HEADER, tenant);
         }
         let question = ClientRequest { method, target, headers, body };
-        let reply = ask(self.worker().env(), (host, port), question, LIMIT).await;
+        let env = self.worker().env();
+        let departed = async {
+            match &self.0.group {
+                Some(group) => group.departed(url).await,
+                None => std::future::pending().await,
+            }
+            env.sleep(DEPARTURE_GRACE).await;
+        };
+        let reply = tokio::select! {
+            biased;
+            reply = ask(env, (host, port), question, LIMIT) => reply,
+            () = departed => Err(format!(
+                "{url} did not respond and was replaced; the request may have been executed"
+            )),
+        };
         let reply = reply.map_err(|error| {
             ApiError::internal(format!("request to another worker failed: {error}"))
         })?;

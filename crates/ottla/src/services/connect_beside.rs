@@ -41,6 +41,8 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("offset.storage.replication.factor", "-1"),
     ("status.storage.replication.factor", "-1"),
     ("offset.flush.interval.ms", "10000"),
+    // A heartbeat is how a worker learns that its leader was evicted.
+    ("heartbeat.interval.ms", "1000"),
 ];
 
 pub(crate) const SERVICE: Service = Service {
@@ -99,7 +101,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let Host { env, config, addresses, loggers, schemas, .. } = host;
     let listeners: &[String] = &config.products.connect_listeners;
     let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
-    let access = access.await.map_err(start_error)?;
+    let access = access.await.map_err(start_error)?.evicted_with(config);
     let mut values: BTreeMap<String, String> =
         DEFAULTS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let own = config.static_config().iter().filter_map(|(name, value)| {

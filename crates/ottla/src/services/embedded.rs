@@ -10,6 +10,7 @@ use env::Env;
 use node::{BrokerView, Node, StartError};
 use requests::Identity;
 
+use crate::services::eviction::Eviction;
 use crate::services::products::{Running, log_start_failure};
 use crate::services::{amqp, connect_beside, console, rest_proxy, schema_registry, sql};
 
@@ -61,7 +62,10 @@ pub(crate) struct Host<'a> {
 }
 
 /// The services of a node. Dropping this closes their listeners.
-pub(crate) struct Services(Vec<(Service, Running)>);
+pub(crate) struct Services {
+    started: Vec<(Service, Running)>,
+    _eviction: Option<Eviction>,
+}
 
 impl Services {
     /// Starts every enabled service. An HTTP service that fails is logged, and the node keeps
@@ -113,19 +117,19 @@ impl Services {
             started.push((service, running));
         }
         started.sort_by_key(|(service, _)| SERVICES.iter().position(|it| it.name == service.name));
-        Ok(Self(started))
+        Ok(Self { started, _eviction: Eviction::start(env, config, node) })
     }
 
     /// Returns each URL that is served, with its service.
     pub(crate) fn urls(&self) -> impl Iterator<Item = (&Service, &str)> {
-        self.0.iter().flat_map(|(service, running)| {
+        self.started.iter().flat_map(|(service, running)| {
             running.urls.iter().map(move |url| (service, url.as_str()))
         })
     }
 
     /// Stops the services one after the other.
     pub(crate) async fn stop(self) {
-        let mut services = self.0;
+        let mut services = self.started;
         // Queries commit their work while Schema Registry still answers.
         services.sort_by_key(|(service, _)| service.name != sql::SERVICE.name);
         for (_, running) in services {

@@ -35,6 +35,13 @@ pub(crate) enum Access {
 }
 
 impl Access {
+    /// Has the service's own group members evicted when the node's broker is fenced.
+    pub(crate) fn evicted_with(mut self, config: &ServerConfig) -> Self {
+        let (Self::Open(own) | Self::Users { own, .. }) = &mut self;
+        own.node_id = Some(config.node.node_id);
+        self
+    }
+
     /// Of a program by itself, as its settings that begin with `prefix` say.
     ///
     /// # Errors

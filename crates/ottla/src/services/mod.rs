@@ -10,6 +10,7 @@ pub(crate) mod connect_users;
 pub mod connect_worker;
 pub mod console;
 pub(crate) mod embedded;
+mod eviction;
 pub(crate) mod hosted;
 pub(crate) mod http_access;
 pub(crate) mod http_audit;

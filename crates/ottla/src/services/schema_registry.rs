@@ -134,7 +134,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let Host { env, config, addresses, .. } = host;
     let listeners: &[String] = &config.products.registry_listeners;
     let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
-    let access = access.await.map_err(start_error)?;
+    let access = access.await.map_err(start_error)?.evicted_with(config);
     let own = env.separate("schemas").map_err(start_error)?;
     let (defaults, _) = RegistryConfig::new(&StaticConfig::new())?;
     let mut settings = Settings::new(&defaults).map_err(start_error)?;

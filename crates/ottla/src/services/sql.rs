@@ -315,7 +315,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         )));
     }
     let access = Access::beside_broker(env, node, addresses, CLIENT_ID, listeners).await;
-    let (client, logins) = clients(access.map_err(start_error)?);
+    let (client, logins) = clients(access.map_err(start_error)?.evicted_with(node));
     let own = env.separate("sql").map_err(start_error)?;
     let connect = match config.connect_url() {
         Some(url) => Some(endpoint(url, || own_connector(node, false))?),

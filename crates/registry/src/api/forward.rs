@@ -23,8 +23,9 @@ const FORWARDED: HeaderName = HeaderName::from_static("x-forward");
 /// How long a request is retried while the leader changes.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
-/// How long the response of a former leader is still waited for.
+/// How long the response of a former leader is still waited for, if the request cannot be repeated.
 const HANDOVER_GRACE: Duration = Duration::from_secs(2);
+const NO_RESPONSE: &str = "the leader did not respond; the request may have been executed";
 
 /// The parts of a request that are forwarded with its body.
 pub(super) struct Head {
@@ -140,7 +141,17 @@ async fn over_http(
     };
     let limit = settings.write_timeout.saturating_mul(2);
     let address = (&*leader.identity.host, leader.identity.port);
-    match web::client::ask_over(env, tls, address, question, limit).await {
+    let reply = tokio::select! {
+        biased;
+        reply = web::client::ask_over(env, tls, address, question, limit) => reply,
+        () = leader_replaced(registry, leader, head) => {
+            return match head.is_idempotent() {
+                true => Ok(None),
+                false => Err(Error::Forwarding(NO_RESPONSE.to_owned())),
+            };
+        }
+    };
+    match reply {
         Ok(reply) => Ok(Some(Response::new(reply.status, MEDIA_TYPE, reply.body))),
         // The connection was refused, so the request was not executed. But a loopback listener
         // refuses other hosts while its registry is alive.
@@ -180,14 +191,10 @@ async fn over_topic(
         Err(error) => return Err(failed(&error)),
     };
     let env = registry.cluster().env();
-    let replaced = async {
-        registry.leader_replaced(leader).await;
-        env.sleep(HANDOVER_GRACE).await;
-    };
     let response = tokio::select! {
         biased;
         response = pending.response() => response,
-        () = replaced => match head.is_idempotent() {
+        () = leader_replaced(registry, leader, head) => match head.is_idempotent() {
             true => return Ok(None),
             false => None,
         },
@@ -202,7 +209,15 @@ async fn over_topic(
             Ok(Some(Response::new(status, MEDIA_TYPE, body)))
         }
         Some((Outcome::NotLeader, _)) => Ok(None),
-        None => Err(failed(&"the leader did not respond; the request may have been executed")),
+        None => Err(failed(&NO_RESPONSE)),
+    }
+}
+
+/// Waits until the response of a leader is no longer worth waiting for: its host may hang.
+async fn leader_replaced(registry: &Registry, leader: &OtherLeader, head: &Head) {
+    registry.leader_replaced(leader).await;
+    if !head.is_idempotent() {
+        registry.cluster().env().sleep(HANDOVER_GRACE).await;
     }
 }
 

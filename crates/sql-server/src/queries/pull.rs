@@ -16,6 +16,7 @@ use super::rows::Rows;
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Code, Result};
 use crate::http::PULL_PATH;
+use crate::peers::Address;
 use crate::server::Server;
 use crate::session::{Parsed, Session};
 
@@ -245,11 +246,13 @@ impl Pull {
                 };
                 let body = serde_json::to_vec(&request).map_err(ApiError::server)?;
                 server.counters.pull_forwarded.add(1);
-                server
-                    .peers
-                    .post((&address, PULL_PATH), user, body.into())
-                    .await
-                    .and_then(|it| self.decode(it))
+                tokio::select! {
+                    biased;
+                    response = server.peers.post((&address, PULL_PATH), user, body.into()) => {
+                        response.and_then(|it| self.decode(it))
+                    }
+                    error = self.reassigned(session, application, part, &address) => Err(error),
+                }
             };
             match chunk {
                 Err(error) if error.code == Code::NotReady => last = error,
@@ -257,6 +260,26 @@ impl Pull {
             }
         }
         Err(last.context(&format!("no server can read partition {}", part.partition)))
+    }
+
+    /// Waits until a server no longer has a partition, as after its host has hung.
+    async fn reassigned(
+        &self,
+        session: &Session,
+        application: &KafkaStreams,
+        part: &Part,
+        (host, port): &Address,
+    ) -> ApiError {
+        loop {
+            session.server.env.sleep(RETRY_INTERVAL).await;
+            let Ok(hosts) = application.store_hosts(&self.plan.store, part.partition) else {
+                continue;
+            };
+            let mut all = hosts.active.iter().chain(&hosts.standbys);
+            if !all.any(|it| it.host == *host && it.port == *port) {
+                return unavailable(format!("{host}:{port} no longer has the partition"));
+            }
+        }
     }
 
     fn decode(&self, response: ChunkResponse) -> Result<Chunk> {

@@ -1,0 +1,151 @@
+//! Removes the built-in services of a fenced broker from their groups.
+//!
+//! Schema Registry, Kafka Connect and SQL run in the broker's process, so they have failed with it.
+//! Their work would otherwise stand still until their sessions expire. Each broker does this for the
+//! groups that it coordinates. A member that lives after all learns it from its next heartbeat, and
+//! joins again, as after an expired session.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use client::{Admin, Cluster, Error, check, node_of_member};
+use config::ServerConfig;
+use env::{Env, Task};
+use node::{BrokerView, Node};
+use wire::Str;
+use wire::messages::ListGroupsRequest;
+use wire::messages::list_groups_response::ListedGroup;
+
+use crate::services::http_access::own_client;
+
+const CLIENT_ID: &str = "member-eviction";
+/// The pauses after each look at the groups, in milliseconds. Those that the fenced broker has
+/// coordinated appear only once they are loaded.
+const PAUSES_MS: [u64; 7] = [100, 100, 200, 400, 800, 1600, 0];
+
+/// Runs until it is dropped.
+pub(crate) struct Eviction(Task<()>);
+
+impl Drop for Eviction {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Eviction {
+    /// `None` if the node is not a broker.
+    pub(crate) fn start(env: &Env, config: &ServerConfig, node: &Node) -> Option<Self> {
+        let (view, addresses) = (node.broker_view()?, node.addresses());
+        let broker = Broker { env: env.clone(), config: config.clone(), addresses, view };
+        Some(Self(env.spawn("member eviction", Box::pin(broker.run()))))
+    }
+}
+
+struct Broker {
+    env: Env,
+    config: ServerConfig,
+    addresses: Vec<(String, SocketAddr)>,
+    view: BrokerView,
+}
+
+impl Broker {
+    async fn run(mut self) {
+        let mut serving = self.others(false);
+        while self.view.changes.changed().await.is_ok() {
+            let before = std::mem::replace(&mut serving, self.others(false));
+            if before != serving && !before.is_disjoint(&self.others(true)) {
+                self.evict(&before).await;
+            }
+        }
+    }
+
+    /// The other brokers that are fenced, or are not. One that shuts down has left its groups.
+    fn others(&self, are_fenced: bool) -> BTreeSet<i32> {
+        let Some(image) = self.view.image() else { return BTreeSet::new() };
+        let brokers = image.cluster.brokers.values();
+        let brokers = brokers.filter(|it| it.fenced == are_fenced && !it.in_controlled_shutdown);
+        brokers.map(|it| it.id).filter(|id| *id != self.config.node.node_id).collect()
+    }
+
+    /// Evicts the members on those of these brokers that are fenced.
+    async fn evict(&self, brokers: &BTreeSet<i32>) {
+        let cluster = match own_client(&self.env, &self.config, &self.addresses, CLIENT_ID).await {
+            Ok(client) => Cluster::new(&self.env, client),
+            Err(error) => return tracing::warn!("cannot evict group members: {error}"),
+        };
+        let (mut done, mut failure) = (BTreeSet::new(), None);
+        for pause in PAUSES_MS {
+            let fenced = brokers & &self.others(true);
+            if fenced.is_empty() {
+                return;
+            }
+            failure = self.evict_from_groups(&cluster, &fenced, &mut done).await.err();
+            self.env.sleep(Duration::from_millis(pause)).await;
+        }
+        if let Some(error) = failure {
+            tracing::warn!("group members on a fenced broker stay until they expire: {error}");
+        }
+    }
+
+    /// Skips the groups in `done`, so that a member that has joined again stays.
+    async fn evict_from_groups(
+        &self,
+        cluster: &Cluster,
+        fenced: &BTreeSet<i32>,
+        done: &mut BTreeSet<Str>,
+    ) -> Result<(), Error> {
+        let connection = cluster.broker(self.config.node.node_id).await?;
+        let listed = connection.call(&ListGroupsRequest::default()).await?;
+        let mut result = check(listed.error_code, None);
+        for group in listed.groups.iter().filter(|group| may_be_of_a_service(group)) {
+            if !done.contains(&group.group_id) {
+                match evict_from(cluster, group, fenced).await {
+                    Ok(()) => _ = done.insert(group.group_id.clone()),
+                    Err(error) => result = Err(error),
+                }
+            }
+        }
+        result
+    }
+}
+
+/// Spares the coordinator the description of all groups. A tenant's groups have a prefix.
+fn may_be_of_a_service(group: &ListedGroup) -> bool {
+    let (id, protocol) = (&group.group_id, &*group.protocol_type);
+    *group.group_state != *"Empty"
+        && match &*group.group_type.to_ascii_lowercase() {
+            "classic" => matches!(protocol, "sr" | "connect") || id.contains("connect-"),
+            "streams" => id.contains("_confluent-ksql-"),
+            _ => false,
+        }
+}
+
+async fn evict_from(
+    cluster: &Cluster,
+    group: &ListedGroup,
+    fenced: &BTreeSet<i32>,
+) -> Result<(), Error> {
+    let (admin, id) = (Admin::new(cluster), &group.group_id);
+    let is_streams = group.group_type.eq_ignore_ascii_case("streams");
+    let members: Vec<(Str, Str)> = if is_streams {
+        let members = admin.describe_streams_group(id).await?.members.into_iter();
+        members.map(|member| (member.member_id, member.client_id)).collect()
+    } else {
+        // A static member is meant to keep its assignment for the whole session.
+        let members = admin.describe_classic_group(id).await?.members.into_iter();
+        let dynamic = members.filter(|member| member.group_instance_id.is_none());
+        dynamic.map(|member| (member.member_id, member.client_id)).collect()
+    };
+    for (member, client_id) in members {
+        let Some(node) = node_of_member(&client_id).filter(|node| fenced.contains(node)) else {
+            continue;
+        };
+        tracing::info!("evicting {member} from group {id}: broker {node} is fenced");
+        match is_streams {
+            true => client::remove_streams_member(cluster, id, member).await?,
+            false => client::remove_member(cluster, id, member, "its broker is fenced").await?,
+        }
+    }
+    Ok(())
+}
