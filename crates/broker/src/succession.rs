@@ -20,7 +20,8 @@ use crate::request::Request;
 const QUIET_MIN: Duration = Duration::from_secs(1);
 /// The longest time that a request waits for a successor.
 const SUCCESSION_MAX: Duration = Duration::from_secs(1);
-/// After this time without a successor a lost leader is told all the same.
+/// How long a leader counts as lost. After this time without a successor it is told all the same.
+/// It must exceed the period of librdkafka's topic scan, 1 s, which may send the first request.
 const LOSS_MAX: Duration = Duration::from_secs(2);
 
 /// The time when a connection last asked for metadata, or else when it was made.
@@ -40,7 +41,8 @@ impl LastAsked {
 }
 
 /// Waits until the topics have new leaders in place of lost ones, and renews the request's image.
-/// Returns the lost leaders that it waited for.
+/// Returns the lost leaders that have replicas of the topics, also those that were replaced before
+/// the request came: the client may still take them for the leaders.
 pub(crate) async fn await_successors(
     request: &mut Request,
     asked: &[MetadataRequestTopic],
@@ -57,12 +59,12 @@ pub(crate) async fn await_successors(
         lost = broker.probe(&request.image, leaders, since).await;
     }
     lost.extend(broker.replicas.leader_losses().since(since));
-    lost.retain(|id| replaceable_leaders(&request.image, asked).any(|leader| leader == *id));
     lost.sort_unstable();
     lost.dedup();
-    if !lost.is_empty() {
-        let have_successors =
-            |image: &Image| !replaceable_leaders(image, asked).any(|leader| lost.contains(&leader));
+    lost.retain(|id| partitions(&request.image, asked).any(|it| it.replicas.contains(id)));
+    let have_successors =
+        |image: &Image| !replaceable_leaders(image, asked).any(|leader| lost.contains(&leader));
+    if !lost.is_empty() && !have_successors(&request.image) {
         tokio::select! {
             biased;
             () = broker.view.until(have_successors) => {}
@@ -75,7 +77,13 @@ pub(crate) async fn await_successors(
 
 /// The leader of each partition that has another replica in sync.
 fn replaceable_leaders(image: &Image, asked: &[MetadataRequestTopic]) -> impl Iterator<Item = i32> {
-    let topics = asked.iter().filter_map(|asked| find(image, asked));
-    let is_replaceable = |(_, partition): &(i32, &Partition)| partition.isr.len() > 1;
-    topics.flat_map(Topic::partitions).filter(is_replaceable).map(|(_, partition)| partition.leader)
+    partitions(image, asked).filter(|it| it.isr.len() > 1).map(|it| it.leader)
+}
+
+fn partitions<'a>(
+    image: &'a Image,
+    asked: &[MetadataRequestTopic],
+) -> impl Iterator<Item = &'a Partition> {
+    let topics = asked.iter().filter_map(move |asked| find(image, asked));
+    topics.flat_map(Topic::partitions).map(|(_, partition)| partition)
 }

@@ -8,8 +8,8 @@ use client::{ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord};
 use env::{Env, Sim, SimNode, Task};
 use node::{Loggers, Node, NodeOptions};
 use wire::messages::{
-    CreateTopicsRequest, FetchRequest, FindCoordinatorRequest, MetadataRequest,
-    OffsetCommitRequest,
+    CreateTopicsRequest, ElectLeadersRequest, FetchRequest, FindCoordinatorRequest,
+    MetadataRequest, OffsetCommitRequest,
     create_topics_request::{CreatableTopic, CreatableTopicConfig},
     fetch_request::{FetchPartition, FetchTopic},
     fetch_response::PartitionData,
@@ -307,20 +307,25 @@ fn with_another_node(follows: bool, test: impl AsyncFnOnce(&dyn Fn(), &SimNode, 
     });
 }
 
+/// A request for the topic as librdkafka sends it: only its producers allow topic creation.
+fn metadata_request(is_producer: bool) -> MetadataRequest {
+    let topic = MetadataRequestTopic { name: Some(TOPIC), ..Default::default() };
+    MetadataRequest {
+        topics: Some(vec![topic]),
+        allow_auto_topic_creation: is_producer,
+        ..Default::default()
+    }
+}
+
 /// librdkafka asks at once when it loses a leader, and then not for a second.
 #[test]
 fn the_first_answer_after_a_leader_is_lost_names_the_next_one() {
     for is_producer in [true, false] {
         with_a_follower(async |host, leader, follower| {
-            let topic = MetadataRequestTopic { name: Some(TOPIC), ..Default::default() };
-            let request = MetadataRequest {
-                topics: Some(vec![topic]),
-                allow_auto_topic_creation: is_producer,
-                ..Default::default()
-            };
+            let request = metadata_request(is_producer);
             host.kill();
-            follower.env().sleep(Duration::from_millis(5)).await;
-            for shows_the_lost_one in [is_producer, false] {
+            for (pause_ms, shows_the_lost_one) in [(5, is_producer), (2_100, false)] {
+                follower.env().sleep(Duration::from_millis(pause_ms)).await;
                 let answer = follower.call(&request).await.expect("an answer");
                 let known = &answer.topics[0].partitions[0];
                 assert!(known.leader_id > 0 && known.leader_id != leader, "{known:?}");
@@ -330,6 +335,51 @@ fn the_first_answer_after_a_leader_is_lost_names_the_next_one() {
             }
         });
     }
+}
+
+/// Without a second connection librdkafka first asks after 100 ms, or at its next topic scan.
+#[test]
+fn a_producer_that_first_asks_after_the_failover_is_still_shown_the_lost_leader() {
+    with_a_follower(async |host, leader, follower| {
+        host.kill();
+        follower.env().sleep(Duration::from_millis(1_100)).await;
+        let no_topics = MetadataRequest { topics: Some(Vec::new()), ..metadata_request(true) };
+        let cases =
+            [(metadata_request(true), true), (metadata_request(false), false), (no_topics, false)];
+        for (request, shows_the_lost_one) in cases {
+            let answer = follower.call(&request).await.expect("an answer");
+            let mut partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
+            assert!(partitions.all(|known| known.leader_id > 0 && known.leader_id != leader));
+            let is_shown = answer.brokers.iter().any(|broker| broker.node_id == leader);
+            assert_eq!(is_shown, shows_the_lost_one, "{request:?}");
+        }
+    });
+}
+
+#[test]
+fn metadata_does_not_wait_for_a_successor_of_a_leader_that_has_returned() {
+    with_another_node(true, async |cut, host, leader, other| {
+        let env = other.env();
+        let follower = other.broker(leader % 3 + 1).await.expect("a connection");
+        host.kill();
+        in_sync(other, 2).await;
+        let _again = begin(host, leader as usize).await.expect("it comes back");
+        in_sync(other, 3).await;
+        // The follower's fetcher gets no answer that would show that the leader is back.
+        cut();
+        let election = ElectLeadersRequest { topic_partitions: None, ..Default::default() };
+        follower.call(&election).await.expect("an answer");
+        for _ in 0..100 {
+            let asked = env.now();
+            let answer = follower.call(&metadata_request(true)).await.expect("an answer");
+            assert!(env.now() - asked < Duration::from_millis(100));
+            if answer.topics[0].partitions[0].leader_id == leader {
+                return;
+            }
+            env.sleep(Duration::from_millis(10)).await;
+        }
+        panic!("broker {leader} does not lead again");
+    });
 }
 
 /// A node without a replica never notices the loss by fetching, so it has to ask the leader.

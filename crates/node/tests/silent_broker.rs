@@ -9,7 +9,10 @@ use client::{
     NewTopic, Partitions, Producer, ProducerConfig, ShareEvent, ShareStream, commit_offsets,
 };
 use env::{Env, Instant, Sim, SimNode};
-use wire::messages::{CreateTopicsRequest, MetadataRequest, create_topics_request::CreatableTopic};
+use wire::messages::{
+    CreateTopicsRequest, MetadataRequest, create_topics_request::CreatableTopic,
+    metadata_request::MetadataRequestTopic,
+};
 use wire::{Bytes, Str};
 
 use crate::coordinators::{client_of, consumer_config, record, start_node, values};
@@ -240,6 +243,23 @@ fn metadata_does_not_wait_for_a_silent_server() {
             let began = world.env.now();
             cluster.metadata(None).await.unwrap();
             assert!(world.env.now() - began < SECOND);
+        }
+    });
+}
+
+/// A broker that has crashed is listed for a moment. A client that dials a silent one would hang.
+#[test]
+fn a_silent_broker_is_not_listed_again_when_its_followers_fetches_time_out() {
+    with_victim(1, async |world| {
+        world.failover().await;
+        world.env.sleep(15 * SECOND).await;
+        let witness = world.observer.broker(2).await.expect("a connection");
+        let topic = MetadataRequestTopic { name: Some(TOPIC), ..MetadataRequestTopic::default() };
+        let request = MetadataRequest { topics: Some(vec![topic]), ..MetadataRequest::default() };
+        for _ in 0..30 {
+            let brokers = witness.call(&request).await.expect("a response").brokers;
+            assert!(brokers.iter().all(|it| it.node_id != world.victim), "{brokers:?}");
+            world.env.sleep(SECOND).await;
         }
     });
 }

@@ -33,8 +33,10 @@ pub(crate) async fn handle(mut request: Request, message: MetadataRequest) -> Me
     }
     let lost = await_successors(&mut request, message.topics.as_deref().unwrap_or_default()).await;
     // If a leader is replaced and gone in one response, librdkafka often leaves its partitions
-    // without a broker for a second. Its consumers, which create no topics, must hear that it is
-    // gone all the same: they would go on dialing it, and be up to 10 s late when it returns.
+    // without a broker until its next topic scan, for up to a second: the thread that ends with the
+    // old leader undoes the move to the new one. Its consumers, which create no topics, must hear
+    // that it is gone all the same: they would go on dialing it, and be up to 10 s late when it
+    // returns.
     let still_shown = if message.allow_auto_topic_creation { &lost[..] } else { &[] };
     let mut response = MetadataResponse {
         cluster_id: Some(request.broker.cluster_id.clone()),

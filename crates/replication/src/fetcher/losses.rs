@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use env::Instant;
+use metadata::{Image, Update};
 
 /// The brokers whose answers to fetches fail, with the time of the first failure.
 #[derive(Debug, Default)]
@@ -16,6 +17,18 @@ impl LeaderLosses {
 
     pub(super) fn found(&self, leader: i32) {
         self.lock().remove(&leader);
+    }
+
+    /// Forgets the brokers that an update unfences. Such a broker may lead again before a fetcher
+    /// here has had an answer from it.
+    pub(crate) fn forget_returned(&self, update: &Update) {
+        let unfenced_epoch = |image: &Image, id: i32| {
+            image.cluster.broker(id).filter(|broker| !broker.fenced).map(|broker| broker.epoch)
+        };
+        self.lock().retain(|id, _| {
+            let after = unfenced_epoch(&update.after, *id);
+            after.is_none() || after == unfenced_epoch(&update.before, *id)
+        });
     }
 
     /// The leaders that were lost at this time or later, and have not answered since.

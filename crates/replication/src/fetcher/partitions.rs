@@ -126,6 +126,11 @@ impl Partitions {
         followed.failures
     }
 
+    /// Whether no partition is followed, in any stage.
+    pub(super) fn is_empty(&self) -> bool {
+        self.followed.is_empty()
+    }
+
     /// Whether there is anything to fetch.
     pub(super) fn is_any_fetched(&self) -> bool {
         self.fetched > 0

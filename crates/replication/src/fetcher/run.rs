@@ -317,7 +317,9 @@ impl Fetcher {
         };
         self.session.reset();
         self.failures = self.failures.saturating_add(1);
-        if self.failures == 1 {
+        // A request to a silent host times out long after its partitions have moved. No client
+        // waits for a successor then, and none must be sent to that host.
+        if self.failures == 1 && !self.partitions.is_empty() {
             self.losses.lost(leader, self.env.now());
         }
         if self.failures == 2 {

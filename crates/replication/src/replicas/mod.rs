@@ -285,6 +285,7 @@ impl Replicas {
     /// settings in force. May wait for the disk.
     pub fn apply(&self, update: &Update) {
         let _one_at_a_time = self.change();
+        self.losses.forget_returned(update);
         let local = update.local_replicas(self.node_id);
         let left: HashSet<PathBuf> =
             local.deleted.iter().filter_map(|gone| self.delete(gone)).collect();
