@@ -110,3 +110,29 @@ fn a_registration_outlasts_the_death_of_any_registry() {
         });
     }
 }
+
+/// Compaction would keep the later of two records with one key.
+#[test]
+fn a_leader_that_was_paused_and_replaced_overwrites_no_version() {
+    for paused in 0..3 {
+        on_three_hosts(3, async |env, hosts, registries| {
+            for (id, registry) in (1..).zip(&registries) {
+                assert_eq!(register(registry, &format!("s{id}")).await, id);
+            }
+            hosts[paused].pause();
+            let path = "POST /subjects/s/versions";
+            let late = ask(&registries[paused], path, r#"{"schema":"\"long\""}"#);
+            let meanwhile = async {
+                env.sleep(Duration::from_secs(15)).await;
+                let response = ask(&registries[(paused + 1) % 3], path, r#"{"schema":"\"int\""}"#);
+                assert_eq!(response.await, r#"200 {"id":4}"#);
+                hosts[paused].resume();
+            };
+            tokio::join!(biased; late, meanwhile);
+            let stored = crate::schemas::topic(&support::client(env)).await;
+            let first_versions =
+                stored.lines().filter(|it| it.contains(r#""s","version":1,"magic"#));
+            assert_eq!(first_versions.count(), 1, "{stored}");
+        });
+    }
+}

@@ -15,7 +15,7 @@ use crate::support;
 use crate::transcript;
 
 /// Everything in the topic, a record a line.
-async fn topic(cluster: &Cluster) -> String {
+pub(crate) async fn topic(cluster: &Cluster) -> String {
     let config =
         ConsumerConfig { offset_reset: OffsetReset::Earliest, ..ConsumerConfig::default() };
     let mut consumer = Consumer::new(cluster, config);

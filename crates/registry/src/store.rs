@@ -1,8 +1,8 @@
 //! The topic with the schemas: one task reads it into the state, one writer at a time adds to it.
 
+mod recent;
 mod topic;
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use client::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
     ProducerRecord, StateTopic,
 };
-use env::Env;
+use env::{Env, Instant};
 use tokio::sync::{Mutex, watch};
 use wire::Str;
 
@@ -20,6 +20,7 @@ use crate::settings::Settings;
 use crate::state::State;
 use crate::stored::{Key, Record, Value};
 
+use recent::{Encoded, Recent};
 pub(crate) use topic::prepare;
 
 /// The topic and what it says.
@@ -38,9 +39,9 @@ pub(crate) struct Store {
 
 #[derive(Default)]
 struct Writer {
-    /// The offset of the last record, if that is known: after a write that may have failed it is
-    /// not.
-    last: Option<i64>,
+    /// The offset of the last record, and when the state had it. `None` after a write that may have
+    /// failed.
+    last: Option<(i64, Instant)>,
     /// When this registry became the one that writes. In between, others did.
     term: u64,
 }
@@ -49,8 +50,7 @@ struct Shared {
     state: RwLock<State>,
     /// Whether the registry's own settings stand under keys with `null`, as before 2021.
     has_null_keys: std::sync::atomic::AtomicBool,
-    /// The records applied so far, without the no-ops that every registry writes when it starts.
-    changes: AtomicUsize,
+    recent: Recent,
 }
 
 impl Shared {
@@ -67,6 +67,10 @@ const FETCH_BYTES: i32 = 16 << 20;
 const PAUSE: Duration = Duration::from_secs(5);
 /// How long the first reading of the topic may take (`kafkastore.init.timeout.ms`).
 const FIRST_READING_MAX: Duration = Duration::from_secs(60);
+/// Records are sent only this long after the state had the end of the topic. No other registry takes
+/// over as fast, so a leader that was paused and replaced does not overwrite its successor's records.
+const LEASE: Duration = Duration::from_millis(500);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 impl Store {
     /// Creates the topic if it is not there, and reads all of it.
@@ -86,6 +90,8 @@ impl Store {
                 request_size_max: REQUEST_BYTES_MAX,
                 block_max: settings.write_timeout,
                 delivery_timeout: settings.write_timeout,
+                // A retry needs a new lease.
+                retries_max: 0,
                 ..ProducerConfig::default()
             },
         );
@@ -93,7 +99,7 @@ impl Store {
         let state = Arc::new(Shared {
             state: RwLock::default(),
             has_null_keys: Default::default(),
-            changes: AtomicUsize::new(0),
+            recent: Recent::default(),
         });
         let reader = Reader { topic: topic.clone(), state: Arc::clone(&state), applied: sender };
         let follower = reader.follow(&stored);
@@ -137,19 +143,36 @@ impl Store {
             *writer = Writer { last: None, term };
         }
         self.catch_up(&mut writer.last, self.timeout).await?;
-        let decided_at = self.state.changes.load(Ordering::Acquire);
+        let since_decision = self.state.recent.record();
         let (records, answer) = self.look(decide).await?;
-        if !records.is_empty() {
+        let records: Vec<Encoded> = records.into_iter().map(|it| self.encode(it)).collect();
+        let (deadline, mut failure) = (self.env.now() + self.timeout, None);
+        while !records.is_empty() {
+            writer.last = writer.last.filter(|(_, at)| self.env.now() < *at + LEASE);
+            self.catch_up(&mut writer.last, self.timeout).await?;
+            // Another registry may have taken over that this one has not heard of.
+            let missing = since_decision.missing(&records).ok_or(Error::Overtaken)?;
+            if missing.is_empty() {
+                break;
+            }
+            if let Some(failure) = failure.take().filter(|_| self.env.now() >= deadline) {
+                return Err(failure);
+            }
             // If this is dropped half way, nobody knows what was written.
             writer.last = None;
-            let count = records.len();
-            let written = self.write(records).await?;
-            self.reach(written, self.timeout).await?;
-            writer.last = Some(written);
-            // Another registry may have taken over that this one has not heard of. Then an id may
-            // be used twice, of which the first use counts.
-            if self.state.changes.load(Ordering::Acquire) > decided_at + count {
-                return Err(Error::Overtaken);
+            match self.write(missing).await {
+                Ok(Some(offset)) => {
+                    self.reach(offset, self.timeout).await?;
+                    writer.last = Some((offset, self.env.now()));
+                    since_decision.missing(&records).ok_or(Error::Overtaken)?;
+                    break;
+                }
+                Ok(None) => failure = Some(Error::Overtaken),
+                Err(error) if error.may_pass() => {
+                    failure = Some(self.write_error(error));
+                    self.env.sleep(RETRY_BACKOFF).await;
+                }
+                Err(error) => return Err(self.write_error(error)),
             }
         }
         Ok(answer)
@@ -165,57 +188,73 @@ impl Store {
         let term = may_write().ok_or(Error::UnknownLeader)?;
         *writer = Writer { last: None, term };
         self.catch_up(&mut writer.last, self.timeout).await?;
-        writer.last.ok_or(Error::Overtaken)
+        writer.last.map(|(offset, _)| offset).ok_or(Error::Overtaken)
     }
 
     /// Waits until the state has every record. Where the topic ends is learnt by writing to it:
     /// that works whatever happens to its brokers.
-    async fn catch_up(&self, last: &mut Option<i64>, limit: Duration) -> Result<(), Error> {
-        let end = match *last {
-            Some(end) => end,
-            None => self.write(vec![Record::tombstone(Key::Noop)]).await?,
-        };
-        self.reach(end, limit).await?;
-        *last = Some(end);
+    async fn catch_up(
+        &self,
+        last: &mut Option<(i64, Instant)>,
+        limit: Duration,
+    ) -> Result<(), Error> {
+        let deadline = self.env.now() + self.timeout;
+        while last.is_none() {
+            match self.write(&[self.encode(Record::tombstone(Key::Noop))]).await {
+                Ok(Some(end)) => {
+                    self.reach(end, limit).await?;
+                    *last = Some((end, self.env.now()));
+                }
+                Ok(None) => {}
+                Err(error) if error.may_pass() && self.env.now() < deadline => {
+                    self.env.sleep(RETRY_BACKOFF).await;
+                }
+                Err(error) => return Err(self.write_error(error)),
+            }
+        }
         Ok(())
     }
 
-    /// Writes records in order. Returns the offset of the last one.
-    async fn write(&self, records: Vec<Record>) -> Result<i64, Error> {
+    fn encode(&self, Record { key, value }: Record) -> Encoded {
         let with_null = self.state.has_null_keys.load(std::sync::atomic::Ordering::Relaxed);
-        let failed = |source: Arc<client::Error>| match *source {
-            client::Error::RecordTooLarge { .. } => too_large(&source),
-            client::Error::Refused { code: wire::ErrorCode::MessageTooLarge, .. } => {
-                too_large(&source)
-            }
-            client::Error::Expired { .. } | client::Error::TimedOut { .. } => {
-                Error::TimedOut(format!("Write to the Kafka store timed out: {source}"))
-            }
-            _ => Error::Store { what: "Error while writing to the Kafka store", source },
-        };
+        (key.write(with_null).into(), value.map(|value| Bytes::from(value.write(&key))))
+    }
+
+    /// Makes one attempt to write records in order. Returns the offset of the last one, if the broker
+    /// has told it.
+    async fn write(&self, records: &[Encoded]) -> Result<Option<i64>, Arc<client::Error>> {
         let mut deliveries = Vec::with_capacity(records.len());
-        for Record { key, value } in records {
-            let value = value.map(|value| Bytes::from(value.write(&key)));
+        for (key, value) in records {
             let record = ProducerRecord {
                 topic: self.topic.clone(),
                 partition: Some(0),
-                key: Some(key.write(with_null).into()),
-                value,
+                key: Some(key.clone()),
+                value: value.clone(),
                 ..ProducerRecord::default()
             };
-            let sent = self.producer.send(record).await;
-            deliveries.push(sent.map_err(|source| failed(Arc::new(source)))?);
+            deliveries.push(self.producer.send(record).await?);
         }
-        let mut last = -1;
+        let mut last = None;
         for delivery in deliveries {
-            let delivered = delivery.settled().await.map_err(failed)?;
-            // Without an offset it was a duplicate of a try before: then it must be looked for.
-            last = match delivered.offset {
-                Some(offset) => offset,
-                None => Box::pin(self.write(vec![Record::tombstone(Key::Noop)])).await?,
-            };
+            last = delivery.settled().await?.offset;
         }
         Ok(last)
+    }
+
+    fn write_error(&self, source: Arc<client::Error>) -> Error {
+        match *source {
+            client::Error::RecordTooLarge { .. }
+            | client::Error::Refused { code: wire::ErrorCode::MessageTooLarge, .. } => {
+                too_large(&source)
+            }
+            _ if source.may_pass() || matches!(*source, client::Error::Expired { .. }) => {
+                Error::TimedOut(format!(
+                    "Write to the Kafka store timed out after {} ms: {source}",
+                    self.timeout.as_millis()
+                ))
+            }
+            _ => Error::Store { what: "Error while writing to the Kafka store", source },
+        }
     }
 
     async fn reach(&self, offset: i64, limit: Duration) -> Result<(), Error> {
@@ -273,10 +312,10 @@ impl Reader {
                 *state = State::default();
             }
             next = record.offset + 1;
-            let Some(key) = &record.key else { continue };
-            if let Some((key, value)) = self.read(key, record.value.as_deref(), record.offset) {
+            let Some(bytes) = &record.key else { continue };
+            if let Some((key, value)) = self.read(bytes, record.value.as_deref(), record.offset) {
                 if !matches!(key, Key::Noop) {
-                    self.state.changes.fetch_add(1, Ordering::Release);
+                    self.state.recent.add(bytes, record.value.as_ref());
                 }
                 state.apply(key, value, record.timestamp);
             }
