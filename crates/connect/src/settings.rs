@@ -119,7 +119,7 @@ pub enum Mode {
     /// In this process; offsets of sources in a file.
     Standalone { offsets_file: Option<String> },
     /// In topics that all workers of a group share.
-    Distributed(Group),
+    Distributed(Box<Group>),
 }
 
 /// The group of a worker, and its topics.
@@ -183,7 +183,7 @@ impl WorkerSettings {
         let all = Settings::from(values);
         let mode = match all.text(&GROUP)? {
             None => Mode::Standalone { offsets_file: all.text(&OFFSETS_FILE)?.map(str::to_owned) },
-            Some(id) => Mode::Distributed(Group {
+            Some(id) => Mode::Distributed(Box::new(Group {
                 id: id.to_owned(),
                 configs: topic(&all, "config.storage.", &CONFIG_TOPIC, None, &CONFIG_FACTOR)?,
                 offsets: topic(
@@ -200,7 +200,7 @@ impl WorkerSettings {
                     Some(&STATUS_PARTITIONS),
                     &STATUS_FACTOR,
                 )?,
-            }),
+            })),
         };
         let ms = |setting| -> Result<Duration, SettingError> {
             Ok(Duration::from_millis(all.integer(setting)?.unsigned_abs()))

@@ -97,7 +97,9 @@ impl Assignor {
     ) -> i32 {
         let is_somebody_gone =
             self.previous_members.iter().any(|member| !members.contains_key(member));
-        let waits = self.give_away_at.is_some() || is_somebody_gone;
+        // A worker comes back under a new member ID.
+        let has_returned = members.keys().any(|member| !self.previous_members.contains(member));
+        let waits = (self.give_away_at.is_some() || is_somebody_gone) && !has_returned;
         if lost.is_empty() || !waits || delay_max <= 0 {
             self.give_away_at = None;
             return 0;
@@ -214,6 +216,17 @@ mod tests {
         assert_eq!((shown.as_str(), delay), ("a: x x-0 y", 500));
         let (shown, delay) = round(&mut assignor, "x x-0 x-1 y", &mut all, 1_100);
         assert_eq!((shown.as_str(), delay), ("a: x x-0 x-1 y", 0));
+    }
+
+    #[test]
+    fn a_worker_that_returns_ends_the_wait() {
+        let (mut assignor, mut all) = (Assignor::default(), members(&["a", "b"]));
+        let jobs = "x x-0 x-1";
+        round(&mut assignor, jobs, &mut all, 0);
+        all.remove("b");
+        assert_eq!(round(&mut assignor, jobs, &mut all, 100).1, 1_000);
+        all.insert("c".to_owned(), Units::new());
+        assert_eq!(round(&mut assignor, jobs, &mut all, 200), ("a: x x-0, c: x-1".to_owned(), 0));
     }
 
     #[test]

@@ -43,6 +43,8 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("offset.flush.interval.ms", "10000"),
     // A heartbeat is how a worker learns that its leader was evicted.
     ("heartbeat.interval.ms", "1000"),
+    // The tasks of a failed node move with its partitions.
+    ("scheduled.rebalance.max.delay.ms", "0"),
 ];
 
 pub(crate) const SERVICE: Service = Service {
