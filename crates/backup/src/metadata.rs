@@ -267,14 +267,39 @@ pub(crate) async fn restore(cluster: &Cluster, contents: &Contents) -> Result<Ve
             .await?;
     }
     for (pattern, rules) in by_pattern(&contents.acls) {
-        match admin.create_acls(&pattern, &rules).await {
+        match restore_acls(&admin, &pattern, rules).await {
             Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
                 warnings
                     .push("the ACLs were not restored: this cluster has no authorizer".to_owned());
                 break;
             }
+            result => warnings.extend(result?),
+        }
+    }
+    Ok(warnings)
+}
+
+/// Returns a warning for each ACL with an invalid host. Earlier releases accepted those, and they
+/// match no client.
+async fn restore_acls(
+    admin: &Admin,
+    pattern: &ResourcePattern,
+    rules: Vec<AclRule>,
+) -> Result<Vec<String>, client::Error> {
+    let (checked, plain): (Vec<_>, Vec<_>) =
+        rules.into_iter().partition(|rule| rule.host.is_empty() || rule.host.contains('/'));
+    let mut warnings = Vec::new();
+    for rule in checked {
+        match admin.create_acls(pattern, std::slice::from_ref(&rule)).await {
+            Err(error @ client::Error::Refused { code: ErrorCode::InvalidRequest, .. }) => {
+                let (principal, name) = (&rule.principal, &pattern.name);
+                warnings.push(format!("an ACL of {principal} on {name} was not restored: {error}"));
+            }
             result => result?,
         }
+    }
+    if !plain.is_empty() {
+        admin.create_acls(pattern, &plain).await?;
     }
     Ok(warnings)
 }

@@ -61,7 +61,7 @@ impl MetadataVersion {
     const V3_7_IV2: Self = Self(17);
     const V4_0_IV1: Self = Self(23);
     const V4_3_IV0: Self = Self(30);
-    const V4_4_IV1: Self = Self(32);
+    pub(crate) const V4_4_IV1: Self = Self(32);
     const V4_4_IV2: Self = Self(33);
 
     pub fn from_level(level: i16) -> Option<Self> {

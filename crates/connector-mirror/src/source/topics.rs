@@ -242,8 +242,14 @@ impl Topics {
             rules.entry(remote).or_default().push(AclRule { operation, ..rule });
         }
         for (pattern, rules) in rules {
-            let created = self.target.create_acls(&pattern, &rules).await;
-            created.map_err(|it| failure(format!("create ACLs of topic {}", pattern.name), &it))?;
+            // If a DENY is rejected, the others must not grant more than they do on the source.
+            let (grants, denials): (Vec<_>, Vec<_>) =
+                rules.into_iter().partition(|rule| rule.permission == ALLOW);
+            for rules in [denials, grants].into_iter().filter(|rules| !rules.is_empty()) {
+                let created = self.target.create_acls(&pattern, &rules).await;
+                created
+                    .map_err(|it| failure(format!("create ACLs of topic {}", pattern.name), &it))?;
+            }
         }
         Ok(())
     }

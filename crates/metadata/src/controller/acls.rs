@@ -11,6 +11,7 @@ use wire::stored::metadata::{
 use super::error::{Error, Reason, Result};
 use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Decision, RECORDS_PER_REQUEST_MAX, Random, check_record_count};
+use crate::MetadataVersion;
 use crate::image::{Acl, AclFilter, Cidr, Tenant};
 
 /// The codes that an ACL can have; those before stand for "unknown" and "any".
@@ -63,12 +64,24 @@ impl Controller {
         if !host.contains('/') {
             return Ok(());
         }
-        if !self.metadata_version().is_cidr_acl_supported() {
+        if !self.metadata_version().is_cidr_acl_supported() && !self.all_nodes_match_ranges() {
             let text = "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.";
             return Err(Error::new(Reason::UnsupportedVersion, text));
         }
         let range = host.parse::<Cidr>();
         range.map(drop).map_err(|why| invalid(format!("Invalid CIDR notation '{host}': {why}")))
+    }
+
+    /// Tells whether every registered node applies CIDR ranges, whatever the finalized level. A
+    /// restore or a mirror link must be able to bring them into a new cluster.
+    fn all_nodes_match_ranges(&self) -> bool {
+        let cluster = &self.image.cluster;
+        let brokers = cluster.brokers.values().map(|broker| &broker.features);
+        let controllers = cluster.controllers.values().map(|controller| &controller.features);
+        brokers.chain(controllers).all(|features| {
+            let range = features.get(MetadataVersion::FEATURE_NAME);
+            range.is_some_and(|range| range.max >= MetadataVersion::V4_4_IV1.level())
+        })
     }
 
     fn new_id(&self, random: &mut dyn Random) -> Uuid {

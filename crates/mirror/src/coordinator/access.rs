@@ -24,6 +24,13 @@ enum Item {
     Quota(Vec<(String, Option<String>)>, String),
 }
 
+impl Item {
+    fn denies(&self) -> bool {
+        const DENY: i8 = 2;
+        matches!(self, Self::Acl(_, (.., DENY)))
+    }
+}
+
 /// With the values of quotas.
 type Items = BTreeMap<Item, f64>;
 
@@ -83,14 +90,28 @@ async fn reconcile(
         .write(new.map(|item| Key::Copied(&text(item)).put(&context.name, &true)).collect())
         .await?;
     let local = Admin::new(&context.local);
-    for (item, value) in theirs {
-        if ours.get(item).is_none_or(|own| own != value && copied.contains(item)) {
-            match set(&local, item, Some(*value)).await {
-                Err(error) if !error.may_pass() => {
-                    notes.not_copied.push(format!("{}: {error}", text(item)))
-                }
-                result => result.during("copy an ACL or quota")?,
+    // Without a DENY, the other ACLs would grant more than they do on the source.
+    let (denials, others): (Vec<_>, Vec<_>) = theirs.iter().partition(|(item, _)| item.denies());
+    let mut lacks_denial = false;
+    for (item, value) in denials.into_iter().chain(others) {
+        if ours.get(item).is_some_and(|own| own == value || !copied.contains(item)) {
+            continue;
+        }
+        if lacks_denial && !item.denies() {
+            notes.not_copied.push(format!("{}: a DENY ACL could not be copied", text(item)));
+            continue;
+        }
+        match set(&local, item, Some(*value)).await {
+            Err(error) if !error.may_pass() => {
+                // A range that this cluster does not support yet; an invalid ACL denies nothing.
+                lacks_denial |= item.denies()
+                    && matches!(
+                        error,
+                        client::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }
+                    );
+                notes.not_copied.push(format!("{}: {error}", text(item)));
             }
+            result => result.during("copy an ACL or quota")?,
         }
     }
     for item in copied.iter().filter(|item| !theirs.contains_key(item)) {
