@@ -29,11 +29,14 @@ pub(crate) fn check_group(
     let mut targets =
         sets.filter(|set| set.name == queue::DEAD_LETTER_TOPIC).filter_map(|set| set.value);
     let checked = targets.try_for_each(|name| {
-        if image.tenants.local_name(name.trim()).starts_with("__") {
-            let setting = queue::DEAD_LETTER_TOPIC;
-            return Err(format!("{setting}: DLQ topic name must not start with '__'"));
-        }
-        check_dead_letter_topic(image, config, name)
+        check_dead_letter_topic(image, config, name).map_err(|text| {
+            match image.tenants.local_name(name.trim()).starts_with("__") {
+                true => {
+                    format!("{}: DLQ topic name must not start with '__'", queue::DEAD_LETTER_TOPIC)
+                }
+                false => text,
+            }
+        })
     });
     checked.map_err(|text| (ErrorCode::InvalidConfig, text))
 }

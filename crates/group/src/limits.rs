@@ -20,6 +20,9 @@ pub const STREAMS_TASKS_MAX: i64 = 1_000_000;
 /// The most task offsets, or task end offsets, in a heartbeat. Kafka has no bound.
 pub(crate) const TASK_OFFSETS_MAX: usize = 100_000;
 
+/// The most of both that a group keeps for all its members.
+pub(crate) const GROUP_TASK_OFFSETS_MAX: usize = 4 * TASK_OFFSETS_MAX;
+
 /// The most memory for the topology description of a streams group, in bytes.
 pub(crate) const DESCRIPTION_BYTES_MAX: usize = 1 << 20;
 

@@ -1,5 +1,7 @@
 //! StreamsGroupDescribe (kafka-semantics 171, 175).
 
+use std::collections::BTreeSet;
+
 use group::{
     DescribeStreamsGroups, DescribedStreamsGroup, DescribedStreamsMember, DescribedSubtopology,
     NodeKind, OffsetSums, TaskSets, Tasks, TopologyNode, TopologyTopic,
@@ -46,6 +48,9 @@ pub(crate) async fn handle(
     let denied = denied.map(|group_id| failed(group_id, ErrorCode::GroupAuthorizationFailed));
     response.groups.extend(denied);
     let groups = &request.broker.groups;
+    // A description can be large, so a repeated ID is answered once.
+    let mut seen = BTreeSet::new();
+    message.group_ids.retain(|group_id| seen.insert(group_id.clone()));
     let (nameless, named): (Vec<Str>, Vec<Str>) =
         message.group_ids.into_iter().partition(|group_id| group_id.is_empty());
     let invalid = |group_id| failed(group_id, ErrorCode::InvalidGroupId);

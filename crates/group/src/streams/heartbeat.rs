@@ -19,6 +19,7 @@ use super::task_offsets::TaskOffsets;
 use super::tasks::TaskSets;
 use super::topology::Topology;
 use crate::consumer::TopicHashes;
+use crate::limits::GROUP_TASK_OFFSETS_MAX;
 
 /// After this time, topics are checked even without a reported change.
 const METADATA_REFRESH_INTERVAL_MS: i64 = i32::MAX as i64;
@@ -65,7 +66,7 @@ impl StreamsGroup {
         if configured.is_ready() {
             check_tasks(&configured, &request)?;
         }
-        self.update_task_offsets(&request, &topology)?;
+        self.update_task_offsets(&request, &configured)?;
         let head = GroupHead {
             epoch: self.head.epoch,
             metadata_hash,
@@ -112,7 +113,7 @@ impl StreamsGroup {
     fn update_task_offsets(
         &mut self,
         request: &StreamsHeartbeat,
-        topology: &Topology,
+        topology: &ConfiguredTopology,
     ) -> Result<(), StreamsRefused> {
         if request.member_epoch == 0 {
             // A join whose records were not written has left its report behind.
@@ -122,7 +123,12 @@ impl StreamsGroup {
             let nothing = TaskOffsets::default();
             let before = self.task_offsets.get(&request.member_id).map_or(&nothing, |it| &**it);
             let after = before.updated(request, topology)?;
-            self.task_offsets.insert(request.member_id.detach(), Arc::new(after));
+            self.task_offsets.remove(&request.member_id);
+            let of_others: usize = self.task_offsets.values().map(|it| it.entry_count()).sum();
+            // A report is only a hint for the assignor.
+            if of_others + after.entry_count() <= GROUP_TASK_OFFSETS_MAX {
+                self.task_offsets.insert(request.member_id.detach(), Arc::new(after));
+            }
         }
         Ok(())
     }

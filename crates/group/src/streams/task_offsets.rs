@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use wire::Str;
 
+use super::configure::ConfiguredTopology;
 use super::request::{OffsetList, StreamsHeartbeat, StreamsRefused};
-use super::topology::Topology;
 use crate::limits::TASK_OFFSETS_MAX;
 
 /// The sum of a task's changelog offsets, by subtopology and partition.
@@ -22,11 +22,15 @@ pub struct TaskOffsets {
 }
 
 impl TaskOffsets {
+    pub(super) fn entry_count(&self) -> usize {
+        self.offsets.len() + self.end_offsets.len()
+    }
+
     /// Replaces the lists that the heartbeat has.
     pub(super) fn updated(
         &self,
         request: &StreamsHeartbeat,
-        topology: &Topology,
+        topology: &ConfiguredTopology,
     ) -> Result<Self, StreamsRefused> {
         let read = |list: &Option<OffsetList>, before: &OffsetSums| match list {
             Some(list) => sums(list, topology),
@@ -39,17 +43,19 @@ impl TaskOffsets {
     }
 }
 
-/// Leaves out unknown subtopologies: a state directory can have leftovers of an older topology.
-fn sums(list: &OffsetList, topology: &Topology) -> Result<OffsetSums, StreamsRefused> {
+/// Leaves out unknown tasks: a state directory can have leftovers of an older topology.
+fn sums(list: &OffsetList, topology: &ConfiguredTopology) -> Result<OffsetSums, StreamsRefused> {
     if list.len() > TASK_OFFSETS_MAX {
         let text = format!("Task offsets contain more than {TASK_OFFSETS_MAX} entries.");
         return Err(StreamsRefused::InvalidRequest(text));
     }
-    let ids: BTreeMap<&str, &Str> =
-        topology.subtopologies.iter().map(|part| (part.id.as_str(), &part.id)).collect();
     let mut sums = OffsetSums::new();
     for (id, partition, offset) in list {
-        let Some(&id) = ids.get(id.as_str()) else { continue };
+        let part = topology.subtopologies.get_key_value(id);
+        let Some((id, _)) = part.filter(|(_, part)| (0..part.task_count).contains(partition))
+        else {
+            continue;
+        };
         if sums.insert((id.clone(), *partition), *offset).is_some() {
             return Err(StreamsRefused::InvalidRequest(format!(
                 "Task offsets contain a duplicate entry for subtopology {id} and partition \

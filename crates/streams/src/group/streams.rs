@@ -29,6 +29,7 @@ pub(crate) struct StreamsGroupMember {
     missing: Option<(Instant, StreamsError)>,
     /// True if the thread tells the instance where the tasks of all instances are.
     publishes_hosts: bool,
+    has_warned_of_tags: bool,
 }
 
 /// Returns the topics of a sub-topology, sorted as Kafka Streams sorts them.
@@ -99,6 +100,7 @@ impl StreamsGroupMember {
             has_failed: false,
             rejected_since: None,
             is_assigned: false,
+            has_warned_of_tags: false,
             missing: None,
             publishes_hosts: thread == 0,
         }
@@ -158,7 +160,9 @@ impl StreamsGroupMember {
                     return Err(StreamsError::ShutdownRequested(detail));
                 }
                 StreamsStatus::AssignmentDelayed => is_delayed = true,
+                StreamsStatus::MissingClientTags if self.has_warned_of_tags => {}
                 StreamsStatus::MissingClientTags => {
+                    self.has_warned_of_tags = true;
                     tracing::warn!(
                         "group {} has rack-aware assignment tags, but this library sends no client \
                          tags; standby tasks are placed without them",
