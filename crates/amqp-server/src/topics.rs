@@ -107,7 +107,18 @@ pub(crate) async fn configure_group(
         (Str::from(name), value.map_or(ConfigChange::Delete, |it| ConfigChange::Set(it.into())))
     };
     let changes: Vec<_> = all.into_iter().map(change).collect();
-    admin.cluster().retrying(|| admin.alter_configs(GROUP_RESOURCE, topic, changes.clone())).await
+    repeating(admin, || admin.alter_configs(GROUP_RESOURCE, topic, changes.clone())).await
+}
+
+/// Retries a change that may be made twice, also after its broker has gone silent.
+async fn repeating<T, F>(admin: &Admin, change: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    match admin.cluster().retrying(&change).await {
+        Err(error) if error.is_in_doubt() => admin.cluster().retrying(&change).await,
+        result => result,
+    }
 }
 
 /// Creates a topic unless it exists, with at least `partitions` partitions. They all get the same
@@ -117,9 +128,9 @@ pub(crate) async fn ensure(
     topic: NewTopic,
     partitions: usize,
 ) -> Result<Uuid, Error> {
-    let (cluster, name) = (admin.cluster(), &topic.name);
+    let name = &topic.name;
     let create = || admin.create_topic_within_limits(topic.clone(), &BOUNDED_BY_TENANT);
-    let created = match cluster.retrying(create).await {
+    let created = match repeating(admin, create).await {
         Err(error) if is_code(&error, ErrorCode::TopicAlreadyExists) => None,
         created => Some(created?),
     };

@@ -67,7 +67,13 @@ impl StateTopic {
     pub fn create(&self, spec: NewTopic) -> CallFuture<'_, bool> {
         Box::pin(async move {
             let topic = NewTopic { name: self.name.clone(), ..spec };
-            match Admin::new(&self.cluster).create_topics(vec![topic]).await?.pop() {
+            let admin = Admin::new(&self.cluster);
+            let created = match admin.create_topics(vec![topic.clone()]).await {
+                // A second attempt does no harm, since the topic may exist.
+                Err(error) if error.is_in_doubt() => admin.create_topics(vec![topic]).await,
+                created => created,
+            };
+            match created?.pop() {
                 Some((_, Ok(_))) => Ok(true),
                 Some((_, Err(Error::Refused { code: ErrorCode::TopicAlreadyExists, .. })))
                 | None => Ok(false),

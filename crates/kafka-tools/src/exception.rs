@@ -32,7 +32,7 @@ pub(crate) fn class(error: &Error) -> String {
         Error::NoRoom { .. } => {
             "org.apache.kafka.clients.producer.BufferExhaustedException".to_owned()
         }
-        Error::Expired { .. } => class_named("Timeout"),
+        Error::Expired { .. } | Error::Abandoned { .. } => class_named("Timeout"),
         Error::Connection { .. } | Error::Unresolved { .. } | Error::Foreign { .. } => {
             class_named("Network")
         }

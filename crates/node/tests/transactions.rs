@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::{Admin, Cluster, CommittedOffset, GroupMetadata, ProducerConfig};
+use client::Cluster;
 use env::Env;
 use records::{BatchBuilder, EndTxnMarker, batches};
 use wire::messages::{
@@ -438,39 +438,6 @@ fn kafka_semantics_153_version_6_has_topic_ids_and_errors_of_its_own() {
             let found = commit_offset(&producer, version, topic_id, member).await;
             assert_eq!(found, expected, "version {version}, {topic_id}, {member:?}");
         }
-    });
-}
-
-#[test]
-fn the_client_commits_no_offsets_of_a_deleted_topic_for_its_successor() {
-    on_a_node(1, async |broker, user| {
-        let env = user.start();
-        let cluster = client(&env);
-        let _node = start_with_groups(&broker.start(), &cluster).await;
-        let config = ProducerConfig { transactional_id: Some(ID), ..ProducerConfig::default() };
-        let producer = client::Producer::new(&cluster, config);
-        producer.init_transactions().await.expect("an ID");
-        let group = GroupMetadata::without_member("g".into());
-        let commit = async |offset: i64, member: &GroupMetadata| {
-            producer.begin_transaction().expect("begun");
-            let offsets = BTreeMap::from([((TOPIC, 0), CommittedOffset::new(offset))]);
-            let sent = producer.send_offsets_to_transaction(&offsets, member).await;
-            match sent {
-                Ok(()) => producer.commit_transaction().await.expect("committed"),
-                Err(_) => producer.abort_transaction().await.expect("aborted"),
-            }
-            env.sleep(Duration::from_secs(1)).await;
-            let found = Admin::new(&cluster).group_offsets(&group.group_id, None).await;
-            (sent, found.expect("offsets").get(&(TOPIC, 0)).map(|found| found.offset))
-        };
-        assert!(matches!(commit(7, &group).await, (Ok(()), Some(7))));
-        recreate_topic(&cluster).await;
-        let (sent, committed) = commit(8, &group).await;
-        let error = sent.expect_err("the topic is another one").to_string();
-        assert!(error.contains("of t: deleted or re-created") && committed.is_none(), "{error}");
-        assert!(matches!(commit(1, &group).await, (Ok(()), Some(1))));
-        let gone = GroupMetadata { group_id: "none".into(), epoch: 1, ..group.clone() };
-        assert!(commit(2, &gone).await.0.is_err_and(|error| error.is_fenced()));
     });
 }
 

@@ -156,6 +156,7 @@ impl Drain {
         }
         uncordon(&admin, node, context.terminal).await;
         admin.unregister_broker(node).await?;
+        admin.unregister_controller_if_any(node).await?;
         wait_for_voters(context).await;
         context.terminal.complain(format!("node {node} was removed from the cluster"));
         Ok(())

@@ -1,5 +1,6 @@
 //! The nodes of a cluster.
 
+use wire::ErrorCode;
 use wire::messages::{
     DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest,
     UnregisterControllerRequest,
@@ -7,7 +8,7 @@ use wire::messages::{
 
 use super::Admin;
 use crate::CallFuture;
-use crate::error::check;
+use crate::error::{Error, check};
 
 /// The endpoint types in DescribeCluster.
 const BROKERS: i8 = 1;
@@ -59,5 +60,23 @@ impl Admin {
             let response = self.cluster.call_control(&request).await?;
             check(response.error_code, response.error_message.as_deref())
         })
+    }
+
+    /// Unregisters a removed node if it was a controller and the cluster can do that. Its
+    /// registration would limit later feature upgrades.
+    ///
+    /// # Errors
+    /// The server rejects the request for another reason.
+    pub async fn unregister_controller_if_any(&self, node_id: i32) -> Result<(), Error> {
+        match self.unregister_controller(node_id).await {
+            Err(
+                Error::Unsupported(_)
+                | Error::Refused {
+                    code: ErrorCode::UnsupportedVersion | ErrorCode::ControllerIdNotRegistered,
+                    ..
+                },
+            ) => Ok(()),
+            result => result,
+        }
     }
 }

@@ -225,7 +225,8 @@ impl Watchdog {
         let mut logged = BTreeSet::new();
         for wait in std::mem::take(waits) {
             let Target { broker, address: (host, port), .. } = &*wait.target;
-            let Some(failover) = first.failover(&wait.target).and(last.failover(&wait.target))
+            let Some(failover) =
+                first.failover(&wait.target).and_then(|_| last.failover(&wait.target))
             else {
                 waits.push(wait);
                 continue;

@@ -8,7 +8,6 @@ use wire::messages::{AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdReq
 use wire::{ApiKey, Str};
 
 use super::identity::Identity;
-use super::transaction_offsets::TopicIds;
 use super::{Producer, Shared};
 use crate::CallFuture;
 use crate::connection::Connection;
@@ -33,7 +32,6 @@ pub(super) fn by_producing(connection: &Connection) -> bool {
 #[derive(Debug)]
 pub(super) struct Transaction {
     pub(super) id: Str,
-    pub(super) topic_ids: TopicIds,
     state: Mutex<State>,
 }
 
@@ -50,7 +48,7 @@ struct State {
 
 impl Transaction {
     pub(super) fn new(id: Str) -> Self {
-        Self { id, topic_ids: TopicIds::default(), state: Mutex::default() }
+        Self { id, state: Mutex::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -1,83 +1,20 @@
 //! Offsets of a group as part of a transaction.
 
-use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
+use wire::Str;
 use wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use wire::messages::{AddOffsetsToTxnRequest, TxnOffsetCommitRequest};
-use wire::{ApiKey, ErrorCode, Str, Uuid};
 
 use super::Producer;
 use super::transaction::FEATURE;
 use crate::CallFuture;
-use crate::cluster::Cluster;
 use crate::consumer::offsets::by_topic;
 use crate::consumer::{CommittedOffsets, GroupMetadata};
 use crate::error::{Error, check};
 
 /// The highest version of TxnOffsetCommit that does not add the group to the transaction (KIP-890).
 const COMMIT_BEFORE: i16 = 4;
-/// The highest version of TxnOffsetCommit that has topic names instead of IDs (KIP-1319).
-const BY_NAME: i16 = 5;
-
-/// The IDs that topics had when the producer first committed offsets for them.
-#[derive(Debug, Default)]
-pub(super) struct TopicIds(Mutex<BTreeMap<Str, Uuid>>);
-
-impl TopicIds {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Str, Uuid>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Sets the IDs in a request. Returns false if a topic has none; the coordinator then tells why.
-    async fn fill(
-        &self,
-        cluster: &Cluster,
-        topics: &mut [TxnOffsetCommitRequestTopic],
-    ) -> Result<bool, Error> {
-        let names = topics.iter().map(|topic| topic.name.clone());
-        let unknown: Vec<Str> = names.filter(|name| !self.lock().contains_key(name)).collect();
-        if !unknown.is_empty() {
-            let found = look_up(cluster, &unknown).await?;
-            self.lock().extend(found);
-        }
-        let known = self.lock();
-        for topic in topics.iter_mut() {
-            topic.topic_id = known.get(&topic.name).copied().unwrap_or(Uuid::ZERO);
-        }
-        Ok(topics.iter().all(|topic| !topic.topic_id.is_zero()))
-    }
-
-    /// Tells a coordinator whose metadata is behind from a topic that is gone. The offsets of a
-    /// deleted topic must not be committed for a new topic with its name.
-    async fn check_current(
-        &self,
-        cluster: &Cluster,
-        topics: &[TxnOffsetCommitRequestTopic],
-    ) -> Result<(), Error> {
-        let names: Vec<Str> = topics.iter().map(|topic| topic.name.clone()).collect();
-        let current = look_up(cluster, &names).await?;
-        let gone = topics.iter().filter(|topic| current.get(&topic.name) != Some(&topic.topic_id));
-        let gone: Vec<&str> = gone.map(|topic| topic.name.as_str()).collect();
-        if gone.is_empty() {
-            return Ok(());
-        }
-        self.lock().retain(|name, _| !gone.contains(&name.as_str()));
-        Err(Error::Transaction(format!(
-            "cannot commit offsets of {}: deleted or re-created since the last commit; abort the \
-             transaction",
-            gone.join(", ")
-        )))
-    }
-}
-
-async fn look_up(cluster: &Cluster, names: &[Str]) -> Result<BTreeMap<Str, Uuid>, Error> {
-    let topics = cluster.metadata(Some(names)).await?.topics.into_iter();
-    let found = topics.filter(|topic| !topic.topic_id.is_zero());
-    Ok(found.filter_map(|topic| Some((topic.name?.detach(), topic.topic_id))).collect())
-}
 
 impl Producer {
     /// Adds offsets to the open transaction. They are committed if and when it is.
@@ -145,35 +82,12 @@ impl Producer {
                 check(coordinator.call(&add).await?.error_code, None)?;
             }
             transaction.add_offsets();
-            let mut commit = commit.clone();
-            let at_most = if !adds_group {
-                COMMIT_BEFORE
-            } else if group.version(ApiKey::TxnOffsetCommit, i16::MAX)? > BY_NAME
-                && transaction.topic_ids.fill(cluster, &mut commit.topics).await?
-            {
-                i16::MAX
-            } else {
-                BY_NAME
-            };
+            let at_most = if adds_group { COMMIT_BEFORE + 1 } else { COMMIT_BEFORE };
             let response = group.begin(&commit, at_most).await?.wait().await?;
-            let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-            let codes: Vec<i16> = partitions.map(|partition| partition.error_code).collect();
-            if codes.contains(&ErrorCode::UnknownTopicId.code()) {
-                transaction.topic_ids.check_current(cluster, &commit.topics).await?;
-            }
-            codes.into_iter().try_for_each(check_commit)
+            let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+            partitions.try_for_each(|partition| check(partition.error_code, None))
         };
         cluster.retrying(send).await
-    }
-}
-
-/// A member whose group is gone is fenced. Version 6 has a code of its own for that.
-fn check_commit(code: i16) -> Result<(), Error> {
-    match ErrorCode::from_code(code) {
-        Some(gone @ ErrorCode::GroupIdNotFound) => {
-            check(ErrorCode::IllegalGeneration.code(), Some(gone.text()))
-        }
-        _ => check(code, None),
     }
 }
 

@@ -55,7 +55,7 @@ impl World {
 
     /// Sends a request until the coordinator for `key` serves. Types of keys are those of
     /// FindCoordinator: 0 for groups, 1 for transactions.
-    async fn ask<R: ApiRequest>(
+    async fn ask<R: ApiRequest + Sync>(
         &self,
         key: &str,
         key_type: i8,

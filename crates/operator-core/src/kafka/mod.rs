@@ -30,7 +30,7 @@ use serde_json::{Value, json};
 
 use self::calls::{Configure, Describe, Description};
 use self::plan::{Node, Plan};
-use self::spec::{KAFKA_VERSION, METADATA_VERSION};
+use self::spec::{KAFKA_VERSION, METADATA_VERSIONS};
 use self::state::State;
 use self::trust::Trust;
 use crate::cluster::ClusterRef;
@@ -150,8 +150,8 @@ fn operate(plan: &Plan<'_>, cluster: &Description) -> Step {
                        the loss of a broker; without it they get three replicas";
         plan.pass.warn("NotReplicated", message);
     }
-    let (name, level) = METADATA_VERSION;
-    plan.pass.status("kafkaMetadataVersion", (cluster.metadata_version == level).then_some(name));
+    let version = METADATA_VERSIONS.iter().find(|(_, level)| *level == cluster.metadata_version);
+    plan.pass.status("kafkaMetadataVersion", version.map(|(name, _)| *name));
     plan.pass.status("kafkaVersion", KAFKA_VERSION);
     Ok(())
 }

@@ -107,7 +107,8 @@ pub(super) async fn release(io: &Io, call: Release) -> Result<(), Failure> {
         return reassignment::set_cordon(&admin, call.node, false).await.map_err(kafka_error);
     }
     reassignment::uncordon_absent(&admin, call.node).await.map_err(kafka_error)?;
-    unless(ErrorCode::BrokerIdNotRegistered, admin.unregister_broker(call.node).await)
+    unless(ErrorCode::BrokerIdNotRegistered, admin.unregister_broker(call.node).await)?;
+    admin.unregister_controller_if_any(call.node).await.map_err(kafka_error)
 }
 
 pub(super) async fn handshake(io: &Io, call: Handshake) -> Result<(), Failure> {

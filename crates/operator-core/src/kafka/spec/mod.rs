@@ -19,8 +19,9 @@ use crate::pod::Metadata;
 pub(super) const KAFKA_VERSION: &str = "4.4";
 /// The release whose feature levels a new cluster has.
 const INITIAL_RELEASE: &str = "4.3";
-/// The name and the level of the `metadata.version` of a new cluster.
-pub(super) const METADATA_VERSION: (&str, i16) = ("4.3-IV0", 30);
+/// The names and levels of `metadata.version`, from that of a new cluster.
+pub(super) const METADATA_VERSIONS: [(&str, i16); 4] =
+    [("4.3-IV0", 30), ("4.4-IV0", 31), ("4.4-IV1", 32), ("4.4-IV2", 33)];
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 /// The fields of `spec` and of `spec.kafka`, in v1 or v1beta2.
@@ -144,7 +145,7 @@ fn read_without_effect(spec: &Field<'_>, kafka: &Field<'_>) {
     if version.scalar().is_some_and(|it| !is_implemented(&format!("{it}."))) {
         version.ignore(format!("Ottla implements Apache Kafka {KAFKA_VERSION}"));
     }
-    let (version, (name, _)) = (kafka.get("metadataVersion"), METADATA_VERSION);
+    let (version, (name, _)) = (kafka.get("metadataVersion"), METADATA_VERSIONS[0]);
     if version.scalar().is_some_and(|version| version != name && version != INITIAL_RELEASE) {
         version.ignore(format!("a new cluster has {name}"));
     }
