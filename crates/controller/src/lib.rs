@@ -30,4 +30,4 @@ pub use listener::ControllerHandler;
 pub use liveness::Liveness;
 pub use publisher::{LeaderChange, Metadata, MetadataEvent, follow};
 pub use registration::{Displaced, Introduction, keep_registered};
-pub use replay::{MetadataError, check_stored};
+pub use replay::{MetadataError, check_features, check_stored};

@@ -26,6 +26,8 @@ const INTERVAL: Duration = Duration::from_millis(PING_INTERVAL);
 const VERSION: i16 = 3;
 /// A ping without a response for this long gives up its connection.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause after a ping that the voter has ignored.
+const IGNORED_PAUSE: Duration = Duration::from_secs(5);
 /// The pause after a failed attempt to connect, doubling up to [`BACKOFF_MAX`].
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
@@ -182,8 +184,12 @@ impl Liveness {
                     }
                 }
                 PingEnd::Failed => {}
-                // The next process at that address may know pings.
-                PingEnd::Ignored => connection.closed().await,
+                // A voter that has just started does not know its ACLs yet.
+                PingEnd::Ignored => tokio::select! {
+                    biased;
+                    () = connection.closed() => {}
+                    () = env.sleep(IGNORED_PAUSE) => continue,
+                },
             }
             drop(connection);
             env.sleep(BACKOFF).await;

@@ -47,7 +47,11 @@ pub fn check_stored(files: &Files, log_dir: &Path) -> Result<(), MetadataError> 
     check_features(loader.image(), log.kraft_version)
 }
 
-pub(crate) fn check_features(image: &Image, kraft_version: i16) -> Result<(), MetadataError> {
+/// Checks that this release supports the feature levels of an image.
+///
+/// # Errors
+/// The first level that it does not support.
+pub fn check_features(image: &Image, kraft_version: i16) -> Result<(), MetadataError> {
     let mut levels = image.features.levels().chain([(KRAFT_VERSION, kraft_version)]);
     Ok(levels.try_for_each(|(name, level)| features::check_supported(name, level))?)
 }

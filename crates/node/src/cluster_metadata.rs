@@ -69,57 +69,38 @@ impl ClusterMetadata {
         let leader = quorum.leader_address();
         let remote = ToActiveController::new(peers.clone(), leader, CONTROLLER_TIMEOUT);
         let status = quorum.status();
-        let liveness = Liveness::new(env, &config.load());
-        let listener = config.load().listeners.controller_names.first().cloned();
-        let connect = move |env: &Env| Peers::new(env, node_id, security, None, CONNECT_TIMEOUT);
-        let pings =
-            liveness.clone().ping_voters(quorum.clone(), listener.unwrap_or_default(), connect);
-        let mut tasks = vec![
-            env.spawn("metadata end", report_publisher_end(publisher, failures.clone())),
-            env.spawn("ping voters", pings),
-            thread.spawn("failure detector", liveness.clone().check(quorum.clone())),
-        ];
-        let Some(listeners) = resources.controller_server.take() else {
-            let controller = Arc::new(ActiveController { local: None, status, remote });
-            let server = None;
-            return Ok(Self {
-                quorum,
-                metadata,
-                liveness,
-                controller,
-                server,
-                is_copy,
-                stopped,
-                tasks,
-            });
+        let (liveness, [pinging, checking]) =
+            detect_failures(env, &config.load(), &quorum, thread, security);
+        let ending = env.spawn("metadata end", report_publisher_end(publisher, failures.clone()));
+        let local = match resources.controller_server.is_some() {
+            true => Some(start_controller(env, config, resources, &quorum, &metadata).await?),
+            false => None,
         };
-        let local = start_controller(env, config, resources, &quorum, &metadata).await?;
+        let controller = Arc::new(ActiveController { local: local.clone(), status, remote });
+        let (server, tasks) = (None, vec![ending, pinging, checking]);
+        let mut this =
+            Self { quorum, metadata, liveness, controller, server, is_copy, stopped, tasks };
+        let Some((local, listeners)) = local.zip(resources.controller_server.take()) else {
+            return Ok(this);
+        };
+        let (liveness, active) = (this.liveness.clone(), Arc::clone(&this.controller));
         let door = ControllerHandler::new(local.clone(), liveness.clone(), &resources.identity);
         let server = listen(env, config, listeners, Arc::new(door)).await?;
         server.accept();
-        let controller: Arc<dyn ToController> =
-            Arc::new(ActiveController { local: Some(local.clone()), status, remote });
-        let active = Arc::clone(&controller);
-        let watch = BrokerWatch {
-            env: env.clone(),
-            peers,
-            controller: local,
-            active,
-            liveness: liveness.clone(),
-        };
-        tasks.push(env.spawn("watch brokers", watch.run()));
+        this.server = Some(server);
+        let watch = BrokerWatch { env: env.clone(), peers, controller: local, active, liveness };
+        this.keep(env.spawn("watch brokers", watch.run()));
         let identity = IdentityWatch {
             env: env.clone(),
             config: config.load_full(),
-            quorum: quorum.clone(),
-            metadata: metadata.clone(),
-            controller: Arc::clone(&controller),
+            quorum: this.quorum.clone(),
+            metadata: this.metadata.clone(),
+            controller: Arc::clone(&this.controller),
             endpoints: resources.controllers.clone(),
             is_copy,
         };
-        tasks.push(env.spawn("identity", async move { failures.report(identity.run().await) }));
-        let server = Some(server);
-        Ok(Self { quorum, metadata, liveness, controller, server, is_copy, stopped, tasks })
+        this.keep(env.spawn("identity", async move { failures.report(identity.run().await) }));
+        Ok(this)
     }
 
     /// Waits until the image here has all that was committed when this node first heard from the
@@ -158,8 +139,24 @@ impl ClusterMetadata {
         }
     }
 
+    /// Ends the start of a node without a broker once it has caught up.
+    pub(crate) fn catch_up_in_background(&mut self, env: &Env, progress: &Progress) {
+        let (caught_up, progress) = (self.caught_up(env, progress), progress.clone());
+        self.keep(env.spawn("catch up", async move {
+            caught_up.await;
+            progress.finish();
+        }));
+    }
+
+    /// Checks that this release supports the feature levels that the node has caught up with.
+    pub(crate) fn check_features(&self) -> Result<(), StartError> {
+        let kraft_version = self.quorum.status().borrow().kraft_version;
+        let checked = controller::check_features(&self.metadata.image(), kraft_version);
+        checked.map_err(|error| StartError::Metadata(Box::new(error)))
+    }
+
     /// Runs a task until the node stops.
-    pub(crate) fn keep(&mut self, task: Task<()>) {
+    fn keep(&mut self, task: Task<()>) {
         self.tasks.push(task);
     }
 
@@ -229,6 +226,22 @@ impl IdentityWatch {
     }
 }
 
+/// Starts to ping the voters, and to look for silent nodes on the quorum's `thread`.
+fn detect_failures(
+    env: &Env,
+    config: &ServerConfig,
+    quorum: &quorum_node::Handle,
+    thread: &Executor,
+    security: client::Security,
+) -> (Liveness, [Task<()>; 2]) {
+    let (liveness, node_id) = (Liveness::new(env, config), config.node.node_id);
+    let listener = config.listeners.controller_names.first().cloned().unwrap_or_default();
+    let connect = move |env: &Env| Peers::new(env, node_id, security, None, CONNECT_TIMEOUT);
+    let pinging = liveness.clone().ping_voters(quorum.clone(), listener, connect);
+    let checking = liveness.clone().check(quorum.clone());
+    (liveness, [env.spawn("ping voters", pinging), thread.spawn("failure detector", checking)])
+}
+
 async fn report_quorum_end(mut node: QuorumNode, failures: Reporter) -> Result<(), String> {
     node.stopped().await.map_err(|error| {
         let text = error.to_string();
@@ -241,7 +254,7 @@ async fn report_publisher_end(publisher: Task<MetadataError>, failures: Reporter
     match publisher.await {
         // The quorum node knows why it has stopped, and a panic is reported anyway.
         Ok(MetadataError::Quorum(quorum_node::Error::Stopped)) | Err(_) => {}
-        Ok(error) => failures.report(StartError::Metadata(error)),
+        Ok(error) => failures.report(StartError::Metadata(Box::new(error))),
     }
 }
 

@@ -88,11 +88,11 @@ pub enum StartError {
     #[error(transparent)]
     Quorum(#[from] quorum_node::Error),
     /// The metadata in the directory cannot be applied.
-    #[error("cannot start on {}, which is unchanged: {source}", dir.display())]
-    StoredMetadata { dir: PathBuf, source: controller::MetadataError },
+    #[error("cannot start on {}, whose logs are unchanged: {source}", dir.display())]
+    StoredMetadata { dir: PathBuf, source: Box<controller::MetadataError> },
     /// Metadata that the quorum has committed cannot be applied.
     #[error("cannot apply the cluster metadata: {0}")]
-    Metadata(controller::MetadataError),
+    Metadata(Box<controller::MetadataError>),
     /// The controller refuses this broker.
     #[error(transparent)]
     Refused(#[from] broker::Refused),

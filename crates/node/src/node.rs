@@ -119,11 +119,7 @@ impl Node {
             }
         } else {
             watch.enter(State::Running);
-            let (caught_up, progress) = (cluster.caught_up(env, progress), progress.clone());
-            cluster.keep(env.spawn("catch up", async move {
-                caught_up.await;
-                progress.finish();
-            }));
+            cluster.catch_up_in_background(env, progress);
             None
         };
         let newcomer = broker.as_ref().and_then(|broker| {

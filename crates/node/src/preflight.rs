@@ -16,7 +16,7 @@ pub(crate) async fn check(env: &Env, config: &ServerConfig) -> Result<(), StartE
     let is_controller = config.node.process_roles.controller;
     env.blocking(move || {
         if let Err(source) = controller::check_stored(&files, &dir) {
-            return Err(StartError::StoredMetadata { dir, source });
+            return Err(StartError::StoredMetadata { dir, source: Box::new(source) });
         }
         if is_controller {
             match read_bootstrap(&files, &dir) {

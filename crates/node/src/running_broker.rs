@@ -33,6 +33,7 @@ use crate::leader_connections::{connections, fetcher_threads};
 use crate::log_tasks::LogTasks;
 use crate::metadata_listener::{MetadataListener, keep_limits, reconfigure};
 use crate::monitoring::{Monitoring, Parts, State};
+use crate::progress::Progress;
 use crate::resources::Resources;
 use crate::tiered::{self, RemoteStorage};
 use crate::{schema_checks, settings};
@@ -69,19 +70,20 @@ impl RunningBroker {
         resources: &mut Resources,
         cluster: &ClusterMetadata,
         watch: &Monitoring,
-        Given { data_threads, loggers, remote }: Given,
+        Given { data_threads: executors, loggers, remote }: Given,
     ) -> Result<Self, StartError> {
         let metadata = cluster.metadata.clone();
         let (backlog, collecting) = Backlog::collect(env, metadata.subscribe().await);
         let progress = watch.progress();
         cluster.caught_up(env, progress).await;
+        cluster.check_features()?;
         progress.wait_for("the logs of the partitions to load");
         let status = cluster.quorum.status();
         let controller = Arc::clone(&cluster.controller);
         let telemetry = open_telemetry_receiver(env, &config.load()).await?;
         let security = settings::to_brokers(&config.load())?;
         let image = metadata.cell();
-        let fetching = fetcher_threads(env, &config.load(), &image, &security, &data_threads);
+        let fetching = fetcher_threads(env, &config.load(), &image, &security, &executors);
         let others = connections(env, &config.load(), &image, &security, None);
         let remote = tiered::connect(remote, &config.load(), &image, &security)?;
         let identity = resources.identity.clone();
@@ -107,13 +109,7 @@ impl RunningBroker {
         tasks.extend(keep_replicas_up(env, &replicas, &config.load()));
         tasks.push(env.spawn("client metrics", Arc::clone(&broker).keep_client_metrics()));
 
-        let liveness = cluster.liveness.clone();
-        let introduction = introduce(liveness.incarnation(), &config.load(), &resources.advertised);
-        let (dirs, explain) =
-            (Arc::clone(&resources.dirs), |reason: &str| progress.explain(reason));
-        progress.wait_for("the active controller to register this broker");
-        let (mut lifecycle, shutdown) =
-            Lifecycle::register(Arc::clone(&broker), dirs, introduction, explain).await?;
+        let (mut lifecycle, shutdown) = register(&broker, resources, cluster, progress).await?;
         let broker_epoch = lifecycle.broker_epoch();
         // Others send clients here as soon as the broker is unfenced; before, it can create no topic.
         let Some(listeners) = resources.client_server.take() else {
@@ -124,7 +120,7 @@ impl RunningBroker {
         broker.report_times_of(server.meter());
         tasks.extend(replicate(env, config, &broker, broker_epoch, in_sync, fetching));
         progress.wait_for("the active controller to unfence this broker");
-        lifecycle.until_unfenced(explain).await?;
+        lifecycle.until_unfenced(|reason| progress.explain(reason)).await?;
         broker.start_coordinators();
         server.accept();
         tasks.extend(look_after_directories(env, &broker, assignments));
@@ -134,12 +130,10 @@ impl RunningBroker {
             std::iter::once(Arc::clone(&server)).chain(cluster.server.clone()).collect();
         let meters = servers.iter().map(|server| server.meter()).collect();
         tasks.push(keep_limits(env, config, &broker, servers, reconfigured));
-        let (executors, care_seen) = (data_threads, care.clone());
-        let weak = Arc::downgrade(&broker);
-        watch.show(
-            env,
-            Parts { broker, meters, executors, status, liveness, care: care_seen, loaded },
-        );
+        let (weak, liveness) = (Arc::downgrade(&broker), cluster.liveness.clone());
+        let parts =
+            Parts { broker, meters, executors, status, liveness, care: care.clone(), loaded };
+        watch.show(env, parts);
         Ok(Self { server, broker: weak, replicas, care, shutdown, broker_epoch, tasks })
     }
 
@@ -182,6 +176,19 @@ impl RunningBroker {
     pub(crate) async fn close_logs(self, is_clean: bool) {
         self.replicas.close(is_clean.then_some(self.broker_epoch)).await;
     }
+}
+
+async fn register(
+    broker: &Arc<Broker>,
+    resources: &Resources,
+    cluster: &ClusterMetadata,
+    progress: &Progress,
+) -> Result<(Lifecycle, ShutdownOrder), StartError> {
+    progress.wait_for("the active controller to register this broker");
+    let (incarnation, dirs) = (cluster.liveness.incarnation(), Arc::clone(&resources.dirs));
+    let introduction = introduce(incarnation, &broker.config(), &resources.advertised);
+    let explain = |reason: &str| progress.explain(reason);
+    Ok(Lifecycle::register(Arc::clone(broker), dirs, introduction, explain).await?)
 }
 
 /// What is done for the replicas from time to time.

@@ -1,7 +1,5 @@
 //! Nodes on several hosts as one cluster, over simulated sockets.
 
-use std::io::Write;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{Admin, ClientConfig, Cluster, NewTopic};
@@ -15,6 +13,7 @@ use wire::messages::{
     describe_quorum_request::{PartitionData, TopicData},
 };
 
+use crate::support::logging::logged;
 use crate::support::*;
 
 const VOTERS: &str = "1@n1:9093,2@n2:9093,3@n3:9093";
@@ -299,30 +298,6 @@ fn a_node_of_another_cluster_does_not_join() {
         let refused = joined.expect_err("the directory has a cluster of its own").to_string();
         assert!(refused.contains("but the log directory has cluster"), "{refused}");
     });
-}
-
-/// What is logged on this thread while the guard lives.
-fn logged() -> (Arc<Mutex<Vec<u8>>>, tracing::subscriber::DefaultGuard) {
-    struct Lines(Arc<Mutex<Vec<u8>>>);
-
-    impl Write for Lines {
-        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-            self.0.lock().expect("the lines").extend_from_slice(bytes);
-            Ok(bytes.len())
-        }
-
-        fn flush(&mut self) -> std::io::Result<()> {
-            Ok(())
-        }
-    }
-
-    let lines = Arc::new(Mutex::new(Vec::new()));
-    let of_subscriber = Arc::clone(&lines);
-    let subscriber = tracing_subscriber::fmt()
-        .with_ansi(false)
-        .with_writer(move || Lines(Arc::clone(&of_subscriber)))
-        .finish();
-    (lines, tracing::subscriber::set_default(subscriber))
 }
 
 #[test]

@@ -36,10 +36,13 @@ const SETTINGS: Settings = &[
 ];
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Starts node `id` on host `n{id}`, broker and voter.
+/// Starts node `id` on host `n{id}`. The first three are voters.
 pub(crate) async fn start_node(env: &Env, id: usize, more: Settings) -> Node {
     let node_id = id.to_string();
-    let addresses = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
+    let addresses = match id {
+        ..=3 => format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093"),
+        _ => format!("PLAINTEXT://n{id}:9092"),
+    };
     let mut settings = vec![("node.id", &*node_id), ("advertised.listeners", &*addresses)];
     settings.extend(SETTINGS.iter().chain(more));
     let options = NodeOptions {

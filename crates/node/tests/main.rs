@@ -27,6 +27,8 @@ mod settings;
 mod share_groups;
 mod share_members;
 mod silent_broker;
+mod silent_host;
+mod start;
 mod support;
 mod tenants;
 mod tiered;

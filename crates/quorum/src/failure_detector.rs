@@ -125,7 +125,9 @@ impl FailureDetector {
             self.is_isolated = false;
             self.nodes.values_mut().for_each(|watched| watched.heard_at = now);
         }
-        suspects.truncate(NODES_MAX);
+        // Only voters are witnesses.
+        suspects.truncate(if self.voters.contains(&node) { NODES_MAX } else { 0 });
+        suspects.shrink_to_fit();
         match self.nodes.get_mut(&node).filter(|watched| watched.incarnation == incarnation) {
             Some(watched) => {
                 let is_news = watched.deadline(self.timeout) <= now || watched.suspects != suspects;

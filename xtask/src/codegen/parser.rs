@@ -192,10 +192,10 @@ fn fields(
     Ok(())
 }
 
-/// `Name: type[?[VERSIONS]] [VERSIONS] [tag N] [= DEFAULT] [ignorable] [inflexible] [@MARK]`
 /// Ottla's extensions use the tags from here on, so no definition of Apache Kafka's may.
 const FIRST_OWN_TAG: u32 = 10_000;
 
+/// `Name: type[?[VERSIONS]] [VERSIONS] [tag N] [= DEFAULT] [ignorable] [inflexible] [@MARK]`
 fn field(line: &Line<'_>, outer: Versions) -> Result<Field, String> {
     let [name, ty, rest @ ..] = line.words.as_slice() else {
         return Err(line.error("expected: NAME: TYPE"));

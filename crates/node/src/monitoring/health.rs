@@ -86,7 +86,7 @@ pub(crate) async fn ready(
     let status = |is_safe: bool| if is_safe || !asks_for_restart { 200 } else { 503 };
     let (word, reason) = match restart::obstacle(&env, &sources).await {
         None => ("safe", reason_field(&waiting)),
-        Some(obstacle) => ("wait", reason_field(&obstacle.to_string())),
+        Some(obstacle) => ("wait", reason_field(&obstacle)),
     };
     let text = format!("{{\"status\":\"ready\",\"restart\":\"{word}\"{reason}}}\n");
     Response::new(status(word == "safe"), "application/json", text)

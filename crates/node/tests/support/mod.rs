@@ -21,6 +21,7 @@ use wire::messages::{
 use wire::{Bytes, Records, Str};
 
 pub(crate) mod http;
+pub(crate) mod logging;
 
 pub(crate) const TOPIC: Str = Str::from_static("t");
 

@@ -218,7 +218,10 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
             reason = node.failed() => return Err(StartError::Failed(reason)),
             completed = unless_terminated(Box::pin(completing), &mut termination) => completed,
         };
-        let Some((hosted, _renewal)) = completed.transpose()? else { return Ok(()) };
+        let Some((hosted, _renewal)) = completed.transpose()? else {
+            node.stop().await;
+            return Ok(());
+        };
         systemd.ready("serves clients");
         let (life, mut outcome) = (node.life(), Ok(()));
         let giving_back = free_memory::give_back(&serving, node.threads.clone());
