@@ -27,6 +27,7 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--differential", "interop/differential.py"),
     ("--identity", "interop/identity/run.py"),
     ("--pipeline", "interop/pipeline.py"),
+    ("--platform", "interop/platform/run.py"),
     ("--prometheus", "interop/prometheus.py"),
     ("--queues", "interop/share_queues.py"),
     ("--round-trip", "interop/round_trip.py"),

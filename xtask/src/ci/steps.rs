@@ -177,6 +177,7 @@ pub(super) const STEPS: &[Step] = &[
         "interop --cluster",
         &[KAFKA, Commands("ip"), NetworkNamespaces],
     )),
+    suite("platform", "interop --platform", &[PYTHON, Commands("ip"), NetworkNamespaces]),
     suite("runbooks", "interop --runbooks", &[PYTHON, Commands("ip ss"), NetworkNamespaces]),
     suite(
         "secure-running",
