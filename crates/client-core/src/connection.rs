@@ -452,7 +452,11 @@ impl Shared {
         watch: Option<&Watch>,
     ) -> Result<Bytes, Error> {
         let body = self.wait(body, times, watch, is_change(api)).await?;
-        body.map_err(|_| self.closed(is_change(api)))
+        body.map_err(|_| {
+            // An isolated broker closes the connections of those whom it cannot serve.
+            watch.into_iter().for_each(Watch::avoid);
+            self.closed(is_change(api))
+        })
     }
 
     /// Waits for `progress` until the time is over, or the cluster has replaced the broker.

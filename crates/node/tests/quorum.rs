@@ -127,7 +127,8 @@ fn a_node_that_loses_the_lead_passes_a_request_on_to_its_successor() {
         let config = client::ClientConfig::new("c1:9092", "test").expect("an address");
         let cluster = Cluster::new(&user, config);
         let (leader, _) = quorum(&cluster).await;
-        let connection = cluster.broker(leader).await.expect("a connection");
+        // By its address, so that the client does not abandon the request when the node is fenced.
+        let connection = cluster.to(&format!("c{leader}"), 9092).await.expect("a connection");
         let leader_host = &hosts[usize::try_from(leader - 1).expect("a controller")];
         for other in &hosts {
             sim.network().cut(leader_host.address(), other.address());

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use client::{
-    Admin, Cluster, CommittedOffset, CommittedOffsets, Consumer, ConsumerConfig, GroupMetadata,
-    NewTopic, Partitions, Producer, ProducerConfig, ShareEvent, ShareStream, commit_offsets,
+    Admin, Cluster, CommittedOffset, CommittedOffsets, ConfigChange, Consumer, ConsumerConfig,
+    GroupMetadata, NewTopic, Partitions, Producer, ProducerConfig, ShareEvent, ShareStream,
+    commit_offsets,
 };
 use env::{Env, Instant, Sim, SimNode};
 use wire::messages::{
@@ -21,6 +22,7 @@ use crate::support::{TOPIC, start_together};
 const ALL: &str = "n1:9092,n2:9092,n3:9092";
 /// How long after the failover a client has to work again.
 const RESUME_MAX: Duration = Duration::from_secs(2);
+const GROUP_RESOURCE: i8 = 32;
 const LONG_POLL: Duration = Duration::from_secs(30);
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -142,6 +144,19 @@ fn a_producer_resumes_without_duplicates_or_reordering() {
 }
 
 #[test]
+fn a_producer_without_retries_finds_the_new_leader() {
+    with_victim(1, async |world| {
+        let config = ProducerConfig { retries_max: 0, ..ProducerConfig::default() };
+        let producer = Producer::new(&world.cluster, config);
+        let send = async || producer.send(record(0, "")).await.expect("accepted").settled().await;
+        send().await.expect("delivered");
+        world.failover().await;
+        send().await.expect_err("the old leader is silent");
+        send().await.expect("delivered");
+    });
+}
+
+#[test]
 fn a_producer_resumes_after_it_has_filled_the_socket() {
     with_victim(2, async |world| {
         let (linger, in_flight_max) = (Duration::ZERO, usize::MAX);
@@ -225,6 +240,10 @@ async fn write_after_failover(world: &World<'_>) {
 #[test]
 fn a_share_stream_leaves_a_long_poll() {
     with_each_victim(async |world| {
+        // With `latest`, a new leader may start after the record that the test waits for.
+        let earliest = (Str::from("share.auto.offset.reset"), ConfigChange::Set("earliest".into()));
+        let admin = Admin::new(&world.observer);
+        admin.alter_configs(GROUP_RESOURCE, &"workers".into(), vec![earliest]).await.unwrap();
         let config = ConsumerConfig { fetch_wait_max: LONG_POLL, ..consumer_config("workers") };
         let mut stream = ShareStream::open(&world.cluster, config, &[TOPIC]).unwrap();
         stream.handle().set_limit(100);

@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
+use env::Instant;
 use wire::messages::MetadataResponse;
 
 use crate::connection::{Connection, Dialing, within};
@@ -16,6 +17,8 @@ use crate::{BoxFuture, CallFuture};
 /// How long the first server is asked alone. The delay doubles with each further server.
 const HEDGE_DELAY: Duration = Duration::from_millis(250);
 const HEDGE_DELAY_MAX: Duration = Duration::from_secs(1);
+/// How long a server that has failed a request is asked last.
+const AVOIDED_FOR: Duration = Duration::from_secs(5);
 
 /// Host and port.
 pub(crate) type Address = (String, u16);
@@ -99,6 +102,8 @@ pub(super) struct Servers {
     bootstrap: Vec<Address>,
     /// `None` before the first Metadata response.
     brokers: Mutex<Option<BTreeMap<i32, Address>>>,
+    /// Until when each of these servers is asked last.
+    avoided: Mutex<BTreeMap<Address, Instant>>,
     /// Connections for lookups only, on which no long poll waits.
     pub(super) lookups: Pool,
 }
@@ -110,7 +115,20 @@ enum Failure {
 
 impl Servers {
     pub(super) fn new(dialing: Dialing, bootstrap: Vec<Address>) -> Self {
-        Self { dialing, bootstrap, brokers: Mutex::default(), lookups: Pool::default() }
+        let (brokers, avoided, lookups) = Default::default();
+        Self { dialing, bootstrap, brokers, avoided, lookups }
+    }
+
+    /// Asks a server last for a while. One that is cut off from the cluster still answers lookups,
+    /// with the leaders that it last heard of.
+    pub(super) fn avoid(&self, server: &Address) {
+        self.avoided().insert(server.clone(), self.dialing.env.now() + AVOIDED_FOR);
+    }
+
+    fn avoided(&self) -> MutexGuard<'_, BTreeMap<Address, Instant>> {
+        let mut avoided = self.avoided.lock().unwrap_or_else(PoisonError::into_inner);
+        avoided.retain(|_, until| *until > self.dialing.env.now());
+        avoided
     }
 
     fn brokers(&self) -> MutexGuard<'_, Option<BTreeMap<i32, Address>>> {
@@ -169,6 +187,9 @@ impl Servers {
             servers[..=at].rotate_right(1);
         }
         state.searches = state.searches.max(1);
+        drop(state);
+        let avoided = self.avoided();
+        servers.sort_by_key(|server| avoided.contains_key(server));
         servers
     }
 

@@ -69,6 +69,11 @@ impl Watch {
         self.watchdog.watch(self.target.broker, self.target.address.clone(), role)
     }
 
+    /// Sends the next lookups to other brokers.
+    pub(crate) fn avoid(&self) {
+        self.watchdog.servers.avoid(&self.target.address);
+    }
+
     /// Returns how long after a request the first check is due, if the broker may hold it for `hold`.
     pub(crate) fn first_check(hold: Duration) -> Duration {
         if hold <= INTERVAL { hold + GRACE } else { INTERVAL }
@@ -80,10 +85,9 @@ impl Watch {
         let (sender, failover) = oneshot::channel();
         let target = Arc::clone(&self.target);
         self.watchdog.add(Wait { target, overdue: expected + GRACE, failover: sender });
-        match failover.await {
-            Ok(failover) => failover,
-            Err(_) => std::future::pending().await,
-        }
+        let Ok(failover) = failover.await else { return std::future::pending().await };
+        self.avoid();
+        failover
     }
 
     /// Opens a connection to the broker, unless the cluster replaces it first.

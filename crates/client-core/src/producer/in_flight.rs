@@ -244,7 +244,10 @@ impl InFlightBatch {
                     is_behind = false;
                     self.follow(shared, sequence).await?;
                 }
-                Some(error) if !error.may_pass() || tries >= config.retries_max => {
+                Some(error) if !error.may_pass() => return Err(error),
+                Some(error) if tries >= config.retries_max => {
+                    // Without retries, nothing else would find a new leader.
+                    shared.topics.forget(&queue.topic);
                     return Err(error);
                 }
                 Some(error) if env.now() + config.retry_backoff >= deadline => {
@@ -261,9 +264,12 @@ impl InFlightBatch {
                         );
                     }
                     *shared.retried() = Some(queue.locate(&error));
+                    // The batch before this one has waited for the same failure.
+                    if !is_behind || tries > 0 {
+                        env.sleep(config.retry_backoff).await;
+                    }
                     tries += 1;
                     shared.stats.retried();
-                    env.sleep(config.retry_backoff).await;
                 }
             }
             let sent = self.try_to_send((queue, shared, sequence), tries > 0).await;

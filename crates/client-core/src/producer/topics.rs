@@ -57,6 +57,11 @@ impl Topics {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Makes the next batch of a topic look up its leader.
+    pub(crate) fn forget(&self, name: &Str) {
+        self.lock().remove(name);
+    }
+
     /// Returns a topic if its state is not older than `age_max`.
     pub(crate) fn known(&self, name: &Str, age_max: Duration, now: Instant) -> Option<Arc<Topic>> {
         let known = self.lock().get(name).map(Arc::clone);

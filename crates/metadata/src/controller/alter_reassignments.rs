@@ -80,7 +80,7 @@ impl Controller {
         match &wanted.replicas {
             None => self.cancel_reassignment(topic, index, partition),
             Some(replicas) => {
-                self.validate_replicas(replicas, &partition.replicas, None)?;
+                self.validate_replicas(replicas, None)?;
                 if !may_change_replication_factor {
                     check_replication_factor(partition, replicas.len())?;
                 }

@@ -201,7 +201,7 @@ impl Controller {
                     format!("Found multiple manual partition assignments for partition {index}"),
                 );
             }
-            self.validate_replicas(brokers, &[], replication_factor)?;
+            self.validate_replicas(brokers, replication_factor)?;
             replication_factor = Some(brokers.len());
             let Some(partition) = self.new_partition(brokers) else {
                 return refuse(Reason::InvalidReplicaAssignment, all_inactive(*index));

@@ -34,12 +34,10 @@ impl Controller {
         Some(Partition::new(BrokerIds::from(replicas), directories, isr))
     }
 
-    /// Checks replicas that a client has chosen (kafka-semantics 197). A cordoned broker gets no new
-    /// replica, but may keep one of `current`.
+    /// Checks replicas that a client has chosen (kafka-semantics 197).
     pub(super) fn validate_replicas(
         &self,
         replicas: &[i32],
-        current: &[i32],
         replication_factor: Option<usize>,
     ) -> Result<()> {
         let refuse = |text: String| Err(Error::new(Reason::InvalidReplicaAssignment, text));
@@ -52,16 +50,10 @@ impl Controller {
         sorted.sort_unstable();
         let mut previous = None;
         for broker in sorted {
-            let Some(registration) = self.image.cluster.broker(broker) else {
+            if self.image.cluster.broker(broker).is_none() {
                 return refuse(format!(
                     "The manual partition assignment includes broker {broker}, but no such broker \
                      is registered."
-                ));
-            };
-            if !registration.has_uncordoned_directory() && !current.contains(&broker) {
-                return refuse(format!(
-                    "The manual partition assignment includes broker {broker}, but all its log \
-                     directories are cordoned."
                 ));
             }
             if previous == Some(broker) {
