@@ -54,16 +54,17 @@ pub struct ClientConfig {
     /// How the connections are made.
     pub security: Security,
     /// The broker in whose process the client runs, if its group members are to be removed when that
-    /// broker is fenced. They name it in their client id; see [`node_of_member`].
+    /// broker is fenced. They name it in their client id, or those of share groups in their member
+    /// id; see [`node_of_member`].
     pub node_id: Option<i32>,
 }
 
-/// Separates the client id of a group member from its [node](ClientConfig::node_id).
+/// Separates the client id or member id of a group member from its [node](ClientConfig::node_id).
 const NODE_SUFFIX: &str = "@node-";
 
-/// Returns the [node](ClientConfig::node_id) of a group member with this client id.
-pub fn node_of_member(client_id: &str) -> Option<i32> {
-    client_id.rsplit_once(NODE_SUFFIX)?.1.parse().ok()
+/// Returns the [node](ClientConfig::node_id) of a group member with this client id or member id.
+pub fn node_of_member(id: &str) -> Option<i32> {
+    id.rsplit_once(NODE_SUFFIX)?.1.parse().ok()
 }
 
 impl ClientConfig {
@@ -169,6 +170,20 @@ impl Cluster {
         let config = self.config();
         let client_id = format!("{}{NODE_SUFFIX}{}", config.client_id, config.node_id?);
         Some(Self::new(self.env(), ClientConfig { client_id, node_id: None, ..config.clone() }))
+    }
+
+    /// Returns a new member id for a share group, which allows 36 characters.
+    pub(crate) fn share_member_id(&self) -> Str {
+        let id = wire::Uuid(self.env().random().uuid()).to_string();
+        match self.config().node_id {
+            Some(node) => Str::from(format!("{id:.20}{NODE_SUFFIX}{node}")),
+            None => Str::from(id),
+        }
+    }
+
+    /// Tells whether the cluster is known to have more than one broker.
+    pub(crate) fn has_several_brokers(&self) -> bool {
+        self.0.servers.broker_count().is_some_and(|count| count > 1)
     }
 
     pub fn env(&self) -> &Env {

@@ -23,6 +23,8 @@ pub(crate) const LEAVING: i32 = -1;
 /// The epoch of a static member that leaves and keeps its assignment.
 const LEAVING_STATIC: i32 = -2;
 const PAUSE_MIN: Duration = Duration::from_millis(4);
+/// The longest pause of a member in a broker, which takes over the work of a fenced broker's members.
+const TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
 const COMMIT_RETRY_PAUSE: Duration = Duration::from_millis(20);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -64,6 +66,7 @@ pub(crate) struct State<P> {
 
 struct Shared<P> {
     cluster: Cluster,
+    is_in_broker: bool,
     poll_interval_max: Duration,
     state: Mutex<State<P>>,
     /// Makes the next heartbeat leave at once.
@@ -108,6 +111,7 @@ impl<P: Protocol> GroupSession<P> {
         };
         let shared = Arc::new(Shared {
             cluster: cluster.naming_node().unwrap_or_else(|| cluster.separate()),
+            is_in_broker: cluster.config().node_id.is_some(),
             poll_interval_max,
             state: Mutex::new(state),
             wake: Notify::new(),
@@ -276,6 +280,10 @@ impl<P: Protocol> Shared<P> {
             self.news.notify_one();
         }
         let interval = Duration::from_millis(u64::try_from(beat.interval_ms).unwrap_or_default());
+        let interval = match self.is_in_broker && self.cluster.has_several_brokers() {
+            true => interval.min(TAKEOVER_INTERVAL),
+            false => interval,
+        };
         Ok((now.duration_since(state.changed) / 4).min(interval).max(PAUSE_MIN))
     }
 

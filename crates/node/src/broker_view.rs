@@ -41,6 +41,12 @@ impl BrokerView {
         self.broker.upgrade().is_some_and(|broker| broker.allows_read(principal, host, resource))
     }
 
+    /// Ends the share sessions of members with these IDs, so that others get their records. Returns
+    /// how many.
+    pub fn close_share_sessions(&self, has_failed: &dyn Fn(&str) -> bool) -> usize {
+        self.broker.upgrade().map_or(0, |broker| broker.close_share_sessions(has_failed))
+    }
+
     /// Adds metrics to the node's from now on.
     pub fn add_metrics(&self, write: ServiceMetrics) {
         if let Some(broker) = self.broker.upgrade() {

@@ -155,6 +155,11 @@ impl Sessions {
         self.sessions.is_empty()
     }
 
+    /// Returns the keys of all sessions, in no order.
+    pub fn keys(&self) -> impl Iterator<Item = &SessionKey> {
+        self.sessions.keys()
+    }
+
     /// Whether a member has a session.
     pub fn has(&self, key: &SessionKey) -> bool {
         self.sessions.contains_key(key)

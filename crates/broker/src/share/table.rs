@@ -173,6 +173,19 @@ impl Broker {
         self.release_shares(key, closed.unwrap_or_default());
     }
 
+    /// Ends the sessions of members that have failed, and releases their records. Returns how many.
+    pub fn close_share_sessions(&self, has_failed: &dyn Fn(&str) -> bool) -> usize {
+        let failed = |key: &&SessionKey| has_failed(&key.member_id);
+        let mut keys: Vec<SessionKey> =
+            self.shares.sessions().keys().filter(failed).cloned().collect();
+        keys.sort_unstable();
+        for key in &keys {
+            self.shares.interrupt(key);
+            self.close_share_session(key);
+        }
+        keys.len()
+    }
+
     fn release_shares(&self, key: &SessionKey, partitions: Vec<TopicIdPartition>) {
         if partitions.is_empty() {
             return;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use amqp_server::{Config, Definitions, Server};
+use client::ClientConfig;
 use client::Cluster;
 use config::ServerConfig;
 use env::{Env, ListenOptions};
@@ -78,11 +79,12 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let urls = urls.collect::<Result<Vec<_>, _>>()?;
     let server_config = server_config(env, config)?;
     let access = Access::beside_broker(env, config, addresses, CLIENT_ID, &urls).await;
+    let evicted = |client| ClientConfig { node_id: Some(config.node.node_id), ..client };
     let access = match access.map_err(start_error)? {
-        Access::Open(client) => amqp_server::Access::Open(client),
-        Access::Users { users, logins, .. } => amqp_server::Access::Users(users, logins),
+        Access::Open(client) => amqp_server::Access::Open(evicted(client)),
+        Access::Users { users, logins, .. } => amqp_server::Access::Users(evicted(users), logins),
     };
-    let system = own_client(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
+    let system = evicted(own_client(env, config, addresses, CLIENT_ID).await.map_err(start_error)?);
     let own = env.separate_equal("amqp").map_err(start_error)?;
     *running = Running::with_tls(settings::ssl_settings(config, ""));
     let mut listeners = Vec::new();

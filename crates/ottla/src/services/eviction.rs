@@ -1,9 +1,9 @@
 //! Removes the built-in services of a fenced broker from their groups.
 //!
-//! Schema Registry, Kafka Connect and SQL run in the broker's process, so they have failed with it.
-//! Their work would otherwise stand still until their sessions expire. Each broker does this for the
-//! groups that it coordinates. A member that lives after all learns it from its next heartbeat, and
-//! joins again, as after an expired session.
+//! They run in the broker's process, so they have failed with it. Their work would otherwise stand
+//! still until their sessions or record locks expire. Each broker does this for the groups that it
+//! coordinates, and for its share sessions. A member that lives after all learns it from its next
+//! request, and joins again, as after an expired session.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -55,6 +55,7 @@ impl Broker {
         while self.view.changes.changed().await.is_ok() {
             let before = std::mem::replace(&mut serving, self.others(false));
             if before != serving && !before.is_disjoint(&self.others(true)) {
+                self.release_records(&(&before & &self.others(true)));
                 self.evict(&before).await;
             }
         }
@@ -66,6 +67,16 @@ impl Broker {
         let brokers = image.cluster.brokers.values();
         let brokers = brokers.filter(|it| it.fenced == are_fenced && !it.in_controlled_shutdown);
         brokers.map(|it| it.id).filter(|id| *id != self.config.node.node_id).collect()
+    }
+
+    /// Releases the records that AMQP and push subscriptions on these brokers have acquired. Their
+    /// waiting fetches would acquire more.
+    fn release_records(&self, fenced: &BTreeSet<i32>) {
+        let has_failed = |id: &str| node_of_member(id).is_some_and(|node| fenced.contains(&node));
+        let count = self.view.close_share_sessions(&has_failed);
+        if count > 0 {
+            tracing::info!("closed {count} share sessions of the fenced brokers {fenced:?}");
+        }
     }
 
     /// Evicts the members on those of these brokers that are fenced.

@@ -59,7 +59,9 @@ impl Host for Broker {
     fn connect(&self) -> BoxFuture<'_, Result<Cluster, String>> {
         Box::pin(async {
             let client_id = queue_admin::PUSH_CLIENT_ID;
-            let client = own_client(&self.env, &self.config, &self.addresses, client_id).await?;
+            let mut client =
+                own_client(&self.env, &self.config, &self.addresses, client_id).await?;
+            client.node_id = Some(self.config.node.node_id);
             let thread = self.env.separate_equal("push").map_err(|error| error.to_string())?;
             Ok(Cluster::new(&thread, client))
         })

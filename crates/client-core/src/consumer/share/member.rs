@@ -51,7 +51,7 @@ impl Member {
     pub(super) fn join(cluster: &Cluster, group_id: &Str, topics: &[Str]) -> Self {
         // Heartbeats use their own connection, because they must not wait behind fetches.
         let cluster = cluster.separate();
-        let id = Str::copy_from(&Uuid(cluster.env().random().uuid()).to_string());
+        let id = cluster.share_member_id();
         let (sender, share) = watch::channel(Share::default());
         let beat = HeartbeatTask {
             cluster: cluster.clone(),
