@@ -287,6 +287,9 @@ def main():
         brokers = [nodes.Apache if options.broker == "apache" else nodes.Ottla]
     theirs, ours, same, differ = Theirs(), Ours(), 0, 0
     for path in sorted(TRANSCRIPTS.glob(f"{options.only or '*'}.txt")):
+        version = re.search(r"^# only with Apache Kafka (\S+)", path.read_text(errors="replace"), re.MULTILINE)
+        if version and version[1] != nodes.KAFKA:
+            continue
         steps, tail = read(path)
         for node_class in brokers:
             started = time.time()

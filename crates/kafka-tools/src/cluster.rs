@@ -124,14 +124,13 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         }
         Some("unregister-controller") => {
             let id = given.parsed::<i32>("id")?.unwrap_or_default();
-            let result = admin.unregister_controller(id).await;
-            if result.as_ref().is_err_and(is_unsupported) {
-                terminal.say(
+            match admin.unregister_controller(id).await {
+                Ok(()) => terminal.say(format!("Controller {id} is no longer registered."))?,
+                Err(error) if is_unsupported(&error) => terminal.say(
                     "The target cluster does not support the controller unregistration API.",
-                )?;
+                )?,
+                Err(error) => return Err(error.into()),
             }
-            result?;
-            terminal.say(format!("Controller {id} is no longer registered."))?;
         }
         Some("api-versions") => {
             let mut nodes = admin.describe_cluster(false).await?.brokers;

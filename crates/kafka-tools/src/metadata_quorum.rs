@@ -365,7 +365,7 @@ async fn remove(
     let unregisters = given.has("unregister");
     let controller = format!("KRaft controller {id} with directory id {directory_id}");
     if given.has("dry-run") {
-        terminal.say(format!("DRY RUN of removing  {controller}"))?;
+        terminal.say(format!("DRY RUN of removing {controller}"))?;
         if unregisters {
             terminal.say(format!("DRY RUN of unregistering KRaft controller {id}"))?;
         }

@@ -387,6 +387,7 @@ transcripts!(
     replica_verification,
     share_groups,
     storage,
+    storage_files,
     streams_groups,
     streams_reset,
     topics,

@@ -154,6 +154,7 @@ pub(super) const STEPS: &[Step] = &[
     with_previous_kafka(suite("clients-4.3", "interop", &[KAFKA, NODE, KCAT])),
     suite("guide", "interop --guide", &[KAFKA, NODE, GO]),
     suite("tools", "interop --tools", &[KAFKA]),
+    with_previous_kafka(suite("tools-4.3", "interop --tools --only storage_files", &[KAFKA])),
     suite("answers", "interop --answers", &[KAFKA]),
     suite("compaction", "interop --compaction", &[KAFKA]),
     suite("old-formats", "interop --old-formats", &[KAFKA]),

@@ -65,7 +65,7 @@ fn parse(text: &str) -> Result<Vec<(String, String)>, Error> {
     for part in parts.iter().filter(|part| !part.trim().is_empty()) {
         let Some((name, value)) = part.split_once('=') else {
             return Err(Error::Refused(
-                "requirement failed: Invalid entity config: all configs to be added must be in \
+                "Invalid entity config: all configs to be added must be in \
                  the format \"key=val\" or  \"key=[val1,val2]\" to group values which contain \
                  commas."
                     .to_owned(),

@@ -18,6 +18,7 @@ pub(super) enum Kind {
 
 /// All kinds with the names of Apache Kafka's tool, in the order of its error message.
 const ALL: [(Kind, &str); 8] = [
+    (Kind::BrokerLoggers, "broker-loggers"),
     (Kind::Topics, "topics"),
     (Kind::Clients, "clients"),
     (Kind::Users, "users"),
@@ -25,7 +26,6 @@ const ALL: [(Kind, &str); 8] = [
     (Kind::Ips, "ips"),
     (Kind::ClientMetrics, "client-metrics"),
     (Kind::Groups, "groups"),
-    (Kind::BrokerLoggers, "broker-loggers"),
 ];
 /// The short options, in the order in which they are checked.
 const SHORT: [(&str, Kind); 8] = [

@@ -97,7 +97,7 @@ pub(super) async fn alter(context: &Context<'_>, changes: Changes) -> Result<(),
             .map(String::as_str)
             .collect();
         if !unknown.is_empty() {
-            let unknown = unknown.join(",");
+            let unknown = unknown.join(", ");
             return refuse(format!(
                 "Only connection quota configs can be added for 'ips' using --bootstrap-server. \
                  Unexpected config names: {unknown}"
@@ -115,15 +115,13 @@ pub(super) async fn alter(context: &Context<'_>, changes: Changes) -> Result<(),
         true => ("Only quota configs", "clients"),
         false => ("Only quota and SCRAM credential configs", "users"),
     };
-    for (names, verb, collection) in
-        [(&added, "added", "Set"), (&deleted, "deleted", "ArrayBuffer")]
-    {
+    for (names, verb) in [(&added, "added"), (&deleted, "deleted")] {
         let unknown: Vec<&str> = names.iter().copied().filter(|name| !allowed(name)).collect();
         if !unknown.is_empty() {
-            let unknown = unknown.join(", ");
+            let unknown = unknown.join(",");
             return refuse(format!(
                 "{what} can be {verb} for '{whose}' using --bootstrap-server. Unexpected config \
-                 names: {collection}({unknown})"
+                 names: {unknown}"
             ));
         }
     }
