@@ -1,6 +1,7 @@
 //! Asks the controller listener of a real Apache Kafka what the test `apache_kafka` asks ours, and
 //! writes its answers: `cargo run -p ottla-controller --example ask_kafka -- 127.0.0.1:19093
-//! admin crates/controller/tests/golden`. The broker must be new, with one node of id 1.
+//! admin crates/controller/tests/golden`. The broker must be new, with one node of id 1, and
+//! formatted with `--release-version 4.3`.
 
 #[path = "../tests/admin/mod.rs"]
 mod admin;

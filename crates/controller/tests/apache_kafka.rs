@@ -1,6 +1,6 @@
 //! What Apache Kafka's controller answers, and what this one does.
 //!
-//! `golden/` holds the answers of Apache Kafka 4.3.1 on its controller listener, written
+//! `golden/` holds the answers of Apache Kafka 4.4.0 on its controller listener, written
 //! by the example `ask_kafka`, and the metadata records it wrote with each of them.
 
 #![allow(clippy::unwrap_used, reason = "a test")]

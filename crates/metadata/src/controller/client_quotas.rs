@@ -167,6 +167,9 @@ fn quotas_of(
 }
 
 fn check_value(key: &str, value: f64, number: Number) -> Result<()> {
+    if !value.is_finite() {
+        return Err(invalid(format!("Quota {key} must be a finite number")));
+    }
     if value <= 0.0 {
         return Err(invalid(format!("Quota {key} must be greater than 0")));
     }

@@ -106,7 +106,7 @@ impl Controller {
         replication_factor: usize,
     ) -> Result<Vec<Partition>> {
         let assigned = (start..).zip(assignments).map(|(index, replicas)| {
-            self.validate_replicas(replicas, &[], Some(replication_factor))?;
+            self.validate_replicas(replicas, Some(replication_factor))?;
             self.new_partition(replicas)
                 .ok_or_else(|| Error::new(Reason::InvalidReplicaAssignment, all_inactive(index)))
         });

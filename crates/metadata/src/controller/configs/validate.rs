@@ -173,13 +173,15 @@ fn validate_group(settings: &Settings, configs: &Configs) -> Result<()> {
     for name in BOUNDED {
         let Some(value) = group_number(settings, configs, name) else { continue };
         let (least, most) = bounds_of(name);
-        if settings.number(&least).is_some_and(|least| value < least) {
-            let text = format!("{name} must be greater than or equal to {least}");
-            return Err(invalid_config(text));
-        }
-        if settings.number(&most).is_some_and(|most| value > most) {
-            return Err(invalid_config(format!("{name} must be less than or equal to {most}")));
-        }
+        let rule = match (settings.number(&least), settings.number(&most)) {
+            (Some(least), Some(most)) if !(least..=most).contains(&value) => {
+                format!("in the range {least} to {most} inclusive.")
+            }
+            (Some(least), None) if value < least => format!("greater than or equal to {least}"),
+            (None, Some(most)) if value > most => format!("less than or equal to {most}"),
+            _ => continue,
+        };
+        return Err(invalid_config(format!("{name} must be {rule}")));
     }
     for kind in ["consumer", "share", "streams"] {
         let session = format!("{kind}.session.timeout.ms");
