@@ -125,9 +125,9 @@ fn everything_in_the_table_is_told() {
         produce_at(&cluster, &[env.clock().wall_ms()]).await;
         commit(&user, &cluster, "g", 0).await;
         let (_, page) = get(&env, "/metrics").await;
-        // Only followers lag behind a leader; the test `replication` looks at one.
+        // Only nodes of a cluster lag and ping; the tests `replication` and `silent_host` look at them.
         let elsewhere = |name: &str| {
-            name == FOLLOWERS_LAG
+            [FOLLOWERS_LAG, "ottla_quorum_ping_gap_max_seconds"].contains(&name)
                 || OF_OPTIONAL_FEATURES.iter().any(|it| name.starts_with(it))
                 || ["_connect_", "_console_", "_sql_", "_backup_", "_mirror_", "remote"]
                     .iter()

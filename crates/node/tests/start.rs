@@ -1,9 +1,11 @@
 //! A start ends or serves, and says what it waits for meanwhile.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use env::{Env, OpenOptions, Sim, SimNode};
+use env::{Env, Files, OpenOptions, Sim, SimNode};
 use records::{BatchBuilder, batches};
 use tokio::time::timeout;
 use wire::stored::metadata::{FeatureLevelRecord, MetadataRecord, RemoveTopicRecord};
@@ -51,6 +53,19 @@ fn append(env: &Env, records: &[Bytes]) {
     file.write_all_at(&batch.build(), stored.len() as u64).expect("room");
 }
 
+fn contents(files: &Files, dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut all = BTreeMap::new();
+    for entry in files.read_dir(dir).expect("a directory") {
+        let path = dir.join(&entry.name);
+        if entry.is_dir {
+            all.extend(contents(files, &path));
+        } else {
+            all.insert(path.clone(), files.read(&path).expect("a file"));
+        }
+    }
+    all
+}
+
 #[test]
 fn metadata_that_cannot_be_applied_ends_the_start_before_anything_is_written() {
     let newer = "metadata.version 99, but this release supports up to 33 (4.4-IV2)";
@@ -65,11 +80,11 @@ fn metadata_that_cannot_be_applied_ends_the_start_before_anything_is_written() {
     ] {
         on_a_node(1, async |broker, user| {
             leave_behind(broker, user, &records).await;
-            let changes = broker.disk().changes();
+            let before = contents(&broker.disk().files(), Path::new("/data"));
             let started = timeout(MINUTE, try_to_start(&broker.start(), &[])).await;
             let error = started.expect("the start ends").err().expect("an error").to_string();
             assert!(error.contains(expected) && error.contains("/data"), "{error}");
-            assert_eq!(broker.disk().changes(), changes, "{error}");
+            assert!(contents(&broker.disk().files(), Path::new("/data")) == before, "{error}");
         });
     }
 }

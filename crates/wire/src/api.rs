@@ -237,7 +237,7 @@ mod tests {
 
     #[test]
     fn keys_are_those_of_the_release() {
-        assert_eq!(ApiKey::ALL.len(), 89);
+        assert_eq!(ApiKey::ALL.len(), 91);
         for &api in ApiKey::ALL {
             assert_eq!(ApiKey::try_from(api.code()), Ok(api));
         }

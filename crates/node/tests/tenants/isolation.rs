@@ -113,6 +113,8 @@ fn the_names_and_ids_of_others_reach_nothing() {
                 all.retain(|request| !matches!(request, Request::DescribeLogDirs(_)));
                 all
             };
+            // The streams group changes its state when its initial rebalance delay ends.
+            globex.cluster().env().sleep(std::time::Duration::from_secs(3)).await;
             let before = send(&world, &globex, reads()).await;
             let names = Names { prefix: "globex.", ..theirs };
             let requests = [lasting(&names), destructive(&names), of_operators(&names)].concat();
