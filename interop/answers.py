@@ -20,6 +20,8 @@ SETTINGS = {
     "transaction.state.log.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1,
     "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1,
 }
+if nodes.KAFKA >= "4.4":
+    SETTINGS["group.streams.topology.description.plugin.class"] = "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin"
 
 
 def compare(part, only):
@@ -39,7 +41,7 @@ def compare(part, only):
         return subprocess.run(command + (["--only", only] if only else [])).returncode == 0
     finally:
         for node in pair:
-            node.stop()
+            node.stop(kill=True)
 
 
 def main():

@@ -262,14 +262,23 @@ def play(steps, tools, node_class, name):
 def fill(text, node, folder):
     text = text.replace("{b}", f"--bootstrap-server {node.bootstrap}")
     text = text.replace("{bootstrap}", node.bootstrap).replace("{controller}", f"127.0.0.1:{node.controller_port}")
+    if isinstance(node, nodes.Apache) and nodes.KAFKA >= "4.4":
+        text = text.replace("node/data/bootstrap.checkpoint", f"node/data/__cluster_metadata-0/{0:020}-{0:010}.checkpoint")
     return text.replace("{dir}", str(folder))
+
+
+def settled(command, lines):
+    """The output without what changes from run to run in Apache Kafka: the order of resources, and a commit under way."""
+    if command.startswith("kafka-acls") and " --add " in command:
+        return sorted(lines)
+    return [line.replace("\tPrepareCommit", "\tCompleteCommit") for line in lines]
 
 
 def compare(steps, theirs, ours, name):
     """How many steps differ; shows how."""
     differ = 0
     for (_, command, _, _), expected, found in zip(steps, theirs, ours):
-        if expected != found:
+        if settled(command, expected) != settled(command, found):
             differ += 1
             print(f"\n{name}: $ {command}")
             print("\n".join(list(difflib.unified_diff(expected, found, "Apache Kafka", "Ottla", lineterm="", n=1))[2:]))

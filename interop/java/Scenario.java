@@ -222,7 +222,11 @@ public class Scenario {
         say("cluster", cluster.nodes().get().size() + " controller=" + cluster.controller().get().id() + " "
             + new TreeSet<>(cluster.authorizedOperations().get()));
         FeatureMetadata features = admin.describeFeatures().featureMetadata().get();
-        say("finalized", new TreeMap<>(features.finalizedFeatures()));
+        // A new cluster of Ottla starts at the levels of Kafka 4.3 for these two.
+        Map<String, FinalizedVersionRange> finalized = new TreeMap<>(features.finalizedFeatures());
+        say("finalized at least as in 4.3", finalized.remove("metadata.version").maxVersionLevel() >= 30
+            && finalized.remove("share.version").maxVersionLevel() >= 1);
+        say("finalized", finalized);
         say("supported", new TreeMap<>(features.supportedFeatures()));
         QuorumInfo quorum = admin.describeMetadataQuorum().quorumInfo().get();
         say("quorum", quorum.leaderId() + " voters=" + quorum.voters().stream().map(QuorumInfo.ReplicaState::replicaId).toList()

@@ -241,8 +241,8 @@ fn masked(word: &str) -> String {
     {
         return format!("{head}ID");
     }
-    let is_short = word.len() == 22
-        && word.contains(|letter: char| letter.is_ascii_digit())
-        && word.contains(|letter: char| letter.is_ascii_uppercase());
+    let capitals = word.chars().filter(char::is_ascii_uppercase).count();
+    let has_digit = word.contains(|letter: char| letter.is_ascii_digit());
+    let is_short = word.len() == 22 && (capitals >= 5 || (capitals > 0 && has_digit));
     if is_short { "ID".to_owned() } else { word.to_owned() }
 }
