@@ -141,6 +141,8 @@ pub struct Release {
     pub cluster: ClusterRef,
     pub node: i32,
     pub unregister: bool,
+    /// The node has no role left, so its registration as a controller goes too.
+    pub is_retired: bool,
 }
 
 /// Connects to a node with TLS, which shows what certificates it has loaded.

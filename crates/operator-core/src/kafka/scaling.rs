@@ -102,6 +102,7 @@ pub(super) fn release(plan: &Plan<'_>, cluster: &Description) -> Step {
                 cluster: plan.cluster.clone(),
                 node: node.id,
                 unregister: has_stopped,
+                is_retired: node.is_retired(),
             })?;
             plan.save(|state| {
                 state.nodes.entry(node.id).or_default().is_cordoned = false;

@@ -108,7 +108,10 @@ pub(super) async fn release(io: &Io, call: Release) -> Result<(), Failure> {
     }
     reassignment::uncordon_absent(&admin, call.node).await.map_err(kafka_error)?;
     unless(ErrorCode::BrokerIdNotRegistered, admin.unregister_broker(call.node).await)?;
-    admin.unregister_controller_if_any(call.node).await.map_err(kafka_error)
+    if call.is_retired {
+        admin.unregister_controller_if_any(call.node).await.map_err(kafka_error)?;
+    }
+    Ok(())
 }
 
 pub(super) async fn handshake(io: &Io, call: Handshake) -> Result<(), Failure> {
