@@ -114,18 +114,23 @@ fn a_registration_outlasts_the_death_of_any_registry() {
 /// Compaction would keep the later of two records with one key.
 #[test]
 fn a_leader_that_was_paused_and_replaced_overwrites_no_version() {
-    for paused in 0..3 {
+    // The pause begins before the request, and at each step of its write.
+    for (paused, delay_ms) in (0..3).flat_map(|host| (0..8).map(move |delay| (host, delay))) {
         on_three_hosts(3, async |env, hosts, registries| {
             for (id, registry) in (1..).zip(&registries) {
                 assert_eq!(register(registry, &format!("s{id}")).await, id);
             }
-            hosts[paused].pause();
+            env.sleep(Duration::from_secs(1)).await;
             let path = "POST /subjects/s/versions";
             let late = ask(&registries[paused], path, r#"{"schema":"\"long\""}"#);
             let meanwhile = async {
+                env.sleep(Duration::from_millis(delay_ms)).await;
+                hosts[paused].pause();
                 env.sleep(Duration::from_secs(15)).await;
                 let response = ask(&registries[(paused + 1) % 3], path, r#"{"schema":"\"int\""}"#);
-                assert_eq!(response.await, r#"200 {"id":4}"#);
+                let response = response.await;
+                // A 409 means that the other schema was stored before the pause.
+                assert!(response == r#"200 {"id":4}"# || response.starts_with("409"), "{response}");
                 hosts[paused].resume();
             };
             tokio::join!(biased; late, meanwhile);

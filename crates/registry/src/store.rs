@@ -67,9 +67,12 @@ const FETCH_BYTES: i32 = 16 << 20;
 const PAUSE: Duration = Duration::from_secs(5);
 /// How long the first reading of the topic may take (`kafkastore.init.timeout.ms`).
 const FIRST_READING_MAX: Duration = Duration::from_secs(60);
-/// Records are sent only this long after the state had the end of the topic. No other registry takes
-/// over as fast, so a leader that was paused and replaced does not overwrite its successor's records.
+/// Records are sent only this long after the write that found the end of the topic began. No other
+/// registry takes over as fast, so a leader that was paused and replaced finds its successor's
+/// records first. A request that the network holds up can still arrive late.
 const LEASE: Duration = Duration::from_millis(500);
+/// If this many leases in a row expire while they are taken, the cause is a slow cluster, not a pause.
+const LEASE_ATTEMPTS: usize = 3;
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 impl Store {
@@ -148,8 +151,10 @@ impl Store {
         let records: Vec<Encoded> = records.into_iter().map(|it| self.encode(it)).collect();
         let (deadline, mut failure) = (self.env.now() + self.timeout, None);
         while !records.is_empty() {
-            writer.last = writer.last.filter(|(_, at)| self.env.now() < *at + LEASE);
-            self.catch_up(&mut writer.last, self.timeout).await?;
+            for _ in 0..LEASE_ATTEMPTS {
+                writer.last = writer.last.filter(|(_, at)| self.env.now() < *at + LEASE);
+                self.catch_up(&mut writer.last, self.timeout).await?;
+            }
             // Another registry may have taken over that this one has not heard of.
             let missing = since_decision.missing(&records).ok_or(Error::Overtaken)?;
             if missing.is_empty() {
@@ -160,10 +165,11 @@ impl Store {
             }
             // If this is dropped half way, nobody knows what was written.
             writer.last = None;
+            let began = self.env.now();
             match self.write(missing).await {
                 Ok(Some(offset)) => {
                     self.reach(offset, self.timeout).await?;
-                    writer.last = Some((offset, self.env.now()));
+                    writer.last = Some((offset, began));
                     since_decision.missing(&records).ok_or(Error::Overtaken)?;
                     break;
                 }
@@ -200,10 +206,11 @@ impl Store {
     ) -> Result<(), Error> {
         let deadline = self.env.now() + self.timeout;
         while last.is_none() {
+            let began = self.env.now();
             match self.write(&[self.encode(Record::tombstone(Key::Noop))]).await {
                 Ok(Some(end)) => {
                     self.reach(end, limit).await?;
-                    *last = Some((end, self.env.now()));
+                    *last = Some((end, began));
                 }
                 Ok(None) => {}
                 Err(error) if error.may_pass() && self.env.now() < deadline => {
