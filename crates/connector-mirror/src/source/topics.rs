@@ -242,16 +242,35 @@ impl Topics {
             rules.entry(remote).or_default().push(AclRule { operation, ..rule });
         }
         for (pattern, rules) in rules {
-            // If a DENY is rejected, the others must not grant more than they do on the source.
-            let (grants, denials): (Vec<_>, Vec<_>) =
-                rules.into_iter().partition(|rule| rule.permission == ALLOW);
-            for rules in [denials, grants].into_iter().filter(|rules| !rules.is_empty()) {
-                let created = self.target.create_acls(&pattern, &rules).await;
-                created
-                    .map_err(|it| failure(format!("create ACLs of topic {}", pattern.name), &it))?;
+            match self.create_acls(&pattern, rules).await {
+                Err(error) if !error.may_pass() => {
+                    tracing::warn!("cannot create ACLs of topic {}: {error}", pattern.name);
+                }
+                created => created
+                    .map_err(|it| failure(format!("create ACLs of topic {}", pattern.name), &it))?,
             }
         }
         Ok(())
+    }
+
+    /// Creates no grant if a DENY is rejected, since it would allow more than on the source.
+    async fn create_acls(
+        &self,
+        pattern: &ResourcePattern,
+        rules: Vec<AclRule>,
+    ) -> Result<(), client::Error> {
+        let (grants, denials): (Vec<_>, Vec<_>) =
+            rules.into_iter().partition(|rule| rule.permission == ALLOW);
+        for denial in denials {
+            match self.target.create_acls(pattern, &[denial]).await {
+                // An invalid host, which older brokers accept, matches no client.
+                Err(error @ client::Error::Refused { code: ErrorCode::InvalidRequest, .. }) => {
+                    tracing::warn!("skipping an ACL of topic {}: {error}", pattern.name);
+                }
+                created => created?,
+            }
+        }
+        if grants.is_empty() { Ok(()) } else { self.target.create_acls(pattern, &grants).await }
     }
 }
 

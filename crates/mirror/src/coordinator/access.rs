@@ -29,6 +29,20 @@ impl Item {
         const DENY: i8 = 2;
         matches!(self, Self::Acl(_, (.., DENY)))
     }
+
+    /// Tells whether both are ACLs, and some resource matches the patterns of both.
+    fn overlaps(&self, other: &Self) -> bool {
+        const PREFIXED: i8 = 4;
+        let (Self::Acl(one, _), Self::Acl(other, _)) = (self, other) else { return false };
+        let covers = |(_, name, pattern_type): &(i8, String, i8),
+                      (_, other, _): &(i8, String, i8)| {
+            match *pattern_type {
+                PREFIXED => other.starts_with(name),
+                _ => name == "*" || name == other,
+            }
+        };
+        one.0 == other.0 && (covers(one, other) || covers(other, one))
+    }
 }
 
 /// With the values of quotas.
@@ -92,29 +106,33 @@ async fn reconcile(
     let local = Admin::new(&context.local);
     // Without a DENY, the other ACLs would grant more than they do on the source.
     let (denials, others): (Vec<_>, Vec<_>) = theirs.iter().partition(|(item, _)| item.denies());
-    let mut lacks_denial = false;
+    let mut lacking: Vec<&Item> = Vec::new();
     for (item, value) in denials.into_iter().chain(others) {
         if ours.get(item).is_some_and(|own| own == value || !copied.contains(item)) {
             continue;
         }
-        if lacks_denial && !item.denies() {
+        if !item.denies() && lacking.iter().any(|denial| denial.overlaps(item)) {
             notes.not_copied.push(format!("{}: a DENY ACL could not be copied", text(item)));
             continue;
         }
         match set(&local, item, Some(*value)).await {
             Err(error) if !error.may_pass() => {
                 // A range that this cluster does not support yet; an invalid ACL denies nothing.
-                lacks_denial |= item.denies()
-                    && matches!(
-                        error,
-                        client::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }
-                    );
+                let is_unsupported = matches!(
+                    error,
+                    client::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }
+                );
+                lacking.extend((item.denies() && is_unsupported).then_some(item));
                 notes.not_copied.push(format!("{}: {error}", text(item)));
             }
             result => result.during("copy an ACL or quota")?,
         }
     }
     for item in copied.iter().filter(|item| !theirs.contains_key(item)) {
+        // The DENY that could not be copied may have replaced this one.
+        if item.denies() && lacking.iter().any(|denial| denial.overlaps(item)) {
+            continue;
+        }
         if ours.contains_key(item) {
             set(&local, item, None).await.during("remove an ACL or quota")?;
         }
@@ -169,5 +187,31 @@ async fn set(admin: &Admin, item: &Item, value: Option<f64>) -> Result<(), clien
             let entity = entity.into_iter().map(|(kind, name)| (kind.into(), name.map(Str::from)));
             admin.alter_quotas(entity.collect(), vec![QuotaOp { key: key.into(), value }]).await
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn acls_overlap_if_a_resource_matches_both() {
+        let acl = |resource_type, name: &str| {
+            let (name, pattern_type) = name.strip_suffix("..").map_or((name, 3), |it| (it, 4));
+            Item::Acl((resource_type, name.to_owned(), pattern_type), Default::default())
+        };
+        for (one, other, expected) in [
+            ("a", "a", true),
+            ("a", "ab", false),
+            ("*", "b..", true),
+            ("a..", "ab", true),
+            ("ab..", "a", false),
+            ("ab..", "a..", true),
+            ("acme...", "other...", false),
+        ] {
+            assert_eq!(acl(2, one).overlaps(&acl(2, other)), expected, "{one} {other}");
+            assert_eq!(acl(2, other).overlaps(&acl(2, one)), expected, "{other} {one}");
+        }
+        assert!(!acl(2, "*").overlaps(&acl(3, "*")));
     }
 }
