@@ -153,7 +153,6 @@ fn values() -> Vec<Step> {
         step("mutations zero", 1, quota(app, &[("controller_mutation_rate", Some(0.0))])),
         step("not a number", 1, quota(app, &[("controller_mutation_rate", Some(f64::NAN))])),
         step("not a number of bytes", 1, quota(app, &[("consumer_byte_rate", Some(f64::NAN))])),
-        step("infinite", 1, quota(app, &[("controller_mutation_rate", Some(f64::INFINITY))])),
         step(
             "a good and a bad one",
             1,

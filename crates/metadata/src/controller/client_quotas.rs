@@ -167,7 +167,8 @@ fn quotas_of(
 }
 
 fn check_value(key: &str, value: f64, number: Number) -> Result<()> {
-    if !value.is_finite() {
+    // Unlike Kafka 4.4, a percentage or a mutation rate may be infinite, which means no limit.
+    if value.is_nan() || (value.is_infinite() && !matches!(number, Number::Double)) {
         return Err(invalid(format!("Quota {key} must be a finite number")));
     }
     if value <= 0.0 {
@@ -200,4 +201,16 @@ fn record(entity: &QuotaEntity, key: &Str, value: Option<f64>) -> MetadataRecord
         remove: value.is_none(),
         ..ClientQuotaRecord::default()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_fractional_quota_may_be_infinite() {
+        assert!(check_value("request_percentage", f64::INFINITY, Number::Double).is_ok());
+        assert!(check_value("request_percentage", f64::NAN, Number::Double).is_err());
+        assert!(check_value("producer_byte_rate", f64::INFINITY, Number::Long).is_err());
+    }
 }
