@@ -54,7 +54,8 @@ pub(crate) async fn describe_node(
 ) -> String {
     let rack = rack.unwrap_or("null");
     let node = format!("{host}:{port} (id: {id} rack: {rack} isFenced: false)");
-    match admin.cluster().broker(id).await {
+    // The node may be a controller, which no Metadata response lists.
+    match admin.cluster().to(host, u16::try_from(port).unwrap_or_default()).await {
         Ok(connection) => {
             format!("{node} -> (\n\t{}\n)", lines(connection.api_versions()).join(",\n\t"))
         }

@@ -34,6 +34,10 @@ pub(crate) fn producer_config(properties: &Properties) -> Result<ProducerConfig,
     }
     let ms = |name, default| Ok::<_, Error>(properties.ms(name)?.unwrap_or(default));
     let bytes = |name, default| Ok::<_, Error>(properties.parsed(name)?.unwrap_or(default));
+    let retries_max = properties.parsed("retries")?.unwrap_or(defaults.retries_max);
+    let transactional_id = properties.get("transactional.id").map(Str::copy_from);
+    // As in Java, `retries=0` turns the default idempotence off.
+    let may_retry = retries_max > 0 || transactional_id.is_some();
     Ok(ProducerConfig {
         acks,
         codec: Codec { compression, level },
@@ -43,11 +47,11 @@ pub(crate) fn producer_config(properties: &Properties) -> Result<ProducerConfig,
         request_size_max: bytes("max.request.size", defaults.request_size_max)?,
         block_max: ms("max.block.ms", defaults.block_max)?,
         delivery_timeout: ms("delivery.timeout.ms", defaults.delivery_timeout)?,
-        retries_max: properties.parsed("retries")?.unwrap_or(defaults.retries_max),
+        retries_max,
         retry_backoff: ms("retry.backoff.ms", defaults.retry_backoff)?,
-        idempotent: idempotent.unwrap_or(acks == Acks::All),
+        idempotent: idempotent.unwrap_or(acks == Acks::All && may_retry),
         in_flight_max: bytes("max.in.flight.requests.per.connection", defaults.in_flight_max)?,
-        transactional_id: properties.get("transactional.id").map(Str::copy_from),
+        transactional_id,
         transaction_timeout: ms("transaction.timeout.ms", defaults.transaction_timeout)?,
         metadata_age_max: ms("metadata.max.age.ms", defaults.metadata_age_max)?,
         ..defaults
@@ -98,4 +102,18 @@ pub(crate) fn consumer_config(properties: &Properties) -> Result<ConsumerConfig,
         retry_backoff: ms("retry.backoff.ms", defaults.retry_backoff)?,
         ..defaults
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A broker of Apache Kafka rejects the first request for a producer ID.
+    #[test]
+    fn a_producer_without_retries_needs_no_producer_id() {
+        let mut properties = Properties::default();
+        assert!(producer_config(&properties).unwrap().idempotent);
+        properties.set("retries", 0);
+        assert!(!producer_config(&properties).unwrap().idempotent);
+    }
 }
