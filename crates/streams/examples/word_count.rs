@@ -5,6 +5,8 @@
 //! cargo run --release -p ottla-streams --example word_count -- BOOTSTRAP INPUT OUTPUT STATE_DIR
 //! ```
 //!
+//! Further arguments are settings, such as `security.protocol=SASL_SSL`.
+//!
 //! A word is a run of letters, digits and underscores, in lower case. Start the same command with
 //! another state directory to share the work.
 
@@ -35,11 +37,15 @@ fn words(line: &str) -> Vec<String> {
 
 async fn run() -> Result<(), BoxError> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [bootstrap, input, output, state_dir] = &arguments[..] else {
-        return Err("usage: word_count BOOTSTRAP INPUT OUTPUT STATE_DIR".into());
+    let [bootstrap, input, output, state_dir, settings @ ..] = &arguments[..] else {
+        return Err("usage: word_count BOOTSTRAP INPUT OUTPUT STATE_DIR [NAME=VALUE]...".into());
     };
     let mut config = StreamsConfig::new(&format!("word-count-{input}-{output}"), bootstrap);
     config.set("processing.guarantee", "exactly_once_v2")?.set("state.dir", state_dir)?;
+    for setting in settings {
+        let (name, value) = setting.split_once('=').ok_or("a setting must be NAME=VALUE")?;
+        config.set(name, value)?;
+    }
 
     let streams = KafkaStreams::new(topology(input, output)?, config)?;
     streams.start()?;
