@@ -146,6 +146,9 @@ public class ConsumerGroups {
         create("g-range-a", 3);
         create("g-range-b", 3);
         Member a = new Member("g-range", "group.remote.assignor", "range").on("g-range-a", "g-range-b");
+        // A Java consumer that is still resolving its first assignment reports that it owns nothing, and then takes all of it,
+        // although the broker has by then given a part to the next member. Apache Kafka's broker does the same.
+        until(() -> a.has().size() == 6, a);
         Member b = new Member("g-range", "group.remote.assignor", "range").on("g-range-a", "g-range-b");
         say("by range", until(() -> a.has().size() + b.has().size() == 6 && a.has().size() % 2 == 0 && b.has().size() > 0 && a.has().size() > 0, a, b) + " " + sizes(a, b));
         until(() -> isStable("g-range", 2), a, b);
@@ -159,6 +162,7 @@ public class ConsumerGroups {
     static void statics() throws Exception {
         create("g-static", 4);
         Member a = new Member("g-static", "group.instance.id", "i1").on("g-static");
+        until(() -> a.has().size() == 4, a);
         Member b = new Member("g-static", "group.instance.id", "i2").on("g-static");
         say("static", until(() -> a.has().size() == 2 && b.has().size() == 2, a, b) + " " + sizes(a, b));
         until(() -> isStable("g-static", 2), a, b);
