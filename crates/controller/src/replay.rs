@@ -31,12 +31,18 @@ pub enum MetadataError {
 }
 
 /// Replays the metadata log in a log directory without changing it, to find what would stop the node
-/// after it has begun to write. Waits for the disk.
+/// after it has begun to write. Waits for the disk. `static_voters` is the length of
+/// `controller.quorum.voters` on a controller, and `None` on a node that is only a broker.
 ///
 /// # Errors
-/// The log has a record or a feature level that this release cannot apply.
-pub fn check_stored(files: &Files, log_dir: &Path) -> Result<(), MetadataError> {
-    let Some(mut log) = StoredLog::open(files, log_dir) else { return Ok(()) };
+/// The log has a record or a feature level that this release cannot apply, or has lost committed
+/// records that no other voter has.
+pub fn check_stored(
+    files: &Files,
+    log_dir: &Path,
+    static_voters: Option<usize>,
+) -> Result<(), MetadataError> {
+    let Some(mut log) = StoredLog::open(files, log_dir)? else { return Ok(()) };
     let mut loader = Loader::default();
     if let Some(snapshot) = log.snapshot.take() {
         load_snapshot(&mut loader, snapshot)?;
@@ -44,7 +50,8 @@ pub fn check_stored(files: &Files, log_dir: &Path) -> Result<(), MetadataError> 
     for batches in &mut log {
         load_batches(&mut loader, batches)?;
     }
-    check_features(loader.image(), log.kraft_version)
+    check_features(loader.image(), log.kraft_version)?;
+    Ok(static_voters.map_or(Ok(()), |voters| log.check_complete(files, voters))?)
 }
 
 /// Checks that this release supports the feature levels of an image.

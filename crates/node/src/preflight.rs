@@ -14,8 +14,9 @@ use crate::settings;
 pub(crate) async fn check(env: &Env, config: &ServerConfig) -> Result<(), StartError> {
     let (files, dir) = (env.files().clone(), settings::metadata_dir(config));
     let is_controller = config.node.process_roles.controller;
+    let static_voters = is_controller.then_some(config.quorum.voters.len());
     env.blocking(move || {
-        if let Err(source) = controller::check_stored(&files, &dir) {
+        if let Err(source) = controller::check_stored(&files, &dir, static_voters) {
             return Err(StartError::StoredMetadata { dir, source: Box::new(source) });
         }
         if is_controller {

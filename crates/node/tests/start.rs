@@ -90,6 +90,36 @@ fn metadata_that_cannot_be_applied_ends_the_start_before_anything_is_written() {
 }
 
 #[test]
+fn the_only_voter_does_not_start_on_damaged_metadata() {
+    type Damage = fn(&SimNode, u64);
+    let damages: [(Damage, &str); 4] = [
+        (|node, _| node.disk().corrupt(SEGMENT, 80).expect("a log"), "truncated at offset 0"),
+        (|node, len| node.disk().corrupt(SEGMENT, len / 2).expect("a log"), "recover-quorum"),
+        (|node, _| overwrite(node, SEGMENT, b""), "truncated at offset 0"),
+        (|node, _| overwrite(node, "/data/__cluster_metadata-0/quorum-state", b"?"), "restore the"),
+    ];
+    for (damage, expected) in damages {
+        on_a_node(1, async |broker, user| {
+            let node = start(&broker.start()).await;
+            create_topic(&client(&user.start()), "1").await;
+            node.stop().await;
+            broker.kill();
+            let files = broker.disk().files();
+            damage(broker, files.read(SEGMENT).expect("a segment").len() as u64);
+            let before = contents(&files, Path::new("/data"));
+            let started = timeout(MINUTE, try_to_start(&broker.start(), &[])).await;
+            let error = started.expect("the start ends").err().expect("an error").to_string();
+            assert!(error.contains(expected), "{error}");
+            assert!(contents(&files, Path::new("/data")) == before, "{error}");
+        });
+    }
+}
+
+fn overwrite(node: &SimNode, path: &str, bytes: &[u8]) {
+    node.disk().files().write_atomically(path, bytes).expect("room");
+}
+
+#[test]
 fn a_level_that_was_lowered_again_is_no_obstacle() {
     on_a_node(1, async |broker, user| {
         leave_behind(broker, user, &[feature("share.version", 9), feature("share.version", 1)])

@@ -3,6 +3,10 @@
 //! One line of JSON. Version 0 is written with `kraft.version` 0 and also lists the voters;
 //! version 1 knows the directory of who was voted for.
 
+use std::io;
+use std::path::Path;
+
+use env::Files;
 use quorum::{ElectionState, ReplicaKey};
 use serde_json::{Map, Value, json};
 use wire::Uuid;
@@ -22,6 +26,19 @@ pub enum QuorumStateError {
     /// Written by a newer release.
     #[error("unsupported data_version {0}")]
     Version(i64),
+}
+
+/// Reads the file in the directory of the metadata log. A node without one has never voted.
+pub(crate) fn read(files: &Files, log_dir: &Path) -> Result<ElectionState, crate::Error> {
+    let path = log_dir.join(QUORUM_STATE_FILE);
+    match files.read(&path) {
+        Ok(bytes) => decode(&bytes).map_err(|error| {
+            let remedy = "restore the file, or move the log directory aside and replace this node";
+            crate::Error::corrupt(&path, format!("{error}; {remedy}"))
+        }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ElectionState::default()),
+        Err(error) => Err(crate::Error::io(&path)(error)),
+    }
 }
 
 /// Reads the file.

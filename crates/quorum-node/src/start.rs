@@ -1,11 +1,10 @@
 //! Starting the quorum node: from what lies on the disk to a running task.
 
-use std::io;
 use std::sync::Arc;
 
 use env::{Env, Executor, Task, watch};
 use log::{LogDir, LogDirs};
-use quorum::{BOOTSTRAP_SNAPSHOT, ElectionState, LogView, Machine, Membership, Now, Stored};
+use quorum::{BOOTSTRAP_SNAPSHOT, LogView, Machine, Membership, Now, Stored};
 use tokio::sync::mpsc;
 
 use crate::error::Error;
@@ -13,7 +12,7 @@ use crate::handle::Handle;
 use crate::input::INPUTS_MAX;
 use crate::metadata_log::MetadataLog;
 use crate::node::{EnvRandom, Node, Waiting};
-use crate::quorum_state::{self, QUORUM_STATE_FILE};
+use crate::quorum_state;
 use crate::rpc::RpcSender;
 use crate::settings::Settings;
 use crate::snapshot::SnapshotStore;
@@ -164,7 +163,7 @@ fn load(env: &Env, dirs: &LogDirs, dir: &LogDir, settings: &Settings) -> Result<
         }
     }
     check_reachable(settings, &membership)?;
-    let election = load_election(env, &log)?;
+    let election = quorum_state::read(env.files(), &log.path())?;
     let found = load_voter_state(env, &log)?;
     let is_new = snapshots.iter().all(|(id, _)| *id == BOOTSTRAP_SNAPSHOT) && log.end_offset() == 0;
     tracing::info!(
@@ -216,17 +215,5 @@ fn check_reachable(settings: &Settings, membership: &Membership) -> Result<(), E
             Err(Error::Loopback { host: endpoint.host.clone() })
         }
         _ => Ok(()),
-    }
-}
-
-fn load_election(env: &Env, log: &MetadataLog) -> Result<ElectionState, Error> {
-    let path = log.path().join(QUORUM_STATE_FILE);
-    match env.files().read(&path) {
-        Ok(bytes) => quorum_state::decode(&bytes).map_err(|error| {
-            let remedy = "restore the file, or move the log directory aside and replace this node";
-            Error::corrupt(&path, format!("{error}; {remedy}"))
-        }),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ElectionState::default()),
-        Err(error) => Err(Error::io(&path)(error)),
     }
 }
