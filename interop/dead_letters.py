@@ -35,8 +35,8 @@ def observe(kind: type[nodes.Node], folder: pathlib.Path, *words: str, upgrade: 
     try:
         node.start().wait_ready(300)
         if upgrade:
-            features = [nodes.Ottla.binary(), "kafka-features", "--bootstrap-server", node.bootstrap]
-            subprocess.run([*features, "upgrade", "--feature", "share.version=2"], check=True, stdout=subprocess.DEVNULL)
+            features = [nodes.Ottla.binary(), "kafka-features", "--bootstrap-server", node.bootstrap, "upgrade"]
+            subprocess.run([*features, "--feature", "share.version=2"], check=True, stdout=subprocess.DEVNULL)
         command = nodes.java_program("DeadLetters", words[0], node.bootstrap, *words[1:])
         command = [word.replace("log4j2.properties", "silent.yaml") for word in command]
         return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=600).stdout.splitlines()
@@ -58,8 +58,8 @@ def compare(what: str, apache: list[str], ottla: list[str]) -> bool:
 def records() -> bool:
     expected = observe(nodes.Apache, directory("apache"), "records")
     same = [
-        compare(f"share.version {level}", expected, observe(nodes.Ottla, directory("ottla"), "records", upgrade=level == 2))
-        for level in (1, 2)
+        compare(f"share.version {n}", expected, observe(nodes.Ottla, directory("ottla"), "records", upgrade=n == 2))
+        for n in (1, 2)
     ]
     return all(same)
 

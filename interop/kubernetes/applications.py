@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-from harness import CLUSTER, Namespace, command, expect, until
+from namespace import CLUSTER, Namespace, command, expect, until
 from kube_api import GATEWAY, Object
 
 SCRAM = {"name": "scram", "port": 9094, "type": "internal", "tls": True, "authentication": {"type": "scram-sha-512"}}

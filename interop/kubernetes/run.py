@@ -16,7 +16,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import testbed
-from harness import Bed, Failure, Skipped
+from namespace import Bed, Failure, Skipped
 from kube_api import Api
 from testbed import CACHE, HERE
 

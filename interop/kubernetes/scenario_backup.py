@@ -2,7 +2,7 @@
 
 import workload
 from applications import MINIO_KEYS, OTTLA, SECURE, client_of, minio, read, secret, user, write
-from harness import Bed, Namespace, expect, kafka, pool, resource, until
+from namespace import Bed, Namespace, expect, kafka, pool, resource, until
 from kube_api import Object
 
 BACKUPS = "kafkabackups"

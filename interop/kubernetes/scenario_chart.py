@@ -5,7 +5,7 @@ import subprocess
 
 import workload
 import yaml
-from harness import CHART, CLUSTER, Bed, command, expect, resource, until
+from namespace import CHART, CLUSTER, Bed, command, expect, resource, until
 from kube_api import Api, ApiError, Object
 from scenario_day_two import expect_highly_available
 from workload import client, incarnations, under_load, wait_for_nodes

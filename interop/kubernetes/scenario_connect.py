@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import workload
 from applications import SECURE, annotate, client_of, postgres, read, rule, secret, user, warnings, write
-from harness import CLUSTER, Bed, Namespace, expect, kafka, pool, resource, until
+from namespace import CLUSTER, Bed, Namespace, expect, kafka, pool, resource, until
 from kube_api import GATEWAY, Object
 
 CONNECTORS = "kafkaconnectors"

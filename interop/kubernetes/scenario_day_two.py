@@ -5,7 +5,7 @@ import ssl
 
 import workload
 from confluent_kafka import Consumer, TopicPartition
-from harness import CLUSTER, Bed, Namespace, expect, kafka, pool, until
+from namespace import CLUSTER, Bed, Namespace, expect, kafka, pool, until
 from kube_api import Informer, Object
 from workload import client, incarnations, tls_client, under_load, wait_for_nodes, wait_in_sync
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import workload
 import yaml
 from applications import read, write
-from harness import CLUSTER, Bed, Failure, Namespace, Skipped, command, condition, expect, kafka, pool, until
+from namespace import CLUSTER, Bed, Failure, Namespace, Skipped, command, condition, expect, kafka, pool, until
 from kube_api import Object
 from scenario_chart import delete_crds
 

@@ -6,7 +6,7 @@ import time
 
 import testbed
 import workload
-from harness import CLUSTER, Bed, Failure, Namespace, condition, expect, kafka, pool, resource, until
+from namespace import CLUSTER, Bed, Failure, Namespace, condition, expect, kafka, pool, resource, until
 from kube_api import ApiError
 from scenario_day_two import expect_highly_available
 from workload import client, incarnations, under_load, wait_for_nodes, wait_in_sync

@@ -6,7 +6,7 @@ import tempfile
 from pathlib import Path
 
 import workload
-from harness import CLUSTER, PLAIN, TLS, Bed, Namespace, command, condition, expect, kafka, pool, resource, until
+from namespace import CLUSTER, PLAIN, TLS, Bed, Namespace, command, condition, expect, kafka, pool, resource, until
 from kube_api import Object
 from workload import client, tls_client, under_load
 

@@ -5,7 +5,7 @@ import json
 import urllib.request
 
 import workload
-from harness import CLUSTER, Bed, Namespace, expect, kafka, pool, until
+from namespace import CLUSTER, Bed, Namespace, expect, kafka, pool, until
 from kube_api import Object
 from scenario_listeners import secret, self_signed
 from workload import client, incarnations, tls_client, under_load, wait_for_nodes, wait_in_sync

@@ -5,7 +5,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import workload
-from harness import CLUSTER, Bed, Namespace, condition, expect, kafka, pool, resource, until
+from namespace import CLUSTER, Bed, Namespace, condition, expect, kafka, pool, resource, until
 from kube_api import Informer, Object
 
 TOPICS = 5000

@@ -3,7 +3,7 @@
 import workload
 from applications import annotate, read, warnings, write
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
-from harness import CLUSTER, Bed, Namespace, expect, resource, until
+from namespace import CLUSTER, Bed, Namespace, expect, resource, until
 
 TOPICS = "kafkatopics"
 REBALANCES = "kafkarebalances"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import workload
 from applications import OTTLA, SECURE, annotate, client_of, expect_write, rule, secret, user, write
-from harness import CLUSTER, Bed, Namespace, command, expect, resource, until
+from namespace import CLUSTER, Bed, Namespace, command, expect, resource, until
 from kube_api import Object
 
 USERS = "kafkausers"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
-from harness import CLUSTER, Namespace, expect, until
+from namespace import CLUSTER, Namespace, expect, until
 from kube_api import Object, spawn
 
 TOPIC = "orders"
