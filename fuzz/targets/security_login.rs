@@ -47,6 +47,7 @@ fuzz_target!(|data: &[u8]| {
     let mechanism = match choice % 6 {
         0 => {
             let rules = TokenRules {
+                allow_unverified_audience: false,
                 clock_skew_ms: 0,
                 expected_audience: Vec::new(),
                 expected_issuer: None,
