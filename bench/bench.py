@@ -30,7 +30,7 @@ import groups  # noqa: E402
 import http_load  # noqa: E402
 import many  # noqa: E402
 import mirroring  # noqa: E402
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 import page  # noqa: E402
 import security  # noqa: E402
 import size  # noqa: E402
@@ -39,7 +39,7 @@ import tails  # noqa: E402
 import three_nodes  # noqa: E402
 import tiering  # noqa: E402
 import workloads  # noqa: E402
-from nodes import CACHE  # noqa: E402
+from harness.nodes import CACHE  # noqa: E402
 from paced import create  # noqa: E402
 
 from confluent_kafka import Producer  # noqa: E402

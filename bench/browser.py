@@ -9,7 +9,7 @@ import time
 import urllib.request
 
 import console
-import nodes
+from harness import nodes
 from confluent_kafka.admin import AdminClient, NewTopic
 
 TOPICS = 10_000

@@ -14,7 +14,7 @@ import time
 from collections.abc import Iterator
 
 import load
-import nodes
+from harness import nodes
 from load import Server
 from runs import use_memory
 from workloads import LARGE, REPLICATED, SINGLE, SMALL, Workload

@@ -11,7 +11,7 @@ import sys
 import time
 
 import cdc
-import nodes
+from harness import nodes
 import databases
 
 

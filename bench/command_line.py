@@ -8,8 +8,8 @@ import statistics
 import subprocess
 import time
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 
 from confluent_kafka.admin import AdminClient, NewTopic
 

@@ -4,8 +4,8 @@ import pathlib
 import random
 import time
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType

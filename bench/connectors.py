@@ -7,7 +7,7 @@ import sys
 import time
 
 import cdc
-import nodes
+from harness import nodes
 
 RECORD_BYTES = 200
 SOURCE = '''#!/usr/bin/env python3

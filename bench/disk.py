@@ -12,8 +12,8 @@ import subprocess
 import threading
 import time
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 from paced import Paced, at, create
 
 from confluent_kafka import Producer

@@ -20,11 +20,11 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(ROOT / "interop")]
 
 import cluster  # noqa: E402
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 import page  # noqa: E402
 import run  # noqa: E402
 from cluster import Cluster, until  # noqa: E402
-from nodes import CACHE, HERE, Node  # noqa: E402
+from harness.nodes import CACHE, HERE, Node  # noqa: E402
 from requests_by_hand import commit_requests, read_answers  # noqa: E402
 
 Command = list[str | pathlib.Path]

@@ -9,8 +9,8 @@ import threading
 import time
 import urllib.request
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic

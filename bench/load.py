@@ -9,8 +9,8 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
-import nodes
-from nodes import CACHE, ROOT, Node
+from harness import nodes
+from harness.nodes import CACHE, ROOT, Node
 
 Figures = dict[str, float]
 #: Wraps the measured part of a run, for example in a profiler.

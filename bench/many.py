@@ -4,8 +4,8 @@ import resource
 import socket
 import time
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import mirror_peers
-import nodes
+from harness import nodes
 from round_trip import NO_HTTP, ottla
 from runs import use_memory
 

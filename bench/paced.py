@@ -3,7 +3,7 @@
 import threading
 import time
 
-import nodes  # noqa: F401  (finds the clients)
+from harness import nodes  # noqa: F401  (finds the clients)
 
 from confluent_kafka import Consumer, OFFSET_END, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic

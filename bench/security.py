@@ -13,10 +13,10 @@ import struct
 import subprocess
 import time
 
-import nodes
+from harness import nodes
 from batched import consume, produce
-from certificates import Authority
-from nodes import CACHE, Ottla
+from harness.certificates import Authority
+from harness.nodes import CACHE, Ottla
 from paced import Paced, at, create
 from requests_by_hand import produce_requests, read_answers
 from runs import repeated, use_memory

@@ -2,10 +2,10 @@
 
 import time
 
-import nodes
+from harness import nodes
 from cluster import until
 from many import settle
-from nodes import CACHE, Node
+from harness.nodes import CACHE, Node
 from runs import repeated
 from three_nodes import Cluster
 

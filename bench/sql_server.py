@@ -9,8 +9,8 @@ import urllib.request
 from collections.abc import Callable
 from typing import Any
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 from paced import Paced, at, create
 
 from confluent_kafka import Producer

@@ -22,7 +22,7 @@ from dataclasses import asdict, dataclass, field
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "interop"))
 
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 import page  # noqa: E402
 
 QUERIES = ["q0", "q1", "q2", "q3", "q4", "q5", "q7", "q8", "q20"]

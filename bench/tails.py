@@ -7,8 +7,8 @@ import re
 import subprocess
 import tempfile
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 from paced import Paced, at, create
 from runs import use_memory
 

@@ -20,9 +20,9 @@ from collections.abc import Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "interop"))
 
-import nodes
+from harness import nodes
 import page
-from nodes import CACHE, Ottla
+from harness.nodes import CACHE, Ottla
 from requests_by_hand import checksum, read_answers
 from tenants import AUTHORIZER, PLAIN, log_in, ottla, running
 

@@ -2,8 +2,8 @@
 
 import time
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 
 from confluent_kafka.admin import AdminClient, NewTopic
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 import batched
-import nodes
+from harness import nodes
 import paced
 import runs
 import tiered

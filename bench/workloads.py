@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 
 import load
-import nodes
+from harness import nodes
 import page
 from load import Figures, Server, Watch
 from runs import RUNS, use_memory

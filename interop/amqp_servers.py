@@ -10,7 +10,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
 
-import nodes
+from harness import nodes
 
 RABBITMQ = "4.2.5"
 CLIENTS = nodes.HERE / "amqp_clients"

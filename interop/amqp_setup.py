@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import amqp_servers
-import nodes
+from harness import nodes
 import pika
 from amqp_servers import FOLDER, TIMEOUT_SECONDS, until
-from certificates import Authority
+from harness.certificates import Authority
 from confluent_kafka import admin
 from pika.exceptions import AMQPConnectionError, ChannelClosedByBroker, ConnectionClosedByBroker
 

@@ -33,7 +33,7 @@ from typing import Any
 
 import amqp_servers
 from amqp_servers import CLIENTS, FOLDER, SMALL_JVM, Server, installed
-from nodes import HERE
+from harness.nodes import HERE
 
 PYTHON_PACKAGES = ("celery==5.7.0", "pika==1.5.2", "confluent-kafka==2.16.*")
 AMQPLIB, SPRING, AMQP091_GO = "2.4.4", "4.2.0", "v1.17.0"

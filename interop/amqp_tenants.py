@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import amqp_servers
 import confluent_kafka
-import nodes
+from harness import nodes
 from amqp_servers import CLIENTS, FOLDER, TIMEOUT_SECONDS, Ottla
 from amqp_setup import connect
 from pika.exceptions import AMQPConnectionError

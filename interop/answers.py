@@ -11,7 +11,7 @@ import os
 import subprocess
 import sys
 
-import nodes
+from harness import nodes
 
 PARTS = ["broker", "harmful", "controller"]
 #: Nothing comes into being by itself, and nothing waits for others.

@@ -31,7 +31,7 @@ import urllib.request
 from collections.abc import Callable
 from typing import Any
 
-import nodes
+from harness import nodes
 from round_trip import HTTP, NO_HTTP, TIMEOUT_SECONDS, CommandFailed, Minio, expect, ottla, run, servers
 from run import PYTHON, prepare_python
 

@@ -16,8 +16,8 @@ import sys
 import time
 import urllib.request
 
-import nodes
-from nodes import CACHE, HERE
+from harness import nodes
+from harness.nodes import CACHE, HERE
 
 sys.path.insert(0, str(HERE / "cdc"))
 import compare  # noqa: E402

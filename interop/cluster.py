@@ -25,8 +25,8 @@ import subprocess
 import sys
 import time
 
-import nodes
-from nodes import CACHE, Apache, Ottla
+from harness import nodes
+from harness.nodes import CACHE, Apache, Ottla
 
 REASSIGN, ELECT, LOG_DIRS = "kafka-reassign-partitions", "kafka-leader-election", "kafka-log-dirs"
 QUORUM, TOPICS, STORAGE = "kafka-metadata-quorum", "kafka-topics", "kafka-storage"

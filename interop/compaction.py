@@ -21,8 +21,8 @@ import subprocess
 import sys
 import time
 
-import nodes
-from nodes import CACHE, HERE
+from harness import nodes
+from harness.nodes import CACHE, HERE
 
 TOPICS = ["c-none", "c-gzip", "c-snappy", "c-lz4", "c-zstd", "c-transactions", "c-append-time", "c-large", "c-compact-delete",
           "__consumer_offsets"]

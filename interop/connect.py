@@ -14,7 +14,7 @@ import subprocess
 import sys
 import time
 
-from nodes import HERE, Ottla, free_port
+from harness.nodes import HERE, Ottla, free_port
 
 sys.path.insert(0, str(HERE / "connect"))
 import avro  # noqa: E402

@@ -17,8 +17,8 @@ import time
 import urllib.request
 
 import console_chat
-import nodes
-from nodes import CACHE, HERE
+from harness import nodes
+from harness.nodes import CACHE, HERE
 
 FOLDER = CACHE / "console"
 ASSISTANT = "mcp==2.4.1"

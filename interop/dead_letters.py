@@ -14,7 +14,7 @@ import struct
 import subprocess
 import sys
 
-import nodes
+from harness import nodes
 from round_trip import NO_HTTP
 
 SETTINGS: dict[str, object] = {

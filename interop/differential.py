@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 
-from nodes import CACHE, HERE
+from harness.nodes import CACHE, HERE
 
 CLIENTS = "psycopg[binary]==3.2.* pymysql==1.* pymongo==4.* confluent-kafka==2.*"
 

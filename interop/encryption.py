@@ -27,7 +27,7 @@ import time
 import urllib.request
 from typing import Any
 
-import nodes
+from harness import nodes
 from round_trip import HTTP, NO_HTTP, CommandFailed, Minio, expect, ottla, run, servers
 from tiered import FAST, TIERED, Settings, create_topic, offset, use_minio_keys
 

@@ -8,8 +8,8 @@ import shutil
 import subprocess
 import sys
 
-import nodes
-from nodes import CACHE
+from harness import nodes
+from harness.nodes import CACHE
 
 FOLDER = CACHE / "guide"
 

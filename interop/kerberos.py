@@ -15,9 +15,9 @@ import subprocess
 import sys
 import time
 
-import nodes
+from harness import nodes
 import run as scenarios
-from nodes import CACHE, Apache, Ottla
+from harness.nodes import CACHE, Apache, Ottla
 from secure_cluster import AUTHORIZER, properties, run
 
 FOLDER = CACHE / "run" / "kerberos"

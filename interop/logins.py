@@ -23,10 +23,10 @@ import sys
 import threading
 import time
 
-import nodes
+from harness import nodes
 import run
-from certificates import Authority, openssl
-from nodes import CACHE, HERE, Apache, Ottla
+from harness.certificates import Authority, openssl
+from harness.nodes import CACHE, HERE, Apache, Ottla
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 OAUTH = "org.apache.kafka.common.security.oauthbearer."

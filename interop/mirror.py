@@ -25,7 +25,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 import mirror_peers
-import nodes
+from harness import nodes
 from round_trip import HTTP, NO_HTTP, TIMEOUT_SECONDS, CommandFailed, expect, ottla, run
 from run import PYTHON, prepare_python
 

@@ -5,7 +5,7 @@ import subprocess
 import sys
 import time
 
-import nodes
+from harness import nodes
 
 SMALL_JVM = ["-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 

@@ -20,7 +20,7 @@ import time
 import urllib.parse
 import urllib.request
 
-import nodes
+from harness import nodes
 
 ROOT = nodes.ROOT
 FOLDER = nodes.CACHE / "prometheus"

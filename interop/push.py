@@ -28,8 +28,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-import certificates
-import nodes
+from harness import certificates
+from harness import nodes
 from round_trip import HTTP, NO_HTTP, TIMEOUT_SECONDS, CommandFailed, expect, ottla
 
 PACKAGES = "confluent-kafka==2.* google-events==0.14.* standardwebhooks==1.4.*"

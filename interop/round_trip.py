@@ -28,7 +28,7 @@ sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent / name) for name in 
 import databases  # noqa: E402
 import servers  # noqa: E402
 
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 import secure_cluster  # noqa: E402
 
 #: Only a failure takes this long, so it can be generous for a loaded CI host.

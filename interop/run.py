@@ -33,8 +33,8 @@ import subprocess
 import sys
 import time
 
-import nodes
-from nodes import CACHE, HERE
+from harness import nodes
+from harness.nodes import CACHE, HERE
 
 PYTHON = CACHE / "venv" / "bin" / "python"
 EXPECTED = HERE / "expected"

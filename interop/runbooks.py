@@ -18,8 +18,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from hosts import READY, Failure, Host, create_network, expect, isolated
-from three_nodes import FILE, Cluster, Formation, setting, start
+from harness.hosts import READY, Host, create_network, isolated
+from harness.waiting import Failure, expect
+from harness.formation import FILE, Cluster, Formation, setting, start
 
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "guide" / "runbooks.md"
 VOTERS, JOIN, SECURE = Formation.VOTERS, Formation.JOIN, Formation.SECURE

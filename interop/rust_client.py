@@ -10,7 +10,7 @@ import pathlib
 import subprocess
 import sys
 
-import nodes
+from harness import nodes
 
 SETTINGS = {
     "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,

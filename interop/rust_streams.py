@@ -18,7 +18,7 @@ import tempfile
 import time
 from collections.abc import Iterator
 
-import nodes
+from harness import nodes
 import schemas
 
 FOLDER = nodes.CACHE / "run" / "rust-streams"

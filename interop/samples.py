@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 import cdc
-import nodes
+from harness import nodes
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "sinks"))
 import look  # noqa: E402

@@ -24,7 +24,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-import nodes
+from harness import nodes
 import schemas
 
 DRAFTS = {

@@ -11,8 +11,8 @@ import subprocess
 import sys
 
 import manuals
-import nodes
-from nodes import CACHE, HERE
+from harness import nodes
+from harness.nodes import CACHE, HERE
 
 FOLDER = CACHE / "schemas"
 #: Flink brings Confluent's client for Java along, which is not on Maven Central by itself.

@@ -19,9 +19,9 @@ import subprocess
 import sys
 import time
 
-import nodes
-from certificates import Authority
-from nodes import CACHE, CLUSTER_ID, Apache, Ottla
+from harness import nodes
+from harness.certificates import Authority
+from harness.nodes import CACHE, CLUSTER_ID, Apache, Ottla
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"

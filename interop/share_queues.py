@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 
-import nodes
+from harness import nodes
 from round_trip import NO_HTTP
 
 Settings = dict[str, object]

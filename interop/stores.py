@@ -22,7 +22,7 @@ import subprocess
 import sys
 import tempfile
 
-import nodes
+from harness import nodes
 
 HERE = pathlib.Path(__file__).resolve().parent
 PACKAGES = "azure-storage-blob==12.* boto3==1.* cassandra-driver==3.* fastavro pyarrow"

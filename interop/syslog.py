@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-import nodes
+from harness import nodes
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "sinks"))
 import worker  # noqa: E402

@@ -25,8 +25,8 @@ from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-import nodes
-from nodes import CACHE, Ottla
+from harness import nodes
+from harness.nodes import CACHE, Ottla
 from run import PYTHON, prepare_python
 
 if pathlib.Path(sys.prefix) != PYTHON.parent.parent:

@@ -26,9 +26,9 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-import nodes
+from harness import nodes
 import run
-from nodes import CACHE, Apache, Node, Ottla
+from harness.nodes import CACHE, Apache, Node, Ottla
 
 TENANTS = ("acme-corp", "globex")
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"

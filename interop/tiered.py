@@ -26,7 +26,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-import nodes
+from harness import nodes
 from round_trip import NO_HTTP, CommandFailed, Minio, expect, ottla
 
 TOPIC = "history"

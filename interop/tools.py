@@ -21,8 +21,8 @@ import subprocess
 import sys
 import time
 
-import nodes
-from nodes import CACHE, HERE, ROOT
+from harness import nodes
+from harness.nodes import CACHE, HERE, ROOT
 
 SETTINGS = "setting: "
 TRANSCRIPTS = ROOT / "crates" / "ottla" / "tests" / "tools"

@@ -12,7 +12,7 @@ import re
 import subprocess
 import sys
 
-from nodes import Apache, Ottla
+from harness.nodes import Apache, Ottla
 from secure_cluster import Cluster, run
 
 

@@ -20,7 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 import binlog_cases  # noqa: E402
 import databases  # noqa: E402
 
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 FAST = ["--innodb-flush-log-at-trx-commit=0", "--sync-binlog=0", "--performance-schema=0", "--max-allowed-packet=64M"]

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-import nodes
+from harness import nodes
 
 if TYPE_CHECKING:
     from binlog import Run

@@ -5,7 +5,7 @@ import pathlib
 import subprocess
 import time
 
-from nodes import CACHE
+from harness.nodes import CACHE
 
 HERE = pathlib.Path(__file__).resolve().parent
 

@@ -17,8 +17,8 @@ import databases  # noqa: E402
 from postgres_rig import Case, Server, Settings, Worker, wait_for  # noqa: E402
 
 import cdc  # noqa: E402
-import certificates  # noqa: E402
-import nodes  # noqa: E402
+from harness import certificates  # noqa: E402
+from harness import nodes  # noqa: E402
 
 Function = Callable[[Case], None]
 #: Each case, with the worker that it needs.

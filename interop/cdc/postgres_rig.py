@@ -12,8 +12,8 @@ from typing import Any
 import databases
 
 import cdc
-import certificates
-import nodes
+from harness import certificates
+from harness import nodes
 
 CLASS = "io.debezium.connector.postgresql.PostgresConnector"
 TIMEOUT_SECONDS = 90

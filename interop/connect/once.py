@@ -14,7 +14,7 @@ from workers import FOLDER, HERE, Worker, create, kcat, wait
 
 sys.path.insert(0, str(HERE / "cdc"))
 import databases  # noqa: E402
-from nodes import free_port  # noqa: E402
+from harness.nodes import free_port  # noqa: E402
 
 TEXT = "org.apache.kafka.connect.storage.StringConverter"
 TIMES = int(os.environ.get("TIMES", "10"))

@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from nodes import CACHE, HERE, KAFKA_CONNECTORS, free_port  # noqa: E402
+from harness.nodes import CACHE, HERE, KAFKA_CONNECTORS, free_port  # noqa: E402
 
 FOLDER = CACHE / "connect-run"
 INTERNAL = ["configs", "offsets", "status"]

@@ -25,7 +25,7 @@ import tempfile
 import textwrap
 from collections.abc import Callable, Sequence
 
-import nodes
+from harness import nodes
 import targets
 from case import REWRITE, Case, Finding
 from generator import SEEDS_PER_PROFILE, Generator

@@ -11,7 +11,7 @@ import psycopg
 import pymysql
 import servers
 
-import nodes
+from harness import nodes
 from case import Step
 
 

@@ -13,7 +13,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartiti
 from confluent_kafka.admin import AdminClient
 
 import cdc
-import nodes
+from harness import nodes
 
 #: Only a failure takes this long, so it can be generous for a loaded host.
 TIMEOUT_SECONDS = 120

@@ -14,8 +14,9 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-import three_nodes
-from hosts import Host, expect, run
+from harness import formation
+from harness.hosts import Host, run
+from harness.waiting import expect
 
 #: The address at which hosts reach the servers of a test.
 RUNNER = "10.9.0.254"
@@ -125,11 +126,11 @@ def read_leaders(response: io.BufferedIOBase) -> list[int]:
     return [leaders[index] for index in sorted(leaders)]
 
 
-class Cluster(three_nodes.Cluster):
+class Cluster(formation.Cluster):
     """Nodes with the guide's four-line file and further settings, in which `{host}` stands for the host name."""
 
     def __init__(self, root: Path, settings: Mapping[str, str]) -> None:
-        super().__init__(root, three_nodes.Formation.VOTERS)
+        super().__init__(root, formation.Formation.VOTERS)
         self.settings = settings
         self.nodes = [Node(host) for host in self.hosts]
         self.bootstrap = ",".join(f"{node.name}:{KAFKA_PORT}" for node in self.nodes)
@@ -147,7 +148,7 @@ class Cluster(three_nodes.Cluster):
 
     def configure(self, host: Host, node_id: int) -> None:
         super().configure(host, node_id)
-        with Path(host.localize(three_nodes.FILE)).open("a") as file:
+        with Path(host.localize(formation.FILE)).open("a") as file:
             file.writelines(f"{name}={value.format(host=host.name)}\n" for name, value in self.settings.items())
 
     def options(self, via: Host | None = None) -> str:

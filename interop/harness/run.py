@@ -1,35 +1,67 @@
-"""Runs pytest in a virtual environment and in private namespaces, so that no host or process outlives it.
+"""Runs pytest on the suites of one subsystem, in a virtual environment with that directory's `requirements.txt`.
 
-Usage: python3 -m harness.run [PYTEST ARGUMENTS], in the directory `interop`.
+Usage: python3 -m harness.run DIRECTORY[/test_NAME.py] [PYTEST ARGUMENTS], in the directory `interop`.
+
+Tests with the marker `namespaces` run in a second process, in private namespaces, so that no host outlives them.
+That process has no network, so the directory's `prepare.py` runs first and installs what they need.
 """
 
-import hashlib
 import os
 import subprocess
 import sys
 from pathlib import Path
 
-import nodes
-from amqp_servers import installed
-from hosts import isolated
+from harness import install
+from harness.hosts import isolated
+from harness.nodes import HERE
 
-PACKAGES = ("pytest==9.2.0", "pytest-timeout==2.4.0", "pika==1.5.2")
-#: Set for the pytest process.
+#: Set for the pytest process in private namespaces.
 ISOLATED = "OTTLA_INTEROP_ISOLATED"
+#: The exit code if nothing failed, but the host lacks what some test needs. `cargo xtask ci` knows it too.
+INCOMPLETE = 77
+NO_TESTS = 5
 
 
-def pytest(arguments: list[str]) -> int:
-    """Returns pytest's exit code."""
+def requirements(directory: Path) -> list[str]:
+    file = directory / "requirements.txt"
+    lines = file.read_text().splitlines() if file.exists() else []
+    return [line for line in lines if line and not line.startswith("#")]
 
-    def install(folder: Path) -> None:
-        subprocess.run([sys.executable, "-m", "venv", folder], check=True)
-        subprocess.run([folder / "bin" / "python", "-m", "pip", "install", "-q", *PACKAGES], check=True)
 
-    digest = hashlib.sha256(" ".join(PACKAGES).encode()).hexdigest()[:8]
-    python = installed(f"harness-python-{digest}", install) / "bin" / "python"
-    command = isolated([str(python), "-m", "pytest", *arguments])
-    return subprocess.run(command, cwd=nodes.HERE, env={**os.environ, ISOLATED: "1"}, check=False).returncode
+def uses_namespaces(target: Path) -> bool:
+    files = target.rglob("test_*.py") if target.is_dir() else [target]
+    return any("mark.namespaces" in file.read_text() for file in files)
+
+
+def main(arguments: list[str]) -> int:
+    target = HERE / (arguments[0].partition("::")[0] if arguments else "")
+    if target == HERE or not target.exists():
+        subsystems = sorted({file.relative_to(HERE).parts[0] for file in HERE.glob("*/**/test_*.py")})
+        sys.exit(f"the first argument must be a test file or one of these directories: {', '.join(subsystems)}")
+    subsystem = HERE / target.relative_to(HERE).parts[0]
+    python = install.python(*requirements(HERE / "harness"), *requirements(subsystem))
+    # Programs that the tests start find the harness and the subsystem's modules too. The cloud libraries get static
+    # keys, and must not look for others.
+    env = {**os.environ, "PYTHONPATH": f"{HERE}:{subsystem}", "AWS_EC2_METADATA_DISABLED": "true"}
+    pytest = [str(python), "-m", "pytest", *arguments]
+    codes = [subprocess.run(pytest, cwd=HERE, env=env, check=False).returncode]
+    if uses_namespaces(target) and can_isolate():
+        if (subsystem / "prepare.py").exists():
+            subprocess.run([python, subsystem / "prepare.py"], cwd=HERE, env=env, check=True)
+        codes.append(subprocess.run(isolated(pytest), cwd=HERE, env={**env, ISOLATED: "1"}, check=False).returncode)
+    elif uses_namespaces(target):
+        print("not run: some tests need permission to create network namespaces")
+        codes.append(INCOMPLETE)
+    ran = [code for code in codes if code != NO_TESTS] or [NO_TESTS]
+    return next((code for code in ran if code not in (0, INCOMPLETE)), max(ran))
+
+
+def can_isolate() -> bool:
+    try:
+        return subprocess.run(isolated(["true"]), capture_output=True, check=False).returncode == 0
+    except FileNotFoundError:
+        return False
 
 
 if __name__ == "__main__":
-    sys.exit(pytest(sys.argv[1:]))
+    sys.exit(main(sys.argv[1:]))

@@ -13,10 +13,10 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from certificates import Authority, openssl
+from harness.certificates import Authority, openssl
 from confluent_kafka import KafkaError, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
-from nodes import CACHE, Ottla, free_port
+from harness.nodes import CACHE, Ottla, free_port
 from slapd import SEARCHER, SIZE_LIMIT, SUFFIX, Slapd
 
 RUN = CACHE / "run" / "identity"

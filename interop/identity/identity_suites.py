@@ -5,7 +5,7 @@ import json
 import time
 from functools import partial
 
-from certificates import Authority
+from harness.certificates import Authority
 from confluent_kafka import Consumer, Producer
 from identity_cluster import (
     RUN,
@@ -22,7 +22,7 @@ from identity_cluster import (
     produce,
     truststore,
 )
-from nodes import free_port, fresh
+from harness.nodes import free_port, fresh
 from provider import Provider
 from slapd import ODD_NAME, SUFFIX, Slapd
 from tenant_logins import tenants

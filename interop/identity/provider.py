@@ -10,9 +10,9 @@ import subprocess
 import urllib.request
 from collections.abc import Iterator
 
-from certificates import Authority
+from harness.certificates import Authority
 from identity_cluster import RUN, Settings, basic, truststore
-from nodes import CACHE, free_port
+from harness.nodes import CACHE, free_port
 from slapd import wait_for_port
 
 HERE = pathlib.Path(__file__).resolve().parent

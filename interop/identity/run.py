@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 
 def main() -> None:

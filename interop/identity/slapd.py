@@ -10,8 +10,8 @@ import socket
 import subprocess
 import time
 
-from certificates import Authority
-from nodes import CACHE, free_port
+from harness.certificates import Authority
+from harness.nodes import CACHE, free_port
 
 ROOT = CACHE / "slapd"
 SUFFIX = "dc=example,dc=com"

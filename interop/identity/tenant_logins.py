@@ -4,7 +4,7 @@ import json
 from collections.abc import Callable
 from functools import partial
 
-from certificates import Authority
+from harness.certificates import Authority
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 from identity_cluster import RUN, Cluster, basic, check, create, eventually, ldap_settings, log_in, plain, produce

@@ -8,7 +8,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from harness.run import pytest
-from nodes import ROOT
+from harness.nodes import ROOT
 
 
 def main() -> None:

@@ -18,7 +18,7 @@ from typing import Any
 import pika
 
 from harness import Arrivals, Cluster, Loop, Node, expect, succeed, until
-from hosts import Host
+from harness.hosts import Host
 
 ORDERS, HOOKS = "orders", "hooks"
 PARTITIONS = 6

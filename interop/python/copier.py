@@ -19,7 +19,7 @@ from confluent_kafka import Consumer, OFFSET_BEGINNING, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 import three_nodes  # noqa: E402
 
 GROUP, INPUT, OUTPUT = "copier-group", "copier-in", "copier-out"

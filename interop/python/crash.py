@@ -23,7 +23,7 @@ from confluent_kafka import Consumer, KafkaException, OFFSET_BEGINNING, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 # librdkafka tells of every lost connection, and here they are meant to be lost.
 QUIET = logging.getLogger("librdkafka")

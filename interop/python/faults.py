@@ -22,7 +22,7 @@ from three_nodes import ThreeNodes, in_sync, until
 
 three_nodes.isolate()
 
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 from confluent_kafka import KafkaException  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log  # noqa: E402

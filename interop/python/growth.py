@@ -16,7 +16,7 @@ import time
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent), str(pathlib.Path(__file__).resolve().parent)]
 
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 from cluster import until  # noqa: E402
 from confluent_kafka import KafkaError, Message  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402

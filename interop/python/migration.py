@@ -21,7 +21,7 @@ import three_nodes
 three_nodes.isolate()
 
 import cluster  # noqa: E402
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 from cluster import Cluster, until  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log  # noqa: E402

@@ -26,7 +26,7 @@ from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 QUIET = logging.getLogger("librdkafka")
 QUIET.addHandler(logging.NullHandler())

@@ -14,7 +14,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 NOWHERE = "02:00:00:00:00:99"
 MARK = "OTTLA_ISOLATED"

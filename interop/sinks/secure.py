@@ -6,7 +6,7 @@ import ssl
 import urllib.request
 
 import servers
-from certificates import Authority
+from harness.certificates import Authority
 
 __all__ = ["Authority", "ClickHouse", "Look", "MariaDb", "Minio", "Mongo", "Postgres", "RabbitMq"]
 

@@ -13,8 +13,8 @@ import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
-import nodes  # noqa: E402
-from nodes import CACHE, free_port  # noqa: E402
+from harness import nodes  # noqa: E402
+from harness.nodes import CACHE, free_port  # noqa: E402
 
 FOLDER = CACHE / "sinks"
 

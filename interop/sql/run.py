@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 SUITES = ("clients", "standalone", "permissions", "schemas", "failover", "tutorial", "postgres", "differential")
 # ksql-python-ng passes an argument that httpx 0.28 removed.

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import httpx
-import nodes
+from harness import nodes
 
 FOLDER = nodes.CACHE / "sql"
 SERVICES = ("metrics", "schema.registry", "rest.proxy", "console", "connect")

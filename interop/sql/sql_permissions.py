@@ -6,7 +6,7 @@ import subprocess
 import threading
 from functools import partial
 
-import nodes
+from harness import nodes
 from confluent_kafka.admin import (
     AclBinding,
     AclBindingFilter,

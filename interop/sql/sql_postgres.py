@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 import asyncpg
-import nodes
+from harness import nodes
 import psycopg
 from sql_harness import FOLDER, Api, SqlNode, eventually, running
 from sql_permissions import HERE as SECURE

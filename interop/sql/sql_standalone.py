@@ -5,7 +5,7 @@ import os
 import subprocess
 from collections.abc import Iterator
 
-import nodes
+from harness import nodes
 from sql_harness import FOLDER, Api, eventually, local_url, running
 
 HERE = FOLDER / "standalone"

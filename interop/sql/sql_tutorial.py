@@ -3,7 +3,7 @@
 import os
 import pathlib
 
-import nodes
+from harness import nodes
 import pipeline
 import servers
 from sql_harness import FOLDER, SqlNode, running

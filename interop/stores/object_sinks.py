@@ -16,7 +16,7 @@ import servers
 from azure.storage import blob
 from store_harness import JSON, Harness, Worker
 
-import nodes
+from harness import nodes
 import round_trip
 from round_trip import expect, run
 

@@ -3,7 +3,7 @@
 import servers
 from store_harness import STORE_PASSWORD, Harness, Worker
 
-import nodes
+from harness import nodes
 from round_trip import expect, run
 
 CLASS = "com.github.jcustenborder.kafka.connect.redis.RedisSinkConnector"

@@ -13,8 +13,8 @@ from unittest import mock
 
 import servers
 
-import certificates
-import nodes
+from harness import certificates
+from harness import nodes
 from round_trip import ConnectNode, expect, ottla, run
 
 STRING = "org.apache.kafka.connect.storage.StringConverter"

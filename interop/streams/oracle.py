@@ -13,7 +13,7 @@ import generate
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 FOLDER = nodes.CACHE / "streams"
 RECORDED = nodes.ROOT / "crates" / "streams-core" / "tests" / "streams" / "transcript.txt"

@@ -25,7 +25,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 
 def enter_virtual_environment() -> None:

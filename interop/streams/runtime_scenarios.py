@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 
-import nodes
+from harness import nodes
 from runtime_stage import ByKey, Instance, Record, Stage, expect
 
 OUTPUTS = ("copies", "counts", "windows", "sessions", "joins")

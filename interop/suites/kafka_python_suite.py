@@ -6,7 +6,7 @@ import sys
 import tarfile
 import xml.etree.ElementTree
 
-import nodes
+from harness import nodes
 
 VERSION = "3.0.12"
 FOLDER = nodes.CACHE / "kafka-python"

@@ -12,7 +12,7 @@ import sys
 import tarfile
 import time
 
-import nodes
+from harness import nodes
 
 PACKAGE = "@confluentinc/kafka-javascript@1.10.1"
 FOLDER = nodes.CACHE / "librdkafka"

@@ -21,7 +21,7 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent)]
 
-import nodes  # noqa: E402
+from harness import nodes  # noqa: E402
 
 NAMES = ["librdkafka", "kafka-python"]
 

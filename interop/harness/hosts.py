@@ -8,27 +8,14 @@ import os
 import re
 import subprocess
 import time
-from collections.abc import Callable
 from pathlib import Path
+
+from harness.waiting import expect, until
 
 PATIENCE_SECONDS = 90
 READY = "Kafka Server started"
-
-
-class Failure(Exception):
-    """The product did not do what the test expects."""
-
-
-def expect(holds: object, otherwise: str) -> None:
-    if not holds:
-        raise Failure(otherwise)
-
-
-def until(what: str, holds: Callable[[], object], seconds: int = PATIENCE_SECONDS) -> None:
-    deadline = time.monotonic() + seconds
-    while not holds():
-        expect(time.monotonic() < deadline, f"not within {seconds} s: {what}")
-        time.sleep(0.3)
+#: The address at which hosts reach the servers of a test.
+RUNNER = "10.9.0.254"
 
 
 def isolated(command: list[str]) -> list[str]:
@@ -49,6 +36,8 @@ def create_network(root: Path, binary: Path) -> None:
     run("mount -t tmpfs none /run")
     run("ip link add switch type bridge")
     run("ip link set switch up")
+    run("ip link set lo up")
+    run(f"ip address add {RUNNER}/24 dev switch")
 
 
 class Host:

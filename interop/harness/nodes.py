@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
+HERE = pathlib.Path(__file__).resolve().parent.parent
 ROOT = HERE.parent
 CACHE = pathlib.Path(os.environ.get("OTTLA_INTEROP_CACHE", ROOT / "target" / "interop"))
 CLUSTER_ID = "b3R0bGEtaW50ZXJvcC0wMQ"

@@ -9,7 +9,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from hosts import Host, expect, until
+from harness.hosts import Host
+from harness.waiting import expect, until
 
 TOPIC = "payments"
 PARTITIONS = 3
