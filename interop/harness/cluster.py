@@ -1,5 +1,6 @@
 """Three nodes on hosts of their own, which a test reaches from outside and from inside, and which can go silent."""
 
+import base64
 import contextlib
 import ctypes
 import enum
@@ -15,14 +16,14 @@ from pathlib import Path
 from typing import Any
 
 from harness import formation
+from harness.formation import Formation
 from harness.hosts import Host, run
 from harness.waiting import expect
 
-#: The address at which hosts reach the servers of a test.
-RUNNER = "10.9.0.254"
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 KAFKA_PORT = 9092
+JSON = "application/json"
 #: Longer than the timeouts of the product, so that a test sees those.
 HTTP_SECONDS = 120
 
@@ -32,12 +33,6 @@ class Fault(enum.Enum):
 
     SIGSTOP = "SIGSTOP"
     PACKET_LOSS = "packet loss"
-
-
-def connect_runner() -> None:
-    """Connects the test's own network namespace to the hosts."""
-    run("ip link set lo up")
-    run(f"ip address add {RUNNER}/24 dev switch")
 
 
 def join_network(namespace: io.BufferedReader) -> None:
@@ -60,12 +55,20 @@ class Node:
             finally:
                 join_network(own)
 
-    def http(self, port: int, method: str, path: str, body: object = None, media_type: str = "application/json") -> Any:
-        """Calls a service from the node's host, and returns its JSON response. An error status is a failure."""
+    def http(
+        self, port: int, method: str, path: str, body: object = None, media_type: str = JSON, login: str = ""
+    ) -> Any:
+        """Calls a service from the node's host, and returns its JSON response. An error status is a failure.
+
+        `login` is `USER:PASSWORD`.
+        """
+        headers = {"Content-Type": media_type}
+        if login:
+            headers["Authorization"] = f"Basic {base64.b64encode(login.encode()).decode()}"
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=HTTP_SECONDS)) as connection:
             with self.local():
                 connection.connect()
-            connection.request(method, path, None if body is None else json.dumps(body), {"Content-Type": media_type})
+            connection.request(method, path, None if body is None else json.dumps(body), headers)
             response = connection.getresponse()
             text = response.read().decode()
         expect(response.status < 300, f"{method} {self.name}:{port}{path}: {response.status} {text[:300]}")
@@ -127,13 +130,15 @@ def read_leaders(response: io.BufferedIOBase) -> list[int]:
 
 
 class Cluster(formation.Cluster):
-    """Nodes with the guide's four-line file and further settings, in which `{host}` stands for the host name."""
+    """Nodes with further settings, in which `{host}` stands for the host name."""
 
-    def __init__(self, root: Path, settings: Mapping[str, str]) -> None:
-        super().__init__(root, formation.Formation.VOTERS)
-        self.settings = settings
+    def __init__(self, root: Path, settings: Mapping[str, str], kind: Formation = Formation.VOTERS) -> None:
+        super().__init__(root, kind)
+        self.settings = dict(settings)
+        #: The binary of the nodes that start from now on.
+        self.program = "ottla"
         self.nodes = [Node(host) for host in self.hosts]
-        self.bootstrap = ",".join(f"{node.name}:{KAFKA_PORT}" for node in self.nodes)
+        self.bootstrap = ",".join(f"{node.name}:{self.port}" for node in self.nodes)
         self.all_hosts = [*self.hosts, self.spare, self.client]
         self.programs: list[subprocess.Popen[str]] = []
         self.pin_neighbours()
@@ -146,14 +151,13 @@ class Cluster(formation.Cluster):
                 if other is not host:
                     run(f"ip -n {other.name} neigh replace {host.address} lladdr {link['address']} dev eth0")
 
-    def configure(self, host: Host, node_id: int) -> None:
-        super().configure(host, node_id)
-        with Path(host.localize(formation.FILE)).open("a") as file:
-            file.writelines(f"{name}={value.format(host=host.name)}\n" for name, value in self.settings.items())
+    def start_command(self, host: Host, arguments: str) -> str:
+        overrides = (f"--override {name}={value.format(host=host.name)}" for name, value in self.settings.items())
+        return f"{self.program} start {arguments} {' '.join(overrides)}"
 
     def options(self, via: Host | None = None) -> str:
         """The spare host may run another cluster."""
-        return super().options(via) if via else f"--server {self.bootstrap}"
+        return super().options(via) if via else f"--server {self.bootstrap} --config {self.root}/admin.properties"
 
     def spawn(self, name: str, line: str, host: Host | None = None) -> subprocess.Popen[str]:
         """Starts a program that runs until the cluster is closed, by default on the client's host."""

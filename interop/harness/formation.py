@@ -47,12 +47,15 @@ class Cluster:
     def node_id(self, host: Host) -> int:
         return int(setting(self.directory(host) / "meta.properties", "node.id"))
 
+    def start_command(self, host: Host, arguments: str) -> str:
+        return f"ottla start {arguments}"
+
     def configure(self, host: Host, node_id: int) -> None:
         """Writes the four-line file."""
         voters = ",".join(f"{voter.number}@{voter.name}:9093" for voter in self.hosts)
         text = f"node.id={node_id}\nlisteners=PLAINTEXT://:9092\nlog.dirs=/var/lib/ottla\n"
         Path(host.localize(FILE)).write_text(host.localize(f"{text}controller.quorum.voters={voters}\n"))
-        host.usual_command = f"ottla start {FILE}"
+        host.usual_command = self.start_command(host, FILE)
 
     def prepare_join(self, host: Host, member: Host) -> None:
         """Makes joining `member` the usual command of `host`."""
@@ -60,9 +63,9 @@ class Cluster:
             file = self.directory(member) / "node.properties"
             until(f"{file.name} names {member.name}", lambda: setting(file, "bootstrap.servers"))
             shutil.copy(file, host.home)
-            host.usual_command = "ottla start --join node.properties"
+            host.usual_command = self.start_command(host, "--join node.properties")
         else:
-            host.usual_command = f"ottla start --join {member.name}:9092"
+            host.usual_command = self.start_command(host, f"--join {member.name}:9092")
 
     def form(self, *, with_names: bool = True) -> None:
         """Starts the nodes for the first time. Without names, their hosts files know only localhost."""
@@ -76,7 +79,7 @@ class Cluster:
             start(*self.hosts)
         else:
             secure = self.formation is Formation.SECURE
-            first.usual_command = "ottla start --secure" if secure else "ottla start --listen 0.0.0.0:9092"
+            first.usual_command = self.start_command(first, "--secure" if secure else "--listen 0.0.0.0:9092")
             start(first)
             for host in others:
                 self.prepare_join(host, first)

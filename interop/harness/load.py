@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 
-from harness.cluster import RUNNER
+from harness.hosts import RUNNER
 
 
 @dataclasses.dataclass(frozen=True)

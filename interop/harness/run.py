@@ -3,7 +3,8 @@
 Usage: python3 -m harness.run DIRECTORY[/test_NAME.py] [PYTEST ARGUMENTS], in the directory `interop`.
 
 Tests with the marker `namespaces` run in a second process, in private namespaces, so that no host outlives them.
-That process has no network, so the directory's `prepare.py` runs first and installs what they need.
+That process has no network, so the directory's `prepare.py` runs first, with the same arguments, and installs what
+they need.
 """
 
 import os
@@ -47,7 +48,7 @@ def main(arguments: list[str]) -> int:
     codes = [subprocess.run(pytest, cwd=HERE, env=env, check=False).returncode]
     if uses_namespaces(target) and can_isolate():
         if (subsystem / "prepare.py").exists():
-            subprocess.run([python, subsystem / "prepare.py"], cwd=HERE, env=env, check=True)
+            subprocess.run([python, subsystem / "prepare.py", *arguments], cwd=HERE, env=env, check=True)
         codes.append(subprocess.run(isolated(pytest), cwd=HERE, env={**env, ISOLATED: "1"}, check=False).returncode)
     elif uses_namespaces(target):
         print("not run: some tests need permission to create network namespaces")

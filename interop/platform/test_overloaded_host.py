@@ -12,8 +12,9 @@ from collections.abc import Callable
 import pytest
 from workload import ORDERS, PARTITIONS, PAUSE_SECONDS, REST
 
-from harness import Loop, Node, expect
-from harness.plugin import NewCluster
+from harness.cluster import Node
+from harness.load import Loop
+from harness.waiting import expect
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip", "unshare", "timeout")]
 
@@ -29,7 +30,7 @@ def produce(node: Node) -> None:
 
 
 @pytest.mark.timeout(SECONDS + 300)
-def test_no_failover_at_a_load_average_of_50(new_cluster: NewCluster, reports: list[Callable[[], str]]) -> None:
+def test_no_failover_at_a_load_average_of_50(new_cluster, reports: list[Callable[[], str]]) -> None:
     with new_cluster({}) as cluster, contextlib.ExitStack() as stack:
         cluster.ottla(f"topic create {ORDERS} --partitions {PARTITIONS} --replicas 3")
         cluster.wait_until_whole()

@@ -5,12 +5,14 @@ import dataclasses
 import math
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 from workload import ORDERS, REGISTRY, SETTINGS, Workload
 
-from harness import Attempt, Fault, Loop, Node, expect, succeed
-from harness.plugin import NewCluster
+from harness.cluster import Fault, Node
+from harness.load import Attempt, Loop
+from harness.waiting import expect, succeed
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip", "unshare")]
 
@@ -80,11 +82,11 @@ def fault(request: pytest.FixtureRequest) -> Fault:
 
 
 @pytest.fixture(scope="module")
-def workload(fault: Fault, new_cluster: NewCluster, pytestconfig: pytest.Config) -> Iterator[Workload]:
+def workload(fault: Fault, new_cluster, word_count: Path) -> Iterator[Workload]:
     """A cluster for each fault. In one the registries forward writes over their topic, in the other over HTTP."""
     over_http = {"schema.registry.listeners": f"http://0.0.0.0:{REGISTRY}"} if fault is Fault.PACKET_LOSS else {}
     with new_cluster(SETTINGS | over_http) as cluster, contextlib.ExitStack() as stack:
-        yield Workload(cluster, pytestconfig.getoption("examples"), stack)
+        yield Workload(cluster, word_count, stack)
 
 
 def wait_until_healthy(workload: Workload) -> None:

@@ -17,8 +17,10 @@ from typing import Any
 
 import pika
 
-from harness import Arrivals, Cluster, Loop, Node, expect, succeed, until
+from harness.cluster import Cluster, Node
 from harness.hosts import Host
+from harness.load import Arrivals, Loop
+from harness.waiting import expect, succeed, until
 
 ORDERS, HOOKS = "orders", "hooks"
 PARTITIONS = 6
@@ -46,7 +48,7 @@ class Pipeline:
 class Workload:
     """Runs until `stack` is closed."""
 
-    def __init__(self, cluster: Cluster, examples: Path | None, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, word_count: Path, stack: contextlib.ExitStack) -> None:
         self.cluster, self.stack = cluster, stack
         self.stop = threading.Event()
         self.serial = itertools.count()
@@ -61,8 +63,7 @@ class Workload:
         self.start_sql()
         self.start_amqp()
         self.start_mirror()
-        if examples:
-            self.start_streams(examples)
+        self.start_streams(word_count)
         self.follow("command line: consumer", ORDERS)
         self.on_each_node("REST Proxy", self.produce)
         self.on_each_node("Schema Registry", self.register)
@@ -195,10 +196,10 @@ class Workload:
         until("the mirror has its topic", lambda: ORDERS in target.shell("ottla topic"))
         self.follow("mirror link", ORDERS, target)
 
-    def start_streams(self, examples: Path) -> None:
+    def start_streams(self, word_count: Path) -> None:
         """Counts words exactly once, so each value becomes a key of the output."""
         self.cluster.ottla(f"topic create words --partitions {PARTITIONS} --replicas 3")
-        self.cluster.spawn("streams", f"{examples / 'word_count'} {self.cluster.bootstrap} {ORDERS} words $HOME/state")
+        self.cluster.spawn("streams", f"{word_count} {self.cluster.bootstrap} {ORDERS} words $HOME/state")
         self.follow("ottla-streams", "words")
 
     def acknowledged(self, operation: str) -> list[str]:

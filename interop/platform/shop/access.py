@@ -1,0 +1,94 @@
+"""A tenant with a connector, a query and a registry of its own, and who may read what."""
+
+import json
+
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewTopic
+
+from harness.hosts import RUNNER
+from harness.load import Arrivals
+from harness.waiting import Failure, expect, succeed
+from shop.clicks import CLICKS
+from shop.kafka import REQUEST_SECONDS, Login
+from shop.product import Product
+from shop.site import CONNECT, PARTITIONS, REGISTRY, VALUE, Site
+from shop.stored import Registry
+
+TENANT = "acme/admin"
+
+
+class Tenant(Product):
+    """Its topic has the name of one of the cluster's."""
+
+    name = "Tenant's connector and query"
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        self.arrivals = Arrivals()
+        self.url = site.stack.enter_context(self.arrivals.endpoint(VALUE.findall))
+        self.create()
+
+    def create(self, options: str = "") -> None:
+        site = self.site
+        site.create_login(f"tenant create acme --connector-hosts '{RUNNER}:*' {options}")
+        admin = AdminClient(site.kafka(TENANT).settings)
+        admin.create_topics([NewTopic(CLICKS, PARTITIONS, 3)])[CLICKS].result(REQUEST_SECONDS)
+        config = {
+            "connector.class": "io.aiven.kafka.connect.http.HttpSinkConnector",
+            "http.url": self.url,
+            "http.authorization.type": "none",
+            "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+            "value.converter": "org.apache.kafka.connect.storage.StringConverter",
+            "topics": "visits",
+        }
+        source = f"CREATE STREAM IF NOT EXISTS clicks (id STRING) WITH (KAFKA_TOPIC='{CLICKS}', VALUE_FORMAT='KAFKA');"
+        succeed(lambda: site.sql(source, TENANT))
+        query = "CREATE STREAM visits WITH (KAFKA_TOPIC='visits', VALUE_FORMAT='JSON') AS SELECT * FROM clicks;"
+        site.sql(query, TENANT)
+        succeed(lambda: site.http(CONNECT, "PUT", "/connectors/lake/config", config, TENANT))
+
+    def feed(self) -> None:
+        with self.site.ledger.writing("acme", PARTITIONS) as values:
+            self.site.kafka(TENANT).write(CLICKS, values)
+
+    def check(self) -> None:
+        self.site.ledger.check("acme", [json.loads(it)["ID"] for it in self.site.kafka(TENANT).values("visits")])
+        self.site.ledger.check("acme", dict(self.arrivals.times))
+
+
+class TenantRegistry(Registry):
+    name, user = "Tenant's registry", TENANT
+
+
+class Access(Product):
+    """The analyst may read one topic, and the tenant only its own. A former user may read nothing."""
+
+    name = "Permissions"
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        self.former: list[Login] = []
+        for user in ("analyst", "intern"):
+            site.create_login(f"user create {user} --prefix {user}.")
+            site.ottla(f"role grant DeveloperRead --to User:{user} --topic {CLICKS}")
+        self.readers = {"analyst", "intern"}
+
+    def check(self) -> None:
+        site = self.site
+        for user in ("analyst", "intern"):
+            visible = site.kafka(user).topics()
+            expect(visible == ({CLICKS} if user in self.readers else set()), f"{user} sees the topics {visible}")
+            subjects = site.http(REGISTRY, "GET", "/subjects", user=user)
+            expect(not subjects, f"{user} sees the subjects {subjects}")
+        site.ledger.check(CLICKS, VALUE.findall(" ".join(site.kafka("analyst").values(CLICKS))))
+        site.ledger.check("acme", site.kafka(TENANT).values(CLICKS))
+        foreign = site.kafka(TENANT).topics() & {"cards", "history", "invoices", "acme.clicks"}
+        expect(not foreign, f"the tenant sees the topics {foreign}")
+        for login in self.former:
+            for node in site.nodes():
+                try:
+                    node.http(REGISTRY, "GET", "/subjects", login=str(login))
+                except Failure as error:
+                    expect(": 401 " in str(error), str(error))
+                else:
+                    raise Failure(f"the former {login.user} can log in at {node.name}")

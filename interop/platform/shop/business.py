@@ -1,0 +1,92 @@
+"""All products on one site: feeding them, and checking them together."""
+
+import contextlib
+import os
+import threading
+import time
+from collections.abc import Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar
+
+from harness.load import Loop
+from harness.waiting import expect, until
+from shop.access import Access, Tenant, TenantRegistry
+from shop.clicks import Copier, RestProxy, S3Sink, Streams
+from shop.messages import Amqp, PushQueue
+from shop.orders import Cdc, JdbcSink, SqlJoin, SqlWindow
+from shop.product import Product
+from shop.site import Site
+from shop.stored import Encrypted, Registry, Tiered
+
+P = TypeVar("P", bound=Product)
+
+#: In the order in which they are deployed.
+PRODUCTS: list[type[Product]] = [
+    *(RestProxy, Registry, Tiered, Encrypted, PushQueue, Amqp, Streams, Copier, S3Sink),
+    *(Cdc, JdbcSink, SqlJoin, SqlWindow, Tenant, TenantRegistry, Access),
+]
+#: How long a product may take to recover: well above a session timeout of 45 s, which it may have to wait for.
+RECOVERY_SECONDS = int(os.environ.get("SHOP_RECOVERY_SECONDS", "150"))
+#: How long a product with a listed fault is given once the others have recovered.
+FAULTY_SECONDS = 20
+FEED_PAUSE_SECONDS = 2
+
+
+class Shop:
+    def __init__(self, site: Site) -> None:
+        self.site = site
+        site.create_login("user create shop --prefix shop.")
+        site.ottla("role grant SystemAdmin --to User:shop")
+        self.products = [product(site) for product in PRODUCTS]
+        errors = {product.name: error for product, error in self.settle().items()}
+        expect(not errors, f"before any event: {errors}")
+
+    def __getitem__(self, kind: type[P]) -> P:
+        return next(product for product in self.products if type(product) is kind and isinstance(product, kind))
+
+    @contextlib.contextmanager
+    def busy(self) -> Iterator[None]:
+        """Feeds all products meanwhile. Writes may fail."""
+        stop = threading.Event()
+        loops = [Loop(product.feed, FEED_PAUSE_SECONDS, stop) for product in self.products]
+        try:
+            until("every product was fed", lambda: all(loop.attempts for loop in loops))
+            yield
+        finally:
+            stop.set()
+            for loop in loops:
+                loop.thread.join()
+
+    def settle(self, faulty: Collection[type[Product]] = ()) -> dict[type[Product], str]:
+        """Has each input take a write, and waits for all outputs. Returns the last error of each product that fails."""
+        errors: dict[type[Product], str] = {}
+        for step in ("feed", "check"):
+            pending = [product for product in self.products if type(product) not in errors]
+            errors |= repeat(step, pending, faulty)
+        return errors
+
+
+def repeat(step: str, products: list[Product], faulty: Collection[type[Product]]) -> dict[type[Product], str]:
+    """Repeats a method of each product until it succeeds, or its time is up. `checks.log` has each failure."""
+    errors = {type(product): "" for product in products}
+    deadline = time.monotonic() + RECOVERY_SECONDS
+
+    def attempt(product: Product) -> None:
+        nonlocal deadline
+        while True:
+            try:
+                getattr(product, step)()
+                del errors[type(product)]
+                return
+            except Exception as error:
+                errors[type(product)] = f"{step}: {error!r}"
+                print(f"{time.strftime('%X')} {product.name}: {errors[type(product)][:400]}", file=log, flush=True)
+            if all(kind in faulty for kind in list(errors)):
+                deadline = min(deadline, time.monotonic() + FAULTY_SECONDS)
+            if time.monotonic() > deadline:
+                return
+            time.sleep(2)
+
+    with (products[0].site.root / "checks.log").open("a") as log, ThreadPoolExecutor(len(products)) as pool:
+        list(pool.map(attempt, products))
+    return errors

@@ -1,0 +1,132 @@
+"""Clicks: from the REST Proxy to a Streams application, a transactional copier and S3."""
+
+import collections
+import json
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+import prepare
+
+from harness.formation import setting
+from harness.servers import Minio
+from harness.waiting import expect, succeed
+from shop.product import Product
+from shop.site import CONNECT, PARTITIONS, REST, VALUE, Site
+
+CLICKS = "clicks"
+
+
+def clicks(site: Site, topic: str = CLICKS) -> list[str]:
+    return [click for value in site.kafka().values(topic) for click in VALUE.findall(value)]
+
+
+class RestProxy(Product):
+    name = "REST Proxy"
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        site.create_topic(CLICKS)
+
+    def feed(self) -> None:
+        with self.site.ledger.writing(CLICKS, PARTITIONS) as values:
+            body = {"records": [{"partition": index, "value": value} for index, value in enumerate(values)]}
+            media_type = "application/vnd.kafka.json.v2+json"
+            response = self.site.http(REST, "POST", f"/topics/{CLICKS}", body, media_type=media_type)
+            expect(not any(offset["error"] for offset in response["offsets"]), str(response))
+
+    def check(self) -> None:
+        self.site.ledger.check(CLICKS, clicks(self.site), once=True)
+
+
+class Application(Product):
+    """A program on the client's host that reads the clicks and writes to a topic."""
+
+    topic: str
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        site.create_topic(self.topic)
+        self.process: subprocess.Popen[str] | None = None
+        self.start_application()
+
+    def command(self) -> list[object]:
+        raise NotImplementedError
+
+    def start_application(self) -> None:
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+        self.process = self.site.cluster.spawn(self.topic, shlex.join(map(str, self.command())))
+
+    def check_that_it_runs(self) -> None:
+        log = (self.site.cluster.client.home / f"{self.topic}.log").read_text()
+        expect(self.process and self.process.poll() is None, f"the application has exited: {log[-400:]}")
+
+
+class Streams(Application):
+    """Counts words exactly once, so each click is a key with the count 1."""
+
+    name, topic = "Streams application", "words"
+
+    def command(self) -> list[object]:
+        site, login = self.site, self.site.logins["shop"]
+        names = ("security.protocol", "sasl.mechanism", "ssl.truststore.type", "ssl.truststore.certificates")
+        settings = [f"{name}={setting(site.admin_properties, name)}".replace("\\n", "\n") for name in names]
+        module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+        settings.append(f'sasl.jaas.config={module} required username="{login.user}" password="{login.password}";')
+        return [prepare.word_count(), site.cluster.bootstrap, CLICKS, self.topic, site.root / "state", *settings]
+
+    def check(self) -> None:
+        self.check_that_it_runs()
+        counts = dict(self.site.kafka().read(self.topic))
+        self.site.ledger.check(CLICKS, [key.decode() for key in counts for _ in range(int(counts[key]))], once=True)
+
+
+class Copier(Application):
+    name, topic = "Transactional copier", "copies"
+
+    def command(self) -> list[object]:
+        settings = self.site.kafka().settings | {"bootstrap.servers": self.site.cluster.bootstrap}
+        return [sys.executable, "-P", Path(__file__).with_name("copier.py"), json.dumps(settings), CLICKS, self.topic]
+
+    def check(self) -> None:
+        self.check_that_it_runs()
+        self.site.ledger.check(CLICKS, clicks(self.site, self.topic), once=True)
+
+
+class S3Sink(Product):
+    """The bucket is an archive: what it has once had stays, also when the topic loses it."""
+
+    name = "S3 sink"
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        self.objects: dict[tuple[str, str], list[str]] = {}
+        config = {
+            "connector.class": "io.confluent.connect.s3.S3SinkConnector",
+            "topics": CLICKS,
+            "tasks.max": str(PARTITIONS),
+            "store.url": site.minio.url,
+            "s3.bucket.name": "lake",
+            "s3.region": "us-east-1",
+            "aws.access.key.id": Minio.KEY,
+            "aws.secret.access.key": Minio.SECRET,
+            "flush.size": "1000",
+            "rotate.schedule.interval.ms": "3000",
+            "timezone": "UTC",
+            "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
+            "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+            "value.converter": "org.apache.kafka.connect.storage.StringConverter",
+        }
+        succeed(lambda: site.http(CONNECT, "PUT", "/connectors/lake/config", config))
+
+    def check(self) -> None:
+        versions = self.site.minio.objects("lake").items()
+        for version in versions - self.objects.keys():
+            self.objects[version] = VALUE.findall(self.site.minio.read("lake", version[0]))
+        stored = collections.Counter(click for version in versions for click in self.objects[version])
+        self.site.ledger.check(CLICKS, stored.elements())
+        gone = sorted({click for values in self.objects.values() for click in values} - stored.keys())
+        expect(not gone, f"{len(gone)} values were overwritten in the bucket, such as {gone[:3]}")

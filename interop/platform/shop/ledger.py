@@ -1,0 +1,46 @@
+"""What was written to each input, and what of that was acknowledged."""
+
+import collections
+import contextlib
+import itertools
+import time
+from collections.abc import Iterable, Iterator
+
+from harness.waiting import expect
+
+
+class Ledger:
+    """Every value is unique. One whose write has failed may or may not be stored."""
+
+    def __init__(self) -> None:
+        self.serial = itertools.count()
+        #: When each value was sent, by input.
+        self.sent: dict[str, dict[str, float]] = collections.defaultdict(dict)
+        self.acknowledged: dict[str, set[str]] = collections.defaultdict(set)
+
+    @contextlib.contextmanager
+    def writing(self, name: str, count: int) -> Iterator[list[str]]:
+        """Yields new values, which count as acknowledged unless the block raises an exception."""
+        values = [f"value_{next(self.serial)}" for _ in range(count)]
+        self.sent[name].update(dict.fromkeys(values, time.monotonic()))
+        yield values
+        self.acknowledged[name].update(values)
+
+    def give_up(self, name: str, values: Iterable[str]) -> None:
+        """Records that an operator has deleted these values, or restored a backup from before them."""
+        self.acknowledged[name].difference_update(list(values))
+
+    def forget(self, name: str) -> None:
+        """Records that an input has begun a second life, in which none of its former values may appear."""
+        del self.sent[name], self.acknowledged[name]
+
+    def check(self, name: str, found: Iterable[str], *, once: bool = False) -> None:
+        """Checks that an output has every acknowledged value of an input, and nothing that was never sent."""
+        counts = collections.Counter(found)
+        expected = self.acknowledged[name]
+        expect(expected, f"no write to {name} was acknowledged")
+        missing, invented = sorted(expected - counts.keys()), sorted(counts.keys() - self.sent[name].keys())
+        expect(not missing, f"{len(missing)} of {len(expected)} values of {name} are missing, such as {missing[:3]}")
+        expect(not invented, f"{len(invented)} values were never written to {name}, such as {invented[:3]}")
+        repeated = sorted(value for value, count in counts.items() if count > 1 and once)
+        expect(not repeated, f"{len(repeated)} values of {name} are repeated, such as {repeated[:3]}")

@@ -1,0 +1,24 @@
+"""What the scenario knows of a product."""
+
+from shop.site import Site
+
+
+class Product:
+    """A part of the shop. Its methods fail by raising an exception."""
+
+    #: The row in the table of results.
+    name: str
+
+    def __init__(self, site: Site) -> None:
+        """Deploys the product."""
+        self.site = site
+
+    def feed(self) -> None:
+        """Writes a few more values to the product's input, if it has one of its own."""
+
+    def check(self) -> None:
+        """Compares the product's outputs with the ledger. It is repeated until it passes or its time is up."""
+        raise NotImplementedError
+
+    def start_application(self) -> None:
+        """Starts the program that runs outside the cluster, if there is one, with the present cluster's CA."""

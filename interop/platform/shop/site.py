@@ -1,0 +1,116 @@
+"""The shop's nodes, the servers beside them, and the ways to reach them."""
+
+import base64
+import contextlib
+import itertools
+import os
+import re
+import secrets
+import shutil
+from pathlib import Path
+from typing import Any
+
+from harness.cluster import JSON, Cluster, Node
+from harness.formation import Formation
+from harness.hosts import RUNNER, Host, run
+from harness.servers import Minio, Postgres
+from shop.kafka import Client, Login
+from shop.ledger import Ledger
+
+REGISTRY, REST, CONNECT, SQL, AMQP = 8081, 8082, 8083, 8088, 5672
+PARTITIONS = 3
+KEY = "cards"
+VALUE = re.compile(r"value_\d+")
+#: Beyond the defaults. AMQP is off by default, Connect and SQL cannot reach other nodes, and tiering takes minutes.
+SETTINGS = {
+    "amqp.listeners": f"amqp://127.0.0.1:{AMQP}",
+    "connect.listeners": f"http://0.0.0.0:{CONNECT}",
+    "connect.rest.advertised.host.name": "{host}",
+    "ksql.listeners": f"http://0.0.0.0:{SQL}",
+    "ksql.advertised.listener": f"http://{{host}}:{SQL}",
+    "remote.log.storage.system.enable": "true",
+    "remote.log.manager.task.interval.ms": "2000",
+    "log.retention.check.interval.ms": "2000",
+    "encryption.key.check.interval.ms": "2000",
+}
+
+
+class Site:
+    """Everything runs until `stack` is closed."""
+
+    def __init__(self, root: Path, stack: contextlib.ExitStack, program: str = "ottla") -> None:
+        self.root, self.stack, self.ledger = root, stack, Ledger()
+        self.serial = itertools.count()
+        self.logins: dict[str, Login] = {}
+        self.postgres, self.minio = Postgres(root / "postgres", RUNNER), Minio(root / "minio", RUNNER)
+        for server in (self.postgres, self.minio):
+            stack.callback(server.stop)
+            server.start()
+        for bucket in ("lake", "tiers"):
+            self.minio.request("PUT", bucket)
+        keys = {"AWS_ACCESS_KEY_ID": Minio.KEY, "AWS_SECRET_ACCESS_KEY": Minio.SECRET, "AWS_REGION": "us-east-1"}
+        os.environ.update(keys, AWS_ENDPOINT_URL=self.minio.url, OTTLA_BACKUP_PASSPHRASE="the shop's passphrase")
+        self.key_file = root / "ottla.keys"
+        self.add_key_version(1)
+        self.cluster = Cluster(root, SETTINGS | {"encryption.key.file": str(self.key_file)}, Formation.SECURE)
+        stack.callback(self.cluster.close)
+        # The checker resolves the nodes' names as the client's host does.
+        run(f"mount --bind {self.cluster.client.home}/etc/hosts /etc/hosts")
+        stack.callback(run, "umount /etc/hosts")
+        self.cluster.program = program
+        #: The nodes that are hung, and so are not called.
+        self.silent: set[Node] = set()
+        self.form()
+
+    def form(self) -> None:
+        """Starts a new cluster on empty disks, with a prefix of its own in the object store."""
+        self.cluster.settings["remote.log.storage.url"] = f"s3://tiers/cluster-{next(self.serial)}"
+        self.cluster.form()
+        self.logins["admin"] = Login.read(self.admin_properties)
+
+    def wipe(self, host: Host) -> None:
+        host.kill()
+        shutil.rmtree(self.cluster.directory(host), ignore_errors=True)
+
+    def add_key_version(self, version: int) -> None:
+        with self.key_file.open("a") as file:
+            print(f"{KEY}:{version}={base64.b64encode(secrets.token_bytes(32)).decode()}", file=file)
+
+    @property
+    def admin_properties(self) -> Path:
+        return self.root / "admin.properties"
+
+    def ottla(self, arguments: str) -> str:
+        return self.cluster.ottla(arguments)
+
+    def create_topic(self, name: str, *settings: str) -> None:
+        options = "".join(f" --set {setting}" for setting in settings)
+        self.ottla(f"topic create {name} --partitions {PARTITIONS} --replicas 3{options}")
+
+    def create_login(self, command: str) -> Login:
+        """Runs `user create` or `tenant create`. The login stays in `logins`, by its user's name."""
+        file = self.root / f"login-{next(self.serial)}.properties"
+        self.ottla(f"{command} --save {file}")
+        login = Login.read(file)
+        self.logins[login.user] = login
+        return login
+
+    def kafka(self, user: str | Login = "shop") -> Client:
+        login = self.logins[user] if isinstance(user, str) else user
+        return Client(",".join(f"{it.name}:{self.cluster.port}" for it in self.nodes()), self.admin_properties, login)
+
+    def nodes(self) -> list[Node]:
+        """Returns the nodes that a load balancer would use."""
+        return [node for node in self.cluster.nodes if node.host.is_running() and node not in self.silent]
+
+    def any_node(self) -> Node:
+        return secrets.choice(self.nodes())
+
+    def http(
+        self, port: int, method: str, path: str, body: object = None, user: str = "shop", media_type: str = JSON
+    ) -> Any:
+        return self.any_node().http(port, method, path, body, media_type, str(self.logins[user]))
+
+    def sql(self, statement: str, user: str = "shop") -> Any:
+        body = {"ksql": statement, "streamsProperties": {"auto.offset.reset": "earliest"}}
+        return self.http(SQL, "POST", "/ksql", body, user)

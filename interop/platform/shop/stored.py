@@ -1,0 +1,81 @@
+"""What is only stored: a tiered topic, an encrypted topic, and schemas."""
+
+import json
+
+from harness.waiting import expect
+from shop.product import Product
+from shop.site import KEY, PARTITIONS, REGISTRY, Site
+
+
+class Topic(Product):
+    topic: str
+    settings: tuple[str, ...]
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        site.create_topic(self.topic, *self.settings)
+
+    def feed(self) -> None:
+        with self.site.ledger.writing(self.topic, 2 * PARTITIONS) as values:
+            self.site.kafka().write(self.topic, values)
+
+    def check(self) -> None:
+        self.site.ledger.check(self.topic, self.site.kafka().values(self.topic), once=True)
+
+    def on_disks(self) -> bytes:
+        directories = [self.site.cluster.directory(node.host) for node in self.site.nodes()]
+        return b"".join(file.read_bytes() for it in directories for file in it.glob(f"{self.topic}-?/*.log"))
+
+
+class Tiered(Topic):
+    """It is encrypted too, so a key rotation has to reach the object store."""
+
+    name, topic = "Tiered topic", "history"
+    settings = ("remote.storage.enable=true", "retention.ms=-1", "local.retention.ms=2000", f"encryption.key={KEY}")
+
+    def check(self) -> None:
+        directories = [self.site.cluster.directory(node.host) for node in self.site.nodes()]
+        first = [file for it in directories for file in it.glob(f"{self.topic}-?/{0:020}.log") if file.stat().st_size]
+        expect(not first, f"the first segments are still local, such as {first[:1]}")
+        super().check()
+
+
+class Encrypted(Topic):
+    name, topic = "Encrypted topic", "cards"
+    settings = (f"encryption.key={KEY}",)
+
+    def check(self) -> None:
+        super().check()
+        stored = self.on_disks()
+        expect(stored and b"value_" not in stored, "the disks have records in clear, or none")
+
+
+def schema(name: str) -> dict[str, str]:
+    return {"schema": json.dumps({"type": "record", "name": name, "fields": []})}
+
+
+class Registry(Product):
+    """Each acknowledged ID names its schema, on every node."""
+
+    name, user = "Schema Registry", "shop"
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        self.ids: dict[str, int] = {}
+
+    @property
+    def input(self) -> str:
+        return f"the schemas of {self.user}"
+
+    def feed(self) -> None:
+        with self.site.ledger.writing(self.input, 1) as (name,):
+            response = self.site.http(REGISTRY, "POST", f"/subjects/{name}/versions", schema(name), self.user)
+            self.ids[name] = response["id"]
+
+    def check(self) -> None:
+        for node in self.site.nodes():
+            listed = node.http(REGISTRY, "GET", "/schemas?subjectPrefix=value_", login=str(self.site.logins[self.user]))
+            self.site.ledger.check(self.input, [row["subject"] for row in listed], once=True)
+            ids = {json.loads(row["schema"])["name"]: row["id"] for row in listed}
+            expect(self.ids.items() <= ids.items(), f"{node.name} has other IDs than were acknowledged")
+            expect(len(set(ids.values())) == len(ids), f"{node.name} has two schemas with one ID")
