@@ -1,19 +1,36 @@
-//! `ci [--quick | --full] [--only NAME,...] [--list]`: runs every check that a change must pass, the
-//! fastest first. `--quick` leaves out everything that needs other software; `--full` adds fuzzing,
-//! long simulations and every interop suite that this host can run.
-//! `check` runs only the steps that compile nothing.
+//! `ci [OPTIONS]`: runs every check that a change must pass, the fastest first. `check` runs only the
+//! steps that compile nothing.
+//!
+//! | Option | Effect |
+//! |---|---|
+//! | `--quick` | Leaves out everything that needs other software |
+//! | `--full` | Adds fuzzing, long simulations and every interop suite that this host can run |
+//! | `--changed [--since REVISION]` | Adds those of them that the changes since `main` touch |
+//! | `--only NAME,...` | Runs only these steps |
+//! | `--shard K/N` | Runs one of N parts of about equal length |
+//! | `--strict` | Fails a step that this host cannot run |
+//! | `--resume` | Skips the steps that have passed on the same source |
+//! | `--list` | Prints the steps instead |
 //!
 //! The last line is `N passed, N failed`. It counts each test, and each other step.
 
+mod process;
 mod requirements;
+mod results;
+mod selection;
+mod source;
 mod steps;
 
 use std::error::Error;
-use std::io::{BufRead, BufReader};
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::ops::AddAssign;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Instant;
 
+use self::process::Ending;
+use self::results::Results;
+use self::selection::{Change, Shard};
+use self::source::Source;
 use self::steps::{Action, PREVIOUS_KAFKA, STEPS, Step, Tier};
 use crate::{Outcome, workspace};
 
@@ -24,26 +41,41 @@ struct Count {
     failed: usize,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+impl AddAssign for Count {
+    fn add_assign(&mut self, other: Self) {
+        self.passed += other.passed;
+        self.failed += other.failed;
+    }
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
 struct Options {
     tier: Tier,
     only: Vec<String>,
+    /// The revision that `--changed` compares with.
+    since: Option<String>,
+    shard: Option<Shard>,
+    is_strict: bool,
+    resumes: bool,
     list: bool,
 }
 
 impl Options {
     fn parse(arguments: &[String]) -> Result<Self, String> {
-        let mut options = Self { tier: Tier::Default, only: Vec::new(), list: false };
+        let mut options = Self::default();
         let mut arguments = arguments.iter();
         while let Some(argument) = arguments.next() {
+            let mut value = || arguments.next().ok_or(format!("{argument} needs a value"));
             match argument.as_str() {
                 "--quick" => options.tier = Tier::Quick,
                 "--full" => options.tier = Tier::Full,
+                "--changed" => _ = options.since.get_or_insert_with(|| "main".to_owned()),
+                "--since" => options.since = Some(value()?.clone()),
+                "--only" => options.only.extend(value()?.split(',').map(str::to_owned)),
+                "--shard" => options.shard = Some(value()?.parse()?),
+                "--strict" => options.is_strict = true,
+                "--resume" => options.resumes = true,
                 "--list" => options.list = true,
-                "--only" => {
-                    let names = arguments.next().ok_or("--only needs the name of a step")?;
-                    options.only.extend(names.split(',').map(str::to_owned));
-                }
                 other => return Err(format!("unexpected argument {other}")),
             }
         }
@@ -53,67 +85,99 @@ impl Options {
         }
     }
 
-    fn selects(&self, step: &Step) -> bool {
-        if self.only.is_empty() {
-            step.tier <= self.tier
-        } else {
-            self.only.iter().any(|name| name == step.name)
+    fn steps(&self) -> Result<Vec<&'static Step>, Box<dyn Error>> {
+        let change = match &self.since {
+            Some(base) => {
+                Some(Change::new(&Source::read()?.changed_files(base)?, &workspace::crates()?))
+            }
+            None => None,
+        };
+        let is_selected = |step: &&Step| {
+            if self.only.is_empty() {
+                step.tier <= self.tier || change.as_ref().is_some_and(|it| it.touches(step, STEPS))
+            } else {
+                self.only.iter().any(|name| name == step.name)
+            }
+        };
+        let mut steps = STEPS.iter().filter(is_selected).collect();
+        if let Some(shard) = self.shard {
+            shard.retain(&mut steps);
         }
+        Ok(steps)
+    }
+
+    /// Only the optional suites may be skipped, and only if they were not requested by name.
+    fn may_skip(&self, step: &Step) -> bool {
+        step.tier == Tier::Full && self.only.is_empty() && !self.is_strict
     }
 }
 
 pub(crate) fn run(arguments: &[String]) -> Outcome {
     let options = Options::parse(arguments)?;
+    let steps = options.steps()?;
     if options.list {
-        list(&options);
+        for step in steps {
+            let reason = step.obstacle().map(|reason| format!("  (cannot run: {reason})"));
+            let Step { name, minutes, action, .. } = step;
+            println!("{name:<22} {minutes:>2} min  {action}{}", reason.unwrap_or_default());
+        }
         return Ok(());
     }
-    run_steps(&options)
+    // Without Git there is nothing to resume from, which matters only to those who ask for it.
+    let results = match Source::read() {
+        Ok(source) => Some(Results::new(source.tree)?),
+        Err(error) if options.resumes => return Err(error),
+        Err(_) => None,
+    };
+    run_steps(&options, &steps, results.as_ref())
 }
 
 pub(crate) fn check(arguments: &[String]) -> Outcome {
     if let Some(argument) = arguments.first() {
         return Err(format!("unexpected argument {argument}").into());
     }
-    run_steps(&Options { tier: Tier::Check, only: Vec::new(), list: false })
+    let options = Options { tier: Tier::Check, ..Options::default() };
+    run_steps(&options, &options.steps()?, None)
 }
 
-fn list(options: &Options) {
-    for step in STEPS.iter().filter(|step| options.selects(step)) {
-        let reason = step.obstacle().map(|reason| format!("  (cannot run: {reason})"));
-        println!("{:<20} {}{}", step.name, step.action, reason.unwrap_or_default());
-    }
+/// Returns the directory for the files of CI.
+fn directory() -> std::io::Result<PathBuf> {
+    let directory = workspace::root().join("target/ci");
+    std::fs::create_dir_all(&directory).map(|()| directory)
 }
 
-fn run_steps(options: &Options) -> Outcome {
+fn run_steps(options: &Options, steps: &[&Step], results: Option<&Results>) -> Outcome {
     let xtask = std::env::current_exe()?;
+    let passed = results.filter(|_| options.resumes).map(Results::passed).unwrap_or_default();
     let started = Instant::now();
     let mut total = Count::default();
     let (mut failed, mut skipped) = (Vec::new(), Vec::new());
-    for step in STEPS.iter().filter(|step| options.selects(step)) {
+    for step in steps {
         let name = step.name;
+        if let Some(count) = passed.get(name) {
+            println!("\n== {name}: has passed before");
+            total += *count;
+            continue;
+        }
         println!("\n== {name}");
         let begun = Instant::now();
-        let count = match step.obstacle() {
-            None => run_step(command(&step.action, &xtask))?,
-            // Only the optional suites may be skipped, and only if they were not requested by name.
-            Some(reason) if step.tier == Tier::Full && options.only.is_empty() => {
+        let count = match attempt(step, &xtask)? {
+            Ok(count) => count,
+            Err(reason) if options.may_skip(step) => {
                 println!("== {name}: not run: {reason}");
                 skipped.push((name, reason));
                 continue;
             }
-            Some(reason) => {
+            Err(reason) => {
                 println!("cannot run: {reason}");
                 Count { passed: 0, failed: 1 }
             }
         };
-        let outcome = if count.failed == 0 { "ok" } else { "FAILED" };
-        println!("== {name}: {outcome} ({} s)", begun.elapsed().as_secs());
-        total.passed += count.passed;
-        total.failed += count.failed;
-        if count.failed > 0 {
-            failed.push(name);
-        }
+        let seconds = begun.elapsed().as_secs();
+        println!("== {name}: {} ({seconds} s)", if count.failed == 0 { "ok" } else { "FAILED" });
+        results.map_or(Ok(()), |results| results.add(name, seconds, count))?;
+        total += count;
+        failed.extend((count.failed > 0).then_some(name));
     }
     println!("\n== total: {} s", started.elapsed().as_secs());
     for (name, reason) in skipped {
@@ -130,9 +194,29 @@ fn run_steps(options: &Options) -> Outcome {
     Ok(())
 }
 
+/// Returns the counts of a step, or why this host cannot run all of it.
+fn attempt(step: &Step, xtask: &Path) -> Result<Result<Count, String>, Box<dyn Error>> {
+    if let Some(reason) = step.obstacle() {
+        return Ok(Err(reason));
+    }
+    Ok(match process::run(command(&step.action, xtask), step.limit())? {
+        Ending::Counted(count) => Ok(count),
+        Ending::Incomplete => Err("the host lacks what the skipped tests need".to_owned()),
+        Ending::TimedOut => {
+            println!("killed after {} minutes", step.limit().as_secs() / 60);
+            Ok(Count { passed: 0, failed: 1 })
+        }
+    })
+}
+
 fn command(action: &Action, xtask: &Path) -> Command {
     let (mut command, arguments) = match action {
         Action::Cargo(arguments) => (workspace::cargo(), arguments),
+        Action::Pytest(arguments) => {
+            let mut command = Command::new(xtask);
+            command.arg("interop");
+            (command, arguments)
+        }
         Action::Xtask(arguments) | Action::XtaskWithPreviousKafka(arguments) => {
             (Command::new(xtask), arguments)
         }
@@ -144,75 +228,34 @@ fn command(action: &Action, xtask: &Path) -> Command {
     command
 }
 
-/// Runs one step and shows its output. A step without tests counts as one.
-fn run_step(mut command: Command) -> Result<Count, Box<dyn Error>> {
-    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
-    let mut tests = Count::default();
-    if let Some(output) = child.stdout.take() {
-        for line in BufReader::new(output).split(b'\n') {
-            let line = line?;
-            let line = String::from_utf8_lossy(&line);
-            let count = test_result(&line).unwrap_or_default();
-            tests.passed += count.passed;
-            tests.failed += count.failed;
-            if !is_noise(&line) {
-                println!("{line}");
-            }
-        }
-    }
-    let succeeded = child.wait()?.success();
-    Ok(match (tests == Count::default(), succeeded) {
-        (true, true) => Count { passed: 1, failed: 0 },
-        (true, false) => Count { passed: 0, failed: 1 },
-        // The tests did not compile, or a process died while it ran.
-        (false, false) => Count { failed: tests.failed.max(1), ..tests },
-        (false, true) => tests,
-    })
-}
-
-/// Recognises the lines that tests print when nothing is wrong.
-fn is_noise(line: &str) -> bool {
-    line.is_empty()
-        || line.starts_with("test ") && line.ends_with("... ok")
-        || line.starts_with("running ")
-        || line.trim_start().starts_with("Doc-tests ")
-        || line.starts_with("test result: ok. 0 passed")
-}
-
-/// Reads `test result: ok. 3 passed; 0 failed; ...`.
-fn test_result(line: &str) -> Option<Count> {
-    let (_, counts) = line.strip_prefix("test result: ")?.split_once(". ")?;
-    let number = |word: &str| {
-        let part = counts.split("; ").find(|part| part.ends_with(word))?;
-        part.split(' ').next()?.parse().ok()
-    };
-    Some(Count { passed: number(" passed")?, failed: number(" failed")? })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn results_of_tests_are_counted() {
-        let line = "test result: FAILED. 3 passed; 1 failed; 0 ignored; 0 measured; 7 filtered out";
-        assert_eq!(test_result(line), Some(Count { passed: 3, failed: 1 }));
-        assert_eq!(test_result("test a ... ok"), None);
+    fn options(arguments: &str) -> Result<Options, String> {
+        Options::parse(&arguments.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
     }
 
-    fn selected(arguments: &str) -> Result<Vec<&'static str>, String> {
-        let arguments: Vec<String> = arguments.split_whitespace().map(str::to_owned).collect();
-        let options = Options::parse(&arguments)?;
-        Ok(STEPS.iter().filter(|step| options.selects(step)).map(|step| step.name).collect())
+    fn selected(arguments: &str) -> Vec<&'static str> {
+        options(arguments).unwrap().steps().unwrap().iter().map(|step| step.name).collect()
     }
 
     #[test]
     fn options_select_steps() {
-        let has = |arguments, name| selected(arguments).unwrap().contains(&name);
+        let has = |arguments, name| selected(arguments).contains(&name);
         assert!(has("--quick", "tests") && !has("--quick", "postgres"));
         assert!(has("", "postgres") && !has("", "cdc"));
-        assert_eq!(selected("--full").unwrap().len(), STEPS.len());
-        assert_eq!(selected("--only cdc,tidy").unwrap(), ["tidy", "cdc"]);
-        assert!(selected("--only cdx").unwrap_err().contains("cdx"));
+        assert_eq!(selected("--full").len(), STEPS.len());
+        assert_eq!(selected("--only cdc,tidy"), ["tidy", "cdc"]);
+        assert_eq!(selected("--only cdc,tidy --shard 2/2"), ["tidy"]);
+        assert!(options("--only cdx").unwrap_err().contains("cdx"));
+    }
+
+    #[test]
+    fn a_strict_run_skips_nothing() {
+        let optional = STEPS.iter().find(|step| step.tier == Tier::Full).unwrap();
+        assert!(options("--full").unwrap().may_skip(optional));
+        assert!(!options("--full --strict").unwrap().may_skip(optional));
+        assert!(!options("--full").unwrap().may_skip(&STEPS[0]));
     }
 }

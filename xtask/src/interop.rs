@@ -1,15 +1,18 @@
+//! `interop DIRECTORY[/test_NAME.py] [PYTEST ARGUMENTS]`: runs suites of `interop/` under pytest.
 //! `interop [--quick] [--only NAME] [--crash N] [--suite NAME]`: runs third-party clients against
 //! Apache Kafka and Ottla and compares the results; or kills Ottla under load; or runs a client's
 //! own tests against Ottla. `interop --tools` and others run one of [`SCRIPTS`]; `interop/README.md`
 //! describes each. `bench [--quick] ...`: measures both brokers in one run.
 //!
-//! Package managers install the clients. `--quick` uses the dev build and compares with recorded
-//! results of Apache Kafka.
+//! Package managers install the clients. `--quick` compares with recorded results of Apache Kafka.
 
 use std::path::PathBuf;
 use std::process::Command;
 
 use crate::{Outcome, image, workspace};
+
+/// The exit code if no test has failed, but the host lacks what some need.
+pub(crate) const INCOMPLETE: i32 = 77;
 
 /// Suites that have their own script.
 pub(crate) const SCRIPTS: &[(&str, &str)] = &[
@@ -27,7 +30,6 @@ pub(crate) const SCRIPTS: &[(&str, &str)] = &[
     ("--differential", "interop/differential.py"),
     ("--identity", "interop/identity/run.py"),
     ("--pipeline", "interop/pipeline.py"),
-    ("--platform", "interop/platform/run.py"),
     ("--prometheus", "interop/prometheus.py"),
     ("--queues", "interop/share_queues.py"),
     ("--round-trip", "interop/round_trip.py"),
@@ -57,6 +59,9 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     {
         return kubernetes(rest);
     }
+    if arguments.first().is_some_and(|first| !first.starts_with('-')) {
+        return pytest(arguments);
+    }
     if let Some((first, rest)) = arguments.split_first()
         && let Some((_, script)) = SCRIPTS.iter().find(|(flag, _)| flag == first)
     {
@@ -65,9 +70,18 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     if let Some((_, rest)) = arguments.split_first().filter(|(first, _)| *first == "--security") {
         return security(rest);
     }
-    let quick = arguments.iter().any(|argument| argument == "--quick");
-    let binary = build(!quick)?;
-    python("python3".into(), "interop/run.py", arguments, &binary)
+    python("python3".into(), "interop/run.py", arguments, &build(false)?)
+}
+
+fn pytest(arguments: &[String]) -> Outcome {
+    let mut command = Command::new("python3");
+    command.args(["-m", "harness.run"]).args(arguments).env("OTTLA", build(false)?);
+    command.env("XTASK", std::env::current_exe()?).current_dir(workspace::root().join("interop"));
+    match command.status()?.code() {
+        Some(0) => Ok(()),
+        Some(INCOMPLETE) => std::process::exit(INCOMPLETE),
+        _ => Err(format!("{} failed", arguments.join(" ")).into()),
+    }
 }
 
 /// Runs the operator's scenarios. The variable `OTTLA_OPERATOR` may name its binary.

@@ -19,6 +19,7 @@ mod scripts;
 mod sim;
 mod tidy;
 mod web;
+mod workflows;
 mod workspace;
 
 use std::error::Error;
@@ -37,7 +38,7 @@ const TASKS: &[Task] = &[
     Task { name: "check", about: "run the checks that compile nothing", run: ci::check },
     Task {
         name: "ci",
-        about: "run every check of a change [--quick | --full] [--only STEP,...] [--list]",
+        about: "run every check of a change [--quick | --full | --changed] [--shard K/N] [--list]",
         run: ci::run,
     },
     Task { name: "codegen", about: "generate the protocol messages [--check]", run: run_codegen },
@@ -52,6 +53,7 @@ const TASKS: &[Task] = &[
     },
     Task { name: "check-licenses", about: "check licenses of dependencies", run: licenses::run },
     Task { name: "lint-scripts", about: "run ruff, mypy and ESLint", run: scripts::run },
+    Task { name: "lint-workflows", about: "run actionlint", run: workflows::run },
     Task {
         name: "fuzz",
         about: "run fuzz targets [TARGET]... [--seconds N] [--seed S] [--quick]",
