@@ -93,8 +93,13 @@ impl Object {
         Ok(())
     }
 
-    /// Ends the object and makes it visible.
-    pub(crate) async fn finish(&mut self, store: &Bucket, config: &Config) -> Result<(), Error> {
+    /// Ends the object and makes it visible. The task has had the partition since `assigned_ms`.
+    pub(crate) async fn finish(
+        &mut self,
+        store: &Bucket,
+        config: &Config,
+        assigned_ms: i64,
+    ) -> Result<(), Error> {
         if !self.ended {
             self.writer.end().map_err(Error::Failed)?;
             self.ended = true;
@@ -107,7 +112,9 @@ impl Object {
         }
         let result = match &self.upload {
             Some(upload) => complete(store, &self.name, upload).await,
-            None => put(store, &self.name, &self.attributes, &self.unsent, config).await,
+            None => {
+                put(store, &self.name, &self.attributes, &self.unsent, config, assigned_ms).await
+            }
         };
         result.map_err(|failure| match &self.name {
             name if failure.is_precondition() => Error::Failed(format!(
@@ -138,6 +145,7 @@ async fn put(
     attributes: &Attributes,
     body: &Bytes,
     config: &Config,
+    assigned_ms: i64,
 ) -> Result<(), Failure> {
     let put = |mode| store.put(name, attributes, body.clone(), mode);
     if !config.conditional {
@@ -154,6 +162,14 @@ async fn put(
         Head::Found { e_tag: Some(tag), .. }
             if tag.trim_matches('"') == hex(&Md5::digest(body)) =>
         {
+            Ok(())
+        }
+        // A task that hung may not know yet that another has its partition. That one's object begins
+        // with the same record, so if it is longer, it has all of these, and committed ones too.
+        Head::Found { size, modified_ms, .. }
+            if modified_ms >= assigned_ms && size > body.len() as u64 =>
+        {
+            tracing::warn!(object = name, "keeping a longer object that another task has written");
             Ok(())
         }
         Head::Found { e_tag: e_tag @ Some(_), .. } => {
@@ -173,7 +189,7 @@ async fn complete(store: &Bucket, name: &str, upload: &Upload) -> Result<(), Fai
         result => return result,
     };
     // An earlier attempt may have succeeded without a response.
-    let Head::Found { e_tag, size } = store.head(name).await? else { return Err(failure) };
+    let Head::Found { e_tag, size, .. } = store.head(name).await? else { return Err(failure) };
     let is_ours = e_tag.is_some_and(|tag| tag.trim_matches('"') == tag_of_parts(&upload.parts))
         // The tag of an encrypted object cannot be predicted.
         || upload.was_free && size == upload.bytes && !failure.is_precondition();

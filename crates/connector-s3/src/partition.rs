@@ -25,6 +25,8 @@ type OptionalSchema = Option<Arc<Schema>>;
 
 #[derive(Default)]
 pub(crate) struct Partition {
+    /// When the task took its first record of the partition.
+    assigned_ms: i64,
     /// The offset after the last record that was taken.
     pub(crate) next: i64,
     /// The first record that is in no object of the bucket.
@@ -47,6 +49,10 @@ fn same(left: &OptionalSchema, right: &OptionalSchema) -> bool {
 }
 
 impl Partition {
+    pub(crate) fn new(assigned_ms: i64) -> Self {
+        Self { assigned_ms, ..Self::default() }
+    }
+
     pub(crate) fn end(&mut self) {
         self.ended.extend(std::mem::take(&mut self.open).into_values().flatten());
         self.records = 0;
@@ -178,7 +184,7 @@ impl Partition {
     /// Sends what has ended, and parts of what is open.
     pub(crate) async fn settle(&mut self, store: &Bucket, config: &Config) -> Result<(), Error> {
         while let Some(object) = self.ended.front_mut() {
-            object.finish(store, config).await?;
+            object.finish(store, config, self.assigned_ms).await?;
             self.ended.pop_front();
             if self.ended.is_empty() && self.open.is_empty() {
                 self.first = None;

@@ -32,7 +32,8 @@ impl Task {
     /// Takes a record into an object. One that was taken before a failure is known by its offset.
     async fn take(&mut self, record: &SinkRecord, now: i64) -> Result<(), Error> {
         let Task { config, store, errors, partitions, .. } = self;
-        let partition = partitions.entry(record.origin.clone()).or_default();
+        let partition =
+            partitions.entry(record.origin.clone()).or_insert_with(|| Partition::new(now));
         if record.offset < partition.next {
             return Ok(());
         }

@@ -138,6 +138,28 @@ fn errors_are_judged_by_their_code_and_blame_no_record() {
 }
 
 #[test]
+fn a_task_that_was_replaced_does_not_shorten_the_object_of_its_successor() {
+    let (before, after) = ("Mon, 01 Jan 1990 00:00:00 GMT", "Fri, 01 Jan 2100 00:00:00 GMT");
+    for (modified, size, overwrites) in [(after, 99, false), (after, 1, true), (before, 99, true)] {
+        let found = format!("last-modified: {modified}\r\ncontent-length: {size}\r\n");
+        let server = Server::new(move |request| {
+            if request.line.starts_with("HEAD") {
+                (200, found.clone())
+            } else if request.headers.contains_key("if-none-match") {
+                error(412, "PreconditionFailed")
+            } else {
+                accept(request)
+            }
+        });
+        server.run(async |env| {
+            start(&env, &[BYTES]).await.0.put(&[text(0, "value")]).await.unwrap();
+        });
+        let has_overwritten = server.seen().iter().any(|it| it.headers.contains_key("if-match"));
+        assert_eq!(has_overwritten, overwrites, "{modified} {size}");
+    }
+}
+
+#[test]
 fn a_writer_that_may_not_read_writes_and_is_warned() {
     let server = Server::new(|request| match request.headers.contains_key("if-none-match") {
         _ if request.line.starts_with("HEAD") => (403, String::new()),

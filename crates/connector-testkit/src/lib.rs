@@ -84,14 +84,19 @@ async fn serve(
             }
         };
         let (status, body) = (responses.lock().expect("not poisoned"))(&request);
+        let is_head = request.line.starts_with("HEAD") && status == 200 && !body.is_empty();
         seen.lock().expect("not poisoned").push(request);
         // The body of a redirection is where to.
         let place = if status == 307 { format!("location: {body}\r\n") } else { String::new() };
         let length = body.len();
-        let head = format!(
-            "HTTP/1.1 {status} X\r\n{place}etag: \"1\"\r\ncontent-length: {length}\r\n\r\n"
-        );
-        if writer.write_all(format!("{head}{body}").as_bytes()).await.is_err() {
+        // The body of a successful HEAD is its further header lines.
+        let rest = if is_head {
+            format!("{body}\r\n")
+        } else {
+            format!("content-length: {length}\r\n\r\n{body}")
+        };
+        let response = format!("HTTP/1.1 {status} X\r\n{place}etag: \"1\"\r\n{rest}");
+        if writer.write_all(response.as_bytes()).await.is_err() {
             return;
         }
     }

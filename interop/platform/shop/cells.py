@@ -10,10 +10,14 @@ from pathlib import Path
 import pytest
 
 from shop import events
+from shop.access import Access
 from shop.business import PRODUCTS, Shop
+from shop.clicks import S3Sink
 from shop.events import Event
+from shop.orders import SqlWindow
 from shop.product import Product
 from shop.site import Site
+from shop.stored import Tiered
 
 EVENTS: list[Event] = [
     *(events.kill, events.hang, events.lost_disk, events.backlog, events.growth, events.restore, events.failback),
@@ -30,7 +34,18 @@ class KnownFault:
 
 
 #: Each of these cells has to fail, so the entry is removed together with the fault.
-KNOWN_FAULTS: dict[Event, dict[type[Product], KnownFault]] = {}
+KNOWN_FAULTS: dict[Event, dict[type[Product], KnownFault]] = {
+    events.backlog: {
+        SqlWindow: KnownFault("a window after a repartition drops most of a backlog as late", "orders are missing"),
+    },
+    events.failback: {Access: KnownFault("a failback undoes revocations", "intern sees the topics")},
+    events.topic_recreated: {
+        S3Sink: KnownFault("the S3 sink overwrites the objects of a former topic", "overwritten in the bucket"),
+    },
+    events.key_rotated: {
+        Tiered: KnownFault("tiered segments need a key version that the metric no longer shows", "cannot be read"),
+    },
+}
 
 Errors = dict[type[Product], str]
 

@@ -121,7 +121,7 @@ def restore(shop: Shop, _dice: random.Random) -> None:
     # The guide wants AMQP off until the restore is complete.
     amqp = {"amqp.listeners": site.cluster.settings.pop("amqp.listeners")}
     site.form()
-    site.ottla(f"backup restore {location} --exclude '{formation.TOPIC}' --exclude 'marker-.*' --execute")
+    site.ottla(f"backup restore {location} --exclude '{formation.TOPIC}' --execute")
     site.cluster.settings |= amqp
     for host in site.cluster.hosts:
         site.cluster.wait_until_restart_is_safe(host)

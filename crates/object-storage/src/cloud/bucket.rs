@@ -29,6 +29,8 @@ pub enum Head {
     Found {
         e_tag: Option<String>,
         size: u64,
+        /// By the store's clock, rounded down to a second.
+        modified_ms: i64,
     },
 }
 
@@ -75,7 +77,11 @@ impl Bucket {
     pub async fn head(&self, key: &str) -> Result<Head, Failure> {
         let options = GetOptions { head: true, ..GetOptions::default() };
         match self.backends.plain.get_opts(&self.path(key)?, options).await.map_err(failure) {
-            Ok(found) => Ok(Head::Found { e_tag: found.meta.e_tag, size: found.meta.size }),
+            Ok(found) => Ok(Head::Found {
+                e_tag: found.meta.e_tag,
+                size: found.meta.size,
+                modified_ms: found.meta.last_modified.timestamp_millis(),
+            }),
             Err(failure) if failure.of_credentials => Err(failure),
             Err(Failure { status: 404, .. }) => Ok(Head::Missing),
             // Without s3:ListBucket, a missing key is a 403 too.
