@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import time
+import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent.parent
 ROOT = HERE.parent
@@ -18,6 +19,11 @@ KAFKA = os.environ.get("KAFKA_VERSION", "4.4.0")
 KAFKA_CONNECTORS = "4.3.1" if KAFKA == "4.4.0" else KAFKA
 JAVA_CLASSES = CACHE / f"java-{KAFKA}"
 PORTS = iter(random.sample(range(15000, 32000), 17000))
+SERVICES = ("metrics", "schema.registry", "rest.proxy", "console", "connect", "ksql")
+#: A space turns a listener off. An empty value would be left out of the file, and the default port would apply.
+NO_HTTP = {f"{name}.listeners": " " for name in SERVICES}
+#: For servers on loopback, whatever proxy the environment names.
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def free_port():
@@ -74,6 +80,7 @@ class Node:
     name = "?"
     #: Its node.id, once it is part of a cluster.
     id: int
+    cluster_id = CLUSTER_ID
 
     def __init__(self, folder, settings=None):
         self.folder = pathlib.Path(folder)
@@ -107,7 +114,7 @@ class Node:
         self.log = self.folder / "server.log"
         self.log_start = self.log.stat().st_size if self.log.exists() else 0
         self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=self.log.open("ab"),
-                                        stderr=subprocess.STDOUT, env={**os.environ, "CLUSTER_ID": CLUSTER_ID})
+                                        stderr=subprocess.STDOUT, env={**os.environ, "CLUSTER_ID": self.cluster_id})
         return self
 
     def wait_ready(self, seconds=60):
@@ -151,7 +158,7 @@ class Apache(Node):
 
     def command(self):
         if not (self.folder / "data" / "meta.properties").exists():
-            format = java("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", str(self.file), version=self.version)
+            format = java("kafka.tools.StorageTool", "format", "-t", self.cluster_id, "-c", str(self.file), version=self.version)
             subprocess.run(format, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         return java("kafka.Kafka", str(self.file), heap="-Xms512m -Xmx1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20",
                     version=self.version)
