@@ -1,14 +1,4 @@
-"""Push subscriptions and `ottla queue`, against real HTTP targets on loopback.
-
-push.py [formats|targets|permissions|kills ...]
-
-formats      Google's classes parse the envelope, and the Standard Webhooks library verifies the signatures
-targets      TLS, redirects, and targets that hang or respond without end
-permissions  a subscription has only the permissions of whoever set its URL, and loses them with that user
-kills        each of three nodes is killed while records are pushed in key order
-
-The variable OTTLA names the binary. After a failure, the servers' directory is kept.
-"""
+"""Push subscriptions and `ottla queue`, against real HTTP targets on loopback."""
 
 import base64
 import contextlib
@@ -17,42 +7,22 @@ import http.server
 import json
 import os
 import pathlib
-import shutil
 import ssl
-import subprocess
-import sys
-import tempfile
 import threading
 import time
-from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from harness import certificates
-from harness import nodes
-from round_trip import HTTP, NO_HTTP, TIMEOUT_SECONDS, CommandFailed, expect, ottla
+import pytest
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient, ConfigResource
+from google.events.cloud.pubsub import MessagePublishedData
+from standardwebhooks import Webhook, WebhookVerificationError
 
-PACKAGES = "confluent-kafka==2.* google-events==0.14.* standardwebhooks==1.4.*"
-
-
-def enter_virtual_environment() -> None:
-    directory = nodes.CACHE / "push-python"
-    stamp, python = directory / ".prepared", directory / "bin" / "python"
-    if not stamp.exists() or stamp.read_text() != PACKAGES:
-        subprocess.run([sys.executable, "-m", "venv", "--clear", directory], check=True)
-        subprocess.run([python, "-m", "pip", "install", "-q", *PACKAGES.split()], check=True)
-        stamp.write_text(PACKAGES)
-    if pathlib.Path(sys.prefix).resolve() != directory.resolve():
-        os.execv(python, [str(python), *sys.argv])
-
-
-if __name__ == "__main__":
-    enter_virtual_environment()
-
-from confluent_kafka import Producer  # noqa: E402
-from confluent_kafka.admin import AdminClient, ConfigResource  # noqa: E402
-from google.events.cloud.pubsub import MessagePublishedData  # noqa: E402
-from standardwebhooks import Webhook, WebhookVerificationError  # noqa: E402
+from harness import certificates, nodes
+from harness.local_cluster import LocalCluster, Settings, error_of, eventually, ottla, start
+from harness.nodes import HTTP, NO_HTTP
+from harness.waiting import TIMEOUT_SECONDS
 
 
 @dataclasses.dataclass
@@ -106,7 +76,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Target(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
-    def __init__(self, certificate: pathlib.Path | None) -> None:
+    def __init__(self, stack: contextlib.ExitStack, certificate: pathlib.Path | None = None) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
         self.requests: list[Request] = []
         self.url = f"{'https' if certificate else 'http'}://127.0.0.1:{self.server_port}"
@@ -115,6 +85,7 @@ class Target(http.server.ThreadingHTTPServer):
             context.load_cert_chain(certificate)
             self.socket = context.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, daemon=True).start()
+        stack.callback(self.shutdown)
 
     def handle_error(self, request: object, client_address: object) -> None:
         """Killed brokers reset their connections."""
@@ -123,29 +94,27 @@ class Target(http.server.ThreadingHTTPServer):
         return [request for request in self.requests if request.path == path]
 
 
-class World:
-    def __init__(self, directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-        self.directory, self.stack = directory, stack
-        self.target = self.add_target()
+@pytest.fixture
+def target(stack: contextlib.ExitStack) -> Target:
+    return Target(stack)
 
-    def add_target(self, certificate: pathlib.Path | None = None) -> Target:
-        target = Target(certificate)
-        self.stack.callback(target.shutdown)
-        return target
 
-    def node(self, name: str = "node", **settings: object) -> Any:
-        # An empty value would be left out of the file.
-        defaults = {
-            **NO_HTTP,
-            "offsets.topic.num.partitions": 3,
-            "share.coordinator.state.topic.num.partitions": 3,
-            "share.coordinator.state.topic.replication.factor": 1,
-            "share.coordinator.state.topic.min.isr": 1,
-            "push.allowed.urls": f"{self.target.url}/hooks",
-        }
-        node = nodes.Ottla(self.directory / name, defaults | {k.replace("_", "."): v for k, v in settings.items()})
-        self.stack.callback(node.stop, kill=True)
-        return node
+@pytest.fixture
+def settings(target: Target) -> Settings:
+    return {
+        **NO_HTTP,
+        "offsets.topic.num.partitions": 3,
+        "share.coordinator.state.topic.num.partitions": 3,
+        "share.coordinator.state.topic.replication.factor": 1,
+        "share.coordinator.state.topic.min.isr": 1,
+        "push.allowed.urls": f"{target.url}/hooks",
+    }
+
+
+@pytest.fixture
+def node(directory: pathlib.Path, settings: Settings) -> nodes.Ottla:
+    """A node that is not started yet, so that a test can change its settings."""
+    return nodes.Ottla(directory / "node", settings)
 
 
 def queue(node: Any, *words: object) -> str:
@@ -158,16 +127,6 @@ def show(node: Any, name: str) -> Any:
 
 def status(node: Any, name: str, field: str) -> Any:
     return (show(node, name)["push"]["status"] or {}).get(field)
-
-
-def rejects(what: str, text: str, command: Callable[[], object]) -> None:
-    try:
-        command()
-    except CommandFailed as error:
-        assert text in str(error).split(": ", 1)[1], error
-        print(f"  {what}", flush=True)
-        return
-    raise AssertionError(f"{what}: it was accepted")
 
 
 def produce(servers: str, topic: str, records: list[dict[str, Any]]) -> None:
@@ -185,9 +144,10 @@ def threads(node: Any) -> list[str]:
     return [path.read_text() for path in pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/comm")]
 
 
-def formats(world: World) -> None:
-    metrics = f"http://127.0.0.1:{nodes.free_port()}"
-    node, target = world.node(metrics_listeners=metrics).start().wait_ready(), world.target
+def test_formats(directory: pathlib.Path, stack: contextlib.ExitStack, node: nodes.Ottla, target: Target) -> None:
+    """Google's classes parse the envelope, and the Standard Webhooks library verifies the signatures."""
+    metrics = node.settings["metrics.listeners"] = f"http://127.0.0.1:{nodes.free_port()}"
+    start(stack, node)
     ottla("topic", "create", "orders", "--server", node.bootstrap)
     queue(node, "create", "plain")
     assert not any("push" in name for name in threads(node))
@@ -197,7 +157,7 @@ def formats(world: World) -> None:
     headers = [("Content-Type", b"text/plain"), ("Authorization", b"x"), ("bytes", b"\xff")]
     values = ["größe".encode(), bytes(range(256)), b"", None, b"x" * 900_000]
     produce(node.bootstrap, "orders", [{"key": "kü", "value": value, "headers": headers} for value in values])
-    expect("each queue of the topic gets every record", lambda: len(target.requests), 2 * len(values))
+    eventually("each queue of the topic gets every record", lambda: len(target.requests), 2 * len(values))
     assert any("push" in name for name in threads(node))
 
     wrapped, raw = target.at("/hooks/a?token=1"), target.at("/hooks/b")
@@ -216,7 +176,7 @@ def formats(world: World) -> None:
     assert not dataclasses.replace(raw[0], body=b"changed").verifies(raw_secret)
     assert len({request.client_port for request in wrapped}) == 1, "the connection is not reused"
 
-    new, file = "whsec_" + base64.b64encode(os.urandom(32)).decode(), world.directory / "secrets"
+    new, file = "whsec_" + base64.b64encode(os.urandom(32)).decode(), directory / "secrets"
     file.write_text(f"{new}\n{secret}\n")
     queue(node, "push", "secret", "wrapped", "--secret-file", file)
 
@@ -224,39 +184,42 @@ def formats(world: World) -> None:
         produce(node.bootstrap, "orders", numbered(range(1)))
         return all(map(target.at("/hooks/a?token=1")[-1].verifies, [secret, new]))
 
-    expect("during a rotation both secrets verify", is_signed_with_both, True)
+    eventually("during a rotation both secrets verify", is_signed_with_both, True)
     page = HTTP.open(f"{metrics}/metrics").read().decode()
     assert 'ottla_push_failing{group="raw"} 0' in page and 'ottla_push_requests_total{group="raw",result="ack"}' in page
     described = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--describe", "--group", "wrapped")
     assert all(secret[6:] not in text for text in [described, queue(node, "show", "wrapped"), node.log.read_text()])
 
 
-def targets(world: World) -> None:
-    authority, target = certificates.Authority(world.directory / "ca"), world.target
-    trusted = world.add_target(authority.sign("trusted"))
-    misnamed = world.add_target(authority.sign("misnamed", host="other.example"))
-    allowed = f"{target.url}/hooks,{trusted.url},{misnamed.url}"
-    node = world.node(push_allowed_urls=allowed, push_ssl_truststore_location=authority.certificate)
-    node.start().wait_ready()
+@pytest.mark.requires("openssl")
+def test_targets(directory: pathlib.Path, stack: contextlib.ExitStack, node: nodes.Ottla, target: Target) -> None:
+    """TLS, redirects, and targets that hang or respond without end."""
+    authority = certificates.Authority(directory / "ca")
+    trusted = Target(stack, authority.sign("trusted"))
+    misnamed = Target(stack, authority.sign("misnamed", host="other.example"))
+    node.settings["push.allowed.urls"] = f"{target.url}/hooks,{trusted.url},{misnamed.url}"
+    node.settings["push.ssl.truststore.location"] = authority.certificate
+    start(stack, node)
     for path, text in [("/private", "push.allowed.urls"), ("/hooks/../private", ".. segment")]:
-        rejects(f"{path} is rejected", text, partial(queue, node, "create", "q", "--push", target.url + path))
+        assert text in error_of(partial(queue, node, "create", "q", "--push", target.url + path))
     ottla("topic", "create", "t", "--server", node.bootstrap)
     urls = {kind: f"{target.url}/hooks/{kind}" for kind in ["redirect", "hang", "flood"]}
     for name, url in (urls | {"trusted": f"{trusted.url}/a", "misnamed": f"{misnamed.url}/a"}).items():
         queue(node, "create", name, "--topic", "t", "--push", url, "--timeout", "2s")
     memory = node.resident_mib()
     produce(node.bootstrap, "t", numbered(range(200)))
-    expect("a trusted certificate is accepted, while other targets hang", lambda: len(trusted.requests), 200)
-    expect("an endless response counts by its status", lambda: show(node, "flood")["depth"], 0)
+    eventually("a trusted certificate is accepted, while other targets hang", lambda: len(trusted.requests), 200)
+    eventually("an endless response counts by its status", lambda: show(node, "flood")["depth"], 0)
     for name, text in [("redirect", "redirects are not followed"), ("hang", "no response"), ("misnamed", "TLS")]:
-        expect(f"{name} is failing", partial(status, node, name, "state"), "failing")
+        eventually(f"{name} is failing", partial(status, node, name, "state"), "failing")
         assert text in status(node, name, "error")
     assert not misnamed.requests and not target.at("/private") and len(target.at("/hooks/flood")) == 200
     assert show(node, "hang")["in_flight"] <= 8 and node.resident_mib() - memory < 64
 
 
-def permissions(world: World) -> None:
-    node, target, address = world.node(), world.target, f"127.0.0.1:{nodes.free_port()}"
+def test_permissions(directory: pathlib.Path, stack: contextlib.ExitStack, node: nodes.Ottla, target: Target) -> None:
+    """A subscription has only the permissions of whoever set its URL, and loses them with that user."""
+    address = f"127.0.0.1:{nodes.free_port()}"
     controller = f"CONTROLLER://127.0.0.1:{node.controller_port}"
     node.settings |= {
         "listeners": f"PLAINTEXT://{node.bootstrap},{controller},SASL_PLAINTEXT://{address}",
@@ -265,8 +228,8 @@ def permissions(world: World) -> None:
         "super.users": "User:ANONYMOUS",
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     }
-    node.start().wait_ready()
-    login, url = world.directory / "ann.properties", f"{target.url}/hooks/a"
+    start(stack, node)
+    login, url = directory / "ann.properties", f"{target.url}/hooks/a"
     login.write_text(
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config="
         'org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="secret";\n'
@@ -296,79 +259,57 @@ def permissions(world: World) -> None:
         ("the topic alone", "together", "config set group ann.jobs push.topic=salaries"),
         ("another principal", "Alter on the cluster", f"{aim} push.topic=ann.jobs push.principal=User:ANONYMOUS"),
     ]:
-        rejects(f"ann cannot set {what}", text, partial(ann, words))
+        assert text in error_of(partial(ann, words)), f"ann sets {what}"
     sasl = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "ann"}
     admin = AdminClient({"bootstrap.servers": address, **sasl, "sasl.password": "secret"})
     replaced = ConfigResource("group", "ann.jobs", {"push.url": url, "push.topic": "salaries"})
     assert "Read on topic" in str(admin.alter_configs([replaced])[replaced].exception()), "the older AlterConfigs"
 
     produce(node.bootstrap, "ann.jobs", numbered(range(3)))
-    expect("her own records are pushed", lambda: len(target.at("/hooks/a")), 3)
+    eventually("her own records are pushed", lambda: len(target.at("/hooks/a")), 3)
     denial = "--deny-principal User:ann --operation Read --topic ann.jobs"
     tool("kafka-acls", f"--add {denial}")
-    expect("an ACL blocks it", lambda: status(node, "ann.jobs", "error"), "User:ann is denied Read on topic ann.jobs")
+    denied = "User:ann is denied Read on topic ann.jobs"
+    eventually("an ACL blocks it", lambda: status(node, "ann.jobs", "error"), denied)
     produce(node.bootstrap, "ann.jobs", numbered(range(3)))
     produce(node.bootstrap, "salaries", numbered(range(3)))
-    expect("the administrator's subscription is unchanged", lambda: len(target.at("/hooks/payroll")), 3)
+    eventually("the administrator's subscription is unchanged", lambda: len(target.at("/hooks/payroll")), 3)
     assert len(target.at("/hooks/a")) == 3
     tool("kafka-acls", f"--remove --force {denial}")
-    expect("it continues without that ACL", lambda: len(target.at("/hooks/a")), 6)
+    eventually("it continues without that ACL", lambda: len(target.at("/hooks/a")), 6)
 
 
-def kills(world: World) -> None:
-    target, records, keys = world.target, 600, 20
-    factors = ["default", "offsets.topic", "share.coordinator.state.topic"]
-    cluster = [world.node(f"node{number}", node_id=number) for number in (1, 2, 3)]
-    voters = ",".join(f"{node.settings['node.id']}@127.0.0.1:{node.controller_port}" for node in cluster)
-    for node in cluster:
-        node.settings |= {f"{name}.replication.factor": 3 for name in factors}
-        node.settings |= {"controller.quorum.voters": voters, "min.insync.replicas": 2}
-        node.settings["share.coordinator.state.topic.min.isr"] = 2
-        node.start()
+def test_kills(directory: pathlib.Path, stack: contextlib.ExitStack, settings: Settings, target: Target) -> None:
+    """Each of three nodes is killed while records are pushed in key order."""
+    records, keys = 600, 20
+    for name in ("default", "offsets.topic", "share.coordinator.state.topic"):
+        settings[f"{name}.replication.factor"] = 3
+    settings |= {"min.insync.replicas": 2, "share.coordinator.state.topic.min.isr": 2}
+    cluster = stack.enter_context(LocalCluster(nodes.Ottla, directory, 3, settings))
+    first = cluster.nodes[0]
 
     def is_in_sync() -> bool:
-        words = ["--bootstrap-server", cluster[0].bootstrap, "--describe", "--under-replicated-partitions"]
+        words = ["--bootstrap-server", first.bootstrap, "--describe", "--under-replicated-partitions"]
         return not ottla("kafka-topics", *words).strip()
 
     def received() -> list[int]:
         return [int(request.body) for request in target.requests]
 
-    servers = ",".join(node.wait_ready().bootstrap for node in cluster)
-    expect("the queue is created", lambda: queue(cluster[0], "create", "jobs", "--partitions", 3, "--order", "key"), "")
-    queue(cluster[0], "push", "set", "jobs", f"{target.url}/hooks/slow", "--payload", "raw", "--max-in-flight", 8)
-    for turn, node in enumerate(cluster, 1):
-        expect("all replicas are in sync", is_in_sync, True)
-        produce(servers, "jobs", numbered(range((turn - 1) * records, turn * records), keys))
+    eventually("the queue is created", lambda: queue(first, "create", "jobs", "--partitions", 3, "--order", "key"), "")
+    queue(first, "push", "set", "jobs", f"{target.url}/hooks/slow", "--payload", "raw", "--max-in-flight", 8)
+    for turn, node in enumerate(cluster.nodes, 1):
+        eventually("all replicas are in sync", is_in_sync, True)
+        produce(cluster.bootstrap, "jobs", numbered(range((turn - 1) * records, turn * records), keys))
         pusher, before = status(node, "jobs", "broker"), len(set(received()))
         assert before < turn * records, "the kill comes too late to prove anything"
         node.stop(kill=True)
         began = time.monotonic()
         what = f"all arrive after a kill of node {turn}, while node {pusher} pushes"
-        expect(what, lambda: sorted(set(received())), list(range(turn * records)))
-        print(f"    within {time.monotonic() - began:.0f} s", flush=True)
+        eventually(what, lambda: sorted(set(received())), list(range(turn * records)))
+        print(f"{what}: within {time.monotonic() - began:.0f} s", flush=True)
         node.start().wait_ready()
-    expect("the queue is empty", lambda: [show(cluster[0], "jobs")[it] for it in ("depth", "dead_letters")], [0, 0])
+    eventually("the queue is empty", lambda: [show(first, "jobs")[it] for it in ("depth", "dead_letters")], [0, 0])
     for key in range(keys):
         numbers = [number for number in received() if number % keys == key]
         assert numbers == sorted(numbers), f"key {key} is out of order: {numbers}"
-    print(f"  {len(received()) - 3 * records} of {3 * records} records came twice, and none out of order")
-
-
-CASES = {case.__name__: case for case in [formats, targets, permissions, kills]}
-
-
-def main() -> None:
-    for name in sys.argv[1:] or CASES:
-        print(name, flush=True)
-        directory = pathlib.Path(tempfile.mkdtemp(prefix=f"ottla-queues-{name}-"))
-        with contextlib.ExitStack() as stack:
-            try:
-                CASES[name](World(directory, stack))
-            except BaseException:
-                print(f"the logs are in {directory}", file=sys.stderr)
-                raise
-        shutil.rmtree(directory)
-
-
-if __name__ == "__main__":
-    main()
+    print(f"{len(received()) - 3 * records} of {3 * records} records came twice, and none out of order")
