@@ -1,17 +1,20 @@
 """Ottla's AMQP server beside RabbitMQ's quorum queues, under RabbitMQ's PerfTest."""
 
 import contextlib
+import pathlib
 import re
 import socket
 import statistics
 import struct
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator, Sequence
 
 import amqp_servers
 from amqp_servers import Server
+from harness import nodes
 from runs import use_memory
 
 PERF_TEST = "2.22.1"
@@ -121,12 +124,14 @@ def backlog(server: Server, counts: Sequence[int]) -> Figures:
 @contextlib.contextmanager
 def started(name: str, count: int) -> Iterator[Sequence[Server]]:
     print(f"measuring {name} on {count} node(s) ...", file=sys.stderr)
-    if name == amqp_servers.Ottla.name:
-        with amqp_servers.ottla(count) as nodes:
-            yield nodes
-    else:
-        with amqp_servers.rabbitmq(count, erlang_flags=ERLANG_FLAGS) as rabbits:
-            yield rabbits
+    nodes.CACHE.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=nodes.CACHE) as directory:
+        if name == amqp_servers.Ottla.name:
+            with amqp_servers.ottla(pathlib.Path(directory), count) as cluster:
+                yield cluster
+        else:
+            with amqp_servers.rabbitmq(pathlib.Path(directory), count, erlang_flags=ERLANG_FLAGS) as rabbits:
+                yield rabbits
 
 
 def measure(quick: bool) -> dict[str, Figures]:

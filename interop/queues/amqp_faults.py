@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import itertools
+import pathlib
 import threading
 import time
 from collections.abc import Callable
@@ -10,9 +11,11 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import amqp_servers
-from amqp_servers import Ottla, Server, until
+from amqp_servers import Ottla, Server
 from amqp_wire import CLOSES, Event, Refused, Wire
 from pika import spec
+
+from harness.waiting import Failure, until
 
 DEAD = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
 #: Every message of the crash scenario goes to all of these queues.
@@ -128,10 +131,10 @@ class Traffic:
             until(f"the {key[0]} on port {key[1]} goes on", lambda: self.progress[key] >= goal)  # noqa: B023
 
 
-def crash(rounds: int) -> None:
+def crash(directory: pathlib.Path, rounds: int) -> None:
     """Kills each node in turn, and then all. Every confirmed message must be delivered or dead-lettered."""
     traffic = Traffic()
-    with amqp_servers.ottla(3) as cluster, ThreadPoolExecutor(6) as threads:
+    with amqp_servers.ottla(directory, 3) as cluster, ThreadPoolExecutor(6) as threads:
         with Wire(cluster[0].amqp_port).open(1) as wire:
             declare(wire, "dead")
             for queue, arguments in QUEUES.items():
@@ -151,9 +154,9 @@ def crash(rounds: int) -> None:
                     node.start()
                 traffic.wait_for_progress(cluster)
                 names = ", ".join(node.folder.name for node in victims)
-                print(f"  killed {names}; clients of other nodes went on within {pause:.1f} s", flush=True)
+                print(f"killed {names}; clients of other nodes went on within {pause:.1f} s", flush=True)
             traffic.publishing = False
-            with contextlib.suppress(TimeoutError):
+            with contextlib.suppress(Failure):
                 until("the publishers end", lambda: all(client.done() for client in clients[::2]))
                 until("every message arrives", lambda: not traffic.missing())
             assert all(client.done() for client in clients[::2]), "a publish was neither confirmed nor refused"
@@ -165,7 +168,7 @@ def crash(rounds: int) -> None:
             for client in clients:
                 client.result()
     repeats = {queue: got.total() - len(got) for queue, got in traffic.arrived.items()}
-    print(f"  {len(traffic.confirmed)} confirmed messages arrived from each queue; duplicates: {repeats}")
+    print(f"{len(traffic.confirmed)} confirmed messages arrived from each queue; duplicates: {repeats}")
 
 
 def expect_idle(server: Server, what: str) -> None:
@@ -216,7 +219,7 @@ def stuck_consumers(server: Server) -> None:
         expect_idle(server, "a consumer that does not acknowledge")
         growth = server.memory_mib() - before
         assert growth < 200, f"memory grew by {growth:.0f} MiB for {received} unacknowledged messages"
-        print(f"  {received} unacknowledged messages of 100 KB; memory grew by {growth:.0f} MiB")
+        print(f"{received} unacknowledged messages of 100 KB; memory grew by {growth:.0f} MiB")
 
 
 def poison(server: Server) -> None:
@@ -253,8 +256,9 @@ def cycles(server: Server) -> None:
         assert found == [0, 0, 0, 100], found
 
 
-def consumer_timeout() -> None:
-    with amqp_servers.ottla(1, {"amqp.consumer.timeout.ms": 2000}) as (node,), Wire(node.amqp_port).open(1, 2) as wire:
+def consumer_timeout(directory: pathlib.Path) -> None:
+    settings = {"amqp.consumer.timeout.ms": 2000}
+    with amqp_servers.ottla(directory, 1, settings) as (node,), Wire(node.amqp_port).open(1, 2) as wire:
         declare(wire, "late")
         fill(node.amqp_port, "late", 1)
         began = time.monotonic()

@@ -1,6 +1,7 @@
 """pika works inside a tenant, while another tenant uses the same names. Returns facts."""
 
 import contextlib
+import pathlib
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -8,34 +9,41 @@ from concurrent.futures import ThreadPoolExecutor
 
 import amqp_servers
 import confluent_kafka
-from harness import nodes
-from amqp_servers import CLIENTS, FOLDER, TIMEOUT_SECONDS, Ottla
+from amqp_servers import CLIENTS, Ottla
 from amqp_setup import connect
 from pika.exceptions import AMQPConnectionError
-from tenants import AUTHORIZER, PLAIN, TENANTS, ottla
+
+from harness import nodes
+from harness.local_cluster import LocalCluster
+from harness.waiting import TIMEOUT_SECONDS
+
+TENANTS = ("acme-corp", "globex")
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+AUTHORIZER = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:ANONYMOUS",
+}
 
 
 @contextlib.contextmanager
-def with_tenants(count: int) -> Iterator[list[Ottla]]:
+def with_tenants(directory: pathlib.Path, count: int) -> Iterator[list[Ottla]]:
     """Nodes on which the administrators of the tenants log in at `login.port`."""
-    cluster = [Ottla(FOLDER / "run" / f"tenants-{number}", {}) for number in range(1, count + 1)]
-    voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}" for number, node in enumerate(cluster, 1))
+    cluster = LocalCluster(Ottla, directory, count, AUTHORIZER)
     users = "".join(f' "user_{tenant}/admin"=pw' for tenant in TENANTS)
-    for number, node in enumerate(cluster, 1):
+    for node in cluster.nodes:
         port = nodes.free_port()
         listeners = f"PLAINTEXT://{node.bootstrap},CONTROLLER://127.0.0.1:{node.controller_port},LOGIN://127.0.0.1:{port}"
         node.settings |= {
-            **AUTHORIZER, "node.id": number, "controller.quorum.voters": voters, "login.port": port,
+            "login.port": port,
             "listeners": listeners, "advertised.listeners": listeners, "authentication.method": "BASIC",
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LOGIN:SASL_PLAINTEXT",
             "sasl.enabled.mechanisms": "PLAIN", "listener.name.login.plain.sasl.jaas.config": f"{PLAIN}{users};",
             **{f"{topic}.replication.factor": count for topic in ("offsets.topic", "share.coordinator.state.topic")},
         }
-    with amqp_servers.running(*cluster):
+    with amqp_servers.running(*cluster.nodes):
         for tenant in TENANTS:
-            printed = ottla("tenant", "create", tenant, "--server", cluster[0].bootstrap)
-            assert not printed.startswith("failed"), printed
-        yield cluster
+            cluster.ottla("tenant", "create", tenant)
+        yield cluster.nodes
 
 
 def scenario(cluster: list[Ottla], tenant: str) -> list[str]:
@@ -71,8 +79,8 @@ def check_kafka_clients(node: Ottla) -> None:
                 raise AssertionError(f"{tenant} has opened {vhost}")
 
 
-def facts(count: int) -> list[list[str]]:
+def facts(directory: pathlib.Path, count: int) -> list[list[str]]:
     """What the scenario `pika` prints in each tenant."""
-    with with_tenants(count) as cluster, ThreadPoolExecutor() as pool:
+    with with_tenants(directory, count) as cluster, ThreadPoolExecutor() as pool:
         check_kafka_clients(cluster[0])
         return list(pool.map(lambda tenant: scenario(cluster, tenant), TENANTS))

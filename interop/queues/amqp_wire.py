@@ -7,8 +7,9 @@ import struct
 import time
 from typing import Any
 
-from amqp_servers import TIMEOUT_SECONDS
 from pika import frame, spec
+
+from harness.waiting import TIMEOUT_SECONDS
 
 HEADER = b"AMQP\x00\x00\x09\x01"
 METHOD, CONTENT_HEADER, BODY, HEARTBEAT = 1, 2, 3, 8

@@ -6,29 +6,17 @@ import pathlib
 import signal
 import socket
 import subprocess
-import sys
-import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
-from harness import nodes
+from harness import install, local_cluster, nodes
+from harness.local_cluster import LocalCluster
+from harness.waiting import TIMEOUT_SECONDS, until
 
 RABBITMQ = "4.2.5"
-CLIENTS = nodes.HERE / "amqp_clients"
-FOLDER = nodes.CACHE / "amqp"
-SERVICES = ("metrics", "schema.registry", "rest.proxy", "console", "connect", "ksql")
-#: Only a failure takes this long, so it can be generous for a loaded host.
-TIMEOUT_SECONDS = 180
+CLIENTS = pathlib.Path(__file__).resolve().parent / "amqp_clients"
 #: Erlang's schedulers otherwise spin while they wait for work.
 NO_SPINNING = "+sbwt none +sbwtdcpu none +sbwtdio none"
 SMALL_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m"]
-
-
-def until(what: str, holds: Callable[[], object], seconds: float = TIMEOUT_SECONDS) -> None:
-    deadline = time.monotonic() + seconds
-    while not holds():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"not within {seconds} s: {what}")
-        time.sleep(0.1)
 
 
 def is_listening(port: int) -> bool:
@@ -36,31 +24,17 @@ def is_listening(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-def installed(name: str, install: Callable[[pathlib.Path], object]) -> pathlib.Path:
-    """Returns the cache's directory of this name, which `install` fills once."""
-    folder = nodes.CACHE / name
-    if not (folder / ".complete").exists():
-        print(f"installing {name} ...", file=sys.stderr)
-        install(nodes.fresh(folder))
-        (folder / ".complete").touch()
-    return folder
-
-
 def classpath(group: str, artifact: str, version: str) -> str:
-    def install(folder: pathlib.Path) -> None:
+    def fetch(folder: pathlib.Path) -> None:
         client = [f"-Dclient.group={group}", f"-Dclient.artifact={artifact}", f"-Dclient.version={version}"]
         goal = ["dependency:copy-dependencies", f"-DoutputDirectory={folder}"]
         subprocess.run(["mvn", "-q", "-B", "-f", str(CLIENTS / "pom.xml"), *client, *goal], check=True)
 
-    return f"{installed(f'{artifact}-{version}', install)}/*"
+    return f"{install.installed(f'{artifact}-{version}', fetch)}/*"
 
 
 def rabbitmq_home() -> pathlib.Path:
-    def install(folder: pathlib.Path) -> None:
-        package = f"rabbitmq-server={RABBITMQ}"
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", folder, "-c", "conda-forge", package], check=True)
-
-    return installed(f"rabbitmq-server-{RABBITMQ}", install)
+    return install.conda(f"rabbitmq-server={RABBITMQ}")
 
 
 class Server:
@@ -90,56 +64,45 @@ class Server:
 class Ottla(nodes.Ottla, Server):
     def __init__(self, folder: pathlib.Path, settings: Mapping[str, object]) -> None:
         self.amqp_port = nodes.free_port()
-        # A space turns a listener off; an empty value would leave the default.
-        listeners = {f"{service}.listeners": " " for service in SERVICES}
-        listeners["amqp.listeners"] = f"amqp://127.0.0.1:{self.amqp_port}"
+        listeners = {**nodes.NO_HTTP, "amqp.listeners": f"amqp://127.0.0.1:{self.amqp_port}"}
         single = {f"share.coordinator.state.topic.{name}": 1 for name in ("replication.factor", "min.isr")}
-        super().__init__(nodes.fresh(folder), {**listeners, **single, **settings})
+        super().__init__(folder, {**listeners, **single, **settings})
 
     @property
     def pid(self) -> int:
         return int(self.process.pid)
 
-    def wait_for_amqp(self) -> None:
-        self.wait_ready(TIMEOUT_SECONDS)
-        until(f"{self.name} listens for AMQP, see {self.log}", lambda: is_listening(self.amqp_port))
+    def is_listening(self) -> bool:
+        return is_listening(self.amqp_port)
 
 
 @contextlib.contextmanager
-def ottla(count: int = 1, settings: Mapping[str, object] | None = None) -> Iterator[list[Ottla]]:
-    cluster = [Ottla(FOLDER / "run" / f"ottla-{number}", settings or {}) for number in range(1, count + 1)]
-    voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}" for number, node in enumerate(cluster, 1))
-    for number, node in enumerate(cluster, 1):
-        node.settings |= {"node.id": number, "controller.quorum.voters": voters}
-        if count > 1:
-            node.settings |= {"auto.replication.factor.enable": "true", "min.insync.replicas": 2}
-    with running(*cluster):
-        yield cluster
+def ottla(
+    directory: pathlib.Path, count: int = 1, settings: Mapping[str, object] | None = None
+) -> Iterator[list[Ottla]]:
+    replicated = {"auto.replication.factor.enable": "true", "min.insync.replicas": 2} if count > 1 else {}
+    cluster = LocalCluster(Ottla, directory, count, {**(settings or {}), **replicated})
+    with running(*cluster.nodes):
+        yield cluster.nodes
 
 
 @contextlib.contextmanager
 def running(*cluster: Ottla) -> Iterator[None]:
-    """Removes the data afterwards, and keeps the logs."""
-    try:
+    """Also waits for the AMQP listeners, and checks at the end that no node has failed."""
+    with local_cluster.running(*cluster):
         for node in cluster:
-            node.start()
-        for node in cluster:
-            node.wait_for_amqp()
+            until(f"{node.name} listens for AMQP, see {node.log}", node.is_listening)
         yield
         for node in cluster:
             assert node.process.poll() is None, f"the node ended, see {node.log}"
             assert "panicked" not in node.log.read_text(errors="replace"), f"the node panicked, see {node.log}"
-    finally:
-        for node in cluster:
-            node.stop(kill=True)
-            nodes.fresh(node.folder / "data")
 
 
 class RabbitMq(Server):
     name = "RabbitMQ"
 
     def __init__(self, folder: pathlib.Path) -> None:
-        self.folder, self.amqp_port = nodes.fresh(folder), nodes.free_port()
+        self.folder, self.amqp_port = folder, nodes.free_port()
         self.node_name = f"rabbit{self.amqp_port}@localhost"
         self.settings: dict[str, object] = {"listeners.tcp.1": f"127.0.0.1:{self.amqp_port}"}
 
@@ -189,17 +152,17 @@ class RabbitMq(Server):
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
-        nodes.fresh(self.folder / "data")
 
 
 @contextlib.contextmanager
 def rabbitmq(
+    directory: pathlib.Path,
     count: int = 1,
     settings: Mapping[str, object] | None = None,
     plugins: str = "",
     erlang_flags: str = f"+S 1 {NO_SPINNING}",
 ) -> Iterator[list[RabbitMq]]:
-    cluster = [RabbitMq(FOLDER / "run" / f"rabbitmq-{number}") for number in range(1, count + 1)]
+    cluster = [RabbitMq(directory / f"rabbitmq-{number}") for number in range(1, count + 1)]
     peers = {f"cluster_formation.classic_config.nodes.{at}": node.node_name for at, node in enumerate(cluster, 1)}
     with contextlib.ExitStack() as stack:
         # Erlang would start a port mapper that outlives it.

@@ -10,14 +10,15 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import amqp_servers
-from harness import nodes
 import pika
-from amqp_servers import FOLDER, TIMEOUT_SECONDS, until
-from harness.certificates import Authority
 from confluent_kafka import admin
 from pika.exceptions import AMQPConnectionError, ChannelClosedByBroker, ConnectionClosedByBroker
 
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+from harness import nodes
+from harness.certificates import Authority
+from harness.nodes import HTTP
+from harness.waiting import TIMEOUT_SECONDS, until
+
 #: For each user, the prefixes of the names that it may configure, write to and read from.
 PERMISSIONS = {
     "owner": ("shop.", "shop.", "shop."),
@@ -49,7 +50,9 @@ DEFINITIONS: list[tuple[str, dict[str, object]]] = [
 
 
 @contextlib.contextmanager
-def managed_rabbitmq(settings: dict[str, object]) -> Iterator[tuple[int, Callable[..., bytes]]]:
+def managed_rabbitmq(
+    directory: pathlib.Path, settings: dict[str, object]
+) -> Iterator[tuple[int, Callable[..., bytes]]]:
     """Yields the AMQP port, and a function that calls the management API."""
     port = nodes.free_port()
 
@@ -61,7 +64,7 @@ def managed_rabbitmq(settings: dict[str, object]) -> Iterator[tuple[int, Callabl
         return bytes(HTTP.open(request, timeout=TIMEOUT_SECONDS).read())
 
     settings = {"management.tcp.ip": "127.0.0.1", "management.tcp.port": port, **settings}
-    with amqp_servers.rabbitmq(settings=settings, plugins="rabbitmq_management") as (server,):
+    with amqp_servers.rabbitmq(directory, settings=settings, plugins="rabbitmq_management") as (server,):
         until("the management API listens", lambda: amqp_servers.is_listening(port))
         yield server.amqp_port, api
 
@@ -125,19 +128,19 @@ def use_definitions(port: int) -> Iterator[str]:
         yield f"the other virtual host's exchange: {outcome(default, lambda it: it.basic_publish('events', '', ''))}"
 
 
-def definitions_on_rabbitmq() -> tuple[list[str], bytes]:
+def definitions_on_rabbitmq(directory: pathlib.Path) -> tuple[list[str], bytes]:
     """Also returns the exported file."""
-    with managed_rabbitmq({}) as (port, api):
+    with managed_rabbitmq(directory, {}) as (port, api):
         for path, body in DEFINITIONS:
             api(path, body)
         exported = api("definitions")
         return list(use_definitions(port)), exported
 
 
-def definitions_on_ottla(exported: bytes, count: int) -> list[str]:
-    file = FOLDER / "definitions.json"
+def definitions_on_ottla(directory: pathlib.Path, exported: bytes, count: int) -> list[str]:
+    file = directory / "definitions.json"
     file.write_bytes(exported)
-    with amqp_servers.ottla(count, {"amqp.definitions.file": file}) as cluster:
+    with amqp_servers.ottla(directory, count, {"amqp.definitions.file": file}) as cluster:
         return list(use_definitions(cluster[-1].amqp_port))
 
 
@@ -186,16 +189,16 @@ def use_permissions(port: int, authority: pathlib.Path) -> Iterator[str]:
                 yield from (f"{user}, {name}: {outcome(connection, action)}" for name, action in actions.items())
 
 
-def certificate() -> tuple[pathlib.Path, pathlib.Path]:
+def certificate(directory: pathlib.Path) -> tuple[pathlib.Path, pathlib.Path]:
     """The authority's certificate, and the node's with its key."""
-    authority = Authority(nodes.fresh(FOLDER / "certificates"))
+    authority = Authority(directory / "certificates")
     return authority.certificate, authority.sign("node")
 
 
-def security_on_rabbitmq() -> list[str]:
-    (authority, own), port = certificate(), nodes.free_port()
+def security_on_rabbitmq(directory: pathlib.Path) -> list[str]:
+    (authority, own), port = certificate(directory), nodes.free_port()
     settings = {"listeners.ssl.1": f"127.0.0.1:{port}", "ssl_options.certfile": own, "ssl_options.keyfile": own}
-    with managed_rabbitmq({**settings, "ssl_options.verify": "verify_none"}) as (_, api):
+    with managed_rabbitmq(directory, {**settings, "ssl_options.verify": "verify_none"}) as (_, api):
         for user, prefixes in PERMISSIONS.items():
             api(f"users/{user}", {"password": f"{user}-secret", "tags": ""})
             patterns = [f"^{prefix}" if prefix else "^$" for prefix in prefixes]
@@ -203,8 +206,8 @@ def security_on_rabbitmq() -> list[str]:
         return list(use_permissions(port, authority))
 
 
-def secure_node(own: pathlib.Path) -> amqp_servers.Ottla:
-    node = amqp_servers.Ottla(FOLDER / "run" / "ottla-secure", {})
+def secure_node(directory: pathlib.Path, own: pathlib.Path) -> amqp_servers.Ottla:
+    node = amqp_servers.Ottla(directory / "node", {})
     logins = 'org.apache.kafka.common.security.plain.PlainLoginModule required username=node password="node-secret"'
     for listener in ("sasl_plaintext", "controller"):
         node.settings[f"listener.name.{listener}.plain.sasl.jaas.config"] = f'{logins} user_node="node-secret";'
@@ -224,9 +227,9 @@ def secure_node(own: pathlib.Path) -> amqp_servers.Ottla:
     return node
 
 
-def security_on_ottla() -> list[str]:
-    authority, own = certificate()
-    node = secure_node(own)
+def security_on_ottla(directory: pathlib.Path) -> list[str]:
+    authority, own = certificate(directory)
+    node = secure_node(directory, own)
     login = {"sasl.mechanism": "PLAIN", "sasl.username": "node", "sasl.password": "node-secret"}
     login |= {"bootstrap.servers": node.bootstrap, "security.protocol": "SASL_PLAINTEXT"}
     with amqp_servers.running(node):
@@ -257,5 +260,5 @@ def security_on_ottla() -> list[str]:
         del client
         began = time.monotonic()
         assert outcome(connection, lambda _: connection.sleep(60)) == "320", "a changed password left a connection open"
-        print(f"  a changed password closed its connection after {time.monotonic() - began:.0f} s")
+        print(f"a changed password closed its connection after {time.monotonic() - began:.0f} s")
         return facts
