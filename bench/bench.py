@@ -15,7 +15,7 @@ import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(ROOT / name) for name in ("bench", "interop", "interop/queues")]
+sys.path[:0] = [str(ROOT / name) for name in ("bench", "interop", "interop/queues", "interop/storage")]
 
 import amqp_load  # noqa: E402
 import budget  # noqa: E402

@@ -17,7 +17,8 @@ import paced
 import runs
 import tiered
 from confluent_kafka import Producer
-from round_trip import HTTP, NO_HTTP, Minio
+from harness.local_cluster import ottla
+from harness.nodes import HTTP, NO_HTTP
 
 TOPIC: dict[str, object] = {"remote_storage_enable": "true", "local_retention_bytes": 1, "file_delete_delay_ms": 0}
 #: Smaller than the history, so that each pass downloads it.
@@ -94,7 +95,7 @@ def on_local_storage(kind: Any, folder: pathlib.Path, count: int, stack: context
     def produce(run: int) -> tuple[float]:
         runs.use_memory(2 * count // 1_000_000 + 1)
         cpu = fill(node, f"run-{run}", count // 2, 16)
-        tiered.ottla("topic", "delete", f"run-{run}", "--bootstrap-server", node.bootstrap)
+        ottla("topic", "delete", f"run-{run}", "--bootstrap-server", node.bootstrap)
         wait(lambda: not any((folder / "store").glob(f"*/run-{run}-*/*.log")))
         return (cpu,)
 
@@ -131,16 +132,14 @@ def delay_requests(listener: socket.socket, port: int, delay: Any) -> None:
 
 
 def on_minio(folder: pathlib.Path, count: int, stack: contextlib.ExitStack) -> Figures:
-    store = Minio(folder / "minio")
-    stack.callback(store.stop)
-    store.start()
-    tiered.expect("the bucket is created", lambda: store.request("PUT", "lake"), "")
+    store = tiered.start_minio(folder / "minio", stack)
     listener, delay = socket.create_server(("127.0.0.1", 0)), multiprocessing.Value("d", 0)
     proxy = multiprocessing.Process(target=delay_requests, args=(listener, store.port, delay), daemon=True)
     proxy.start()
     stack.callback(proxy.kill)
-    tiered.use_minio_keys()
-    os.environ["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{listener.getsockname()[1]}"
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        del os.environ[name]
+    os.environ.update(tiered.s3_environment(f"http://127.0.0.1:{listener.getsockname()[1]}"))
     metrics = f"http://127.0.0.1:{nodes.free_port()}"
     node = nodes.Ottla(folder / "s3", {**NO_HTTP, **tiered.FAST, "metrics.listeners": metrics,
                                        "remote.log.storage.url": "s3://lake/bench"})
@@ -181,7 +180,7 @@ def start_up(folder: pathlib.Path, segments: int, stack: contextlib.ExitStack) -
         node.stop()
         began = time.perf_counter()
         node.start().wait_ready()
-        tiered.ottla("record", "read", "kept", "--max", 1, "--raw", "--bootstrap-server", node.bootstrap)
+        ottla("record", "read", "kept", "--max", 1, "--raw", "--bootstrap-server", node.bootstrap)
         return (time.perf_counter() - began,)
 
     figures: Figures = runs.repeated(["start to first remote record, s"], restart)
@@ -191,7 +190,7 @@ def start_up(folder: pathlib.Path, segments: int, stack: contextlib.ExitStack) -
         producer.produce("gone", bytes(600), partition=number % 10)
     producer.flush(120)
     wait(lambda: all(len(list(it.glob("*.log"))) == 1 for it in (folder / "node" / "data").glob("gone-?")))
-    tiered.ottla("topic", "delete", "gone", "--bootstrap-server", node.bootstrap)
+    ottla("topic", "delete", "gone", "--bootstrap-server", node.bootstrap)
     wait(lambda: not any(any(it.iterdir()) for it in (folder / "store").glob("gone-*/*")))
     return figures | runs.repeated([f"the same after {segments:,} more segments were uploaded and deleted, s"], restart)
 

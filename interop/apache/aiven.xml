@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Aiven's tiered storage plugin for tiered.py. Maven Central lacks its S3 backend and its release 1.1.1. -->
+<!-- Aiven's tiered storage plugin for storage/tiered.py. Maven Central lacks its S3 backend and its release 1.1.1. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla.interop</groupId>
