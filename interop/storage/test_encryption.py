@@ -1,35 +1,23 @@
-"""Encryption at rest against Vault, MinIO and Apache Kafka, on loopback.
-
-encryption.py [SCENARIO ...]
-
-vault    Vault over TLS, with a token from a config provider: down, sealed, a rotated and a destroyed key
-stores   no marker text on the disk, in tiered storage or in a backup, both on MinIO
-refusal  Apache Kafka, and the older Ottla that OTTLA_OLD names, refuse the directory and change nothing
-cost     prints the broker's CPU time for plain and encrypted records; runs only if it is named
-
-The variable OTTLA names the binary. After a failure, the directory with the logs is kept.
-"""
+"""Encryption at rest against Vault, MinIO and Apache Kafka, on loopback."""
 
 import base64
 import contextlib
-import importlib
 import json
 import os
 import pathlib
 import re
-import shutil
 import ssl
-import statistics
 import subprocess
-import sys
-import tempfile
-import time
 import urllib.request
 from typing import Any
 
-from harness import nodes
-from round_trip import HTTP, NO_HTTP, CommandFailed, Minio, expect, ottla, run, servers
-from tiered import FAST, TIERED, Settings, create_topic, offset, use_minio_keys
+import pytest
+from tiered import FAST, TIERED, create_topic, offset
+
+from harness import install, nodes
+from harness.local_cluster import Settings, error_of, eventually, ottla, start
+from harness.nodes import HTTP, NO_HTTP
+from harness.servers import Minio, Server, output
 
 VAULT = "vault=2.0.1"
 MARKER = "marker-of-a-secret"
@@ -40,25 +28,22 @@ EARLIEST_LOCAL = -4
 
 
 def self_signed(key: pathlib.Path, certificate: pathlib.Path) -> None:
-    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=server", "-days", 1,
-        "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE",
-        "-keyout", key, "-out", certificate)
+    output("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=server", "-days", 1,
+           "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE",
+           "-keyout", key, "-out", certificate)
 
 
-class Vault(servers.Server):
+class Vault(Server):
     """With file storage, so that it keeps its keys when it is killed."""
 
-    def prepare(self) -> None:
-        prefix = nodes.CACHE / VAULT.replace("=", "-")
-        self.binary, self.certificate = prefix / "bin" / "vault", self.folder / "certificate.pem"
-        if not self.binary.exists():
-            install = ("micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", VAULT)
-            expect("Vault is installed", lambda: run(*install) is not None, True)
-        self_signed(self.folder / "key.pem", self.certificate)
+    def __init__(self, directory: pathlib.Path) -> None:
+        super().__init__(directory)
+        self.certificate = directory / "certificate.pem"
+        self_signed(directory / "key.pem", self.certificate)
         listener = {"address": f"127.0.0.1:{self.port}", "cluster_address": f"127.0.0.1:{nodes.free_port()}",
-                    "tls_cert_file": str(self.certificate), "tls_key_file": str(self.folder / "key.pem")}
-        (self.folder / "vault.json").write_text(json.dumps({
-            "storage": {"file": {"path": str(self.folder / "data")}}, "listener": {"tcp": listener},
+                    "tls_cert_file": str(self.certificate), "tls_key_file": str(directory / "key.pem")}
+        (directory / "vault.json").write_text(json.dumps({
+            "storage": {"file": {"path": str(directory / "data")}}, "listener": {"tcp": listener},
             "disable_mlock": True, "api_addr": self.url}))
         self.root_token = self.unseal_key = ""
 
@@ -67,7 +52,7 @@ class Vault(servers.Server):
         return f"https://127.0.0.1:{self.port}"
 
     def command(self) -> list[object]:
-        return [self.binary, "server", "-config", self.folder / "vault.json"]
+        return [install.conda(VAULT) / "bin" / "vault", "server", "-config", self.directory / "vault.json"]
 
     def call(self, path: str, body: dict[str, Any] | None = None, method: str = "POST") -> Any:
         tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.certificate))
@@ -87,11 +72,9 @@ class Node(nodes.Ottla):
     def __init__(self, directory: pathlib.Path, stack: contextlib.ExitStack, settings: Settings) -> None:
         self.metrics_port = nodes.free_port()
         super().__init__(directory / "node", {
-            # An empty value would leave the setting out, and so choose the default port.
-            **dict.fromkeys(NO_HTTP, " "), "metrics.listeners": f"http://127.0.0.1:{self.metrics_port}",
+            **NO_HTTP, "metrics.listeners": f"http://127.0.0.1:{self.metrics_port}",
             "encryption.key.check.interval.ms": 500, **settings})
-        stack.callback(self.stop)
-        self.start().wait_ready(180)
+        start(stack, self, kill=False)
 
     def restart(self, kill: bool = False) -> None:
         self.stop(kill)
@@ -136,11 +119,7 @@ def holders(text: str, *folders: pathlib.Path) -> list[pathlib.Path]:
 
 
 def failure(*words: object) -> str:
-    try:
-        ottla(*words)
-    except CommandFailed as error:
-        return str(error)
-    raise AssertionError(f"{words} succeeds")
+    return error_of(lambda: ottla(*words))
 
 
 def follows_token_file(directory: pathlib.Path, stack: contextlib.ExitStack, store: Settings, token: str) -> None:
@@ -148,20 +127,23 @@ def follows_token_file(directory: pathlib.Path, stack: contextlib.ExitStack, sto
     (directory / "token").write_text("expired\n")
     node = Node(directory, stack, {**store, "encryption.vault.token.file": directory / "token"})
     create_topic(node.bootstrap, "1", "encryption.key=k", topic="secret")
-    expect("a wrong token gets no key", lambda: "Vault answered 403" in node.log.read_text(), True)
+    eventually("a wrong token gets no key", lambda: "Vault answered 403" in node.log.read_text(), True)
     (directory / "token").write_text(f"{token}\n")
-    expect("a new token needs no restart", lambda: node.metric("replicas"), 1)
+    eventually("a new token needs no restart", lambda: node.metric("replicas"), 1)
     del node.settings["encryption.vault.ssl.truststore.location"]
     node.restart()
-    expect("an unknown certificate is rejected", lambda: "certificate" in node.log.read_text(), True)
+    eventually("an unknown certificate is rejected", lambda: "certificate" in node.log.read_text(), True)
     assert node.metric("replicas_without_key") == 1
 
 
-def vault(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+@pytest.mark.requires("micromamba", "openssl")
+def test_vault(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    """Vault over TLS, with a token from a config provider: down, sealed, a rotated and a destroyed key."""
     server = Vault(directory / "vault")
     stack.callback(server.stop)
-    server.start().unseal()
-    expect("transit is mounted", lambda: server.call(f"sys/mounts/{MOUNT}", {"type": "transit"}), {})
+    server.start()
+    server.unseal()
+    eventually("transit is mounted", lambda: server.call(f"sys/mounts/{MOUNT}", {"type": "transit"}), {})
     server.call(f"{MOUNT}/keys/k")
     server.call("sys/policies/acl/ottla", {"policy": POLICY})
     token = server.call("auth/token/create", {"policies": ["ottla"]})["auth"]["client_token"]
@@ -185,7 +167,7 @@ def vault(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
 
     def stays_online(why: str) -> None:
         errors = node.metric("key_store_errors_total")
-        expect(why, lambda: node.metric("key_store_errors_total") > errors + 2, True)
+        eventually(why, lambda: node.metric("key_store_errors_total") > errors + 2, True)
         assert node.metric("replicas") == 1
 
     server.kill()
@@ -196,23 +178,23 @@ def vault(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     assert node.metric("replicas_without_key") == 1
     node.write("plain", ["x"])
     server.start()
-    expect("a sealed Vault is noticed", lambda: "Vault is sealed" in node.log.read_text(), True)
+    eventually("a sealed Vault is noticed", lambda: "Vault is sealed" in node.log.read_text(), True)
     assert node.metric("replicas_without_key") == 1 and segments(node.folder) == before
     server.unseal()
-    expect("the partition returns with Vault", lambda: node.metric("replicas"), 1)
+    eventually("the partition returns with Vault", lambda: node.metric("replicas"), 1)
     assert node.read("secret", 100) == lines
 
     server.call("sys/policies/acl/ottla", {"policy": "# nothing"})
     stays_online("a rejected token destroys no key")
     server.call("sys/policies/acl/ottla", {"policy": POLICY})
     server.call(f"{MOUNT}/keys/k/rotate")
-    expect("the data key is rewrapped", lambda: node.metric('oldest_key_version{key="k"}'), 2)
+    eventually("the data key is rewrapped", lambda: node.metric('oldest_key_version{key="k"}'), 2)
     server.call(f"{MOUNT}/keys/k/config", {"min_decryption_version": 2, "deletion_allowed": True})
     node.restart()
     assert node.read("secret", 100) == lines and segments(node.folder) == before
 
     server.call(f"{MOUNT}/keys/k", method="DELETE")
-    expect("a destroyed key takes the partition offline", lambda: node.metric("replicas_without_key"), 1)
+    eventually("a destroyed key takes the partition offline", lambda: node.metric("replicas_without_key"), 1)
     server.call(f"{MOUNT}/keys/k")
     node.restart(kill=True)
     assert node.metric("replicas_without_key") == 1 and segments(node.folder) == before
@@ -220,13 +202,9 @@ def vault(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     assert "corrupt" not in node.log.read_text()
 
 
-def stores(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    use_minio_keys()
-    store = Minio(directory / "minio")
-    stack.callback(store.stop)
-    store.start()
-    expect("the bucket is created", lambda: store.request("PUT", "lake"), "")
-    os.environ["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{store.port}"
+@pytest.mark.requires("micromamba", "curl")
+def test_stores(directory: pathlib.Path, stack: contextlib.ExitStack, minio: Minio) -> None:
+    """No marker text is on the disk, in tiered storage or in a backup, both on MinIO."""
     node = Node(directory, stack, {
         **FAST, **key_file(directory), "remote.log.storage.url": "s3://lake/tier", "rsm.config.chunk.size": 300_000,
         "rlmm.config.remote.log.metadata.topic.replication.factor": 1,
@@ -235,28 +213,30 @@ def stores(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     for topic, lines in written.items():
         create_topic(node.bootstrap, "1", *TIERED, *(["encryption.key=k"] if topic == "secret" else []), topic=topic)
         node.write(topic, lines)
-    expect("both are tiered", lambda: min(offset(node.bootstrap, EARLIEST_LOCAL, it) for it in written) > 2500, True)
+    eventually("both are tiered",
+               lambda: min(offset(node.bootstrap, EARLIEST_LOCAL, it) for it in written) > 2500, True)
     node.restart(kill=True)
     assert all(node.read(topic, 4000) == lines for topic, lines in written.items())
     # The cache consists of unlinked files, which only the descriptors reach.
     places = {"disk": node.folder, "cache": pathlib.Path(f"/proc/{node.process.pid}/fd"),
-              "tier": store.folder / "data/lake/tier", "backup": store.folder / "data/lake/backup"}
+              "tier": minio.directory / "data/lake/tier", "backup": minio.directory / "data/lake/backup"}
     common = ("s3://lake/backup", "--server", node.bootstrap)
     assert "is encrypted at rest" in failure("backup", "create", *common)
     ottla("backup", "create", *common, "--key-store", node.file)
     for name, folder in places.items():
         assert holders("marker-in-clear", folder) and not holders(MARKER, folder), name
-        print(f"  the {name} has only the plain topic in clear")
     ottla("backup", "restore", *common, "--key-store", node.file, "--topic", "secret=copy", "--execute")
     assert node.read("copy", 4000) == written["secret"] and not holders(MARKER, *places.values())
     assert "is encrypted" in failure("kafka-dump-log", "--files", max(segments(node.folder)))
     (directory / "keys").write_text("")
-    expect("a destroyed key takes both topics offline", lambda: node.metric("replicas_without_key"), 2)
+    eventually("a destroyed key takes both topics offline", lambda: node.metric("replicas_without_key"), 2)
     restore = ("backup", "restore", *common, "--key-store", node.file, "--topic", "secret=other", "--execute")
     assert "is not in the key store" in failure(*restore)
 
 
-def refusal(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+@pytest.mark.requires("Apache Kafka")
+def test_refusal(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    """Apache Kafka, and the older Ottla that OTTLA_OLD names, refuse the directory and change nothing."""
     node = Node(directory, stack, key_file(directory))
     create_topic(node.bootstrap, "1", "encryption.key=k", topic="secret")
     node.write("secret", records(100))
@@ -269,17 +249,16 @@ def refusal(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     for name, command in others.items():
         ended = subprocess.run(command, capture_output=True, encoding="utf-8", timeout=300)
         assert ended.returncode != 0 and "ottla-encrypted-1" in ended.stdout + ended.stderr, ended
-        assert segments(node.folder) == before
-        print(f"  {name} refuses the directory")
+        assert segments(node.folder) == before, name
     node.restart()
     assert node.read("secret", 100) == records(100)
     keeps_out(node, directory, stack)
     ottla("kafka-topics", "--bootstrap-server", node.bootstrap, "--delete", "--topic", "secret")
-    expect("the replica is deleted", lambda: segments(node.folder), {})
+    eventually("the replica is deleted", lambda: segments(node.folder), {})
     node.stop()
+    # Apache Kafka starts on the directory once the topic is deleted.
     stack.callback(apache.start().stop, kill=True)
     apache.wait_ready(300)
-    print("  Apache Kafka starts on it once the topic is deleted")
 
 
 def keeps_out(node: Node, directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
@@ -287,68 +266,5 @@ def keeps_out(node: Node, directory: pathlib.Path, stack: contextlib.ExitStack) 
         "node.id": 2, "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:{port}",
         "controller.quorum.voters": f"1@127.0.0.1:{node.controller_port}"})
     stack.callback(broker.start().stop, kill=True)
-    expect("Apache Kafka cannot join", lambda: "UNSUPPORTED_VERSION" in broker.log.read_text(), True)
+    eventually("Apache Kafka cannot join", lambda: "UNSUPPORTED_VERSION" in broker.log.read_text(), True)
     broker.stop(kill=True)
-
-
-def cost(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "bench"))
-    use_memory = importlib.import_module("runs").use_memory
-    port, key, certificate = nodes.free_port(), directory / "key.pem", directory / "certificate.pem"
-    self_signed(key, certificate)
-    (directory / "store.pem").write_text(key.read_text() + certificate.read_text())
-    node = Node(directory, stack, {**key_file(directory), "log.segment.delete.delay.ms": 0})
-    node.settings |= {
-        "listeners": f"PLAINTEXT://{node.bootstrap},SSL://127.0.0.1:{port},CONTROLLER://127.0.0.1:{node.controller_port}",
-        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
-        "ssl.keystore.type": "PEM", "ssl.keystore.location": directory / "store.pem"}
-    node.restart()
-    (directory / "PLAINTEXT").write_text("")
-    (directory / "TLS").write_text(
-        f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={certificate}\n"
-    )
-    for listener, address in (("PLAINTEXT", node.bootstrap), ("TLS", f"127.0.0.1:{port}")):
-        plain: list[list[float]] = []
-        encrypted: list[list[float]] = []
-        for turn in range(5):
-            for runs, name in ((plain, ""), (encrypted, "k")):
-                use_memory(1)
-                topic = ("--bootstrap-server", address, "--command-config", directory / listener,
-                         "--topic", f"{listener}{name}{turn}")
-                runs.append(cpu_per_record(node, topic, name))
-        for nth, step in enumerate(("produce", "consume", "both")):
-            columns = [[each[nth] for each in runs] for runs in (encrypted, plain)]
-            cells = " | ".join(f"{statistics.median(it):.2f} ({min(it):.2f}–{max(it):.2f})" for it in columns)
-            ratio = statistics.median(columns[0]) / statistics.median(columns[1])
-            print(f"| {listener}: {step} | {cells} | {ratio:.2f} |")
-
-
-def cpu_per_record(node: Node, topic: tuple[object, ...], key: str) -> list[float]:
-    """The broker's µs to take a record, to serve it, and both."""
-    count, spent = 200_000, []
-    ottla("kafka-topics", *topic, "--create", "--config", f"encryption.key={key}")
-    time.sleep(0.2)
-    for words in (("kafka-producer-perf-test", *topic, "--record-size", 1024, "--throughput", -1,
-                   "--command-property", "batch.size=131072"), ("kafka-consumer-perf-test", *topic)):
-        began = node.cpu_seconds()
-        ottla(*words, "--num-records", count)
-        spent.append((node.cpu_seconds() - began) / count * 1e6)
-    ottla("kafka-topics", *topic, "--delete")
-    return [*spent, sum(spent)]
-
-
-def main() -> None:
-    scenarios = {"vault": vault, "stores": stores, "refusal": refusal, "cost": cost}
-    names = sys.argv[1:] or [name for name in scenarios if name != "cost"]
-    if unknown := [name for name in names if name not in scenarios]:
-        sys.exit(f"unknown scenario {', '.join(unknown)}; choose from {', '.join(scenarios)}")
-    for name in names:
-        directory = pathlib.Path(tempfile.mkdtemp(prefix="ottla-"))
-        print(f"{name}: logs in {directory}", flush=True)
-        with contextlib.ExitStack() as stack:
-            scenarios[name](directory, stack)
-        shutil.rmtree(directory, ignore_errors=True)
-
-
-if __name__ == "__main__":
-    main()
