@@ -1,16 +1,4 @@
-"""Backup, restore and topic branches with real processes, MinIO, Azurite and librdkafka, on loopback.
-
-backup.py [transfers|kills|services|tiered|azure|apache ...]
-
-transfers  backups under librdkafka's transactions, restored after losing every disk: three nodes, one, three again
-kills      kill -9 in mid-backup and mid-restore; missing and corrupt objects
-services   schemas, connectors and groups come back; the schedule, its metrics, the console and `ottla doctor`
-tiered     a topic whose start is only in tiered storage is backed up, restored and branched
-azure      a backup and a restore through Azurite
-apache     Apache Kafka serves a directory with a restored topic and a branch
-
-The variable OTTLA names the binary. After a failure, the servers' directory is kept.
-"""
+"""Backup, restore and topic branches with real processes, MinIO, Azurite and librdkafka, on loopback."""
 
 import base64
 import collections
@@ -18,28 +6,24 @@ import contextlib
 import email.utils
 import hmac
 import json
-import os
 import pathlib
 import random
 import shutil
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 import urllib.request
 from collections.abc import Callable
 from typing import Any
 
-from harness import nodes
-from round_trip import HTTP, NO_HTTP, TIMEOUT_SECONDS, CommandFailed, Minio, expect, ottla, run, servers
-from run import PYTHON, prepare_python
+import pytest
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-if __name__ == "__main__" and pathlib.Path(sys.prefix) != PYTHON.parent.parent:
-    prepare_python()
-    os.execv(PYTHON, [str(PYTHON), *sys.argv])
-
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # noqa: E402
+from harness import install, nodes
+from harness.local_cluster import LocalCluster, error_of, eventually, ottla, start
+from harness.nodes import HTTP
+from harness.servers import Minio, Server, output
+from harness.waiting import TIMEOUT_SECONDS
 
 PARTITIONS = 4
 AZURITE = "azurite@3.35.0"
@@ -47,28 +31,18 @@ AZURITE = "azurite@3.35.0"
 Row = tuple[int, bytes | None, bytes | None]
 
 
-class Site:
-    """A cluster on empty disks."""
+class Site(LocalCluster[nodes.Ottla]):
+    """A cluster on empty disks, with a cluster ID of its own."""
 
-    def __init__(self, world: "World", name: str, size: int, settings: dict[str, str] | None = None) -> None:
-        self.nodes = [nodes.Ottla(world.directory / f"{name}-{number}") for number in range(size)]
-        voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}" for number, node in enumerate(self.nodes, 1))
-        nodes.CLUSTER_ID = base64.urlsafe_b64encode(name.ljust(16, "x").encode()).decode().rstrip("=")
-        for number, node in enumerate(self.nodes, 1):
-            node.settings = {
-                # An empty value would be left out of the file.
-                **NO_HTTP, "node.id": number,
-                "controller.quorum.voters": voters, "offsets.topic.num.partitions": 3,
-                "transaction.state.log.num.partitions": 3, "offsets.topic.replication.factor": size,
-                "transaction.state.log.replication.factor": size, **(settings or {}),
-            }
-            world.stack.callback(node.stop, kill=True)
-            node.start()
-        self.bootstrap = ",".join(node.wait_ready(TIMEOUT_SECONDS).bootstrap for node in self.nodes)
-        expect(f"{name} has {size} nodes", lambda: self.ottla("cluster", "--format", "json").count('"address"'), size)
-
-    def ottla(self, *words: object, stdin: str = "") -> str:
-        return ottla(*words, "--server", self.bootstrap, stdin=stdin)
+    def __init__(self, directory: pathlib.Path, size: int, settings: dict[str, str] | None = None) -> None:
+        super().__init__(nodes.Ottla, directory, size, {
+            "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
+            "offsets.topic.replication.factor": size, "transaction.state.log.replication.factor": size,
+            **(settings or {}),
+        })
+        self.name = directory.name
+        for node in self.nodes:
+            node.cluster_id = base64.urlsafe_b64encode(self.name.ljust(16, "x").encode()).decode().rstrip("=")
 
     def table(self, *words: object) -> list[dict[str, Any]]:
         rows: list[dict[str, Any]] = json.loads(self.ottla(*words, "--format", "json"))
@@ -112,29 +86,14 @@ class Site:
         assert producer.flush(TIMEOUT_SECONDS) == 0
 
 
-class World:
-    def __init__(self, directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-        self.directory, self.stack = directory, stack
+@pytest.fixture
+def new_site(directory: pathlib.Path, stack: contextlib.ExitStack) -> Callable[..., Site]:
+    def start_site(name: str, size: int, settings: dict[str, str] | None = None) -> Site:
+        site = stack.enter_context(Site(directory / name, size, settings))
+        eventually(f"{name} has its nodes", lambda: site.ottla("cluster", "--format", "json").count('"address"'), size)
+        return site
 
-    def minio(self) -> Minio:
-        """Starts MinIO with the bucket `vault`, and gives its keys to all later processes."""
-        server = Minio(self.directory / "minio")
-        self.stack.callback(server.stop)
-        server.start()
-        expect("the bucket is created", lambda: server.request("PUT", "vault"), "")
-        os.environ.update(AWS_ACCESS_KEY_ID=server.KEY, AWS_SECRET_ACCESS_KEY=server.SECRET, AWS_REGION="us-east-1",
-                          AWS_ENDPOINT_URL=f"http://127.0.0.1:{server.port}", AWS_EC2_METADATA_DISABLED="true")
-        return server
-
-
-def fails(reason: str, command: Callable[[], object]) -> None:
-    try:
-        command()
-    except CommandFailed as error:
-        assert reason in str(error), error
-        print(f"  it fails with: {reason}")
-    else:
-        raise AssertionError(f"it should have failed with: {reason}")
+    return start_site
 
 
 def teller(site: Site, name: str, stop: threading.Event, errors: list[Exception]) -> None:
@@ -164,12 +123,13 @@ def audit(site: Site, topic: str) -> list[list[Row]]:
 
 def backups_under_load(site: Site, url: str, count: int) -> list[str]:
     stop, errors = threading.Event(), list[Exception]()
-    names = [f"{site.nodes[0].folder.name}-{number}" for number in range(4)]
+    names = [f"{site.name}-{number}" for number in range(4)]
     tellers = [threading.Thread(target=teller, args=(site, name, stop, errors), daemon=True) for name in names]
     for thread in tellers:
         thread.start()
     try:
-        expect("transfers run", lambda: sum(row["end"] for row in site.table("topic", "show", "ledger")) > 200, True)
+        eventually("transfers run",
+                   lambda: sum(row["end"] for row in site.table("topic", "show", "ledger")) > 200, True)
         time.sleep(1)
         return [site.table("backup", "create", url)[0]["backup"] for _ in range(count)]
     finally:
@@ -179,14 +139,15 @@ def backups_under_load(site: Site, url: str, count: int) -> list[str]:
         assert not errors, errors
 
 
-def transfers(world: World) -> None:
-    world.minio()
-    url, first = "s3://vault/transfers", Site(world, "first", 3)
+@pytest.mark.requires("micromamba", "curl")
+def test_transfers(minio: Minio, new_site: Callable[..., Site]) -> None:
+    """Backups under librdkafka's transactions, restored after losing every disk: three nodes, one, three again."""
+    url, first = "s3://lake/transfers", new_site("first", 3)
     first.ottla("topic", "create", "ledger", "--partitions", PARTITIONS, "--replicas", 3)
     backups = backups_under_load(first, url, 12)
     whole = first.read("ledger", PARTITIONS)
     first.destroy()
-    second = Site(world, "second", 1)
+    second = new_site("second", 1)
     second.ottla("backup", "restore", url, "--execute")
     ledger = audit(second, "ledger")
     assert all(set(rows) <= set(original) for rows, original in zip(ledger, whole, strict=True)), "offsets differ"
@@ -194,14 +155,14 @@ def transfers(world: World) -> None:
         second.ottla("backup", "restore", url, "--backup", backup, "--topic", f"ledger={backup}", "--execute")
         audit(second, backup)
         second.ottla("topic", "delete", backup)
-    print(f"  {len(backups)} backups are whole, the last with {sum(map(len, ledger)) // 2} transfers")
+    print(f"{len(backups)} backups are whole, the last with {sum(map(len, ledger)) // 2} transfers")
     backups_under_load(second, url, 1)
     second.destroy()
-    third = Site(world, "third", 3)
+    third = new_site("third", 3)
     assert third.table("backup", "restore", url, "--execute")[0]["replicas"] == 3
     later = audit(third, "ledger")
     assert all(set(rows) < set(more) for rows, more in zip(ledger, later, strict=True))
-    print(f"  back on three nodes with {sum(map(len, later)) // 2} transfers")
+    print(f"back on three nodes with {sum(map(len, later)) // 2} transfers")
 
 
 def kill_when(process: subprocess.Popen[str], is_due: Callable[[], object]) -> None:
@@ -212,9 +173,11 @@ def kill_when(process: subprocess.Popen[str], is_due: Callable[[], object]) -> N
     process.wait()
 
 
-def kills(world: World) -> None:
-    minio, url, old = world.minio(), "s3://vault/kills", Site(world, "old", 1)
-    stored = minio.folder / "data" / "vault" / "kills"
+@pytest.mark.requires("micromamba", "curl")
+def test_kills(directory: pathlib.Path, minio: Minio, new_site: Callable[..., Site]) -> None:
+    """kill -9 in mid-backup and mid-restore; missing and corrupt objects."""
+    url, old = "s3://lake/kills", new_site("old", 1)
+    stored = minio.directory / "data" / "lake" / "kills"
     old.ottla("topic", "create", "large")
     old.fill("large", 2_000, 50_000)
     records = old.read("large")
@@ -226,29 +189,28 @@ def kills(world: World) -> None:
     assert old.table("backup", "list", url) == []
     [resumed] = old.table("backup", "create", url)
     assert 0 < resumed["uploaded"] < resumed["size"], resumed
-    print(f"  the second run uploaded {resumed['uploaded']} of {resumed['size']} bytes")
+    print(f"the second run uploaded {resumed['uploaded']} of {resumed['size']} bytes")
     old.destroy()
 
-    new = Site(world, "new", 1)
+    new = new_site("new", 1)
     log = new.nodes[0].folder / "data" / "large-0" / f"{0:020}.log"
     kill_when(new.begin("backup", "restore", url, "--execute"), lambda: log.exists() and log.stat().st_size > 10e6)
     new.nodes[0].stop(kill=True)
     new.nodes[0].start().wait_ready(TIMEOUT_SECONDS)
     assert new.table("backup", "restore", url, "--execute")[0]["action"] == "resume"
     assert new.read("large") == records
-    print("  the restore was resumed after it and its broker were killed")
 
     assert [row["state"] for row in new.table("backup", "verify", url)] == ["intact"]
     missing, corrupt = sorted(stored.glob("data/*"), key=lambda pack: pack.stat().st_mtime)[-2:]
     size = len(max(corrupt.rglob("*"), key=lambda file: file.is_file() and file.stat().st_size).read_bytes())
-    (world.directory / "zeros").write_bytes(bytes(size))
-    run("curl", "--silent", "--fail", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user",
-        f"{minio.KEY}:{minio.SECRET}", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-T", world.directory / "zeros",
-        f"http://127.0.0.1:{minio.port}/vault/kills/data/{corrupt.name}")
-    minio.request("DELETE", f"vault/kills/data/{missing.name}")
-    fails(f"{corrupt.name} is damaged: the checksum", lambda: ottla("backup", "verify", url))
-    fails(f"{missing.name} is damaged: it is missing", lambda: ottla("backup", "verify", url))
-    fails("is damaged", lambda: new.ottla("backup", "restore", url, "--topic", "large=copy", "--execute"))
+    (directory / "zeros").write_bytes(bytes(size))
+    output("curl", "--silent", "--fail", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user",
+           f"{minio.KEY}:{minio.SECRET}", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-T", directory / "zeros",
+           f"{minio.url}/lake/kills/data/{corrupt.name}")
+    minio.request("DELETE", f"lake/kills/data/{missing.name}")
+    assert f"{corrupt.name} is damaged: the checksum" in error_of(lambda: ottla("backup", "verify", url))
+    assert f"{missing.name} is damaged: it is missing" in error_of(lambda: ottla("backup", "verify", url))
+    assert "is damaged" in error_of(lambda: new.ottla("backup", "restore", url, "--topic", "large=copy", "--execute"))
     [partial] = new.read("copy")
     assert partial == records[0][:len(partial)] and len(partial) < len(records[0])
 
@@ -260,8 +222,10 @@ def http(method: str, url: str, body: object = None) -> Any:
         return response.read().decode() if url.endswith("/metrics") else json.load(response)
 
 
-def services(world: World) -> None:
-    minio, url = world.minio(), "s3://vault/services"
+@pytest.mark.requires("micromamba", "curl")
+def test_services(directory: pathlib.Path, minio: Minio, new_site: Callable[..., Site]) -> None:
+    """Schemas, connectors and groups come back; the schedule, its metrics, the console and `ottla doctor`."""
+    url = "s3://lake/services"
     names = ("schema.registry", "connect", "console", "metrics")
     urls = {name: f"http://127.0.0.1:{nodes.free_port()}" for name in names}
     listeners = {f"{name}.listeners": value for name, value in urls.items()}
@@ -269,7 +233,7 @@ def services(world: World) -> None:
     schedule = {
         "backup.url": url, "backup.interval.ms": "2000", "backup.retention.ms": "5000", "backup.passphrase": "sesame",
     }
-    old = Site(world, "old", 1, listeners | schedule)
+    old = new_site("old", 1, listeners | schedule)
     assert "writes, reads, lists and deletes" in doctor(old.nodes[0].file)
     assert "bucket none does not exist" in doctor(old.nodes[0].file, "--override", "backup.url=s3://none")
     schemas = [{"schema": json.dumps({"type": "record", "name": name, "fields": []})} for name in ("A", "B", "C")]
@@ -278,7 +242,7 @@ def services(world: World) -> None:
     old.ottla("record", "write", "orders", stdin="".join(f'{{"n": {number}}}\n' for number in range(10)))
     http("PUT", f"{connect}/connectors/archive/config", {
         "connector.class": "io.confluent.connect.s3.S3SinkConnector", "topics": "orders", "flush.size": "10",
-        "store.url": os.environ["AWS_ENDPOINT_URL"], "s3.bucket.name": "vault", "aws.access.key.id": minio.KEY,
+        "store.url": minio.url, "s3.bucket.name": "lake", "aws.access.key.id": minio.KEY,
         "aws.secret.access.key": minio.SECRET, "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
         "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
     })
@@ -286,28 +250,28 @@ def services(world: World) -> None:
     consumer.commit(offsets=[TopicPartition("orders", 0, 6)], asynchronous=False)
     consumer.close()
     since = max((row["backup"] for row in old.table("backup", "list", url)), default="")
-    expect("the schedule replaces old backups",
-           lambda: [row["backup"] > since for row in old.table("backup", "list", url)[:2]], [True, True])
-    expect("the console shows them",
-           lambda: (http("GET", f"{urls['console']}/api/storage")["backups"] or {}).get("location"), url)
+    eventually("the schedule replaces old backups",
+               lambda: [row["backup"] > since for row in old.table("backup", "list", url)[:2]], [True, True])
+    eventually("the console shows them",
+               lambda: (http("GET", f"{urls['console']}/api/storage")["backups"] or {}).get("location"), url)
     assert "\nottla_backup_interval_seconds 2" in http("GET", f"{urls['metrics']}/metrics")
     old.destroy()
-    stored = (minio.folder / "data" / "vault" / "services").rglob("*")
+    stored = (minio.directory / "data" / "lake" / "services").rglob("*")
     assert not any(minio.SECRET.encode() in file.read_bytes() for file in stored if file.is_file())
 
-    new = Site(world, "new", 1, listeners)
+    new = new_site("new", 1, listeners)
     assert http("GET", f"{registry}/subjects") == [] and http("GET", f"{connect}/connectors") == []
-    fails("--without-secrets", lambda: new.ottla("backup", "restore", url, "--execute"))
-    (world.directory / "passphrase").write_text("sesame\n")
-    new.ottla("backup", "restore", url, "--passphrase-file", world.directory / "passphrase", "--execute")
-    expect("the schemas are back", lambda: http("GET", f"{registry}/subjects/s1/versions/1")["id"], 2)
+    assert "--without-secrets" in error_of(lambda: new.ottla("backup", "restore", url, "--execute"))
+    (directory / "passphrase").write_text("sesame\n")
+    new.ottla("backup", "restore", url, "--passphrase-file", directory / "passphrase", "--execute")
+    eventually("the schemas are back", lambda: http("GET", f"{registry}/subjects/s1/versions/1")["id"], 2)
     assert http("POST", f"{registry}/subjects/s2/versions", schemas[2])["id"] == 3
-    expect("the connector runs",
-           lambda: [task["state"] for task in http("GET", f"{connect}/connectors/archive/status")["tasks"]],
-           ["RUNNING"])
+    eventually("the connector runs",
+               lambda: [task["state"] for task in http("GET", f"{connect}/connectors/archive/status")["tasks"]],
+               ["RUNNING"])
     new.ottla("record", "write", "orders", stdin="".join(f'{{"n": {number}}}\n' for number in range(10, 20)))
-    archived = f"vault/topics/orders/partition%3D0/orders%2B0%2B{10:010}.json"
-    expect("and writes with its old keys", lambda: len(minio.request("GET", archived).splitlines()), 10)
+    archived = f"lake/topics/orders/partition%3D0/orders%2B0%2B{10:010}.json"
+    eventually("and writes with its old keys", lambda: len(minio.request("GET", archived).splitlines()), 10)
     consumer = new.consumer("billing")
     consumer.subscribe(["orders"])
     message = consumer.poll(TIMEOUT_SECONDS)
@@ -319,43 +283,44 @@ def doctor(*words: object) -> str:
     return subprocess.run([nodes.Ottla.binary(), "doctor", *map(str, words)], capture_output=True, text=True).stdout
 
 
-def tiered(world: World) -> None:
-    world.minio()
-    url, console = "s3://vault/backups", f"http://127.0.0.1:{nodes.free_port()}"
-    old = Site(world, "old", 1, {
-        "remote.log.storage.url": "s3://vault/tiered", "remote.log.manager.task.interval.ms": "200",
+@pytest.mark.requires("micromamba", "curl")
+def test_tiered_topic(minio: Minio, new_site: Callable[..., Site]) -> None:
+    """A topic whose start is only in tiered storage is backed up, restored and branched."""
+    url, console = "s3://lake/backups", f"http://127.0.0.1:{nodes.free_port()}"
+    old = new_site("old", 1, {
+        "remote.log.storage.url": "s3://lake/tiered", "remote.log.manager.task.interval.ms": "200",
         "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0", "console.listeners": console,
         "remote.log.metadata.topic.num.partitions": "1",
     })
-    assert "s3://vault/tiered writes, reads" in doctor(old.nodes[0].file)
+    assert "s3://lake/tiered writes, reads" in doctor(old.nodes[0].file)
     old.ottla("topic", "create", "history", "--set", "remote.storage.enable=true", "--set", "local.retention.bytes=1",
               "--set", "segment.bytes=1048576")
     old.fill("history", 500, 10_000)
     first = old.nodes[0].folder / "data" / "history-0" / f"{0:020}.log"
-    expect("the first segment is only remote", first.exists, False)
-    expect("the console shows its remote size",
-           lambda: [topic["remote_bytes"] > 1e6 for topic in http("GET", f"{console}/api/storage")["topics"]], [True])
+    eventually("the first segment is only remote", first.exists, False)
+    eventually("the console shows its remote size",
+               lambda: [topic["remote_bytes"] > 1e6 for topic in http("GET", f"{console}/api/storage")["topics"]],
+               [True])
     records = old.read("history")
     old.ottla("topic", "branch", "history", "copy")
     assert len(records[0]) == 500 and old.read("copy") == records
     old.ottla("backup", "create", url)
     old.destroy()
-    new = Site(world, "new", 1)
+    new = new_site("new", 1)
     new.ottla("backup", "restore", url, "--execute")
     assert new.read("history") == records
 
 
-class Azurite(servers.Server):
+class Azurite(Server):
     ACCOUNT, KEY = "shop", base64.b64encode(b"k" * 64).decode()
 
-    def prepare(self) -> None:
-        prefix = nodes.CACHE / AZURITE.replace("@", "-")
-        self.program = prefix / "node_modules" / ".bin" / "azurite-blob"
-        if not self.program.exists():
-            run("npm", "install", "--prefix", prefix, "--ignore-scripts", "--no-audit", "--no-fund", AZURITE)
-
     def command(self) -> list[object]:
-        return ["env", f"AZURITE_ACCOUNTS={self.ACCOUNT}:{self.KEY}", self.program, "--blobHost", "127.0.0.1",
+        def fetch(prefix: pathlib.Path) -> None:
+            options = ("--ignore-scripts", "--no-audit", "--no-fund")
+            subprocess.run(["npm", "install", "--prefix", prefix, *options, AZURITE], check=True)
+
+        program = install.installed(AZURITE.replace("@", "-"), fetch) / "node_modules" / ".bin" / "azurite-blob"
+        return ["env", f"AZURITE_ACCOUNTS={self.ACCOUNT}:{self.KEY}", program, "--blobHost", "127.0.0.1",
                 "--blobPort", self.port, "--inMemoryPersistence", "--disableTelemetry", "--skipApiVersionCheck"]
 
     def create(self, container: str) -> None:
@@ -368,13 +333,19 @@ class Azurite(servers.Server):
         HTTP.open(urllib.request.Request(url, headers=headers, method="PUT"), timeout=TIMEOUT_SECONDS).close()
 
 
-def azure(world: World) -> None:
-    server, url = Azurite(world.directory / "azurite"), "az://vault/kafka"
-    world.stack.callback(server.stop)
-    server.start().create("vault")
-    os.environ["AZURE_STORAGE_CONNECTION_STRING"] = (
-        f"AccountName={server.ACCOUNT};AccountKey={server.KEY};BlobEndpoint=http://127.0.0.1:{server.port}/{server.ACCOUNT}")
-    site = Site(world, "site", 1)
+@pytest.mark.requires("node", "npm")
+def test_azure(
+    directory: pathlib.Path, stack: contextlib.ExitStack, monkeypatch: pytest.MonkeyPatch, new_site: Callable[..., Site]
+) -> None:
+    """A backup and a restore through Azurite."""
+    server, url = Azurite(directory / "azurite"), "az://vault/kafka"
+    stack.callback(server.stop)
+    server.start()
+    server.create("vault")
+    endpoint = f"http://127.0.0.1:{server.port}/{server.ACCOUNT}"
+    connection = f"AccountName={server.ACCOUNT};AccountKey={server.KEY};BlobEndpoint={endpoint}"
+    monkeypatch.setenv("AZURE_STORAGE_CONNECTION_STRING", connection)
+    site = new_site("site", 1)
     assert "writes, reads, lists and deletes" in doctor(site.nodes[0].file, "--override", f"backup.url={url}")
     site.ottla("topic", "create", "orders")
     for _ in range(2):
@@ -384,11 +355,13 @@ def azure(world: World) -> None:
     assert [row["state"] for row in site.table("backup", "verify", url)] == ["intact"]
     site.ottla("backup", "restore", url, "--topic", "orders=copy", "--execute")
     assert site.read("copy") == site.read("orders")
-    fails("container none does not exist", lambda: ottla("backup", "list", "az://none"))
+    assert "container none does not exist" in error_of(lambda: ottla("backup", "list", "az://none"))
 
 
-def apache(world: World) -> None:
-    url, site = f"file://{world.directory}/backups", Site(world, "site", 1)
+@pytest.mark.requires("Apache Kafka")
+def test_apache(directory: pathlib.Path, stack: contextlib.ExitStack, new_site: Callable[..., Site]) -> None:
+    """Apache Kafka serves a directory with a restored topic and a branch."""
+    url, site = f"file://{directory}/backups", new_site("site", 1)
     site.ottla("topic", "create", "ledger", "--partitions", PARTITIONS)
     site.ottla("topic", "create", "orders", "--set", "segment.bytes=1048576")
     site.fill("orders", 300, 10_000)
@@ -400,28 +373,7 @@ def apache(world: World) -> None:
     site.nodes[0].stop(kill=True)
     kafka = nodes.Apache(site.nodes[0].folder, site.nodes[0].settings)
     kafka.port, kafka.controller_port = site.nodes[0].port, site.nodes[0].controller_port
-    world.stack.callback(kafka.stop, kill=True)
-    kafka.start().wait_ready(TIMEOUT_SECONDS)
+    start(stack, kafka)
     assert audit(site, "restored") == restored and site.read("branch") == orders
     site.fill("branch", 1, 1)
     assert len(site.read("branch")[0]) == 301 and site.read("orders") == orders
-
-
-CASES = {case.__name__: case for case in (transfers, kills, services, tiered, azure, apache)}
-
-
-def main() -> None:
-    for name in sys.argv[1:] or CASES:
-        print(name, flush=True)
-        directory = pathlib.Path(tempfile.mkdtemp(prefix=f"ottla-backup-{name}-"))
-        with contextlib.ExitStack() as stack:
-            try:
-                CASES[name](World(directory, stack))
-            except BaseException:
-                print(f"the logs are in {directory}", file=sys.stderr)
-                raise
-        shutil.rmtree(directory)
-
-
-if __name__ == "__main__":
-    main()
