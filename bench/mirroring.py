@@ -17,7 +17,8 @@ from typing import Any
 
 import mirror_peers
 from harness import nodes
-from round_trip import NO_HTTP, ottla
+from harness.local_cluster import ottla
+from harness.nodes import NO_HTTP
 from runs import use_memory
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition

@@ -3,35 +3,23 @@
 import pathlib
 import subprocess
 import sys
-import time
 
-from harness import nodes
+from harness import install, nodes
+from harness.waiting import expect, until
 
 SMALL_JVM = ["-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 
 
 def jars(artifact: str, version: str) -> list[pathlib.Path]:
     """One of Apache Kafka's artifacts, with its dependencies."""
-    folder = nodes.CACHE / f"apache-{artifact}-{version}"
-    if not (folder / ".complete").exists():
+
+    def fetch(folder: pathlib.Path) -> None:
         pom = nodes.HERE / "apache" / "artifact-pom.xml"
-        subprocess.run(
-            [
-                "mvn",
-                "-q",
-                "-B",
-                "-f",
-                str(pom),
-                f"-Dkafka.artifact={artifact}",
-                f"-Dkafka.version={version}",
-                "dependency:copy-dependencies",
-                f"-DoutputDirectory={folder}",
-            ],
-            check=True,
-            stdout=sys.stderr,
-        )
-        (folder / ".complete").touch()
-    return sorted(folder.glob("*.jar"))
+        coordinates = [f"-Dkafka.artifact={artifact}", f"-Dkafka.version={version}"]
+        goal = ["dependency:copy-dependencies", f"-DoutputDirectory={folder}"]
+        subprocess.run(["mvn", "-q", "-B", "-f", str(pom), *coordinates, *goal], check=True, stdout=sys.stderr)
+
+    return sorted(install.installed(f"apache-{artifact}-{version}", fetch).glob("*.jar"))
 
 
 def broker_jars(version: str) -> list[pathlib.Path]:
@@ -89,11 +77,11 @@ class ZooKeeperBroker(nodes.Node):
         return [*self.java, "kafka.Kafka", str(self.file)]
 
     def wait_ready(self, seconds: float = 60) -> "ZooKeeperBroker":
-        deadline = time.monotonic() + seconds
-        while b"[KafkaServer id=1] started" not in self.log.read_bytes()[self.log_start :]:
-            if self.process.poll() is not None or time.monotonic() > deadline:
-                raise RuntimeError(f"{self.name} has not started; see {self.log}")
-            time.sleep(0.1)
+        def has_started() -> bool:
+            expect(self.process.poll() is None, f"{self.name} has exited; see {self.log}")
+            return b"[KafkaServer id=1] started" in self.log.read_bytes()[self.log_start :]
+
+        until(f"{self.name} has started; see {self.log}", has_started, seconds)
         return self
 
     def close(self) -> None:

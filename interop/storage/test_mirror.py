@@ -1,39 +1,26 @@
-"""Mirror links and MirrorMaker 2 against real Apache Kafka, on loopback.
-
-mirror.py [2.1.1|2.8.2|3.9.1|4.4.0|secure|mm2 ...]
-
-VERSION  that Kafka is the source under transactional-message-copier, and the link is promoted in mid-run
-secure   a source with SASL and ACLs, read permissions only, a password that changes; schemas
-mm2      Apache Kafka's MirrorMaker 2 and ours take turns on one flow; active-active
-
-The variable OTTLA names the binary. After a failure, the servers' directory is kept.
-"""
+"""Mirror links and MirrorMaker 2 against real Apache Kafka, on loopback."""
 
 import contextlib
-import functools
 import json
-import os
 import pathlib
 import re
-import shutil
 import subprocess
-import sys
-import tempfile
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import mirror_peers
+import pytest
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+
 from harness import nodes
-from round_trip import HTTP, NO_HTTP, TIMEOUT_SECONDS, CommandFailed, expect, ottla, run
-from run import PYTHON, prepare_python
+from harness.local_cluster import eventually, ottla, start
+from harness.nodes import HTTP, NO_HTTP
+from harness.servers import output
+from harness.waiting import TIMEOUT_SECONDS, Failure
 
-if __name__ == "__main__" and pathlib.Path(sys.prefix) != PYTHON.parent.parent:
-    prepare_python()
-    os.execv(PYTHON, [str(PYTHON), *sys.argv])
-
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # noqa: E402
+pytestmark = pytest.mark.requires("Apache Kafka")
 
 RECORDS = 20_000
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule"
@@ -47,12 +34,9 @@ class World:
         self.directory, self.stack = directory, stack
 
     def node(self, name: str, kind: Any = nodes.Ottla, settings: dict[str, object] | None = None) -> Any:
-        # An empty value would be left out of the file.
         quiet = NO_HTTP if kind is nodes.Ottla else {}
         small = {"offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 2}
-        node = kind(self.directory / name, {**quiet, **small, **(settings or {})})
-        self.stack.callback(node.stop, kill=True)
-        return node.start().wait_ready(TIMEOUT_SECONDS)
+        return start(self.stack, kind(self.directory / name, {**quiet, **small, **(settings or {})}))
 
     def kafka(self, version: str) -> Any:
         if version == nodes.KAFKA:
@@ -66,6 +50,11 @@ class World:
             process = subprocess.Popen([str(word) for word in command], stdout=log, stderr=log)
         self.stack.callback(process.kill)
         return process
+
+
+@pytest.fixture
+def world(directory: pathlib.Path, stack: contextlib.ExitStack) -> World:
+    return World(directory, stack)
 
 
 def on(node: Any, *words: object) -> str:
@@ -128,7 +117,7 @@ def read(node: Any, topic: str, partitions: int = 1) -> list[list[Row]]:
                 message is None
                 or (message.error() or KafkaError(KafkaError._PARTITION_EOF)).code() != KafkaError._PARTITION_EOF
             ):
-                raise CommandFailed(f"{topic} cannot be read")
+                raise Failure(f"{topic} cannot be read")
             if message.error():
                 ended.add(message.partition() or 0)
             else:
@@ -155,7 +144,7 @@ def dump(node: Any, topic: str) -> list[str]:
     """Apache Kafka's dump of a topic, without what a mirror has of its own: leader epochs, a bit of the producer ID,
     and so the checksum."""
     files = ",".join(sorted(str(file) for file in (node.folder / "data").glob(f"{topic}-?/*.log")))
-    text = run(
+    text = output(
         *nodes.java("org.apache.kafka.tools.DumpLogSegments", "--files", files, "--print-data-log", heap=SMALL_JVM)
     )
     text = re.sub(r"producerId: (\d+)", lambda found: f"producerId: {int(found[1]) % 2**62}", text)
@@ -185,7 +174,10 @@ def copier(node: Any, *more: object) -> list[object]:
     )
 
 
-def promotion(version: str, world: World) -> None:
+@pytest.mark.timeout(1500)
+@pytest.mark.parametrize("version", ["2.1.1", "2.8.2", "3.9.1", nodes.KAFKA])
+def test_promotion(world: World, version: str) -> None:
+    """This Kafka is the source under transactional-message-copier, and the link is promoted in mid-run."""
     source, mirror = world.kafka(version), world.node("mirror")
     create(source, "in", 1, "retention.ms=987654321")
     create(source, "out", 2)
@@ -197,7 +189,7 @@ def promotion(version: str, world: World) -> None:
         fill(source, f"v{name}", range(120), compression="gzip")
     on(mirror, "mirror", "create", "dr", "--from", source.bootstrap)
     first = world.begin("copier", copier(source, "--max-messages", RECORDS // 2))
-    expect("transactions reach the mirror", lambda: len(numbers(mirror, "out", 2)) > 0, True)
+    eventually("transactions reach the mirror", lambda: len(numbers(mirror, "out", 2)) > 0, True)
     mirror.stop(kill=True)
     mirror.start().wait_ready(TIMEOUT_SECONDS)
     promote = world.begin(
@@ -216,21 +208,20 @@ def promotion(version: str, world: World) -> None:
         copy, original = ([row[:fields] for row in read(node, f"v{name}")[0]] for node in (mirror, source))
         assert copy == original and len(copy) == 240, (name, copy[::60], original[::60])
     on(mirror, "mirror", "verify", "dr")
-    print("  the dumps are equal", flush=True)
     assert 0 < committed(mirror, "copier", "in") == committed(source, "copier", "in") < RECORDS
     assert world.begin("copier", copier(mirror)).wait(TIMEOUT_SECONDS * 2) == 0
     assert numbers(mirror, "out", 2) == list(range(RECORDS)), "the copier has skipped or repeated records"
-    print("  the copier goes on with no gap and no repeat", flush=True)
     if version == nodes.KAFKA:
         mirror.stop()
         apache = nodes.Apache(mirror.folder)
         apache.port, apache.controller_port = mirror.port, mirror.controller_port
-        world.stack.callback(apache.stop, kill=True)
-        apache.start().wait_ready(TIMEOUT_SECONDS)
-        expect("Apache Kafka serves the promoted directory", lambda: numbers(apache, "out", 2), list(range(RECORDS)))
+        start(world.stack, apache)
+        eventually("Apache Kafka serves the directory", lambda: numbers(apache, "out", 2), list(range(RECORDS)))
 
 
-def secure(world: World) -> None:
+def test_secure(world: World) -> None:
+    """A source with SASL and ACLs, read permissions only, a password that changes; schemas."""
+
     def login(user: str, password: str) -> pathlib.Path:
         file = world.directory / f"{user}.properties"
         file.write_text(
@@ -290,7 +281,7 @@ def secure(world: World) -> None:
         f"listeners=http://127.0.0.1:{registries[0]}\nkafkastore.bootstrap.servers={source.bootstrap}\n"
     )
     world.begin("registry", [nodes.Ottla.binary(), "registry", registry])
-    expect(
+    eventually(
         "the source has schemas",
         lambda: [register(registries[0], "a", "int"), register(registries[0], "b", "long")],
         [1, 2],
@@ -301,22 +292,22 @@ def secure(world: World) -> None:
     create(source, "t", 1)
     fill(source, "t", range(10))
     on(mirror, "mirror", "create", "dr", "--from", f"127.0.0.1:{sasl}", "--from-config", login("link", "first-secret"))
-    expect("read permissions are enough", lambda: numbers(mirror, "t"), list(range(10)))
-    expect("rights on topics are enough for a status", lambda: status(mirror)["phase"], "mirroring")
+    eventually("read permissions are enough", lambda: numbers(mirror, "t"), list(range(10)))
+    eventually("rights on topics are enough for a status", lambda: status(mirror)["phase"], "mirroring")
     allow("--group", "*", "--operation", "Describe")
     allow("--cluster", "--operation", "Describe", "--operation", "DescribeConfigs")
-    expect("the user is listed", lambda: ["user link" in text for text in status(mirror)["not_copied"]], [True])
+    eventually("the user is listed", lambda: ["user link" in text for text in status(mirror)["not_copied"]], [True])
     assert "User:link" in ottla("kafka-acls", "--bootstrap-server", mirror.bootstrap, "--list")
-    expect("the registry is read-only", lambda: register(registries[1], "c", "string"), 42205)
+    eventually("the registry is read-only", lambda: register(registries[1], "c", "string"), 42205)
     set_password("second-secret")
     source.stop()
     source.start().wait_ready(TIMEOUT_SECONDS)
     fill(source, "t", range(10, 20))
-    expect("the status names the old password", lambda: "uthentication" in str(status(mirror)["problems"]), True)
+    eventually("the status names the old password", lambda: "uthentication" in str(status(mirror)["problems"]), True)
     on(mirror, "mirror", "update", "dr", "--from-config", login("link", "second-secret"))
     on(mirror, "mirror", "promote", "dr", "--execute")
     assert numbers(mirror, "t") == list(range(20))
-    expect(
+    eventually(
         "schemas keep their IDs",
         lambda: [register(registries[1], "b", "long"), register(registries[1], "c", "string")],
         [2, 3],
@@ -325,7 +316,8 @@ def secure(world: World) -> None:
     assert not any(b"-secret" in file.read_bytes() for file in files), "a password is stored in clear"
 
 
-def mirror_maker(world: World) -> None:
+def test_mirror_maker(world: World) -> None:
+    """Apache Kafka's MirrorMaker 2 and ours take turns on one flow; active-active."""
     a, b = world.node("a"), world.node("b")
     file = world.directory / "mm2.properties"
     factors = [
@@ -371,39 +363,15 @@ def mirror_maker(world: World) -> None:
         fill(a, "t", range(turn * 1000 - 1000, turn * 1000), 2)
         commit(a, "g", "t", turn * 500)
         process = world.begin("mirror-maker", commands[name])
-        expect(f"{name} goes on where the other has stopped", lambda: numbers(b, "A.t", 2), list(range(turn * 1000)))
-        expect(f"{name} translates the group's offset", lambda: committed(b, "g", "A.t"), turn * 500)
+        eventually(f"{name} continues the other's work", lambda: numbers(b, "A.t", 2), list(range(turn * 1000)))
+        eventually(f"{name} translates the group's offset", lambda: committed(b, "g", "A.t"), turn * 500)
         if turn == 3:
             ottla("kafka-topics", "--bootstrap-server", a.bootstrap, "--alter", "--topic", "t", "--partitions", 3)
             fill(a, "t", range(3000, 3300), 3)
-            expect("a new partition follows", lambda: numbers(b, "A.t", 3), list(range(3300)))
+            eventually("a new partition follows", lambda: numbers(b, "A.t", 3), list(range(3300)))
         process.terminate()
         process.wait(TIMEOUT_SECONDS)
     assert read(b, "A.odd") == read(a, "odd") and numbers(a, "B.t") == list(range(7))
     assert "987654321" in ottla("kafka-configs", "--bootstrap-server", b.bootstrap, "--describe", "--topic", "A.t")
     topics = ottla("kafka-topics", "--bootstrap-server", b.bootstrap, "--list").split()
     assert "A.heartbeats" in topics and "A.B.t" not in topics, topics
-
-
-CASES: dict[str, Callable[[World], None]] = {
-    **{version: functools.partial(promotion, version) for version in ("2.1.1", "2.8.2", "3.9.1", nodes.KAFKA)},
-    "secure": secure,
-    "mm2": mirror_maker,
-}
-
-
-def main() -> None:
-    for name in sys.argv[1:] or CASES:
-        print(name, flush=True)
-        directory = pathlib.Path(tempfile.mkdtemp(prefix=f"ottla-mirror-{name}-"))
-        with contextlib.ExitStack() as stack:
-            try:
-                CASES[name](World(directory, stack))
-            except BaseException:
-                print(f"the logs are in {directory}", file=sys.stderr)
-                raise
-        shutil.rmtree(directory)
-
-
-if __name__ == "__main__":
-    main()
