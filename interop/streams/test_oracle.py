@@ -1,44 +1,46 @@
 """Generated topologies give the same results in Kafka Streams' TopologyTestDriver and in ours.
 
-The JVM writes a transcript of each script with its results, and a test of streams-core replays it."""
+The JVM writes a transcript of each script with its results, and a test of streams-core replays it.
 
-import argparse
+STREAMS_SEEDS=FIRST..END selects the seeds, and STREAMS_RECORD=1 rewrites the cases that `cargo test` replays.
+STREAMS_CORE_TESTS may name a build of crates/streams-core/tests/streams.
+"""
+
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 
 import generate
+import pytest
+
+from harness import install, nodes
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-from harness import nodes  # noqa: E402
-
-FOLDER = nodes.CACHE / "streams"
 RECORDED = nodes.ROOT / "crates" / "streams-core" / "tests" / "streams" / "transcript.txt"
 RECORDED_CASES = 24
 RECORDED_BYTES = 7000
 
 
-def classpath() -> str:
+def classpath(classes: pathlib.Path) -> str:
     """Kafka's jars, its test driver and the compiled interpreter."""
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    driver = FOLDER / f"kafka-streams-test-utils-{nodes.KAFKA}.jar"
-    if not driver.exists():
+
+    def fetch(folder: pathlib.Path) -> None:
         artifact = f"-Dartifact=org.apache.kafka:kafka-streams-test-utils:{nodes.KAFKA}"
-        subprocess.run(["mvn", "-q", "-B", "dependency:copy", artifact, f"-DoutputDirectory={FOLDER}"], check=True)
-    path = f"{FOLDER}:{driver}:{nodes.apache_libs()}/*"
-    subprocess.run(["javac", "-nowarn", "-proc:none", "-cp", path, "-d", FOLDER, *HERE.glob("*.java")], check=True)
+        subprocess.run(["mvn", "-q", "-B", "dependency:copy", artifact, f"-DoutputDirectory={folder}"], check=True)
+
+    driver = install.installed(f"kafka-streams-test-utils-{nodes.KAFKA}", fetch)
+    path = f"{classes}:{driver}/*:{nodes.apache_libs()}/*"
+    subprocess.run(["javac", "-nowarn", "-proc:none", "-cp", path, "-d", classes, *HERE.glob("*.java")], check=True)
     return path
 
 
-def transcribe(seeds: range) -> str:
+def transcribe(directory: pathlib.Path, seeds: range) -> str:
     scripts = "".join(generate.case(seed) for seed in seeds)
     # RocksDB syncs after each record, which is much faster in memory.
     with tempfile.TemporaryDirectory(dir="/dev/shm" if pathlib.Path("/dev/shm").is_dir() else None) as state:
         options = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dlog4j2.level=OFF"]
-        command = ["java", *options, "-cp", classpath(), "Oracle", state]
+        command = ["java", *options, "-cp", classpath(directory / "classes"), "Oracle", state]
         return subprocess.run(command, input=scripts, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
@@ -68,28 +70,18 @@ def record(transcript: str) -> None:
     RECORDED.write_text("".join(case.rstrip("\n") + "\n" for case in chosen))
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--first", type=int, default=0, help="the first seed")
-    parser.add_argument("--seeds", type=int, default=2000)
-    parser.add_argument("--record", action="store_true", help="rewrite the cases that cargo test replays")
-    arguments = parser.parse_args()
-    transcript = transcribe(range(arguments.first, arguments.first + arguments.seeds))
-    path = FOLDER / "transcript.txt"
+@pytest.mark.requires("Apache Kafka")
+@pytest.mark.timeout(0 if "STREAMS_SEEDS" in os.environ else 3600)
+def test_generated_topologies(directory: pathlib.Path) -> None:
+    seeds = range(*map(int, os.environ.get("STREAMS_SEEDS", "0..2000").split("..")))
+    transcript, path = transcribe(directory, seeds), directory / "transcript.txt"
     path.write_text(transcript)
-    if arguments.record:
+    if os.environ.get("STREAMS_RECORD"):
         record(transcript)
     invalid, failed = transcript.count("\n! invalid"), transcript.count("\n! failed")
-    print(
-        f"Kafka Streams rejected {invalid} of {arguments.seeds} topologies and failed in {failed}: {path}", flush=True
-    )
-    if invalid + failed > 1 + arguments.seeds // 20:
-        return 1
-    test = ["cargo", "test", "-p", "ottla-streams-core", "--test", "streams", "oracle", "--", "--nocapture"]
-    return subprocess.run(
-        test, cwd=nodes.ROOT, env={**os.environ, "STREAMS_TRANSCRIPT": str(path)}, check=False
-    ).returncode
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    print(f"Kafka Streams rejected {invalid} of {len(seeds)} topologies and failed in {failed}")
+    assert invalid + failed <= 1 + len(seeds) // 20
+    built = os.environ.get("STREAMS_CORE_TESTS")
+    tests = [built] if built else ["cargo", "test", "-p", "ottla-streams-core", "--test", "streams", "--"]
+    environment = {**os.environ, "STREAMS_TRANSCRIPT": str(path)}
+    subprocess.run([*tests, "oracle", "--nocapture"], cwd=nodes.ROOT, env=environment, check=True)
