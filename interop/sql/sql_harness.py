@@ -1,20 +1,23 @@
 """Nodes that serve SQL, and a plain client of ksqlDB's REST API."""
 
-import contextlib
 import json
 import pathlib
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import httpx
-from harness import nodes
 
-FOLDER = nodes.CACHE / "sql"
-SERVICES = ("metrics", "schema.registry", "rest.proxy", "console", "connect")
+from harness import local_cluster, nodes
+from harness.certificates import Authority
+from harness.waiting import Failure
+
+LOGINS = (
+    'org.apache.kafka.common.security.plain.PlainLoginModule required username=node password="node-secret" '
+    'user_node="node-secret" user_ann="ann-secret" user_bob="bob-secret";'
+)
 
 
-class Refused(Exception):
+class Refused(Failure):
     def __init__(self, response: httpx.Response) -> None:
         super().__init__(f"{response.status_code} {response.text}")
         self.code: int = response.json()["error_code"]
@@ -51,35 +54,45 @@ class SqlNode(nodes.Ottla):
     """A node whose HTTP services all listen on free ports."""
 
     def __init__(self, folder: pathlib.Path, settings: dict[str, object] | None = None) -> None:
-        listeners = {f"{name}.listeners": local_url() for name in (*SERVICES, "ksql")}
-        super().__init__(nodes.fresh(folder), {**listeners, "ksql.streams.commit.interval.ms": 100, **(settings or {})})
+        listeners = {f"{name}.listeners": local_url() for name in nodes.SERVICES}
+        super().__init__(folder, {**listeners, "ksql.streams.commit.interval.ms": 100, **(settings or {})})
         self.url = str(self.settings["ksql.listeners"])
 
 
-@contextlib.contextmanager
-def running(*started: nodes.Node) -> Iterator[None]:
-    try:
-        for node in started:
-            node.start()
-        for node in started:
-            node.wait_ready(180)
-        yield
-    finally:
-        for node in started:
-            node.stop(kill=len(started) > 1)
+def secure_node(directory: pathlib.Path, authority: Authority) -> SqlNode:
+    """A node with TLS, ACLs and the users of LOGINS."""
+    node = SqlNode(directory / "node")
+    node.url = local_url("https")
+    node.settings |= {
+        "listeners": f"SASL_PLAINTEXT://{node.bootstrap},CONTROLLER://127.0.0.1:{node.controller_port}",
+        "listener.security.protocol.map": "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+        "inter.broker.listener.name": "SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.mechanism.inter.broker.protocol": "PLAIN",
+        "sasl.mechanism.controller.protocol": "PLAIN",
+        "listener.name.sasl_plaintext.plain.sasl.jaas.config": LOGINS,
+        "listener.name.controller.plain.sasl.jaas.config": LOGINS,
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users": "User:node",
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": authority.sign("node"),
+        "ksql.listeners": node.url,
+        "ksql.query.retry.backoff.initial.ms": 500,
+        "ksql.query.retry.backoff.max.ms": 1000,
+    }
+    return node
 
 
-def eventually(what: Callable[[], object], wanted: object, seconds: float = 60) -> None:
-    until = time.monotonic() + seconds
-    while True:
+def eventually(read: Callable[[], object], wanted: object, seconds: float = 60) -> None:
+    """Like the harness's function, but an unreachable server also counts as another value."""
+
+    def reachable() -> object:
         try:
-            found = what()
-        except (Refused, httpx.TransportError) as error:
-            found = error
-        if found == wanted:
-            return
-        assert time.monotonic() < until, f"expected {str(wanted)[:500]}, got {str(found)[:500]}"
-        time.sleep(0.2)
+            return read()
+        except httpx.TransportError as error:
+            return error
+
+    local_cluster.eventually("the SQL server's response", reachable, wanted, seconds)
 
 
 def refusal(request: Callable[[], object]) -> int:

@@ -1,6 +1,7 @@
 """psql, psycopg, asyncpg and JDBC run queries over PostgreSQL's protocol; a WebAssembly function is among them."""
 
 import asyncio
+import contextlib
 import datetime
 import decimal
 import pathlib
@@ -12,11 +13,13 @@ from collections.abc import Callable
 from typing import Any
 
 import asyncpg
-from harness import nodes
 import psycopg
-from sql_harness import FOLDER, Api, SqlNode, eventually, running
-from sql_permissions import HERE as SECURE
-from sql_permissions import secure_node
+import pytest
+from sql_harness import Api, SqlNode, eventually, secure_node
+
+from harness import install, nodes
+from harness.certificates import Authority
+from harness.local_cluster import start
 
 JDBC = "42.7.11"
 COLUMNS = (
@@ -124,19 +127,11 @@ def with_psql(port: int) -> None:
 
 
 def with_jdbc(port: int) -> None:
-    jar = nodes.CACHE / "sql" / f"postgresql-{JDBC}.jar"
-    if not jar.exists():
-        subprocess.run(
-            [
-                "mvn",
-                "-q",
-                "dependency:copy",
-                f"-Dartifact=org.postgresql:postgresql:{JDBC}",
-                f"-DoutputDirectory={jar.parent}",
-            ],
-            cwd=jar.parent,
-            check=True,
-        )
+    def fetch(folder: pathlib.Path) -> None:
+        options = [f"-Dartifact=org.postgresql:postgresql:{JDBC}", f"-DoutputDirectory={folder}"]
+        subprocess.run(["mvn", "-q", "dependency:copy", *options], check=True)
+
+    jar = install.installed(f"postgresql-jdbc-{JDBC}", fetch) / f"postgresql-{JDBC}.jar"
     program = pathlib.Path(__file__).with_name("PostgresClient.java")
     java = [
         "java",
@@ -175,43 +170,46 @@ def with_bad_messages(port: int) -> None:
         session.close()
 
 
-def with_users() -> None:
-    node, port = secure_node(), nodes.free_port()
+@pytest.mark.requires("openssl")
+def test_users(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    authority = Authority(directory / "certificates")
+    node, port = secure_node(directory, authority), nodes.free_port()
     node.settings["ksql.postgres.listener"] = f"127.0.0.1:{port}"
-    tls = {"sslmode": "verify-full", "sslrootcert": str(SECURE / "certificate.pem"), "autocommit": True}
-    with running(node):
-        assert "requires TLS" in str(
-            state_of(lambda: connect(port, user="node", password="node-secret", sslmode="disable"))
+    tls = {"sslmode": "verify-full", "sslrootcert": str(authority.certificate), "autocommit": True}
+    start(stack, node, kill=False)
+    assert "requires TLS" in str(
+        state_of(lambda: connect(port, user="node", password="node-secret", sslmode="disable"))
+    )
+    assert "password authentication failed" in str(
+        state_of(lambda: connect(port, user="node", password="wrong", **tls))
+    )
+    with (
+        connect(port, user="node", password="node-secret", **tls) as admin,
+        connect(port, user="bob", password="bob-secret", **tls) as bob,
+    ):
+        admin.execute(
+            "CREATE STREAM secrets (word STRING) WITH (KAFKA_TOPIC='secrets', PARTITIONS=1, VALUE_FORMAT='JSON')"
         )
-        assert "password authentication failed" in str(
-            state_of(lambda: connect(port, user="node", password="wrong", **tls))
-        )
-        with (
-            connect(port, user="node", password="node-secret", **tls) as admin,
-            connect(port, user="bob", password="bob-secret", **tls) as bob,
-        ):
-            admin.execute(
-                "CREATE STREAM secrets (word STRING) WITH (KAFKA_TOPIC='secrets', PARTITIONS=1, VALUE_FORMAT='JSON')"
-            )
-            admin.execute("INSERT INTO secrets VALUES ('otter')")
-            assert admin.execute("SELECT * FROM secrets").fetchall() == [("otter",)]
-            assert state_of(lambda: bob.execute("SELECT * FROM secrets")) == "42501"
+        admin.execute("INSERT INTO secrets VALUES ('otter')")
+        assert admin.execute("SELECT * FROM secrets").fetchall() == [("otter",)]
+        assert state_of(lambda: bob.execute("SELECT * FROM secrets")) == "42501"
 
 
-def main() -> None:
+@pytest.mark.requires("psql", "java", "mvn")
+def test_clients(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    """All clients read the table that psycopg creates."""
     port = nodes.free_port()
     node = SqlNode(
-        FOLDER / "postgres",
+        directory / "node",
         {
             "ksql.postgres.listener": f"127.0.0.1:{port}",
             "ksql.postgres.max.connections": 4,
             "ksql.extension.dir": nodes.ROOT / "crates" / "sql-wasm" / "examples",
         },
     )
-    with running(node):
-        with_psycopg(port, Api(node.url))
-        asyncio.run(with_asyncpg(port))
-        with_psql(port)
-        with_jdbc(port)
-        with_bad_messages(port)
-    with_users()
+    start(stack, node, kill=False)
+    with_psycopg(port, Api(node.url))
+    asyncio.run(with_asyncpg(port))
+    with_psql(port)
+    with_jdbc(port)
+    with_bad_messages(port)

@@ -1,7 +1,7 @@
 """Schemas that are deleted under a persistent query, or evolve under a query on an undeclared topic."""
 
 import httpx
-from sql_harness import FOLDER, Api, SqlNode, eventually, running
+from sql_harness import Api, SqlNode, eventually
 
 COPY = "CREATE OR REPLACE STREAM copy AS SELECT * FROM orders;"
 
@@ -11,7 +11,10 @@ def state(api: Api) -> str:
     return f"{query['state']} {query['error'] or ''}".strip()
 
 
-def deleted_subject(api: Api, registry: httpx.Client) -> None:
+def test_deleted_subject(node: SqlNode) -> None:
+    api = Api(node.url)
+    registry = httpx.Client(base_url=str(node.settings["schema.registry.listeners"]), trust_env=False)
+    api.execute("CREATE STREAM orders (id INT) WITH (KAFKA_TOPIC='orders', PARTITIONS=1, VALUE_FORMAT='AVRO');")
     api.execute(COPY)
     schema = registry.get("/subjects/COPY-value/versions/latest").json()["id"]
     # After a soft delete, readers still find the schema by its id.
@@ -29,7 +32,8 @@ def deleted_subject(api: Api, registry: httpx.Client) -> None:
     assert state(api) == "RUNNING"
 
 
-def evolved_schema(api: Api) -> None:
+def test_evolved_schema(node: SqlNode) -> None:
+    api = Api(node.url)
     api.execute(
         "CREATE STREAM declared (id INT) WITH (KAFKA_TOPIC='events', PARTITIONS=1, VALUE_FORMAT='AVRO');"
         "INSERT INTO declared VALUES (1);"
@@ -40,12 +44,3 @@ def evolved_schema(api: Api) -> None:
         api.execute("ALTER STREAM declared ADD COLUMN note STRING; INSERT INTO declared VALUES (2, 'new');")
         assert "there is no column for the member 'NOTE'" in next(lines)
     assert api.rows("SELECT id, note FROM events;") == [[1, None], [2, "new"]]
-
-
-def main() -> None:
-    node = SqlNode(FOLDER / "schemas")
-    with running(node):
-        api = Api(node.url)
-        api.execute("CREATE STREAM orders (id INT) WITH (KAFKA_TOPIC='orders', PARTITIONS=1, VALUE_FORMAT='AVRO');")
-        deleted_subject(api, httpx.Client(base_url=str(node.settings["schema.registry.listeners"]), trust_env=False))
-        evolved_schema(api)

@@ -1,13 +1,17 @@
 """Two standalone servers, then three nodes, are killed in turn: exactly-once queries lose and double nothing."""
 
 import collections
+import contextlib
 import json
+import pathlib
 import threading
 import time
 from functools import partial
 
 from confluent_kafka import Consumer, KafkaError, Producer
-from sql_harness import FOLDER, Api, SqlNode, eventually, running
+from sql_harness import Api, SqlNode, eventually
+
+from harness.local_cluster import LocalCluster, running, start
 
 KEYS, RATE = 20, 25
 GROUPS: dict[str, object] = {
@@ -104,21 +108,17 @@ class Standalone(SqlNode):
         return self
 
 
-def two_servers() -> None:
-    broker = SqlNode(FOLDER / "failover-broker", {**GROUPS, "ksql.service.id": "unused_"})
-    with running(broker):
-        settings: dict[str, object] = {"bootstrap.servers": broker.bootstrap}
-        kill_in_turn([Standalone(FOLDER / f"failover-server-{n}", settings) for n in (1, 2)], broker.bootstrap)
+def test_two_servers(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    broker = start(stack, SqlNode(directory / "broker", {**GROUPS, "ksql.service.id": "unused_"}), kill=False)
+    settings: dict[str, object] = {"bootstrap.servers": broker.bootstrap}
+    kill_in_turn([Standalone(directory / f"server{n}", settings) for n in (1, 2)], broker.bootstrap)
 
 
-def three_nodes() -> None:
+def test_three_nodes(directory: pathlib.Path) -> None:
     # Queries have low priority here, and on a busy host would exceed the default of 10 s.
     settings = {**GROUPS, **SETTINGS, "ksql.streams.transaction.timeout.ms": 30_000}
-    cluster = [SqlNode(FOLDER / f"failover-{n}", {**settings, "node.id": n}) for n in (1, 2, 3)]
-    voters = ",".join(f"{n}@127.0.0.1:{node.controller_port}" for n, node in enumerate(cluster, 1))
-    for node in cluster:
-        node.settings["controller.quorum.voters"] = voters
-    kill_in_turn(cluster, ",".join(node.bootstrap for node in cluster))
+    cluster = LocalCluster(SqlNode, directory, 3, settings)
+    kill_in_turn(cluster.nodes, cluster.bootstrap)
 
 
 def kill_in_turn(cluster: list[SqlNode], servers: str) -> None:
@@ -128,10 +128,11 @@ def kill_in_turn(cluster: list[SqlNode], servers: str) -> None:
         hosts = api.http.get("/clusterStatus").json()["clusterStatus"].values()
         return sum(any(tasks["activePartitions"] for tasks in host["activeStandbyPerQuery"].values()) for host in hosts)
 
-    with running(*cluster):
+    with running(*cluster), contextlib.ExitStack() as stack:
         apis[0].execute(STATEMENTS)
         events = Events(servers)
         events.start()
+        stack.callback(events.done.set)
         for index, node in enumerate(cluster):
             survivor = apis[index - 1]
             eventually(partial(working, survivor), len(cluster), 90)
@@ -161,8 +162,3 @@ def kill_in_turn(cluster: list[SqlNode], servers: str) -> None:
             "an update was lost or doubled"
         )
         print(f"{events.count} events were each processed once")
-
-
-def main() -> None:
-    two_servers()
-    three_nodes()

@@ -13,9 +13,10 @@ from collections.abc import Iterator
 from typing import Any
 
 import duckdb
+import pytest
 from confluent_kafka import Producer
 from sql_expressions import RULES, Expression, generate
-from sql_harness import FOLDER, Api, SqlNode, running
+from sql_harness import Api, SqlNode
 
 COLUMNS = "g INT, a INT, b INT, d DOUBLE, m DECIMAL(12, 2), s STRING, t STRING, ts TIMESTAMP, xs ARRAY<INT>"
 EPOCH = datetime.datetime(1970, 1, 1)
@@ -228,20 +229,16 @@ class Seed:
         return len(queries)
 
 
-def main() -> None:
-    first, end = map(int, os.environ.get("SQL_SEEDS", "0..4").split(".."))
-    node, differences, queries = SqlNode(FOLDER / "differential"), 0, 0
-    with running(node):
-        for number in range(first, end):
-            seed = Seed(node, number)
-            seed.expressions()
-            queries += seed.persistent()
-            for difference in seed.differences:
-                print(difference, flush=True)
-            differences += len(seed.differences)
-            seed.drop()
-    print(
-        f"{(end - first) * SELECTS * EXPRESSIONS} expressions "
-        f"and {queries} aggregations and joins: {differences} differences"
-    )
-    assert differences == 0
+@pytest.mark.timeout(0 if "SQL_SEEDS" in os.environ else 1800)
+def test_generated_queries(node: SqlNode) -> None:
+    seeds = range(*map(int, os.environ.get("SQL_SEEDS", "0..4").split("..")))
+    differences: list[str] = []
+    queries = 0
+    for number in seeds:
+        seed = Seed(node, number)
+        seed.expressions()
+        queries += seed.persistent()
+        differences += seed.differences
+        seed.drop()
+    print(f"{len(seeds) * SELECTS * EXPRESSIONS} expressions and {queries} aggregations and joins")
+    assert not differences, "\n".join(differences)

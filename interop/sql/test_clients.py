@@ -10,14 +10,15 @@ import ksql
 import ksqldb
 import websockets.sync.client
 from confluent_kafka import Producer
-from sql_harness import FOLDER, Api, SqlNode, eventually, running
+from sql_harness import Api, SqlNode, eventually
 
 EARLIEST = {"auto.offset.reset": "earliest"}
+STREAM = "CREATE STREAM ng (id INT KEY, name STRING) WITH (KAFKA_TOPIC='ng', PARTITIONS=1, VALUE_FORMAT='AVRO')"
 
 
-def ksql_python_ng(url: str) -> None:
-    client = ksql.KSQLAPI(url)
-    client.ksql("CREATE STREAM ng (id INT KEY, name STRING) WITH (KAFKA_TOPIC='ng', PARTITIONS=1, VALUE_FORMAT='AVRO')")
+def test_ksql_python_ng(node: SqlNode) -> None:
+    client = ksql.KSQLAPI(node.url)
+    client.ksql(STREAM)
     acks = client.inserts_stream("ng", [{"id": 1, "name": "a"}, {"id": 2, "name": "b"}])
     assert acks == [{"status": "ok", "seq": 0}, {"status": "ok", "seq": 1}], acks
     select = "SELECT * FROM ng EMIT CHANGES LIMIT 2"
@@ -33,8 +34,8 @@ def ksql_python_ng(url: str) -> None:
         assert error.error_code == 40001
 
 
-def ksqldb_client(url: str) -> None:
-    client = ksqldb.KSQLdbClient(url)
+def test_ksqldb(node: SqlNode) -> None:
+    client = ksqldb.KSQLdbClient(node.url)
     client.ksql("CREATE STREAM live (n INT) WITH (KAFKA_TOPIC='live', PARTITIONS=1, VALUE_FORMAT='PROTOBUF');")
 
     async def follow() -> None:
@@ -48,18 +49,19 @@ def ksqldb_client(url: str) -> None:
     asyncio.run(follow())
 
 
-def websocket(url: str) -> None:
+def test_websocket(node: SqlNode) -> None:
+    Api(node.url).execute(f"{STREAM}; INSERT INTO ng VALUES (1, 'a'); INSERT INTO ng VALUES (2, 'b');")
     request = urllib.parse.quote(
         json.dumps({"ksql": "SELECT name FROM ng EMIT CHANGES LIMIT 1;", "streamsProperties": EARLIEST})
     )
     with websockets.sync.client.connect(
-        f"{url.replace('http', 'ws')}/ws/query?request={request}", proxy=None
+        f"{node.url.replace('http', 'ws')}/ws/query?request={request}", proxy=None
     ) as connection:
         fields, row = (json.loads(message) for message in connection)
     assert fields[0]["name"] == "NAME" and row == {"row": {"columns": ["a"]}}, (fields, row)
 
 
-def stalled_client(node: SqlNode) -> None:
+def test_stalled_client(node: SqlNode) -> None:
     api = Api(node.url)
     api.execute("CREATE STREAM bulk (line STRING) WITH (KAFKA_TOPIC='bulk', PARTITIONS=4, VALUE_FORMAT='KAFKA');")
     producer = Producer({"bootstrap.servers": node.bootstrap, "linger.ms": 50})
@@ -78,11 +80,3 @@ def stalled_client(node: SqlNode) -> None:
     print(f"a client that reads nothing of 190 MiB costs {grown:.0f} MiB")
     assert grown < 40
     eventually(lambda: "ottla_sql_push_queries 0" in api.http.get("/metrics").text, True)
-
-
-def main() -> None:
-    node = SqlNode(FOLDER / "clients")
-    with running(node):
-        for client in (ksql_python_ng, ksqldb_client, websocket):
-            client(node.url)
-        stalled_client(node)
