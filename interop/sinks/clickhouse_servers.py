@@ -28,4 +28,5 @@ class ChdbServer(servers.Server):
     def command(self) -> list[object]:
         config = self.folder / "config.xml"
         config.write_text("<clickhouse/>")
-        return [servers.packages(), servers.HERE / "clickhouse.py", self.port, self.folder / "data", config]
+        return [servers.packages(), servers.nodes.HERE / "harness" / "clickhouse.py", self.port,
+                self.folder / "data", config]

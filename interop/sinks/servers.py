@@ -285,4 +285,4 @@ class ClickHouse(Server):
         config.write_text(
             "<clickhouse><keeper_map_path_prefix>/maps</keeper_map_path_prefix><zookeeper><node><host>127.0.0.1</host>"
             f"<port>{self.keeper.port}</port></node></zookeeper></clickhouse>")
-        return [packages(), HERE / "clickhouse.py", self.port, self.folder / "data", config]
+        return [packages(), nodes.HERE / "harness" / "clickhouse.py", self.port, self.folder / "data", config]
