@@ -1,22 +1,14 @@
-"""What logger (util-linux) and rsyslog send over UDP, TCP and TLS, in both forms and framings, arrives as records.
-
-syslog.py [--burst N]: N messages at once over UDP; those that arrive and those that the log says are lost have to be all."""
+"""What logger (util-linux) and rsyslog send over UDP, TCP and TLS, in both forms and framings, arrives as records."""
 
 import collections
 import json
-import pathlib
 import re
 import socket
 import subprocess
-import sys
 import time
 
-from harness import nodes
+from harness.waiting import Failure
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "sinks"))
-import worker  # noqa: E402
-
-FOLDER = nodes.CACHE / "syslog"
 CLASS = "io.confluent.connect.syslog.SyslogSourceConnector"
 LOGGER = {
     "UDP": [["--rfc3164"], ["--rfc5424"], ["--rfc5424", "--msgid", "ID7", "--sd-id", "a@1", "--sd-param", 'x="1"']],
@@ -31,12 +23,6 @@ action(type="omfwd" target="127.0.0.1" protocol="tcp" port="{TCP}" template="RSY
 action(type="omfwd" target="127.0.0.1" protocol="tcp" port="{TCPSSL}" template="RSYSLOG_SyslogProtocol23Format" TCP_Framing="octet-counted"
        StreamDriver="ossl" StreamDriverMode="1" StreamDriverAuthMode="anon")
 """
-
-
-def install():
-    if not pathlib.Path("/usr/sbin/rsyslogd").exists():
-        command = ["apt-get", "install", "-y", "-q", "--no-install-recommends", "rsyslog", "rsyslog-openssl"]
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
 
 def logger(port, kind, options, text):
@@ -78,8 +64,8 @@ def messages(broker, one, ports, folder):
         # rsyslog tells about itself, too.
         own = lambda: collections.Counter(told(record) for record in records(broker) if "rsyslogd" not in record["rawMessage"])  # noqa: E731
         try:
-            one.until(lambda: own().total() >= expected.total(), 30)
-        except TimeoutError:
+            one.wait(lambda: own().total() >= expected.total(), 30)
+        except Failure:
             pass  # what is missing is shown
     finally:
         daemon.terminate()
@@ -91,48 +77,15 @@ def messages(broker, one, ports, folder):
     return found != expected
 
 
-def burst(broker, one, ports, folder, count):
+def burst(broker, one, ports, count):
     before = len(records(broker))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         begun = time.monotonic()
         for number in range(count):
             sender.sendto(b"<13>Jul  1 02:04:05 box app: %d" % number + b"x" * 150, ("127.0.0.1", ports["UDP"]))
         took = time.monotonic() - begun
-    lost = lambda: sum(map(int, re.findall(r"syslog: dropped (\d+) UDP messages", (folder / "worker" / "log").read_text())))  # noqa: E731
+    lost = lambda: sum(map(int, re.findall(r"syslog: dropped (\d+) UDP messages", one.log.read_text())))  # noqa: E731
     arrived = lambda: len(records(broker)) - before  # noqa: E731
-    one.until(lambda: arrived() + lost() >= count, 60)
+    one.wait(lambda: arrived() + lost() >= count, 60)
     print(f"{count} messages sent in {took:.1f} s: {arrived()} arrived, {lost()} are said to be lost")
     return arrived() + lost() != count
-
-
-def main(arguments):
-    install()
-    folder = nodes.fresh(FOLDER / "run")
-    folder.mkdir(parents=True)
-    broker, one = nodes.Ottla(folder / "broker", {"num.partitions": 1}), None
-    try:
-        broker.start()
-        broker.wait_ready()
-        ports = {kind: nodes.free_port() for kind in ["UDP", "TCP", "TCPSSL"]}
-        json_converter = {"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false"}
-        connectors = {kind.lower(): {"connector.class": CLASS, "syslog.listener": kind, "syslog.port": port, "syslog.listen.address": "127.0.0.1",
-                                     "syslog.ssl.self.signed.certificate.enable": kind == "TCPSSL", **json_converter} for kind, port in ports.items()}
-        one = worker.Ottla(folder / "worker", broker.bootstrap, connectors).start()
-
-        def runs():
-            try:
-                states = one.ask("/connectors?expand=status").values()
-            except OSError:
-                return False
-            return len(states) == 3 and all(task["state"] == "RUNNING" for state in states for task in state["status"]["tasks"] or [{"state": ""}])
-        one.until(runs, 60)
-        count = int(arguments[1]) if arguments[:1] == ["--burst"] else 100_000
-        return messages(broker, one, ports, folder) + burst(broker, one, ports, folder, count)
-    finally:
-        for part in [one, broker]:
-            if part:
-                part.stop()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
