@@ -1,6 +1,6 @@
 """Workers of Apache Kafka and of Ottla in one group at the same time: they share tasks, and each takes over from the other."""
 
-from workers import FOLDER, Worker, create, settled, wait
+from workers import create, member, settled, wait
 
 SOURCES = 4
 
@@ -19,9 +19,8 @@ def shared(worker, ports, what):
     wait(lambda: owners(worker) == ports or None, 120, f"{what}: tasks are on {owners(worker)}, not on {ports}")
 
 
-def run(bootstrap):
-    folder = FOLDER / "group"
-    apache, ottla = (Worker(kind, bootstrap, "group", folder / kind) for kind in ("apache", "ottla"))
+def run(bootstrap, folder):
+    apache, ottla = (member(kind, bootstrap, "group", folder) for kind in ("apache", "ottla"))
     files, copy, written = [folder / f"{n}.txt" for n in range(SOURCES)], folder / "copy.txt", 0
 
     def grow(worker):
@@ -54,7 +53,7 @@ def run(bootstrap):
         settled(ottla, "src1", "RUNNING", 1)
         shared(ottla, both, "after changes")
         grow(ottla)
-        apache.stop(kill=True)
+        apache.kill()
         shared(ottla, {ottla.port}, "after Apache Kafka's worker was killed")
         grow(ottla)
         # Now Ottla leads, and the other follows.

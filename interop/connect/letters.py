@@ -3,7 +3,8 @@
 import json
 import subprocess
 
-from workers import FOLDER, Worker, create, kcat, wait
+from harness.servers import started
+from workers import create, kcat, member, wait
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 #: What a sink trips over: its value, and settings that let it.
@@ -25,10 +26,10 @@ def letter(bootstrap, topic):
     return {"key": found.get("key"), "value": found["payload"], "names": names, **values}
 
 
-def run(bootstrap):
+def run(bootstrap, folder, stack):
     found = {}
     for kind in ("apache", "ottla"):
-        worker = Worker(kind, bootstrap, f"letters-{kind}", FOLDER / "letters" / kind).start()
+        worker = started(stack, member(kind, bootstrap, f"letters-{kind}", folder))
         try:
             for case, (value, more) in CASES.items():
                 topic = f"letters-{case}"
@@ -37,7 +38,7 @@ def run(bootstrap):
                 dead = f"{topic}-{kind}"
                 # The name of the connector is that of its consumers' group.
                 create(worker, f"{case}-{kind}", {
-                    "connector.class": "FileStreamSink", "file": str(worker.folder / case), "topics": topic, "errors.tolerance": "all",
+                    "connector.class": "FileStreamSink", "file": str(worker.directory / case), "topics": topic, "errors.tolerance": "all",
                     "errors.deadletterqueue.topic.name": dead, "errors.deadletterqueue.topic.replication.factor": "1",
                     "errors.deadletterqueue.context.headers.enable": "true", "key.converter": JSON, "value.converter": JSON,
                     "key.converter.schemas.enable": "false", "value.converter.schemas.enable": "false", **more})

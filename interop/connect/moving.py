@@ -3,7 +3,8 @@
 import os
 import subprocess
 
-from workers import FOLDER, Worker, settled, wait
+from harness.servers import started
+from workers import member, settled, wait
 
 
 def move(name, worker, *more):
@@ -12,15 +13,13 @@ def move(name, worker, *more):
     assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
 
 
-def moving(bootstrap):
+def moving(bootstrap, folder, stack):
     """A source and a sink go to the other worker and back while lines come: none is missing or doubled."""
-    folder = FOLDER / "moving"
-    folder.mkdir(parents=True)
     lines, copy = folder / "in.txt", folder / "out.txt"
     lines.touch()
-    theirs = Worker("apache", bootstrap, "moving-theirs", folder).start()
+    theirs = started(stack, member("apache", bootstrap, "moving-theirs", folder))
     url = f"http://127.0.0.1:{theirs.port}"
-    ours = Worker("ottla", bootstrap, "moving-ours", folder, {"attached.workers": url}).start()
+    ours = started(stack, member("ottla", bootstrap, "moving-ours", folder, {"attached.workers": url}))
     source = {"connector.class": "FileStreamSource", "file": str(lines), "topic": "moving-lines"}
     sink = {"connector.class": "FileStreamSink", "file": str(copy), "topics": "moving-lines"}
     try:

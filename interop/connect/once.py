@@ -3,18 +3,12 @@ committed has every record once and in order."""
 
 import itertools
 import os
-import pathlib
 import random
 import signal
-import sys
 import threading
 import time
 
-from workers import FOLDER, HERE, Worker, create, kcat, wait
-
-sys.path.insert(0, str(HERE / "cdc"))
-import databases  # noqa: E402
-from harness.nodes import free_port  # noqa: E402
+from workers import create, kcat, member, wait
 
 TEXT = "org.apache.kafka.connect.storage.StringConverter"
 TIMES = int(os.environ.get("TIMES", "10"))
@@ -51,16 +45,11 @@ def wrong(found, count):
     return f"{count - len(seen)} of {count} missing, {len(found) - len(seen)} doubled, first at {at}: {found[max(0, at - 2):at + 4]}"
 
 
-def run(bootstrap):
-    folder = FOLDER / "once"
-    folder.mkdir(parents=True)
-    os.chmod(folder, 0o755)
-    database = databases.Postgres(folder / "database", free_port())
-    database.start()
+def run(bootstrap, folder, database):
     file = folder / "in.txt"
     file.touch()
     settings = {"exactly.once.source.support": "enabled", "key.converter": TEXT, "value.converter": TEXT}
-    workers = [Worker("ottla", bootstrap, "once", folder / name, settings) for name in ("one", "two")]
+    workers = [member("ottla", bootstrap, "once", folder / name, settings) for name in ("one", "two")]
     load = Load(file, database)
     try:
         database.query("CREATE TABLE numbers (n serial PRIMARY KEY)")
@@ -79,7 +68,6 @@ def run(bootstrap):
         load.is_over.set()
         for worker in workers:
             worker.stop()
-        database.stop()
 
 
 def disturb(workers, bootstrap):
@@ -95,7 +83,7 @@ def disturb(workers, bootstrap):
             time.sleep(9)
             os.kill(worker.process.pid, signal.SIGCONT)
         else:
-            worker.stop(kill=True)
+            worker.kill()
             worker.start()
 
 
@@ -111,7 +99,3 @@ def checked(bootstrap, load):
         if fault := wrong(found, count):
             raise AssertionError(f"{name}: {fault}")
     return f"{TIMES} times a worker was killed or stood still: {load.lines} lines and {load.rows} rows of PostgreSQL, each once and in order"
-
-
-if __name__ == "__main__":
-    sys.exit(f"run {pathlib.Path(__file__).parent.name}.py --only once")

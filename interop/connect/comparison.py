@@ -1,28 +1,17 @@
 """Kafka Connect: the same requests to a worker of Apache Kafka and to one of Ottla, on one broker.
 
 Compares answers, what the internal topics hold, and files; then each worker goes on with the connectors of the other;
-then the worker is killed with kill -9 under load, and no line may be missing; with exactly-once sources, none may come twice.
-`--show apache|ottla` prints what one of them answers, `--only NAME` runs one of the later parts: handover, crashes, once
-(files and PostgreSQL), group (workers of both kinds at once), letters (dead letters), avro, container, moving (to the other kind of worker and back)."""
+then the worker is killed with kill -9 under load, and no line may be missing; with exactly-once sources, none may come twice."""
 
-import difflib
 import json
 import os
 import re
-import shutil
 import subprocess
-import sys
 import time
 
-from harness.nodes import HERE, Ottla, free_port
-
-sys.path.insert(0, str(HERE / "connect"))
-import avro  # noqa: E402
-import group  # noqa: E402
-import letters  # noqa: E402
-import moving  # noqa: E402
-import once  # noqa: E402
-from workers import FOLDER, INTERNAL, Worker, settled, wait  # noqa: E402
+from harness.servers import started
+from harness.worker import Worker
+from workers import INTERNAL, member, settled, wait
 
 
 def steps(worker, folder):
@@ -135,12 +124,9 @@ def form(answer):
     return status, {"name": body["name"], "groups": body["groups"], "configs": dict(sorted(configs.items()))}
 
 
-def answers(kind, bootstrap, group):
+def answers(kind, bootstrap, group, folder, stack):
     """What a worker answers, and what it leaves in the internal topics, as lines."""
-    folder = FOLDER / group
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(parents=True)
-    worker = Worker(kind, bootstrap, group, folder).start()
+    worker = started(stack, member(kind, bootstrap, group, folder))
     try:
         lines = []
         for name, answer in steps(worker, folder):
@@ -160,14 +146,12 @@ def offset(worker, name, field):
     return own[0] if own else None
 
 
-def handover(bootstrap):
+def handover(bootstrap, folder, stack):
     """A source and a sink that workers of both kinds run in turn, on the same topics: no line is missing or doubled."""
-    folder = FOLDER / "handover"
-    folder.mkdir(parents=True)
     lines, copy = folder / "in.txt", folder / "out.txt"
     written = 0
     for turn, kind in enumerate(["apache", "ottla", "apache", "ottla"]):
-        worker = Worker(kind, bootstrap, "handover", folder).start()
+        worker = started(stack, member(kind, bootstrap, "handover", folder))
         if turn == 0:
             lines.touch()
             source = {"connector.class": "FileStreamSource", "file": str(lines), "topic": "handover-lines"}
@@ -187,17 +171,15 @@ def handover(bootstrap):
     return f"{written} lines went through workers of both kinds in turn, each once"
 
 
-def crashes(bootstrap, times=5):
+def crashes(bootstrap, folder, stack, times=5):
     """kill -9 of a worker while lines come: each of them arrives, at least once and in order."""
-    folder = FOLDER / "crashes"
-    folder.mkdir(parents=True)
     lines, copy = folder / "in.txt", folder / "out.txt"
     lines.touch()
     source = {"connector.class": "FileStreamSource", "file": str(lines), "topic": "crashes-lines"}
     sink = {"connector.class": "FileStreamSink", "file": str(copy), "topics": "crashes-lines"}
     written = 0
     for turn in range(times + 1):
-        worker = Worker("ottla", bootstrap, "crashes", folder).start()
+        worker = started(stack, member("ottla", bootstrap, "crashes", folder))
         if turn == 0:
             for name, config in [("src", source), ("snk", sink)]:
                 wait(lambda: worker.ask("PUT", f"/connectors/{name}/config", config)[0] in (200, 201) or None, 30, "no connector")
@@ -212,7 +194,7 @@ def crashes(bootstrap, times=5):
             if end is None and copy.exists() and copy.stat().st_size > before:
                 end = time.time() + 0.7 + turn % 3 * 0.4
         if turn < times:
-            worker.stop(kill=True)
+            worker.kill()
     wait(lambda: copy.exists() and copy.read_text().endswith(f"\n{written - 1}\n") or None, 120, f"the last lines are missing, see {worker.log}")
     worker.stop()
     seen = set(copy.read_text().split())
@@ -223,9 +205,9 @@ def crashes(bootstrap, times=5):
     return f"{times} times killed with kill -9: {written} lines, none lost, {doubled} came again"
 
 
-def container(bootstrap):
+def container(bootstrap, folder):
     """The variables of Confluent's image for Kafka Connect."""
-    entry, port = FOLDER / "container" / "etc" / "confluent" / "docker" / "run", free_port()
+    entry = folder / "etc" / "confluent" / "docker" / "run"
     entry.parent.mkdir(parents=True)
     entry.symlink_to(os.environ["OTTLA"])
     converter = "org.apache.kafka.connect.storage.StringConverter"
@@ -236,16 +218,14 @@ def container(bootstrap):
         **{f"CONNECT_{kind}_STORAGE_TOPIC": f"container-{kind.lower()}" for kind in ["CONFIG", "OFFSET", "STATUS"]},
         **{f"CONNECT_{kind}_STORAGE_REPLICATION_FACTOR": "1" for kind in ["CONFIG", "OFFSET", "STATUS"]},
     }
-    worker = Worker("ottla", bootstrap, "container", FOLDER / "container")
-    worker.port = port
-    worker.log = worker.folder / "log"
+    worker = Worker(folder / "container", bootstrap)
     # Without CONNECT_LISTENERS it would serve all addresses, as containers do.
-    variables["CONNECT_LISTENERS"] = f"http://127.0.0.1:{port}"
+    variables["CONNECT_LISTENERS"] = worker.url
     worker.process = subprocess.Popen([str(entry)], env={**os.environ, **variables}, stdout=worker.log.open("ab"),
                                       stderr=subprocess.STDOUT)
     try:
         wait(lambda: worker.ask("GET", "/connectors")[0] == 200 or None, 60, f"no answer, see {worker.log}")
-        lines = FOLDER / "container" / "in.txt"
+        lines = folder / "in.txt"
         lines.write_text("one\n")
         worker.ask("PUT", "/connectors/src/config", {"connector.class": "FileStreamSource", "file": str(lines), "topic": "container-lines"})
         settled(worker, "src", "RUNNING", 1)
@@ -254,37 +234,3 @@ def container(bootstrap):
         return "a container with CONNECT_… runs a connector"
     finally:
         worker.stop()
-
-
-#: What comes after the answers, by name.
-PARTS = {"handover": handover, "crashes": crashes, "once": once.run, "group": group.run, "letters": letters.run, "avro": avro.run,
-         "container": container, "moving": moving.moving}
-
-
-def main(arguments):
-    shutil.rmtree(FOLDER, ignore_errors=True)
-    schemas = f"http://127.0.0.1:{free_port()}"
-    os.environ["SCHEMAS"] = schemas
-    broker = Ottla(FOLDER / "broker", {"rest.proxy.listeners": "", "schema.registry.listeners": schemas, "connect.listeners": "",
-                                       "console.listeners": ""})
-    broker.start().wait_ready()
-    try:
-        if arguments[:1] == ["--only"]:
-            for name in arguments[1:]:
-                print(f"{name}: {PARTS[name](broker.bootstrap)}", flush=True)
-            return 0
-        if arguments[:1] == ["--show"]:
-            print("\n".join(answers(arguments[1], broker.bootstrap, arguments[1])))
-            return 0
-        theirs, ours = (answers(kind, broker.bootstrap, kind) for kind in ["apache", "ottla"])
-        difference = list(difflib.unified_diff(theirs, ours, "Apache Kafka", "Ottla", lineterm="", n=2))
-        print("\n".join(difference) or "answers and internal topics are the same")
-        for name, part in PARTS.items():
-            print(f"{name}: {part(broker.bootstrap)}", flush=True)
-        return 1 if difference else 0
-    finally:
-        broker.stop()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
