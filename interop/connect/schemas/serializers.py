@@ -1,4 +1,4 @@
-"""Confluent's serialisers for Avro, JSON Schema and Protobuf: schemas.py BOOTSTRAP REGISTRY
+"""Confluent's serialisers for Avro, JSON Schema and Protobuf: serializers.py BOOTSTRAP REGISTRY
 
 Each one writes a record and reads it back, with the schemas in the registry. Whatever is not as it should be ends
 the program with an error."""
