@@ -10,6 +10,8 @@ import sys
 import time
 import urllib.request
 
+from harness.waiting import TIMEOUT_SECONDS
+
 HERE = pathlib.Path(__file__).resolve().parent.parent
 ROOT = HERE.parent
 CACHE = pathlib.Path(os.environ.get("OTTLA_INTEROP_CACHE", ROOT / "target" / "interop"))
@@ -117,7 +119,7 @@ class Node:
                                         stderr=subprocess.STDOUT, env={**os.environ, "CLUSTER_ID": self.cluster_id})
         return self
 
-    def wait_ready(self, seconds=60):
+    def wait_ready(self, seconds=TIMEOUT_SECONDS):
         until = time.time() + seconds
         while time.time() < until:
             if self.process.poll() is not None:
@@ -130,7 +132,10 @@ class Node:
     def stop(self, kill=False):
         if self.process and self.process.poll() is None:
             self.process.kill() if kill else self.process.terminate()
-            self.process.wait(60)
+            try:
+                self.process.wait(60)
+            finally:
+                self.process.kill()
 
     def cpu_times(self):
         """Seconds that the broker spent so far in its own code and in the system's."""

@@ -1,32 +1,24 @@
-"""Message sets of before Kafka 0.11 in a log: old_formats.py [--keep]
+"""Message sets of before Kafka 0.11 in a log.
 
 Segments of magic 0 and 1 are made by hand: single messages, and compressed sets with inner offsets that are relative,
 as brokers from 0.10 on wrote them, or absolute. Copies of one directory go to Apache Kafka and to Ottla, after a clean
 stop and after a crash that tore the last message. Both have to show the same: every record as librdkafka and as Apache
 Kafka's own consumer read it from several offsets, what offsets times lead to, what kafka-dump-log tells, and, of a
 compacted topic, what is left of the old messages.
-
-Prints a line for each step; ends with 1 when something differs.
 """
 
-import argparse
-import difflib
 import gzip
 import logging
-import pathlib
 import re
-import shutil
 import struct
 import subprocess
-import sys
 import time
 import zlib
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from harness import nodes  # noqa: E402
+from harness import nodes
 
 QUIET = logging.getLogger("librdkafka")
 QUIET.addHandler(logging.NullHandler())
@@ -216,32 +208,3 @@ def observe(node_class, folder):
     found["dumped by Apache Kafka's tool"] = dump(folder, nodes.java("org.apache.kafka.tools.DumpLogSegments"))
     found["dumped by Ottla's tool"] = dump(folder, [nodes.Ottla.binary(), "kafka-dump-log"])
     return found, [line for line in said.splitlines() if re.search(r" ERROR |IllegalState|uncleanable", line) and "index file" not in line]
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--keep", action="store_true", help="leaves the directories behind, under target/interop/run")
-    options = arguments.parse_args()
-    root, wrong = nodes.fresh(nodes.CACHE / "run" / "old-formats"), 0
-    prepare(root / "made")
-    for crashed in [False, True]:
-        if crashed:
-            tear(root / "made")
-        shown = []
-        for node_class in [nodes.Apache, nodes.Ottla]:
-            folder = root / f"{node_class.__name__.lower()}{'-crashed' if crashed else ''}"
-            shutil.copytree(root / "made", folder, ignore=shutil.ignore_patterns("*.log.*", "server.log"))
-            found, errors = observe(node_class, folder)
-            print(f"{node_class.name}, {'crashed' if crashed else 'clean'}: {len(errors)} errors in its log", *errors[:5], sep="\n  ")
-            shown.append(found)
-        for subject, expected in shown[0].items():
-            difference = list(difflib.unified_diff(expected, shown[1][subject], "Apache Kafka", "Ottla", lineterm="", n=0))
-            print(f"{subject}: " + (f"{len(expected)} lines, the same" if not difference else "differ\n" + "\n".join(difference)))
-            wrong += bool(difference)
-    if not options.keep:
-        nodes.fresh(root)
-    sys.exit(1 if wrong else 0)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,28 +1,18 @@
 """Runs the same command lines with Apache Kafka's tools and with Ottla's and compares what they print.
 
-tools.py [--record] [--only NAME] [--broker apache|ottla]
-
 The command lines are those of the transcripts in crates/ottla/tests/tools; with ~ in place of $ in front of one, what
 it prints changes as Ottla grows and is not recorded. Each transcript runs once with Apache
 Kafka's tools and once with Ottla's, each time from the beginning against a fresh broker of the same kind.
-
---broker B    only against this broker; without it against both
---record      writes what Apache Kafka's tools print, against Ottla, into the transcripts
---only NAME   one transcript
 """
 
-import argparse
 import difflib
-import pathlib
 import re
 import shlex
 import struct
 import subprocess
-import sys
-import time
 
 from harness import nodes
-from harness.nodes import CACHE, HERE, ROOT
+from harness.nodes import HERE, ROOT
 
 SETTINGS = "setting: "
 TRANSCRIPTS = ROOT / "crates" / "ottla" / "tests" / "tools"
@@ -227,10 +217,8 @@ def read(path):
     return steps, head
 
 
-def play(steps, tools, node_class, name):
+def play(steps, tools, node_class, folder):
     """What each step prints."""
-    folder = CACHE / "run" / f"tools-{node_class.__name__.lower()}-{type(tools).__name__.lower()}"
-    nodes.fresh(folder)
     given = [line[len(SETTINGS):].split("=", 1) for line in steps[0][0] if line.startswith(SETTINGS)]
     node = node_class(folder / "node", dict(given) | {
         "group.initial.rebalance.delay.ms": 0, "share.coordinator.state.topic.replication.factor": 1,
@@ -283,38 +271,3 @@ def compare(steps, theirs, ours, name):
             print(f"\n{name}: $ {command}")
             print("\n".join(list(difflib.unified_diff(expected, found, "Apache Kafka", "Ottla", lineterm="", n=1))[2:]))
     return differ
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--broker", choices=["apache", "ottla"])
-    arguments.add_argument("--only")
-    arguments.add_argument("--record", action="store_true")
-    options = arguments.parse_args()
-    brokers = [nodes.Ottla, nodes.Apache]
-    if options.broker or options.record:
-        brokers = [nodes.Apache if options.broker == "apache" else nodes.Ottla]
-    theirs, ours, same, differ = Theirs(), Ours(), 0, 0
-    for path in sorted(TRANSCRIPTS.glob(f"{options.only or '*'}.txt")):
-        version = re.search(r"^# only with Apache Kafka (\S+)", path.read_text(errors="replace"), re.MULTILINE)
-        if version and version[1] != nodes.KAFKA:
-            continue
-        steps, tail = read(path)
-        for node_class in brokers:
-            started = time.time()
-            expected = play(steps, theirs, node_class, path.stem)
-            if options.record:
-                lines = [line for (head, command, _, mark), found in zip(steps, expected)
-                         for line in [*head, f"{mark} {command}", *(found if mark == "$" else [])]]
-                path.write_text("".join(line + "\n" for line in lines + tail))
-            found = play(steps, ours, node_class, path.stem)
-            count = compare(steps, expected, found, f"{path.stem} on {node_class.name}")
-            same, differ = same + len(steps) - count, differ + count
-            print(f"{path.stem} on {node_class.name}: {len(steps)} command lines, {count} differ, "
-                  f"{time.time() - started:.1f} s", file=sys.stderr)
-    theirs.close()
-    print(f"tools: {same} command lines the same, {differ} different")
-    sys.exit(1 if differ else 0)
-
-
-main()

@@ -1,28 +1,22 @@
-"""A directory of Apache Kafka taken over by Ottla and given back: directories.py [--kafka VERSION]... [--kill]
+"""A directory of Apache Kafka taken over by Ottla and given back.
 
 Apache Kafka of a version fills a directory: every codec, headers, nulls, compaction with tombstones, deleted records, a
 deleted topic, transactions committed, aborted and left open, groups with committed offsets, settings of topics. Then
 Ottla runs on it, then Apache Kafka again, then Ottla; each writes more. Whoever starts has to show what the one before
 it showed: topics with ids and settings, log starts and ends, every record for both isolation levels, group offsets.
-With --kill processes end by kill -9. Apache Kafka must not complain of what it finds.
-
-Prints a line for each step; ends with 1 when something differs.
+With `kill`, processes end by kill -9. Apache Kafka must not complain of what it finds.
 """
 
-import argparse
 import difflib
 import hashlib
 import logging
-import pathlib
 import re
-import sys
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, OFFSET_BEGINNING, Producer, TopicPartition
 from confluent_kafka import TopicCollection
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from harness import nodes  # noqa: E402
+from harness import nodes
 
 QUIET = logging.getLogger("librdkafka")
 QUIET.addHandler(logging.NullHandler())
@@ -162,9 +156,7 @@ def complaints(node):
     return said
 
 
-def take_turns(version, kill):
-    folder = nodes.CACHE / "run" / f"directories-{version}{'-killed' if kill else ''}"
-    nodes.fresh(folder)
+def take_turns(version, kill, folder):
     shown, wrong, producer = None, 0, None
     turns = [nodes.apache(version), nodes.Ottla, nodes.apache(version), nodes.Ottla, nodes.apache(version)]
     for turn, node_class in enumerate(turns):
@@ -189,17 +181,3 @@ def take_turns(version, kill):
         print(f"{version}, turn {turn}: {node.name}, {len(shown)} facts, {len(said)} complaints", flush=True)
         print("\n".join(f"  {line[:300]}" for line in said[:10]), end="\n" if said else "")
     return wrong
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--kafka", action="append", metavar="VERSION", help="a release of Apache Kafka (KAFKA_VERSION)")
-    arguments.add_argument("--kill", action="store_true")
-    options = arguments.parse_args()
-    wrong = sum(take_turns(version, options.kill) for version in options.kafka or [nodes.KAFKA])
-    print("the same all the way" if not wrong else f"{wrong} steps differ")
-    sys.exit(1 if wrong else 0)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,15 +1,11 @@
 """Sends borderline requests to Apache Kafka and Ottla and compares their answers.
 
-answers.py [PART ...] [--only API,API]
-
 Each part of answers/requests.txt gets a pair of fresh nodes; `cargo xtask answers` compares, and does so
 with any two brokers that run already.
 """
 
-import argparse
 import os
 import subprocess
-import sys
 
 from harness import nodes
 
@@ -24,12 +20,12 @@ if nodes.KAFKA >= "4.4":
     SETTINGS["group.streams.topology.description.plugin.class"] = "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin"
 
 
-def compare(part, only):
+def compare(part, only, directory):
     """Whether the brokers give the same answers."""
     pair = []
     try:
         for node_class in (nodes.Apache, nodes.Ottla):
-            folder = nodes.fresh(nodes.CACHE / "run" / f"{node_class.__name__.lower()}-answers-{part}")
+            folder = directory / node_class.__name__.lower()
             pair.append(node_class(folder, SETTINGS).start())
         apache, ottla = [node.wait_ready(300) for node in pair]
         if nodes.KAFKA >= "4.4":
@@ -42,15 +38,3 @@ def compare(part, only):
     finally:
         for node in pair:
             node.stop(kill=True)
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("parts", nargs="*", metavar="PART", help=", ".join(PARTS))
-    arguments.add_argument("--only", metavar="API,API")
-    options = arguments.parse_args()
-    same = [compare(part, options.only) for part in options.parts or PARTS]
-    sys.exit(0 if all(same) else 1)
-
-
-main()

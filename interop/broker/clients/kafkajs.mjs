@@ -1,4 +1,4 @@
-// kafkajs: node scenario.mjs BOOTSTRAP
+// kafkajs: node kafkajs.mjs BOOTSTRAP
 
 import kafkajs from 'kafkajs'
 

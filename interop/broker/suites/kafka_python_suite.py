@@ -2,30 +2,33 @@
 
 import os
 import subprocess
-import sys
 import tarfile
 import xml.etree.ElementTree
 
-from harness import nodes
+from harness import install, nodes
+from harness.run import requirements
+from harness.waiting import Failure
 
 VERSION = "3.0.12"
 FOLDER = nodes.CACHE / "kafka-python"
 SOURCES = FOLDER / f"kafka_python-{VERSION}"
-PYTHON = nodes.CACHE / "venv" / "bin" / "python"
-HERE = nodes.HERE / "suites"
+HERE = nodes.HERE / "broker" / "suites"
 TESTS = ["test_admin_integration.py", "test_consumer_integration.py", "test_producer_integration.py"]
 LIBRARIES = ["pytest==8.4.2", "pytest-mock==3.15.1", "pytest-timeout==2.4.0", "py==1.11.0"]
 SETTINGS = {"node.id": 0, "advertised.listeners": "PLAINTEXT://127.0.0.1:{port}", "num.partitions": 4,
             "offsets.topic.num.partitions": 2, "group.min.session.timeout.ms": 1000}
 
 
+def python():
+    return install.python(*requirements(HERE.parent), *LIBRARIES)
+
+
 def prepare():
-    """Fetches the source package, adds the two files of its tests that it lacks, and what they import."""
+    """Fetches the source package, adds the two files of its tests that it lacks."""
     if (FOLDER / ".complete").exists():
         return
     FOLDER.mkdir(parents=True, exist_ok=True)
-    pip = [PYTHON, "-m", "pip"]
-    subprocess.run([*pip, "install", "-q", *LIBRARIES], check=True)
+    pip = [python(), "-m", "pip"]
     subprocess.run([*pip, "download", "-q", "--no-binary", ":all:", "--no-deps", f"kafka-python=={VERSION}"], cwd=FOLDER, check=True)
     with tarfile.open(next(FOLDER.glob("*.tar.gz"))) as archive:
         archive.extractall(FOLDER, filter="data")
@@ -35,8 +38,8 @@ def prepare():
 
 
 def pytest(*arguments, **options):
-    environment = {**os.environ, "KAFKA_VERSION": "4.3", "KAFKA_ROOT": str(FOLDER), **options.pop("environment", {})}
-    return subprocess.run([PYTHON, "-m", "pytest", "-p", "no:cacheprovider", *arguments], cwd=SOURCES, env=environment,
+    environment = {**os.environ, "PYTHONPATH": "", "KAFKA_VERSION": "4.3", "KAFKA_ROOT": str(FOLDER), **options.pop("environment", {})}
+    return subprocess.run([python(), "-m", "pytest", "-p", "no:cacheprovider", *arguments], cwd=SOURCES, env=environment,
                           stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT, **options)
 
 
@@ -44,7 +47,7 @@ def run(start, _reasons, wanted, _jobs):
     listed = pytest("--collect-only", "-q", *(f"test/integration/{file}" for file in TESTS), stdout=subprocess.PIPE)
     tests = [line for line in listed.stdout.decode().splitlines() if "::" in line]
     if listed.returncode != 0 or not tests:
-        sys.exit(f"kafka-python: pytest finds no tests:\n{listed.stdout.decode()}")
+        raise Failure(f"kafka-python: pytest finds no tests:\n{listed.stdout.decode()}")
     tests = [test for test in tests if wanted(name(test))]
     if not tests:
         return

@@ -6,13 +6,13 @@ Tests that its table calls local need no broker and are not run; those from 0170
 import concurrent.futures
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tarfile
 import time
 
 from harness import nodes
+from harness.waiting import Failure
 
 PACKAGE = "@confluentinc/kafka-javascript@1.10.1"
 FOLDER = nodes.CACHE / "librdkafka"
@@ -26,10 +26,6 @@ SETTINGS = {"default": EVERYWHERE, "noautocreate": {**EVERYWHERE, "auto.create.t
 
 def prepare():
     """Fetches and builds librdkafka and its tests, once."""
-    lacking = [tool for tool in ("npm", "make", "gcc", "g++", "java", "mvn") if not shutil.which(tool)]
-    lacking += [file for file in ("zlib.h", "openssl/ssl.h", "rapidjson/rapidjson.h") if not has_header(file)]
-    if lacking:
-        sys.exit(f"librdkafka: this machine lacks {', '.join(lacking)}")
     FOLDER.mkdir(parents=True, exist_ok=True)
     kafka_path()
     if (FOLDER / ".built").exists():
@@ -48,13 +44,8 @@ def prepare():
         ]:
             done = subprocess.run(command, cwd=folder, stdout=log, stderr=subprocess.STDOUT)
             if done.returncode != 0:
-                sys.exit(f"librdkafka: {' '.join(command)} failed, see {FOLDER / 'build.log'}")
+                raise Failure(f"librdkafka: {' '.join(command)} failed, see {FOLDER / 'build.log'}")
     (FOLDER / ".built").touch()
-
-
-def has_header(file):
-    source = f"#include <{file}>\n".encode()
-    return subprocess.run(["g++", "-E", "-x", "c++", "-"], input=source, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).returncode == 0
 
 
 def kafka_path():

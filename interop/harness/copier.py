@@ -1,16 +1,11 @@
-"""Exactly once under kill -9: copier.py ROUNDS [--seed N] [--apache | --three]
+"""Exactly once under kill -9.
 
 Apache Kafka's TransactionalMessageCopier copies a topic in transactions while the node and the copier are killed with
 kill -9 and started again, each time at a random moment after something more was committed, so that every kill meets
 work. The copier is now a member of its group and now reads on its own. At the end a reader of committed records sees
 each record of the input once and in order, and the group stands behind the last one.
-
-Prints what it counted; ends with 1 when anything of that does not hold.
 """
 
-import argparse
-import pathlib
-import random
 import subprocess
 import sys
 import time
@@ -18,9 +13,7 @@ import time
 from confluent_kafka import Consumer, OFFSET_BEGINNING, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from harness import nodes  # noqa: E402
-import three_nodes  # noqa: E402
+from harness import nodes
 
 GROUP, INPUT, OUTPUT = "copier-group", "copier-in", "copier-out"
 #: So many records at least are left to copy when the wait for the next kill begins.
@@ -67,31 +60,6 @@ def read_all(node, isolation):
     return values
 
 
-class OneOfThree:
-    """Three nodes in place of one: each time another of them is killed."""
-
-    name = "three nodes of Ottla"
-
-    def __init__(self, randomness):
-        self.cluster, self.randomness, self.log = three_nodes.ThreeNodes("copier-three"), randomness, "the nodes' logs"
-        self.bootstrap, self.killed = self.cluster.bootstrap, self.cluster.nodes
-
-    def start(self):
-        for node in self.killed:
-            node.start()
-        return self
-
-    def wait_ready(self):
-        for node in self.killed:
-            node.wait_ready()
-        return self
-
-    def stop(self, kill=False):
-        self.killed = [self.randomness.choice(self.cluster.nodes)] if kill else self.cluster.nodes
-        for node in self.killed:
-            node.stop(kill=True)
-
-
 class Copier:
     """Copies from where the group stands to the end of the input."""
 
@@ -128,27 +96,14 @@ def wait_until_past(offset, node, copier):
         time.sleep(0.1)
 
 
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("rounds", type=int)
-    arguments.add_argument("--seed", type=int, default=int(time.time()))
-    arguments.add_argument("--apache", action="store_true", help="kills Apache Kafka instead")
-    arguments.add_argument("--three", action="store_true", help="kills one of three nodes at a time")
-    options = arguments.parse_args()
-    if options.three:
-        three_nodes.isolate()
-    randomness = random.Random(options.seed)
-    node_class = nodes.Apache if options.apache else nodes.Ottla
-    folder = nodes.CACHE / "run" / f"copier-{node_class.__name__.lower()}"
-    nodes.fresh(folder)
-    folder.mkdir(parents=True)
-    node = (OneOfThree(randomness) if options.three else node_class(folder)).start().wait_ready()
+def scenario(node, folder, rounds, randomness):
+    """Whether the copy is exact. The node runs already."""
     began = time.time()
     copier = Copier(node, folder / "copier.log", randomness)
     kills, records = {"node": 0, "copier": 0}, 0
     try:
         create_topics(node)
-        while sum(kills.values()) < options.rounds:
+        while sum(kills.values()) < rounds:
             # What was committed before the last kill does not count.
             stands = committed(node)
             if records - stands < AHEAD:
@@ -171,7 +126,7 @@ def main():
         copier.kill()
         node.stop()
     ok = values == list(range(records)) and stands == records
-    print(f"{node.name}: seed {options.seed}, {kills['node']} kills of the node, {kills['copier']} of the copier, "
+    print(f"{node.name}: {kills['node']} kills of the node, {kills['copier']} of the copier, "
           f"{len(values)} of {records} records committed, {len(any_values)} written, "
           f"the group stands at {stands}, in {time.time() - began:.0f} s: {'ok' if ok else 'NOT ok'}")
     if not ok:
@@ -182,7 +137,4 @@ def main():
         doubled = [i for i in counts if counts[i] > 1]
         print(f"missing {missing[:10]} ({len(missing)}), doubled {doubled[:10]} ({len(doubled)}), "
               f"in order: {values == sorted(values)}")
-    sys.exit(0 if ok else 1)
-
-
-main()
+    return ok

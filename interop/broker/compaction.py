@@ -1,28 +1,20 @@
 """Lets Apache Kafka and Ottla compact the same logs and compares what each leaves.
 
-compaction.py [--keep]
-
 Apache Kafka fills topics that it does not compact: all codecs, null and empty values, headers,
 idempotent and other producers, overlapping transactions, records larger than the cleaner's
 buffers, offsets committed by a group. Its directory is copied, and each broker compacts one copy,
 once, and once more after the delete horizon. Then every batch and record is compared as
 kafka-dump-log shows it, and as a consumer sees it. Last, Apache Kafka's own compaction tester has
 its try at Ottla.
-
---keep   leaves the directories behind, under target/interop/run
 """
 
-import argparse
-import difflib
 import pathlib
 import re
-import shutil
 import subprocess
-import sys
 import time
 
 from harness import nodes
-from harness.nodes import CACHE, HERE
+from harness.nodes import HERE
 
 TOPICS = ["c-none", "c-gzip", "c-snappy", "c-lz4", "c-zstd", "c-transactions", "c-append-time", "c-large", "c-compact-delete",
           "__consumer_offsets"]
@@ -31,14 +23,6 @@ SETTINGS = {
     "transaction.state.log.num.partitions": 1, "log.segment.delete.delay.ms": 1000, "auto.create.topics.enable": "false",
     "message.max.bytes": 4000000, "log.initial.task.delay.ms": 100,
 }
-
-
-def compile_java():
-    classes = nodes.JAVA_CLASSES
-    source = HERE / "java" / "Compaction.java"
-    target = classes / "Compaction.class"
-    if not target.exists() or target.stat().st_mtime < source.stat().st_mtime:
-        subprocess.run(["javac", "-nowarn", "-cp", f"{nodes.apache_libs()}/*", "-d", str(classes), str(source)], check=True)
 
 
 def client(mode, node):
@@ -131,61 +115,3 @@ def compact(node_class, folder):
         found[f"{name} round, leftovers"] = left
         (folder / "data" / "cleaner-offset-checkpoint").unlink()
     return found
-
-
-def own_tester():
-    """Runs Apache Kafka's own tester, which compares the last value of each key before and after; whether it is content."""
-    settings = {**SETTINGS, "log.segment.bytes": 1048576, "auto.create.topics.enable": "true"}
-    node = nodes.Ottla(nodes.fresh(CACHE / "run" / "compaction-tester"), settings).start().wait_ready()
-    content = True
-    try:
-        for codec in ["none", "gzip", "snappy", "lz4", "zstd"]:
-            command = nodes.java("org.apache.kafka.tools.LogCompactionTester", "--bootstrap-server", node.bootstrap, "--messages",
-                                 "300000", "--topics", "2", "--percent-deletes", "20", "--sleep", "5", "--compression-type", codec,
-                                 heap="-Xmx512m -Dlog4j2.level=ERROR")
-            result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=600)
-            told = [line for line in result.stdout.decode().splitlines() if "reduction" in line or "mismatches" in line]
-            print(f"Apache Kafka's tester, {codec}: " + "; ".join(told))
-            content &= result.returncode == 0 and any(", 0 mismatches" in line for line in told)
-    finally:
-        node.stop()
-    return content
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--keep", action="store_true")
-    options = arguments.parse_args()
-    compile_java()
-    run = CACHE / "run"
-    seed = nodes.Apache(nodes.fresh(run / "compaction-seed"), SETTINGS).start().wait_ready()
-    try:
-        client("seed", seed)
-    finally:
-        seed.stop()
-    before = dump(seed)
-    found = {}
-    for node_class in [nodes.Apache, nodes.Ottla]:
-        folder = nodes.fresh(run / f"compaction-{node_class.__name__.lower()}")
-        shutil.copytree(seed.folder / "data", folder / "data")
-        began = time.time()
-        found[node_class] = compact(node_class, folder)
-        print(f"  {node_class.name}: two rounds in {time.time() - began:.1f} s", file=sys.stderr)
-    failed = 0
-    for name, expected in found[nodes.Apache].items():
-        shown = found[nodes.Ottla][name]
-        difference = list(difflib.unified_diff(expected, shown, "Apache Kafka", "Ottla", lineterm="", n=0))
-        print("\n".join(difference[:40]) if difference else f"{name}: the same {len(shown)} lines")
-        failed += bool(difference)
-    first = found[nodes.Ottla]["first round, dumped"]
-    print(f"{len(before)} lines before compaction, {len(first)} after the first round, "
-          f"{len(found[nodes.Ottla]['second round, dumped'])} after the second")
-    failed += not own_tester()
-    for path in run.glob("compaction-*"):
-        if not options.keep and not failed:
-            shutil.rmtree(path)
-    print(f"compaction: {'failed' if failed else 'passed'}")
-    sys.exit(1 if failed else 0)
-
-
-main()

@@ -1,18 +1,14 @@
-"""kill -9 under load: crash.py ROUNDS [--seed N] [--apache]
+"""kill -9 under load. The cluster suites use its clients too.
 
 Two idempotent producers (acks=all) and a group of two consumers that commit run while the node is killed and started
 again on the same folder at random times. At the end every record that was acknowledged must be there, at the offset
 that was acknowledged, no record more than once, in the order it was sent per producer and partition; what the group
 read is what the log holds, and a new member starts exactly where the group's last commit is. A third producer writes
 to a topic that is compacted all the time: of each key the last record there is the last acknowledged, or a later one.
-
-Prints what it counted; ends with 1 when anything of that does not hold.
 """
 
-import argparse
 import collections
 import logging
-import pathlib
 import random
 import sys
 import threading
@@ -21,9 +17,6 @@ import traceback
 
 from confluent_kafka import Consumer, KafkaException, OFFSET_BEGINNING, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from harness import nodes  # noqa: E402
 
 # librdkafka tells of every lost connection, and here they are meant to be lost.
 QUIET = logging.getLogger("librdkafka")
@@ -249,23 +242,7 @@ def crash_rounds(node, rounds, chance):
     return starts
 
 
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("rounds", type=int)
-    arguments.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    arguments.add_argument("--apache", action="store_true", help="against Apache Kafka, to test the test")
-    options = arguments.parse_args()
-    kind = nodes.Apache if options.apache else nodes.Ottla
-    print(f"seed {options.seed}", file=sys.stderr)
-    folder = nodes.fresh(nodes.CACHE / "run" / f"{kind.__name__.lower()}-crash")
-    node = kind(folder, {"log.cleaner.backoff.ms": 200, "log.initial.task.delay.ms": 100}).start().wait_ready()
-    try:
-        sys.exit(0 if scenario(node, options) else 1)
-    finally:
-        node.stop(kill=True)
-
-
-def scenario(node, options):
+def scenario(node, rounds, seed):
     admin = AdminClient({"bootstrap.servers": node.bootstrap, "logger": QUIET})
     admin.create_topics([NewTopic(TOPIC, PARTITIONS, 1, config={"segment.bytes": "1048576"})])[TOPIC].result(timeout=30)
     config = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01", "segment.ms": "200"}
@@ -279,7 +256,7 @@ def scenario(node, options):
     until = time.time() + 60
     while time.time() < until and not (any(m.commits for m in members) and all(s.acknowledged for s in senders)):
         time.sleep(0.05)
-    starts = crash_rounds(node, options.rounds, random.Random(options.seed))
+    starts = crash_rounds(node, rounds, random.Random(seed))
     stop_reading.set()
     for member in members:
         member.join(60)
@@ -303,16 +280,12 @@ def scenario(node, options):
     if any(first != after[p] for p, first in resumed.items()):
         wrong.append(f"the group committed {after} and began again at {resumed}")
     read = sum(len(member.read) for member in members)
-    if options.rounds and not (acknowledged and read and any(after.values())):
+    if rounds and not (acknowledged and read and any(after.values())):
         wrong.append("nothing was sent, read or committed: this proves nothing")
-    print(f"crash: {options.rounds} rounds, {acknowledged} records acknowledged, {sum(ends.values())} there, {read} read by "
+    print(f"crash: {rounds} rounds, {acknowledged} records acknowledged, {sum(ends.values())} there, {read} read by "
           f"the group in {sum(m.commits for m in members)} commits, ready after {sorted(starts)[len(starts) // 2]:.0f} ms "
           f"(median), {max(starts):.0f} ms (longest)")
     print(f"crash: {left} records are left of {sum(keeper.sent)} to the compacted topic")
     for line in wrong:
         print(f"crash: WRONG {line}")
     return not wrong
-
-
-if __name__ == "__main__":
-    main()

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# kcat: scenario.sh BOOTSTRAP
+# kcat: kcat.sh BOOTSTRAP
 set -uo pipefail
 bootstrap=$1
 topic=k-topic
