@@ -17,17 +17,18 @@ import time
 from collections.abc import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(ROOT / "interop")]
+sys.path[:0] = [str(ROOT / "interop"), str(ROOT / "interop" / "cluster")]
 
-import cluster  # noqa: E402
-from harness import nodes  # noqa: E402
+import quorum  # noqa: E402
+from harness import nodes, scenarios  # noqa: E402
 import page  # noqa: E402
-import run  # noqa: E402
-from cluster import Cluster, until  # noqa: E402
-from harness.nodes import CACHE, HERE, Node  # noqa: E402
+from quorum import Cluster  # noqa: E402
+from harness.local_cluster import retry, running  # noqa: E402
+from harness.nodes import CACHE, Node  # noqa: E402
 from requests_by_hand import commit_requests, read_answers  # noqa: E402
 
 Command = list[str | pathlib.Path]
+PROGRAMS = ROOT / "bench" / "steady"
 TOPIC = "steady"
 #: Both have one partition here.
 LED = (TOPIC, "__consumer_offsets")
@@ -36,20 +37,17 @@ GROUPS, WIDE_TOPIC, WIDE_PARTITIONS = 20_000, "wide", 50
 
 
 def python() -> Command:
-    run.prepare_python()
-    return [run.PYTHON, HERE / "python" / "steady.py"]
+    return [scenarios.prepare_python(), PROGRAMS / "steady.py"]
 
 
 def node_js() -> Command:
-    run.prepare_node()
-    shutil.copy(HERE / "node" / "steady.mjs", CACHE / "node")
-    return ["node", CACHE / "node" / "steady.mjs"]
+    return scenarios.with_kafkajs(PROGRAMS / "steady.mjs")
 
 
 def go() -> Command:
     folder = CACHE / "go-steady"
     folder.mkdir(parents=True, exist_ok=True)
-    shutil.copy(HERE / "go" / "steady.go", folder)
+    shutil.copy(PROGRAMS / "steady.go", folder)
     if not (folder / "go.mod").exists():
         subprocess.run(["go", "mod", "init", "steady"], cwd=folder, check=True, stderr=subprocess.DEVNULL)
         subprocess.run(["go", "get", "github.com/twmb/franz-go/pkg/kgo"], cwd=folder, check=True, stderr=subprocess.DEVNULL)
@@ -100,16 +98,16 @@ def now() -> float:
 
 def all_in_sync(three: Cluster, topic: str) -> int | None:
     """The leader of the partition, once all replicas are in sync."""
-    text = cluster.run(cluster.TOPICS, "--bootstrap-server", three.bootstrap(), "--describe", "--topic", topic)
+    text = quorum.run(quorum.TOPICS, "--bootstrap-server", three.bootstrap, "--describe", "--topic", topic)
     fields = dict(part.split(": ", 1) for part in text.splitlines()[-1].strip().split("\t") if ": " in part)
     return int(fields["Leader"]) if fields["Isr"].count(",") == 2 else None
 
 
 def lead(three: Cluster, topic: str, node: Node) -> None:
     """Makes a node the leader of a topic."""
-    if until("all in sync", lambda: all_in_sync(three, topic)) != node.id:
-        cluster.move_leadership(three, topic, node)
-        until("the leader", lambda: all_in_sync(three, topic) == node.id)
+    if retry("all in sync", lambda: all_in_sync(three, topic)) != node.id:
+        quorum.move_leadership(three, topic, node)
+        retry("the leader", lambda: all_in_sync(three, topic) == node.id)
 
 
 def one_round(three: Cluster, clients: list[Client], kill: bool) -> dict[str, tuple[int, int]]:
@@ -120,7 +118,7 @@ def one_round(three: Cluster, clients: list[Client], kill: bool) -> dict[str, tu
 
     def quiet_again(since: float) -> None:
         for client in clients:
-            until(f"progress of the {client.name}", lambda client=client: client.times[-1] > since + 1500, 90)
+            retry(f"progress of the {client.name}", lambda client=client: client.times[-1] > since + 1500, 90)
 
     # After a move franz-go may ask for metadata twice, and waits 5 s each time before it would ask again.
     quiet_again(now() + 10_000)
@@ -129,7 +127,7 @@ def one_round(three: Cluster, clients: list[Client], kill: bool) -> dict[str, tu
     quiet_again(gone := now())
     starts = now()
     leader.start().wait_ready(180)
-    until("all in sync", lambda: all(all_in_sync(three, topic) for topic in LED))
+    retry("all in sync", lambda: all(all_in_sync(three, topic) for topic in LED))
     # Leaders go back to it by then, where that is not left to the next round of balancing.
     time.sleep(3)
     quiet_again(now())
@@ -149,15 +147,15 @@ def commits(node: Node, requests: list[bytes]) -> bool:
 
 def with_many_offsets(three: Cluster, rounds: int) -> list[int]:
     """For each round, the ms from kill -9 of a coordinator of a million offsets until another node accepts a commit."""
-    cluster.run(cluster.TOPICS, "--bootstrap-server", three.bootstrap(), "--create", "--topic", WIDE_TOPIC, "--partitions", WIDE_PARTITIONS)
+    quorum.run(quorum.TOPICS, "--bootstrap-server", three.bootstrap, "--create", "--topic", WIDE_TOPIC, "--partitions", WIDE_PARTITIONS)
     requests, gaps = commit_requests(WIDE_TOPIC, GROUPS, WIDE_PARTITIONS), []
 
     def coordinator() -> Node:
-        return until("a coordinator", lambda: next((node for node in three.nodes if commits(node, requests[:1])), None))
+        return retry("a coordinator", lambda: next((node for node in three.nodes if commits(node, requests[:1])), None))
 
     first = coordinator()
     for start in range(0, GROUPS, 100):
-        until("commits", lambda start=start: commits(first, requests[start:start + 100]))
+        retry("commits", lambda start=start: commits(first, requests[start:start + 100]))
     for _ in range(rounds):
         # The node that came back last gets ready meanwhile.
         time.sleep(5)
@@ -170,26 +168,26 @@ def with_many_offsets(three: Cluster, rounds: int) -> list[int]:
             time.sleep(0.01)
         gaps.append(round(now() - went))
         leader.start().wait_ready(180)
-        until("all in sync", lambda: all_in_sync(three, "__consumer_offsets"))
+        retry("all in sync", lambda: all_in_sync(three, "__consumer_offsets"))
     return gaps
 
 
 def measure(kind: type[Node], rounds: int, names: list[str]) -> dict[str, float]:
     """Figures by what was done and by client."""
-    three = Cluster(f"gaps-{kind.__name__.lower()}", [kind] * 3, lambda members: cluster.replicated(members) | {"offsets.topic.num.partitions": 1})
+    three = Cluster(nodes.fresh(CACHE / "run" / f"gaps-{kind.__name__.lower()}"), [kind] * 3, quorum.REPLICATED | {"offsets.topic.num.partitions": 1})
     figures: dict[str, float] = {}
     clients: list[Client] = []
     try:
-        three.start()
-        make = ("--bootstrap-server", three.bootstrap(), "--create", "--topic", TOPIC, "--partitions", 1, "--if-not-exists")
-        until("a topic", lambda: cluster.run(cluster.TOPICS, *make))
+        three.stack.enter_context(running(*three.nodes))
+        make = ("--bootstrap-server", three.bootstrap, "--create", "--topic", TOPIC, "--partitions", 1, "--if-not-exists")
+        retry("a topic", lambda: quorum.run(quorum.TOPICS, *make))
         folder = three.nodes[0].folder.parent
         for name in names:
-            command = [*CLIENTS[name](), three.bootstrap(), TOPIC]
+            command = [*CLIENTS[name](), three.bootstrap, TOPIC]
             clients += [Client(f"{name} producer", command, folder), Client(f"{name} group", [*command, name], folder)]
         for client in clients:
             client.start()
-        until("records of all", lambda: all(len(client.times) > 100 for client in clients))
+        retry("records of all", lambda: all(len(client.times) > 100 for client in clients))
         found = {what: [one_round(three, clients, kill) for _ in range(rounds)] for what, kill in {"kill -9": True, "stop": False}.items()}
         for what, ones, way in [*((what, ones, 0) for what, ones in found.items()), ("return", found["kill -9"] + found["stop"], 1)]:
             for client in clients:
@@ -204,7 +202,7 @@ def measure(kind: type[Node], rounds: int, names: list[str]) -> dict[str, float]
             if client.failed:
                 print(f"{client.name}: {client.failed[:3]}", file=sys.stderr)
             client.end()
-        three.stop()
+        three.stack.close()
     return figures
 
 

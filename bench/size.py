@@ -3,7 +3,7 @@
 import time
 
 from harness import nodes
-from cluster import until
+from harness.local_cluster import retry
 from many import settle
 from harness.nodes import CACHE, Node
 from runs import repeated
@@ -23,7 +23,7 @@ def create(bootstrap: str, partitions: int, replicas: int) -> list[str]:
     names = [f"idle-{number}" for number in range(partitions // IN_A_TOPIC)]
     for name in names:
         admin.create_topics([NewTopic(name, IN_A_TOPIC, replicas)], operation_timeout=300, request_timeout=300)[name].result()
-    until("the last topic", lambda: are_served(bootstrap, [TopicPartition(names[-1], index) for index in range(10)]), 600)
+    retry("the last topic", lambda: are_served(bootstrap, [TopicPartition(names[-1], index) for index in range(10)]), 600)
     return names
 
 
@@ -40,7 +40,7 @@ def restart(node: Node, topic: str, kill: bool) -> tuple[float, float]:
     node.stop(kill=kill)
     stopped = time.perf_counter()
     node.start().wait_ready(300)
-    until("a leader", lambda: are_served(node.bootstrap, [TopicPartition(topic, IN_A_TOPIC - 1)]))
+    retry("a leader", lambda: are_served(node.bootstrap, [TopicPartition(topic, IN_A_TOPIC - 1)]))
     return stopped - began, time.perf_counter() - stopped
 
 
@@ -80,7 +80,7 @@ def take_over(partitions: int) -> dict[str, float]:
         asked = [TopicPartition(topic, max(led_by_dead(topic))) for topic in topics]
         began = time.perf_counter()
         cluster.nodes[dead - 1].stop(kill=True)
-        until("other leaders", lambda: not led_by_dead(topics[-1]) and are_served(alive, asked))
+        retry("other leaders", lambda: not led_by_dead(topics[-1]) and are_served(alive, asked))
         return {"three nodes, three replicas: resident, MiB": resident, "kill -9 of one until others serve its third, s": time.perf_counter() - began}
     finally:
         cluster.stop()

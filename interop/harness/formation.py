@@ -1,5 +1,6 @@
 """A cluster of three nodes, formed as the guide says, that remembers what it has acknowledged."""
 
+import contextlib
 import enum
 import itertools
 import json
@@ -9,7 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from harness.hosts import Host
+from harness.hosts import Host, run
 from harness.waiting import expect, until
 
 TOPIC = "payments"
@@ -40,6 +41,8 @@ class Cluster:
         self.records: set[str] = set()
         self.topics: set[str] = set()
         self.serial = itertools.count()
+        #: Undoes what a test has done to the hosts, once their nodes are killed.
+        self.stack = contextlib.ExitStack()
 
     def directory(self, host: Host) -> Path:
         return host.home / ("var/lib/ottla" if self.formation is Formation.VOTERS else ".local/share/ottla")
@@ -204,6 +207,18 @@ class Cluster:
             host.kill()
         for host in self.hosts:
             (self.directory(host) / ".ottla_running").unlink(missing_ok=True)
+
+    def close(self) -> None:
+        for host in (*self.hosts, self.spare, self.client):
+            host.kill()
+            remove(host)
+        self.stack.close()
+
+
+def remove(host: Host) -> None:
+    """Frees the name and address of a host for the next test."""
+    run(f"ip link delete to{host.number}")
+    run(f"ip netns delete {host.name}")
 
 
 def setting(file: Path, key: str) -> str:

@@ -1,6 +1,8 @@
 """Nodes on loopback, alone or as a cluster, and the `ottla` command."""
 
 import contextlib
+import subprocess
+import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Generic, Self, TypeVar
@@ -10,6 +12,7 @@ from harness.servers import output
 from harness.waiting import TIMEOUT_SECONDS, Failure, expect, succeed
 
 N = TypeVar("N", bound=Node)
+T = TypeVar("T")
 Settings = dict[str, object]
 
 
@@ -35,6 +38,20 @@ def eventually(what: str, read: Callable[[], object], expected: object, seconds:
         expect(found == expected, f"{what}: expected {expected!r:.1000}, found {found!r:.1000}")
 
     succeed(compare, seconds)
+
+
+def retry(what: str, holds: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
+    """Like `until`, for a condition whose commands may fail or time out meanwhile. Benchmarks time its polls."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            if value := holds():
+                return value
+            last = repr(value)
+        except (Failure, subprocess.TimeoutExpired) as error:
+            last = str(error)
+        expect(time.monotonic() < deadline, f"not within {seconds} s: {what} ({last})")
+        time.sleep(0.1)
 
 
 def start(stack: contextlib.ExitStack, node: N, kill: bool = True) -> N:

@@ -1,4 +1,4 @@
-"""Three nodes under faults: faults.py ROUNDS [--seed N] [--only kill|pause|cut]
+"""Three nodes under faults.
 
 In each round a node is killed with kill -9, or stands still (SIGSTOP), or a link between nodes is cut, in one direction
 or both, or a node loses both of its links; sometimes the fault meets the active controller, sometimes all nodes die at
@@ -6,10 +6,9 @@ once. Idempotent producers of librdkafka and of Java go on meanwhile, and so doe
 each record that was acknowledged at its offset, nothing that was not sent, nothing twice, and all of it in order; all
 replicas hold the same.
 
-Prints what it counted, and for how long no record was acknowledged; ends with 1 when anything of that does not hold.
+Prints what it counted, and for how long no record was acknowledged.
 """
 
-import argparse
 import collections
 import random
 import subprocess
@@ -17,15 +16,13 @@ import sys
 import threading
 import time
 
-import three_nodes
-from three_nodes import ThreeNodes, in_sync, until
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient, NewTopic
+from linked_nodes import in_sync
 
-three_nodes.isolate()
-
-from harness import nodes  # noqa: E402
-from confluent_kafka import KafkaException  # noqa: E402
-from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
-from crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log  # noqa: E402
+from harness import nodes
+from harness.crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log
+from harness.waiting import until
 
 #: Shares of the kinds of faults, and how long each may last, in seconds.
 KINDS = {"kill": (5, 3), "pause": (3, 12), "cut": (4, 12)}
@@ -148,19 +145,21 @@ def equal_replicas(cluster):
     return wrong
 
 
-def scenario(cluster, options):
+def scenario(cluster, rounds, seed, only, stack):
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "logger": QUIET})
     admin.create_topics([NewTopic(TOPIC, PARTITIONS, 3)])[TOPIC].result(timeout=60)
     stop_sending, stop_reading = threading.Event(), threading.Event()
     java = Java(cluster.bootstrap, "jana", stop_sending, cluster.folder / "java.err")
+    for end in (java.process.kill, stop_sending.set, stop_reading.set):
+        stack.callback(end)
     senders = [Librdkafka(cluster.bootstrap, "anna", stop_sending), Librdkafka(cluster.bootstrap, "berta", stop_sending), java]
     members = [Member(cluster.bootstrap, name, stop_reading) for name in ("carl", "dora")]
     for thread in [*senders, *members]:
         thread.start()
     until("records of all producers", lambda: all(sender.acknowledged for sender in senders))
     until("a commit of the group", lambda: any(member.commits for member in members))
-    faults, gaps = Faults(cluster, random.Random(options.seed), options.only), collections.defaultdict(list)
-    for number in range(1, options.rounds + 1):
+    faults, gaps = Faults(cluster, random.Random(seed), only), collections.defaultdict(list)
+    for number in range(1, rounds + 1):
         until("all replicas in sync", lambda: whole(admin), 90)
         kind, began, said = faults.round()
         ended = time.time()
@@ -184,7 +183,7 @@ def scenario(cluster, options):
     read = sum(len(member.read) for member in members)
     if not (acknowledged and read):
         wrong.append("nothing was sent or read: this proves nothing")
-    print(f"faults: seed {options.seed}, {options.rounds} rounds, {acknowledged} records acknowledged, {sum(ends.values())} "
+    print(f"faults: seed {seed}, {rounds} rounds, {acknowledged} records acknowledged, {sum(ends.values())} "
           f"there, {read} read by the group")
     for (kind, name), all_gaps in sorted(gaps.items()):
         all_gaps.sort()
@@ -193,21 +192,3 @@ def scenario(cluster, options):
     for line in wrong:
         print(f"faults: WRONG {line}")
     return not wrong
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("rounds", type=int)
-    arguments.add_argument("--seed", type=int, default=int(time.time()))
-    arguments.add_argument("--only", choices=KINDS)
-    options = arguments.parse_args()
-    print(f"seed {options.seed}", file=sys.stderr)
-    cluster = ThreeNodes("faults")
-    try:
-        cluster.start()
-        sys.exit(0 if scenario(cluster, options) else 1)
-    finally:
-        cluster.stop()
-
-
-main()

@@ -2,7 +2,7 @@
 
 Sends a record every 5 ms until its input ends. With a group it reads instead, and commits what it has read, at most
 every 20 ms. Prints the time of each acknowledgement or commit in ms, and each failure. The programs of the same name
-in java, node and go do the same with their clients.
+in Java, JavaScript and Go do the same with their clients.
 """
 
 import logging

@@ -1,34 +1,30 @@
-"""Restarts of all nodes, one after the other, that nobody notices: rolling.py ROUNDS
+"""Restarts of all nodes, one after the other, that nobody notices.
 
-Three nodes are restarted in turn, ROUNDS times. Before each stop `ottla cluster restart-safe` has to agree. Idempotent
+Three nodes are restarted in turn, for some rounds. Before each stop `ottla cluster restart-safe` has to agree. Idempotent
 producers of librdkafka and of Java write meanwhile, one in transactions, and a group of two members of each client reads
 and commits. None of their calls may fail, no acknowledged record may be lost or doubled, and each group reads every record
 exactly once.
 
-Prints what it counted, and for how long no record was acknowledged around a stop; ends with 1 when anything does not hold.
+Prints what it counted, and for how long no record was acknowledged around a stop.
 """
 
-import argparse
 import collections
+import contextlib
 import pathlib
 import subprocess
 import sys
 import threading
 import time
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent), str(pathlib.Path(__file__).resolve().parent)]
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+from quorum import Cluster
 
-import cluster  # noqa: E402
-from harness import nodes  # noqa: E402
-from cluster import Cluster, until  # noqa: E402
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition  # noqa: E402
-from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
-from crash import PARTITIONS, QUIET, TOPIC, Sender, judge, read_log  # noqa: E402
+from harness import nodes
+from harness.crash import PARTITIONS, QUIET, TOPIC, Sender, judge, read_log
+from harness.waiting import Failure, until
 
 Place = tuple[int, int]
-
-#: The Java programs, which would outlive this one when it fails.
-CHILDREN: list[subprocess.Popen] = []
 
 
 class Librdkafka(Sender):
@@ -56,7 +52,6 @@ class Java(threading.Thread):
         self.next, self.times = [0] * PARTITIONS, list[float]()
         command = nodes.java_program("Writer", bootstrap, TOPIC, name, str(PARTITIONS))
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors.open("wb"), text=True)
-        CHILDREN.append(self.process)
         threading.Thread(target=self.end, daemon=True).start()
 
     def end(self) -> None:
@@ -172,7 +167,6 @@ class JavaGroup(Readers):
         super().__init__("Java's group")
         command = nodes.java_program("Reader", bootstrap, TOPIC, "of-java")
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors.open("wb"), text=True)
-        CHILDREN.append(self.process)
         self.stop, self.reading = stop, threading.Thread(target=self.listen, daemon=True)
         self.reading.start()
 
@@ -214,8 +208,8 @@ def judge_readers(groups: list[Readers], ends: dict[int, int]) -> list[str]:
     return wrong
 
 
-def scenario(three: Cluster, rounds: int) -> bool:
-    bootstrap, folder = three.bootstrap(), three.nodes[0].folder.parent
+def scenario(three: Cluster, rounds: int, stack: contextlib.ExitStack) -> bool:
+    bootstrap, folder = three.bootstrap, three.nodes[0].folder.parent
     admin = AdminClient({"bootstrap.servers": bootstrap, "logger": QUIET})
     for made in admin.create_topics([NewTopic(name, PARTITIONS, 3) for name in (TOPIC, Buyer.TOPIC)]).values():
         made.result(timeout=60)
@@ -226,6 +220,8 @@ def scenario(three: Cluster, rounds: int) -> bool:
     for sender in [*senders, buyer]:
         sender.start()
     groups = [LibrdkafkaGroup(bootstrap, stop_reading), JavaGroup(bootstrap, stop_reading, folder / "reader.err")]
+    for end in (java.process.kill, groups[1].process.kill, stop_sending.set, stop_reading.set):
+        stack.callback(end)
     until("records of all", lambda: all(sender.acknowledged for sender in senders) and all(group.read for group in groups), 240)
     # Groups share out their partitions anew while members come.
     time.sleep(5)
@@ -252,7 +248,7 @@ def scenario(three: Cluster, rounds: int) -> bool:
     log, ends = read_log(bootstrap)
     try:
         until("all is read", lambda: all(len(group.read) >= sum(ends.values()) for group in groups), 60)
-    except TimeoutError as error:
+    except Failure as error:
         print(error, file=sys.stderr)
     stop_reading.set()
     for group in groups:
@@ -267,20 +263,3 @@ def scenario(three: Cluster, rounds: int) -> bool:
     for line in wrong:
         print(f"rolling: WRONG {line}")
     return not wrong and acknowledged > 0
-
-
-def main() -> None:
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("rounds", type=int)
-    options = arguments.parse_args()
-    three = Cluster("rolling", [nodes.Ottla] * 3, cluster.replicated)
-    try:
-        three.start()
-        sys.exit(0 if scenario(three, options.rounds) else 1)
-    finally:
-        for child in CHILDREN:
-            child.kill()
-        three.stop()
-
-
-main()

@@ -1,28 +1,24 @@
-#!/usr/bin/env python3
 """Puts three nodes through an operator's bad days, and checks that nothing acknowledged is lost.
 
-Where a runbook has commands, they are taken from docs/guide/runbooks.md. Each scenario runs in namespaces of its own,
-once for each way to form a cluster. The logs of a scenario that fails are kept.
+Where a runbook has commands, they are taken from docs/guide/runbooks.md. Each scenario runs once for each way to
+form a cluster.
 """
 
-import argparse
 import json
-import os
 import re
-import shutil
 import subprocess
-import sys
-import tempfile
-import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 
-from harness.hosts import READY, Host, create_network, isolated
-from harness.waiting import Failure, expect
-from harness.formation import FILE, Cluster, Formation, setting, start
+import pytest
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "guide" / "runbooks.md"
+from harness.formation import FILE, Cluster, Formation, setting, start
+from harness.hosts import READY, Host
+from harness.nodes import ROOT
+from harness.waiting import expect
+
+PAGE = ROOT / "docs" / "guide" / "runbooks.md"
 VOTERS, JOIN, SECURE = Formation.VOTERS, Formation.JOIN, Formation.SECURE
 SCHEMA_SECONDS = 10
 
@@ -35,7 +31,7 @@ def scenario(*formations: Formation) -> Callable[[Scenario], Scenario]:
 
     def register(function: Scenario) -> Scenario:
         for formation in formations or Formation:
-            SCENARIOS[f"{function.__name__.replace('_', '-')}/{formation.value}"] = (function, formation)
+            SCENARIOS[f"{function.__name__}-{formation.value}"] = (function, formation)
         return function
 
     return register
@@ -181,6 +177,7 @@ def not_mounted(cluster: Cluster) -> None:
         host.wait_for_refusal(f"{re.escape(str(mount_point))}.*mounted")
         expect(not any(mount_point.iterdir()), f"{host.name} has written below the mount point")
         subprocess.run(["mount", "--bind", disk, mount_point], check=True)
+        cluster.stack.callback(subprocess.run, ["umount", "--lazy", mount_point], check=True)
     start(*cluster.hosts)
 
 
@@ -332,51 +329,13 @@ def unknown_names(cluster: Cluster) -> None:
     start(*cluster.hosts)
 
 
-def play(binary: Path, name: str, root: Path) -> None:
-    """Runs one scenario in this process, which has to be isolated."""
+@pytest.mark.namespaces
+@pytest.mark.requires("ip", "curl")
+@pytest.mark.usefixtures("network")
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_nothing_is_lost(name: str, directory: Path) -> None:
     function, formation = SCENARIOS[name]
-    create_network(root, binary)
-    cluster = Cluster(root, formation)
-    try:
+    with closing(Cluster(directory, formation)) as cluster:
         cluster.form(with_names=function is not unknown_names)
         function(cluster)
         cluster.verify()
-    except Failure as failure:
-        sys.exit(str(failure))
-
-
-def passes(binary: Path, name: str) -> bool:
-    root, began = Path(tempfile.mkdtemp(prefix=f"runbooks-{name.replace('/', '-')}-")), time.monotonic()
-    line = isolated([sys.executable, __file__, str(binary), "--only", name, "--inside", str(root)])
-    done = subprocess.run(line, capture_output=True, text=True, check=False)
-    took = f"{time.monotonic() - began:.0f} s"
-    if done.returncode:
-        print(f"FAIL {name} ({took}); logs are in {root}\n{done.stderr.rstrip()}", flush=True)
-    else:
-        print(f"ok   {name} ({took})", flush=True)
-        shutil.rmtree(root)
-    return done.returncode == 0
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("binary", type=Path, nargs="?", default=os.environ.get("OTTLA", "target/debug/ottla"))
-    parser.add_argument("--only", metavar="NAME", help="a scenario, a formation, or SCENARIO/FORMATION")
-    parser.add_argument("--jobs", type=int, default=3, help="how many scenarios run at once")
-    parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
-    arguments = parser.parse_args()
-    binary = arguments.binary.resolve()
-    names = [name for name in SCENARIOS if arguments.only in (None, name, *name.split("/"))]
-    if not names:
-        parser.error(f"--only takes one of: {' '.join(SCENARIOS)}")
-    if arguments.inside:
-        play(binary, names[0], arguments.inside)
-        return
-    with ThreadPoolExecutor(arguments.jobs) as pool:
-        results = list(pool.map(lambda name: passes(binary, name), names))
-    print(f"{results.count(True)} passed, {results.count(False)} failed")
-    sys.exit(not all(results))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,10 +1,11 @@
-"""One node with data becomes three under load, and one again: growth.py
+"""One node with data becomes three under load, and one again.
 
 Two nodes join the first one. `ottla cluster grow` is interrupted and started again, `balance` spreads the leaders, and
 `drain` takes one node after the other away. An idempotent producer writes meanwhile and a group reads and commits: nothing
 that was acknowledged may be lost or doubled, no call may fail, the producer may not stand still, and what the group read is what the log holds.
 """
 
+import contextlib
 import json
 import pathlib
 import re
@@ -14,13 +15,13 @@ import sys
 import threading
 import time
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent.parent), str(pathlib.Path(__file__).resolve().parent)]
+from confluent_kafka import KafkaError, Message
+from confluent_kafka.admin import AdminClient, NewTopic
 
-from harness import nodes  # noqa: E402
-from cluster import until  # noqa: E402
-from confluent_kafka import KafkaError, Message  # noqa: E402
-from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
-from crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log  # noqa: E402
+from harness import nodes
+from harness.crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log
+from harness.local_cluster import retry
+from harness.waiting import Failure
 
 OLD = "old"
 #: Megabytes in the topic that is there before the others join, and megabytes per second to copy.
@@ -63,7 +64,7 @@ def ottla(through: nodes.Node, *words: str) -> str:
     command = [nodes.Ottla.binary(), *words, "--server", through.bootstrap]
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
     if done.returncode:
-        raise RuntimeError(f"{' '.join(words)}:\n{done.stdout}")
+        raise Failure(f"{' '.join(words)}:\n{done.stdout}")
     return done.stdout
 
 
@@ -108,7 +109,7 @@ def drain(node: nodes.Node, number: int, first: nodes.Node) -> None:
     print(f"growth: node {number} has left, {len(brokers)} remain", flush=True)
 
 
-def scenario(three: list[nodes.Node]) -> bool:
+def scenario(three: list[nodes.Node], stack: contextlib.ExitStack) -> bool:
     first = three[0].start().wait_ready()
     admin = AdminClient({"bootstrap.servers": first.bootstrap, "logger": QUIET})
     for topic, partitions in ((TOPIC, PARTITIONS), (OLD, 6)):
@@ -117,24 +118,26 @@ def scenario(three: list[nodes.Node]) -> bool:
             "--num-records", str(OLD_MB * 1000), "--record-size", "1000", "--throughput", "-1"]
     subprocess.run(fill, check=True, stdout=subprocess.DEVNULL)
     stop_sending, stop_reading = threading.Event(), threading.Event()
+    stack.callback(stop_sending.set)
+    stack.callback(stop_reading.set)
     sender, member = TimedSender(first.bootstrap, "anna", stop_sending), Member(first.bootstrap, "carl", stop_reading)
     sender.pause = 0.05
     sender.start()
     member.start()
-    until("records and commits", lambda: sender.acknowledged and member.commits)
+    retry("records and commits", lambda: sender.acknowledged and member.commits)
     for other in three[1:]:
         other.start().wait_ready()
-    until("three voters", lambda: len(re.findall(r"\b(?:leader|voter)\b", ottla(first, "cluster"))) >= 3)
+    retry("three voters", lambda: len(re.findall(r"\b(?:leader|voter)\b", ottla(first, "cluster"))) >= 3)
     grow(first, admin)
     print(ottla(first, "cluster", "balance", "--execute"), file=sys.stderr)
-    until("three leaders", lambda: len({p.leader for p in admin.list_topics(OLD, timeout=20).topics[OLD].partitions.values()}) == 3)
+    retry("three leaders", lambda: len({p.leader for p in admin.list_topics(OLD, timeout=20).topics[OLD].partitions.values()}) == 3)
     numbers = {row["address"]: row["broker"] for row in json.loads(ottla(first, "cluster", "--format", "json"))}
     for node in reversed(three[1:]):
         drain(node, numbers[node.bootstrap], first)
     stop_sending.set()
     sender.join(200)
     log, ends = read_log(first.bootstrap)
-    until("all is read", lambda: len(member.read) >= sum(ends.values()))
+    retry("all is read", lambda: len(member.read) >= sum(ends.values()))
     stop_reading.set()
     member.join(60)
     wrong, acknowledged = judge([sender], [member], log)
@@ -145,17 +148,3 @@ def scenario(three: list[nodes.Node]) -> bool:
     for line in wrong:
         print(f"growth: WRONG {line}")
     return not wrong
-
-
-def main() -> None:
-    folder = nodes.fresh(nodes.CACHE / "run" / "growth")
-    first = Joining(folder / "node-1")
-    three = [first, *(Joining(folder / f"node-{number}", first) for number in (2, 3))]
-    try:
-        sys.exit(0 if scenario(three) else 1)
-    finally:
-        for node in three:
-            node.stop(kill=True)
-
-
-main()

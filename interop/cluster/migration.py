@@ -1,4 +1,4 @@
-"""A cluster of Apache Kafka becomes one of Ottla, node by node and under load, and goes back: migration.py
+"""A cluster of Apache Kafka becomes one of Ottla, node by node and under load, and goes back.
 
 Runs the commands of docs/guide/migration.md as they stand there, on three nodes of Apache Kafka, first those of the way there
 for each node, then those of the way back. An idempotent producer writes meanwhile, and a group reads and commits: nothing
@@ -8,6 +8,7 @@ consume once all nodes are Ottla's.
 The nodes run in a namespace for processes of their own, so that the command that stops a server sees no others.
 """
 
+import contextlib
 import os
 import pathlib
 import re
@@ -16,15 +17,13 @@ import sys
 import threading
 import time
 
-import three_nodes
+import quorum
+from confluent_kafka.admin import AdminClient, NewTopic
+from quorum import Cluster
 
-three_nodes.isolate()
-
-import cluster  # noqa: E402
-from harness import nodes  # noqa: E402
-from cluster import Cluster, until  # noqa: E402
-from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
-from crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log  # noqa: E402
+from harness import nodes
+from harness.crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log
+from harness.waiting import until
 
 PAGE = nodes.ROOT / "docs" / "guide" / "migration.md"
 HEADING = "## Rolling migration"
@@ -74,7 +73,7 @@ def replace(node: nodes.Node, stop: str, start: str) -> None:
 def check_java_clients(bootstrap: str) -> None:
     """Apache Kafka's own producer and consumers, of both group protocols, work on the cluster."""
     count, at = 1000, ("--bootstrap-server", bootstrap, "--topic", "java")
-    cluster.run(cluster.TOPICS, *at, "--create", "--partitions", 3)
+    quorum.run(quorum.TOPICS, *at, "--create", "--partitions", 3)
     producer = nodes.java("org.apache.kafka.tools.VerifiableProducer", *at, "--max-messages", str(count))
     subprocess.run(producer, check=True, stdout=subprocess.DEVNULL, timeout=120)
     for protocol in ("classic", "consumer"):
@@ -85,12 +84,14 @@ def check_java_clients(bootstrap: str) -> None:
     print(f"migration: Java {nodes.KAFKA} clients produced and consumed {count} records on Ottla", flush=True)
 
 
-def scenario(three: Cluster) -> bool:
+def scenario(three: Cluster, stack: contextlib.ExitStack) -> bool:
     there_stop, there_start, back_stop, back_start = blocks()
-    admin = AdminClient({"bootstrap.servers": three.bootstrap(), "logger": QUIET})
+    admin = AdminClient({"bootstrap.servers": three.bootstrap, "logger": QUIET})
     admin.create_topics([NewTopic(TOPIC, PARTITIONS, 3)])[TOPIC].result(timeout=60)
     stop_sending, stop_reading = threading.Event(), threading.Event()
-    senders, members = [Sender(three.bootstrap(), "anna", stop_sending)], [Member(three.bootstrap(), "carl", stop_reading)]
+    stack.callback(stop_sending.set)
+    stack.callback(stop_reading.set)
+    senders, members = [Sender(three.bootstrap, "anna", stop_sending)], [Member(three.bootstrap, "carl", stop_reading)]
     senders[0].pause = 0.05
     for thread in [*senders, *members]:
         thread.start()
@@ -100,12 +101,12 @@ def scenario(three: Cluster) -> bool:
         for node in three.nodes:
             replace(node, stop, start)
         if start is there_start:
-            check_java_clients(three.bootstrap())
+            check_java_clients(three.bootstrap)
         counts.append(len(senders[0].acknowledged))
         until("records after that", lambda: len(senders[0].acknowledged) > counts[-1] + 1000, 120)
     stop_sending.set()
     senders[0].join(200)
-    log, ends = read_log(three.bootstrap())
+    log, ends = read_log(three.bootstrap)
     until("all is read", lambda: len(members[0].read) >= sum(ends.values()), 120)
     stop_reading.set()
     members[0].join(60)
@@ -117,21 +118,6 @@ def scenario(three: Cluster) -> bool:
     return not wrong
 
 
-def settings(members: list[nodes.Node]) -> dict[str, str | int]:
-    """Three copies of everything, and patience with a busy machine."""
-    return {**cluster.replicated(members), "initial.broker.registration.timeout.ms": 300_000,
+#: Three copies of everything, and patience with a busy machine.
+SETTINGS = {**quorum.REPLICATED, "initial.broker.registration.timeout.ms": 300_000,
             "controller.quorum.fetch.timeout.ms": 10_000, "controller.quorum.election.timeout.ms": 5_000}
-
-
-def main() -> None:
-    three = Cluster("migration", [nodes.Apache] * 3, settings)
-    try:
-        for node in three.nodes:
-            lay_out(node)
-        three.start()
-        sys.exit(0 if scenario(three) else 1)
-    finally:
-        three.stop()
-
-
-main()

@@ -1,35 +1,16 @@
 """Three nodes of Ottla, each with a network of its own, whose links can be cut.
 
-`isolate()` starts the program again in namespaces for network, mounts and processes; all of it ends with the program,
-and nothing of it is seen outside. There a bridge joins the nodes. A link is cut by a wrong hardware address for the
-other side: packets vanish without an error, as with a pulled cable, and each direction can be cut alone.
+They are hosts of the `network` fixture. A link is cut by a wrong hardware address for the other side: packets
+vanish without an error, as with a pulled cable, and each direction can be cut alone.
 """
 
 import os
-import pathlib
-import shutil
 import signal
 import subprocess
-import sys
-import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from harness import nodes  # noqa: E402
+from harness import formation, hosts, nodes
 
 NOWHERE = "02:00:00:00:00:99"
-MARK = "OTTLA_ISOLATED"
-
-
-def isolate():
-    """Must be called before anything else; returns in the new namespaces."""
-    if os.environ.get(MARK):
-        return ip("link", "set", "lo", "up")
-    lacking = [tool for tool in ("unshare", "ip", "mount") if not shutil.which(tool)]
-    if lacking:
-        sys.exit(f"this machine lacks {', '.join(lacking)}")
-    as_root = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
-    command = ["unshare", *as_root, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable]
-    os.execvpe(command[0], [*command, *sys.argv], {**os.environ, MARK: "1"})
 
 
 def ip(*words):
@@ -42,7 +23,8 @@ class Host(nodes.Ottla):
     def __init__(self, number, folder, settings):
         super().__init__(folder)
         self.id, self.port, self.controller_port = number, 9092, 9093
-        self.address, self.space = f"10.9.0.{number}", f"node{number}"
+        self.host = hosts.Host(folder.parent, number)
+        self.address, self.space = self.host.address, self.host.name
         self.settings = {
             "node.id": number, "controller.quorum.voters": ",".join(f"{n}@10.9.0.{n}:9093" for n in (1, 2, 3)),
             "listeners": f"PLAINTEXT://{self.address}:9092,CONTROLLER://{self.address}:9093",
@@ -72,22 +54,10 @@ class Host(nodes.Ottla):
 class ThreeNodes:
     """The nodes, and the network between them."""
 
-    def __init__(self, name, **settings):
-        folder = nodes.fresh(nodes.CACHE / "run" / name)
-        pathlib.Path("/run/netns").mkdir(parents=True, exist_ok=True)
-        subprocess.run(["mount", "-t", "tmpfs", "none", "/run/netns"], check=True)
-        ip("link", "add", "bridge", "type", "bridge")
-        ip("address", "add", "10.9.0.254/24", "dev", "bridge")
-        ip("link", "set", "bridge", "up")
-        self.folder = folder
+    def __init__(self, folder, stack, **settings):
+        self.folder, self.stack = folder, stack
         self.nodes = [Host(number, folder / f"node-{number}", settings) for number in (1, 2, 3)]
-        for node in self.nodes:
-            ip("netns", "add", node.space)
-            ip("link", "add", f"to{node.id}", "type", "veth", "peer", "name", "eth0", "netns", node.space)
-            ip("link", "set", f"to{node.id}", "master", "bridge", "up")
-            ip("-n", node.space, "address", "add", f"{node.address}/24", "dev", "eth0")
-            for device in ("eth0", "lo"):
-                ip("-n", node.space, "link", "set", device, "up")
+        stack.callback(self.stop)
 
     @property
     def bootstrap(self):
@@ -105,16 +75,32 @@ class ThreeNodes:
             if node.process and node.process.poll() is None:
                 node.pause(False)
                 node.stop(kill=True)
+            formation.remove(node.host)
 
 
-def until(what, holds, seconds=120):
-    """Asks again until something holds; returns it."""
-    end = time.time() + seconds
-    while not (found := holds()):
-        if time.time() > end:
-            raise TimeoutError(f"not within {seconds} s: {what}")
-        time.sleep(0.1)
-    return found
+class OneOfThree:
+    """Three nodes in place of one: each time another of them is killed."""
+
+    name = "three nodes of Ottla"
+
+    def __init__(self, cluster, randomness):
+        self.cluster, self.randomness, self.log = cluster, randomness, "the nodes' logs"
+        self.bootstrap, self.killed = self.cluster.bootstrap, self.cluster.nodes
+
+    def start(self):
+        for node in self.killed:
+            node.start()
+        return self
+
+    def wait_ready(self):
+        for node in self.killed:
+            node.wait_ready()
+        return self
+
+    def stop(self, kill=False):
+        self.killed = [self.randomness.choice(self.cluster.nodes)] if kill else self.cluster.nodes
+        for node in self.killed:
+            node.stop(kill=True)
 
 
 def in_sync(admin, topic):

@@ -1,32 +1,22 @@
 """Clusters of Ottla's and Apache Kafka's nodes, mixed: one quorum, brokers of both kinds, every leader killed.
 
-cluster.py [--only NAME] [--kills N]
-
 Each scenario starts three nodes, all of them broker and controller, on loopback. The leader of the quorum is killed
-with kill -9 and started again, N times (4); a topic is made between any two kills, and at the end every node knows all
+with kill -9 and started again, several times; a topic is made between any two kills, and at the end every node knows all
 of them. Both kinds of tools describe the quorum through both kinds of nodes.
 
 The scenario "records" kills the node that leads everything, quorum and partition, while a Java producer writes with
 acks=all: nothing acknowledged may be lost, and it says how long nothing was acknowledged.
-
-The scenarios "faults", "replicas" and "copier" are programs of their own, python/faults.py, replicas.py and copier.py:
-three nodes whose links can be cut, too. "rolling", python/rolling.py, restarts all nodes in turn under load; "growth", python/growth.py, makes one node three, and one again;
-"migration", python/migration.py, replaces the nodes of a cluster of Apache Kafka, and goes back.
-
---only NAME   one scenario
---kills N     how often the leader is killed in each
---rounds N    faults that "faults" and "copier" bring about (20); rounds of restarts in "rolling"
 """
 
-import argparse
 import json
 import re
 import subprocess
-import sys
 import time
 
 from harness import nodes
-from harness.nodes import CACHE, Apache, Ottla
+from harness.local_cluster import LocalCluster, retry
+from harness.nodes import Apache, Ottla
+from harness.waiting import Failure
 
 REASSIGN, ELECT, LOG_DIRS = "kafka-reassign-partitions", "kafka-leader-election", "kafka-log-dirs"
 QUORUM, TOPICS, STORAGE = "kafka-metadata-quorum", "kafka-topics", "kafka-storage"
@@ -39,59 +29,30 @@ CLASSES = {
 }
 
 QUIET_JAVA = ["java", "-Xmx256m", "-Dlog4j2.level=OFF", f"-Dlog4j2.configurationFile={nodes.HERE / 'apache' / 'silent.yaml'}",
-              "-Djava.awt.headless=true", "-Duser.timezone=UTC", "-cp", f"{nodes.apache_libs()}/*"]
+              "-Djava.awt.headless=true", "-Duser.timezone=UTC"]
 
 
 def run(tool, *words, apache=False, check=True, seconds=60):
     """What a tool prints; Ottla's, unless Apache Kafka's is asked for."""
-    command = [*QUIET_JAVA, CLASSES[tool], *words] if apache else [Ottla.binary(), tool, *words]
+    command = [*QUIET_JAVA, "-cp", f"{nodes.apache_libs()}/*", CLASSES[tool], *words] if apache else [Ottla.binary(), tool, *words]
     done = subprocess.run([str(word) for word in command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=seconds)
     text = done.stdout.decode()
     if check and done.returncode != 0:
-        raise RuntimeError(f"{tool} {' '.join(map(str, words))}:\n{text}")
+        raise Failure(f"{tool} {' '.join(map(str, words))}:\n{text}")
     return text
 
 
-def until(what, holds, seconds=60):
-    """Asks again until something holds; returns it."""
-    end, last = time.time() + seconds, None
-    while time.time() < end:
-        try:
-            if last := holds():
-                return last
-        except (RuntimeError, subprocess.TimeoutExpired) as error:
-            last = error
-        time.sleep(0.1)
-    raise TimeoutError(f"not within {seconds} s: {what} ({last})")
-
-
-class Cluster:
+class Cluster(LocalCluster):
     """Three nodes with one quorum. Kinds are given in the order of the nodes' ids, 1 to 3."""
 
-    def __init__(self, name, kinds, settings):
-        folder = nodes.fresh(CACHE / "run" / f"cluster-{name}")
-        self.nodes = [kind(folder / f"node-{number}") for number, kind in enumerate(kinds, 1)]
-        for number, node in enumerate(self.nodes, 1):
-            node.id = number
-            node.settings = {"node.id": number, **settings(self.nodes)}
-
-    def start(self):
-        for node in self.nodes:
-            node.start()
-        for node in self.nodes:
-            node.wait_ready(300)
+    def __init__(self, folder, kinds, settings):
+        kind = iter(kinds)
+        # The built-in services keep their defaults, as in a properties file that comes from Apache Kafka.
+        super().__init__(lambda *how: next(kind)(*how), folder, len(kinds), dict.fromkeys(nodes.NO_HTTP, "") | settings)
 
     def voters(self, node, **how):
         """The ids of the voters, as a node tells them."""
         return [int(number) for number in re.findall(r'"id": (\d+)', self.status(node, **how)["CurrentVoters"])]
-
-    def stop(self):
-        # In order, the last ones would wait for a quorum.
-        for node in self.nodes:
-            node.stop(kill=True)
-
-    def bootstrap(self, without=None):
-        return ",".join(node.bootstrap for node in self.nodes if node is not without)
 
     def status(self, node, **how):
         """What a node tells of the quorum, by name."""
@@ -100,49 +61,38 @@ class Cluster:
 
     def leader(self, among):
         """The node that leads the quorum, as one of these nodes says."""
-        number = until("a leader", lambda: int(self.status(among[0])["LeaderId"]))
+        number = retry("a leader", lambda: int(self.status(among[0])["LeaderId"]))
         return self.nodes[number - 1]
 
     def make_topic(self, name, through):
         make = ("--bootstrap-server", through.bootstrap, "--create", "--topic", name, "--partitions", 1,
                 "--replication-factor", 1, "--if-not-exists")
-        until(f"topic {name}", lambda: run(TOPICS, *make))
+        retry(f"topic {name}", lambda: run(TOPICS, *make))
 
     def topics(self, node):
         return set(run(TOPICS, "--bootstrap-server", node.bootstrap, "--list").split())
 
 
-def static(members):
-    """All nodes name all voters."""
-    return {"controller.quorum.voters": ",".join(f"{n}@127.0.0.1:{m.controller_port}" for n, m in enumerate(members, 1))}
-
-
-def dynamic(members):
-    """The first node votes alone at first; the others know where it is."""
-    return {"controller.quorum.voters": "", "controller.quorum.bootstrap.servers": f"127.0.0.1:{members[0].controller_port}"}
-
-
 #: The kinds of nodes, and whether they are killed or stopped in order.
 RECORDS = {
     "records": ([Ottla] * 3, True), "records-rolling": ([Ottla] * 3, False),
-    "records-mixed": ([Ottla, Apache, Ottla], True), "records-apache": ([Apache] * 3, True),
+    "records-mixed": ([Ottla, Apache, Ottla], True),
 }
+#: The kinds of nodes, and whether their quorum is dynamic.
 SCENARIOS = {
-    "static-two-of-ottla": ([Ottla, Ottla, Apache], static),
-    "static-one-of-ottla": ([Apache, Ottla, Apache], static),
-    "dynamic-first-of-ottla": ([Ottla, Apache, Ottla], dynamic),
-    "dynamic-first-of-apache": ([Apache, Ottla, Apache], dynamic),
+    "static-two-of-ottla": ([Ottla, Ottla, Apache], False),
+    "static-one-of-ottla": ([Apache, Ottla, Apache], False),
+    "dynamic-first-of-ottla": ([Ottla, Apache, Ottla], True),
+    "dynamic-first-of-apache": ([Apache, Ottla, Apache], True),
 }
-
-
-#: Programs that bring three nodes of their own, with their arguments.
-PROGRAMS = {"faults": ["{rounds}"], "replicas": [], "copier": ["{rounds}", "--three"], "rolling": ["{rounds}"],
-            "growth": [], "migration": []}
 
 
 def format_dynamic(cluster):
     """Formats the directories of a dynamic quorum, each with the tool of the other kind."""
     for node in cluster.nodes:
+        # The first node votes alone at first; the others know where it is.
+        node.settings |= {"controller.quorum.voters": "",
+                          "controller.quorum.bootstrap.servers": f"127.0.0.1:{cluster.nodes[0].controller_port}"}
         node.folder.mkdir(parents=True, exist_ok=True)
         (node.folder / "server.properties").write_text(node.properties())
         way = "--standalone" if node.id == 1 else "--no-initial-controllers"
@@ -156,30 +106,30 @@ def change_voters(cluster):
 
     def change(*words, apache, controller=False):
         at = ("--bootstrap-controller", f"127.0.0.1:{first.controller_port}") if controller else ("--bootstrap-server", first.bootstrap)
-        until(" ".join(map(str, words)), lambda: run(QUORUM, *at, *words, apache=apache))
+        retry(" ".join(map(str, words)), lambda: run(QUORUM, *at, *words, apache=apache))
 
     for number, node in enumerate(others):
         file = node.folder / "server.properties"
         change("--command-config", file, "add-controller", apache=number == 0, controller=number == 1)
-    until("three voters", lambda: cluster.voters(first) == [1, 2, 3])
+    retry("three voters", lambda: cluster.voters(first) == [1, 2, 3])
     last = others[-1]
     meta = (last.folder / "data" / "meta.properties").read_text()
     directory = re.search(r"directory.id=(\S+)", meta).group(1)
     change("remove-controller", "--controller-id", last.id, "--controller-directory-id", directory, apache=True)
-    until("two voters", lambda: cluster.voters(first) == [1, 2])
+    retry("two voters", lambda: cluster.voters(first) == [1, 2])
     change("--command-config", last.folder / "server.properties", "add-controller", apache=False)
-    until("three voters", lambda: cluster.voters(first) == [1, 2, 3])
+    retry("three voters", lambda: cluster.voters(first) == [1, 2, 3])
 
 
 def use_features_of_4_4(cluster: Cluster) -> None:
     """Raises the feature levels, and unregisters the controllers that do not lead, which then register again."""
-    at = ("--bootstrap-server", cluster.bootstrap())
-    until("the upgrade", lambda: run(FEATURES, *at, "upgrade", "--feature", "metadata.version=33", "--feature", "share.version=2"))
+    at = ("--bootstrap-server", cluster.bootstrap)
+    retry("the upgrade", lambda: run(FEATURES, *at, "upgrade", "--feature", "metadata.version=33", "--feature", "share.version=2"))
     leader = cluster.leader(cluster.nodes)
     for number, node in enumerate(node for node in cluster.nodes if node is not leader):
         run(CLUSTER, "unregister-controller", "--bootstrap-server", node.bootstrap, "--id", node.id, apache=number == 0)
     # An upgrade needs the registration of every voter.
-    until("registrations", lambda: run(FEATURES, *at, "upgrade", "--feature", "share.version=2", "--dry-run"))
+    retry("registrations", lambda: run(FEATURES, *at, "upgrade", "--feature", "share.version=2", "--dry-run"))
 
 
 def kill_leaders(cluster, kills):
@@ -196,13 +146,12 @@ def kill_leaders(cluster, kills):
         made.add(name)
         leader.start().wait_ready(180)
     for node in cluster.nodes:
-        until(f"all topics on node {node.id}", lambda: made <= cluster.topics(node), 30)
+        retry(f"all topics on node {node.id}", lambda: made <= cluster.topics(node), 30)
     return gaps
 
 
-def replicated(members):
-    """As static, and three copies of everything."""
-    return {**static(members), "default.replication.factor": 3, "min.insync.replicas": 2, "offsets.topic.replication.factor": 3}
+#: Three copies of everything.
+REPLICATED = {"default.replication.factor": 3, "min.insync.replicas": 2, "offsets.topic.replication.factor": 3}
 
 
 class Producer:
@@ -233,17 +182,17 @@ def read_all(bootstrap, topic, errors, *how):
     return [int(line) for line in subprocess.run(command, stdout=subprocess.PIPE, stderr=errors.open("wb")).stdout.split()]
 
 
-def keep_records(name, kills, kinds, kill):
+def keep_records(name, folder, kills, kinds, kill):
     """Kills or stops whoever leads quorum and partition, while records come in."""
-    cluster = Cluster(name, kinds, replicated)
-    gaps, producer = [], None
-    try:
-        cluster.start()
-        topic, anywhere = "kept", cluster.bootstrap()
-        until("a topic", lambda: run(TOPICS, "--bootstrap-server", anywhere, "--create", "--topic", topic, "--if-not-exists"))
+    cluster = Cluster(folder, kinds, REPLICATED)
+    gaps = []
+    with cluster:
+        topic, anywhere = "kept", cluster.bootstrap
+        retry("a topic", lambda: run(TOPICS, "--bootstrap-server", anywhere, "--create", "--topic", topic, "--if-not-exists"))
         log = cluster.nodes[0].folder.parent / "producer.log"
         producer = Producer(anywhere, topic, log)
-        until("records", lambda: len(producer.acknowledged()) > 500)
+        cluster.stack.callback(producer.process.kill)
+        retry("records", lambda: len(producer.acknowledged()) > 500)
 
         def partition():
             text = run(TOPICS, "--bootstrap-server", anywhere, "--describe", "--topic", topic)
@@ -251,13 +200,13 @@ def keep_records(name, kills, kinds, kill):
             return int(re.search(r"Leader: (\d+)", text).group(1)) if isr.count(",") == 2 else None
 
         for _ in range(kills):
-            until("all in sync", partition)
+            retry("all in sync", partition)
             leader = cluster.leader(cluster.nodes)
             if partition() != leader.id:
                 move_leadership(cluster, topic, leader)
             killed = time.time() * 1000
             leader.stop(kill=kill)
-            until("records again", lambda: list(producer.acknowledged().values())[-1] > killed + 3000)
+            retry("records again", lambda: list(producer.acknowledged().values())[-1] > killed + 3000)
             times = sorted(producer.acknowledged().values())
             gaps.append((type(leader).__name__, max(b - a for a, b in zip(times, times[1:]) if b > killed - 100)))
             leader.start().wait_ready(180)
@@ -271,19 +220,13 @@ def keep_records(name, kills, kinds, kill):
         print(f"{name}: {len(sent)} records acknowledged, {len(lost)} lost, {len(found) - len(set(found))} doubled; "
               f"{len(gaps)} nodes {'killed' if kill else 'stopped'}, ms without an acknowledgement: {summary(gaps)}", flush=True)
         assert not lost and len(found) == len(set(found)), sorted(lost)[:10]
-    finally:
-        if producer:
-            producer.process.kill()
-        cluster.stop()
 
 
-def compare_tools(name):
+def compare_tools(folder):
     """Both kinds of tools move replicas and elect leaders on three nodes; each prints what the other does."""
-    cluster = Cluster(name, [Ottla] * 3, replicated)
-    at = ("--bootstrap-server", cluster.bootstrap())
-    try:
-        cluster.start()
-        folder = cluster.nodes[0].folder.parent
+    cluster = Cluster(folder, [Ottla] * 3, REPLICATED)
+    at = ("--bootstrap-server", cluster.bootstrap)
+    with cluster:
         run(TOPICS, *at, "--create", "--topic", "moved", "--replica-assignment", "1:2,2:3")
         plans = {"away": [[2, 3], [3, 1]], "back": [[1, 2], [2, 3]]}
         for plan, replicas in plans.items():
@@ -297,7 +240,7 @@ def compare_tools(name):
             def see(tool, *words, masked=r"$^", again=None):
                 def ask():
                     return run(tool, *at, *words, apache=apache, check=False)
-                text = until(again, lambda: (text := ask()) and again in text and text) if again else ask()
+                text = retry(again, lambda: (text := ask()) and again in text and text) if again else ask()
                 seen.append(f"{tool} {words[0]}\n" + re.sub(masked, "#", text))
 
             see(REASSIGN, "--generate", "--topics-to-move-json-file", folder / "topics.json", "--broker-list", "1,2,3",
@@ -316,10 +259,8 @@ def compare_tools(name):
 
         theirs, ours = steps(True), steps(False)
         differ = [f"--- Apache Kafka's\n{a}\n+++ Ottla's\n{b}" for a, b in zip(theirs, ours) if a != b]
-        print("\n".join(differ) or f"{name}: {len(ours)} answers are the same from both kinds of tools", flush=True)
+        print("\n".join(differ) or f"{len(ours)} answers are the same from both kinds of tools", flush=True)
         assert not differ
-    finally:
-        cluster.stop()
 
 
 def summary(gaps):
@@ -335,52 +276,7 @@ def move_leadership(cluster, topic, node):
     folder = node.folder.parent
     (folder / "replicas.json").write_text(json.dumps({"version": 1, "partitions": [
         {"topic": topic, "partition": 0, "replicas": replicas}]}))
-    at = ("--bootstrap-server", cluster.bootstrap())
+    at = ("--bootstrap-server", cluster.bootstrap)
     run(REASSIGN, *at, "--reassignment-json-file", folder / "replicas.json", "--execute")
-    until("the reassignment", lambda: "in progress" not in run(REASSIGN, *at, "--list"))
+    retry("the reassignment", lambda: "in progress" not in run(REASSIGN, *at, "--list"))
     run(ELECT, *at, "--election-type", "preferred", "--topic", topic, "--partition", 0, check=False)
-
-
-def play(name, kills, rounds):
-    if name in PROGRAMS:
-        arguments = [word.format(rounds=rounds) for word in PROGRAMS[name]]
-        subprocess.run([CACHE / "venv" / "bin" / "python", nodes.HERE / "python" / f"{name}.py", *arguments], check=True)
-        return None
-    if name == "tools":
-        return compare_tools(name)
-    if name in RECORDS:
-        return keep_records(name, kills, *RECORDS[name])
-    kinds, settings = SCENARIOS[name]
-    cluster = Cluster(name, kinds, settings)
-    try:
-        began = time.time()
-        if settings is dynamic:
-            format_dynamic(cluster)
-        cluster.start()
-        print(f"{name}: three nodes after {time.time() - began:.1f} s", flush=True)
-        if settings is dynamic:
-            change_voters(cluster)
-        for node in cluster.nodes:
-            seen = [cluster.voters(node, apache=apache) for apache in (False, True)]
-            assert seen == [[1, 2, 3]] * 2, seen
-        if nodes.KAFKA >= "4.4":
-            use_features_of_4_4(cluster)
-        gaps = kill_leaders(cluster, kills)
-        print(f"{name}: leaders killed, and seconds until the next topic: {gaps}", flush=True)
-    finally:
-        cluster.stop()
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--only", choices=[*SCENARIOS, *RECORDS, "tools", *PROGRAMS])
-    arguments.add_argument("--kills", type=int, default=4)
-    arguments.add_argument("--rounds", type=int, default=20)
-    options = arguments.parse_args()
-    all_names = [*SCENARIOS, "records", "records-rolling", "records-mixed", "tools", *PROGRAMS]
-    for name in [options.only] if options.only else all_names:
-        play(name, options.kills, options.rounds)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

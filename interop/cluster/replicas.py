@@ -1,4 +1,4 @@
-"""What becomes of replicas on three nodes: replicas.py [--only NAME]
+"""What becomes of replicas on three nodes.
 
 deleted   records that are deleted are deleted on all replicas, whichever leads next
 damaged   a follower whose log was damaged has all records again, and its log names the file: damage at the end that a
@@ -6,24 +6,17 @@ damaged   a follower whose log was damaged has all records again, and its log na
 full      a follower without room on its disk holds nobody up, and catches up when there is room
 eligible  a replica that left in order is elected when no other is left, and has every acknowledged record
 unclean   a replica that lacks records leads only where unclean.leader.election.enable allows it
-
-Prints a line for each; ends with 1 when one fails.
 """
 
-import argparse
 import subprocess
-import sys
-import traceback
 
-import three_nodes
-from three_nodes import ThreeNodes, in_sync, until
-
-three_nodes.isolate()
-
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition  # noqa: E402
-from confluent_kafka.admin import (  # noqa: E402
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import (
     AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType)
-from crash import QUIET  # noqa: E402
+from linked_nodes import in_sync
+
+from harness.crash import QUIET
+from harness.waiting import until
 
 MIB = 1 << 20
 
@@ -143,6 +136,7 @@ def full(cluster):
     kept = data.rename(data.with_name("kept"))
     data.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size + 60}m", "none", data], check=True)
+    cluster.stack.callback(subprocess.run, ["umount", "--lazy", data], check=True)
     subprocess.run(["cp", "-a", f"{kept}/.", data], check=True)
     follower.start().wait_ready()
     until("all in sync", topic.is_whole)
@@ -199,30 +193,4 @@ def unclean(cluster):
 
 
 SCENARIOS = [deleted, damaged, full, eligible, unclean]
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--only", choices=[scenario.__name__ for scenario in SCENARIOS])
-    options = arguments.parse_args()
-    settings = {"log.scrub.bytes.per.second": 100 * MIB, "unclean.leader.election.interval.ms": 1000}
-    cluster = ThreeNodes("replicas", **settings)
-    failed = 0
-    try:
-        cluster.start()
-        for scenario in SCENARIOS:
-            if options.only in (None, scenario.__name__):
-                try:
-                    print(f"replicas: {scenario.__name__}: {scenario(cluster)}", flush=True)
-                except Exception:  # the other scenarios may still hold
-                    failed += 1
-                    print(f"replicas: {scenario.__name__}: FAILED\n{traceback.format_exc()}", flush=True)
-                    for node in cluster.nodes:
-                        if node.process.poll() is not None:
-                            node.start().wait_ready()
-    finally:
-        cluster.stop()
-    sys.exit(1 if failed else 0)
-
-
-main()
+SETTINGS = {"log.scrub.bytes.per.second": 100 * MIB, "unclean.leader.election.interval.ms": 1000}

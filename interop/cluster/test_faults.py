@@ -1,0 +1,37 @@
+"""Three nodes of Ottla under kills, SIGSTOP, network partitions, corruption and full disks."""
+
+import random
+from collections.abc import Callable
+from contextlib import ExitStack
+from pathlib import Path
+
+import faults
+import pytest
+import replicas
+from linked_nodes import OneOfThree, ThreeNodes
+
+from harness import copier
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip"), pytest.mark.usefixtures("network")]
+
+
+@pytest.mark.requires("Apache Kafka")
+@pytest.mark.timeout(3600)
+def test_random(rounds: int, seed: int, directory: Path, stack: ExitStack, pytestconfig: pytest.Config) -> None:
+    """No acknowledged record is lost, duplicated or reordered, and all replicas are equal."""
+    cluster = ThreeNodes(directory, stack).start()
+    assert faults.scenario(cluster, rounds, seed, pytestconfig.getoption("fault"), stack)
+
+
+@pytest.mark.parametrize("scenario", replicas.SCENARIOS)
+def test_replicas(scenario: Callable[[ThreeNodes], str], directory: Path, stack: ExitStack) -> None:
+    print(scenario(ThreeNodes(directory, stack, **replicas.SETTINGS).start()))
+
+
+@pytest.mark.requires("Apache Kafka")
+@pytest.mark.timeout(3600)
+def test_copier(rounds: int, seed: int, directory: Path, stack: ExitStack) -> None:
+    """TransactionalMessageCopier copies exactly once while it and the nodes are killed."""
+    randomness = random.Random(seed)
+    node = OneOfThree(ThreeNodes(directory, stack).start(), randomness)
+    assert copier.scenario(node, directory, rounds, randomness)
