@@ -257,17 +257,11 @@ impl Broker {
         self.follow_topic(&self.groups, update);
         let deleted = update.changes.deleted_topics.iter();
         let topics: Vec<_> = deleted.map(|topic| (topic.name.clone(), topic.id)).collect();
-        if changed.is_some() || !topics.is_empty() {
-            let groups = self.groups.clone();
-            let tell = async move {
-                if let Some(changed) = changed {
-                    groups.tell_all(changed).await;
-                }
-                if !topics.is_empty() {
-                    groups.tell_all(TopicsDeleted { topics }).await;
-                }
-            };
-            drop(self.env.spawn("news for groups", tell));
+        if let Some(changed) = &changed {
+            self.groups.tell_all(changed);
+        }
+        if !topics.is_empty() {
+            self.groups.tell_all(&TopicsDeleted { topics });
         }
     }
 

@@ -81,9 +81,7 @@ impl Broker {
         let is_new = self.transactions.set_cluster(version) != version;
         self.follow_topic(&self.transactions, update);
         if is_new {
-            let transactions = self.transactions.clone();
-            let tell = async move { transactions.tell_all(VersionChanged(version)).await };
-            drop(self.env.spawn("transaction version", tell));
+            self.transactions.tell_all(&VersionChanged(version));
         }
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use coordinator::{Call, Error, Shard};
 use env::{Env, Task};
 use replica::TransactionEnd;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, oneshot};
 
 use crate::inbox::Inbox;
 use crate::log::ShardLog;
@@ -126,8 +126,8 @@ impl<S: Shard> Coordinator<S> {
             return;
         }
         shards.remove(&partition);
-        let (sender, queue) = mpsc::channel(self.common.settings.queue_max);
-        let inbox = Arc::new(Inbox::new(sender));
+        let (inbox, queue) = Inbox::new(self.common.settings.queue_max);
+        let inbox = Arc::new(inbox);
         let status = Arc::new(SharedStatus::new());
         let context = Context {
             common: Arc::clone(&self.common),
@@ -279,16 +279,14 @@ impl<S: Shard> Coordinator<S> {
         }
     }
 
-    /// Sends a request to every shard here, those that are loading included. Waits for room in their
-    /// queues, but not for their answers.
-    pub async fn tell_all<C: Call<Shard = S> + Clone>(&self, request: C) {
-        let inboxes: Vec<_> =
-            self.shards_ref().values().map(|shard| Arc::clone(&shard.inbox)).collect();
-        for inbox in inboxes {
+    /// Sends a request to every shard here, also to those that are loading or overloaded, and does
+    /// not wait for their responses. A shard gets such requests in the order of the calls.
+    pub fn tell_all<C: Call<Shard = S> + Clone>(&self, request: &C) {
+        for shard in self.shards_ref().values() {
             let (reply_to, _) = oneshot::channel();
             let request = Box::new(request.clone().into());
             // A shard that moves away meanwhile sees the change where it is loaded next.
-            let _ = inbox.enqueue(Message::Request { request, transaction: None, reply_to }).await;
+            let _ = shard.inbox.enqueue(Message::Request { request, transaction: None, reply_to });
         }
     }
 

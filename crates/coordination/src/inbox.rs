@@ -10,7 +10,7 @@
 use std::sync::{Mutex, MutexGuard};
 
 use coordinator::{Error, Shard};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 
 use crate::message::Message;
 use crate::task::ActiveShard;
@@ -19,34 +19,31 @@ use crate::task::ActiveShard;
 pub(crate) struct Inbox<S: Shard> {
     /// `None` while the shard is loaded.
     shard: Mutex<Option<ActiveShard<S>>>,
+    /// It has no bound of its own, but knows its length.
     queue: mpsc::Sender<Message<S>>,
+    queue_max: usize,
     task_wake: Notify,
 }
 
 impl<S: Shard> Inbox<S> {
-    pub(crate) fn new(queue: mpsc::Sender<Message<S>>) -> Self {
-        Self { shard: Mutex::new(None), queue, task_wake: Notify::new() }
+    pub(crate) fn new(queue_max: usize) -> (Self, mpsc::Receiver<Message<S>>) {
+        let (queue, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
+        (Self { shard: Mutex::new(None), queue, queue_max, task_wake: Notify::new() }, receiver)
     }
 
-    /// Serves a message, or puts it into the queue.
+    /// Serves a message, or puts it into the queue unless that is full.
     pub(crate) fn send(&self, message: Message<S>) -> Result<(), Error> {
-        let is_queue_empty = self.queue.capacity() == self.queue.max_capacity();
-        let left = match is_queue_empty {
-            true => self.serve(message),
-            false => Some(message),
+        let left = match self.queue.max_capacity() - self.queue.capacity() {
+            0 => self.serve(message),
+            length if length < self.queue_max => Some(message),
+            _ => return Err(Error::CoordinatorNotAvailable),
         };
-        let Some(message) = left else { return Ok(()) };
-        self.queue.try_send(message).map_err(|error| match error {
-            mpsc::error::TrySendError::Full(_) => Error::CoordinatorNotAvailable,
-            mpsc::error::TrySendError::Closed(_) => Error::NotCoordinator,
-        })?;
-        self.wake_task();
-        Ok(())
+        left.map_or(Ok(()), |message| self.enqueue(message))
     }
 
-    /// Puts a message into the queue as soon as there is room.
-    pub(crate) async fn enqueue(&self, message: Message<S>) -> Result<(), Error> {
-        self.queue.send(message).await.map_err(|_| Error::NotCoordinator)?;
+    /// Puts a message into the queue, also if that is full.
+    pub(crate) fn enqueue(&self, message: Message<S>) -> Result<(), Error> {
+        self.queue.try_send(message).map_err(|_| Error::NotCoordinator)?;
         self.wake_task();
         Ok(())
     }

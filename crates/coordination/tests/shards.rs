@@ -550,7 +550,25 @@ fn tells_all_shards_of_deleted_topics() {
         let coordinator = serving(&env, Settings::default(), &log).await;
         coordinator.call("g", commit("g", &[(0, 5)])).await.unwrap().unwrap();
         let topics = vec![(Str::from("t"), wire::Uuid::ZERO)];
-        coordinator.tell_all(TopicsDeleted { topics }).await;
+        coordinator.tell_all(&TopicsDeleted { topics });
+        assert_eq!(fetch(&coordinator, "g", true).await.unwrap().len(), 0);
+    });
+}
+
+#[test]
+fn a_change_of_the_cluster_keeps_its_place_in_a_full_queue() {
+    simulate(|env| async move {
+        let log = MemoryLog::new();
+        let coordinator =
+            serving(&env, Settings { queue_max: 1, ..Settings::default() }, &log).await;
+        coordinator.call("g", commit("g", &[(0, 5)])).await.unwrap().unwrap();
+        for topic in ["other", "t"] {
+            let topics = vec![(Str::from(topic), wire::Uuid::ZERO)];
+            coordinator.tell_all(&TopicsDeleted { topics });
+        }
+        let rejected = coordinator.call("g", commit("g", &[(1, 6)])).await;
+        assert_eq!(rejected.map(drop), Err(Error::CoordinatorNotAvailable));
+        settle(&env).await;
         assert_eq!(fetch(&coordinator, "g", true).await.unwrap().len(), 0);
     });
 }

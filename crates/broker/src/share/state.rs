@@ -94,9 +94,7 @@ impl Broker {
         self.follow_topic(&self.share_states, update);
         let topic_ids: Vec<_> = update.changes.deleted_topics.iter().map(|it| it.id).collect();
         if !topic_ids.is_empty() {
-            let states = self.share_states.clone();
-            let forget = async move { states.tell_all(TopicsDeleted { topic_ids }).await };
-            drop(self.env.spawn("share states of deleted topics", forget));
+            self.share_states.tell_all(&TopicsDeleted { topic_ids });
         }
     }
 }
