@@ -118,6 +118,11 @@ impl Source<'_> {
 }
 
 impl Settings {
+    /// Whether a length limit makes the queue reject new messages.
+    pub fn rejects_when_full(&self) -> bool {
+        self.overflow != Overflow::DropHead && self.max_length.or(self.max_length_bytes).is_some()
+    }
+
     /// `policy` has the keys of a policy, spelled as arguments.
     ///
     /// # Errors

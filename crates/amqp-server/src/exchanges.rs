@@ -103,7 +103,8 @@ impl Client {
         self.check_link(&link).await?;
         let (catalog, _lock) = (&self.node.catalog, self.node.lock_name(link.source).await);
         catalog.sync().await?;
-        let change = Change::binding(&self.resolve(link)?);
+        let change = Change::binding(&self.resolve(&link)?);
+        self.check_target_owner(&link)?;
         if catalog.read().has_key(&change) {
             return Ok(());
         }
@@ -116,11 +117,11 @@ impl Client {
         self.check_link(&link).await?;
         let (catalog, _lock) = (&self.node.catalog, self.node.lock_name(link.source).await);
         catalog.sync().await?;
-        let changes = match self.resolve(link) {
-            Ok(binding) => catalog.read().unbinding(&binding),
-            Err(error) if error.code == Code::ResourceLocked => return Err(error),
-            Err(_) => Vec::new(),
-        };
+        let Ok(binding) = self.resolve(&link) else { return Ok(()) };
+        let changes = catalog.read().unbinding(&binding);
+        if !changes.is_empty() {
+            self.check_target_owner(&link)?;
+        }
         catalog.write(changes).await
     }
 
@@ -136,7 +137,14 @@ impl Client {
         self.check_exchange(Operation::Read, link.source).await
     }
 
-    fn resolve(&self, Link { source, target, key, arguments }: Link<'_>) -> Result<Binding> {
+    fn check_target_owner(&self, link: &Link<'_>) -> Result<()> {
+        let Target::Queue(name) = link.target else { return Ok(()) };
+        let topology = self.node.catalog.read();
+        topology.queue(&self.vhost, name).map_or(Ok(()), |queue| self.check_owner(queue))
+    }
+
+    fn resolve(&self, link: &Link<'_>) -> Result<Binding> {
+        let Link { source, target, key, .. } = *link;
         let (topology, vhost) = (self.node.catalog.read(), &self.vhost);
         let exchange =
             |name| topology.exchange(vhost, name).ok_or_else(|| not_found("exchange", vhost, name));
@@ -146,11 +154,10 @@ impl Client {
             Target::Queue(name) => {
                 let queue =
                     topology.queue(vhost, name).ok_or_else(|| not_found("queue", vhost, name))?;
-                self.check_owner(queue)?;
                 Destination::Queue(queue.id)
             }
         };
-        let binding = Binding::new(vhost.clone(), source, destination, key, arguments);
+        let binding = Binding::new(vhost.clone(), source, destination, key, link.arguments.clone());
         binding.check(from).map(|()| binding)
     }
 }

@@ -1,4 +1,6 @@
 //! Carries messages to the queues in other nodes' memory, through one topic for each node.
+//!
+//! If the queue may reject a message, its node sends a receipt back, and the confirm waits for it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -6,6 +8,7 @@ use std::time::Duration;
 
 use amqp_core::{Message, Schedule};
 use client::{ConsumedRecord, Header, Replay, StateTopic, Str};
+use tokio::sync::oneshot;
 use wire::Uuid;
 
 use crate::error::{OrException, Result};
@@ -16,6 +19,14 @@ use crate::{lock, topics};
 
 const QUEUE: &str = "amqp.queue";
 const DELAY_MS: &str = "amqp.delay.ms";
+/// The ID of the receipt that a message asks for, or that a record is.
+const RECEIPT: &str = "amqp.receipt";
+/// The node that waits for the receipt.
+const SENDER: &str = "amqp.sender";
+/// Present in the receipt for a rejected message.
+const REJECTED: &str = "amqp.rejected";
+/// No receipt comes from a node of an older release, or from one that has failed with its queues.
+const RECEIPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A client can make up reply addresses on nodes that do not exist.
 const WRITERS_MAX: usize = 1_000;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -24,30 +35,72 @@ fn topic(node: i32) -> Str {
     format!("_ottla_amqp_inbox_{node}").into()
 }
 
-/// The writers to other nodes.
 #[derive(Default)]
-pub(crate) struct Inboxes(Mutex<BTreeMap<i32, Writer>>);
+pub(crate) struct Inboxes {
+    /// By the node that they write to.
+    writers: Mutex<BTreeMap<i32, Writer>>,
+    receipts: Mutex<BTreeMap<Uuid, oneshot::Sender<Outcome>>>,
+}
 
 impl Inboxes {
-    pub(crate) fn send(
-        &self,
-        node: &Node,
-        (to, id): (i32, Uuid),
-        message: Message,
-        schedule: Schedule,
-        ticket: Ticket,
-    ) {
-        let mut headers = vec![Header { key: QUEUE.into(), value: Some(id.0.to_vec().into()) }];
-        headers.extend((schedule.delay_ms > 0).then(|| Entry::header(DELAY_MS, schedule.delay_ms)));
-        let mut writers = lock(&self.0);
+    pub(crate) fn write(&self, node: &Node, to: i32, entry: Entry) {
+        let mut writers = lock(&self.writers);
         writers.retain(|_, writer| !writer.has_ended());
         if writers.len() >= WRITERS_MAX && !writers.contains_key(&to) {
             drop(writers);
-            return ticket.finish(Outcome::Refused);
+            return entry.ticket.finish(Outcome::Refused);
         }
-        let writer = writers.entry(to).or_insert_with(|| Writer::plain(node, topic(to)));
-        writer.send(Entry { message: Some(message), partition: 0, headers, ticket });
+        writers.entry(to).or_insert_with(|| Writer::plain(node, topic(to))).send(entry);
     }
+}
+
+fn id_header(name: &'static str, id: Uuid) -> Header {
+    Header { key: name.into(), value: Some(id.0.to_vec().into()) }
+}
+
+/// Returns the entry of a message whose ticket is finished when the inbox has it.
+pub(crate) fn entry(queue: Uuid, message: &Message, schedule: Schedule, ticket: Ticket) -> Entry {
+    let mut headers = vec![id_header(QUEUE, queue)];
+    headers.extend((schedule.delay_ms > 0).then(|| Entry::header(DELAY_MS, schedule.delay_ms)));
+    Entry { message: Some(message.clone()), partition: 0, headers, ticket }
+}
+
+/// Sends a message whose ticket is finished when its queue has taken or rejected it.
+pub(crate) fn send_with_receipt(
+    node: &Arc<Node>,
+    (to, queue): (i32, Uuid),
+    message: &Message,
+    schedule: Schedule,
+    ticket: Ticket,
+) {
+    let (id, (sender, receipt)) = (Uuid(node.env.random().uuid()), oneshot::channel());
+    lock(&node.inboxes.receipts).insert(id, sender);
+    let (in_inbox, written) = Ticket::awaited();
+    let mut entry = entry(queue, message, schedule, in_inbox);
+    entry.headers.extend([id_header(RECEIPT, id), Entry::header(SENDER, node.incarnation.node)]);
+    node.inboxes.write(node, to, entry);
+    let waiting = Arc::clone(node);
+    let wait = async move {
+        let outcome = match written.await {
+            Outcome::Stored => tokio::select! {
+                biased;
+                Ok(outcome) = receipt => outcome,
+                () = waiting.env.sleep(RECEIPT_TIMEOUT) => Outcome::Stored,
+            },
+            failure => failure,
+        };
+        lock(&waiting.inboxes.receipts).remove(&id);
+        ticket.finish(outcome);
+    };
+    drop(node.env.spawn("amqp receipt", wait));
+}
+
+fn send_receipt(node: &Node, (to, id): (i32, Uuid), is_rejected: bool) {
+    let mut headers = vec![id_header(RECEIPT, id)];
+    headers.extend(is_rejected.then(|| Entry::header(REJECTED, true)));
+    let message = Some(Message::from_record(&Str::new(), None, None, &[]));
+    let entry = Entry { message, partition: 0, headers, ticket: Ticket::new(drop) };
+    node.inboxes.write(node, to, entry);
 }
 
 /// Creates this node's inbox, and returns a reader at its end. The topic is replicated, so that
@@ -86,13 +139,21 @@ pub(crate) async fn run(node: Arc<Node>, mut replay: Replay) {
 fn receive(node: &Arc<Node>, record: ConsumedRecord) -> Option<()> {
     let ConsumedRecord { key, value, headers, .. } = record;
     let header = |name: &str| headers.iter().find(|it| it.key == name)?.value.as_deref();
-    let id = Uuid(header(QUEUE)?.try_into().ok()?);
+    let id_in = |name| Some(Uuid(header(name)?.try_into().ok()?));
+    let Some(id) = id_in(QUEUE) else {
+        let outcome = header(REJECTED).map_or(Outcome::Stored, |_| Outcome::Refused);
+        return lock(&node.inboxes.receipts).remove(&id_in(RECEIPT)?)?.send(outcome).ok();
+    };
+    let sender = header(SENDER).and_then(|text| str::from_utf8(text).ok()?.parse().ok());
+    let receipt = sender.zip(id_in(RECEIPT));
     let delay_ms = header(DELAY_MS).and_then(|text| str::from_utf8(text).ok()?.parse().ok());
     let message = Message::from_record(&Str::new(), key, value, &headers);
     let schedule = Schedule::of(&message.properties()).ok()?.with_delay(delay_ms.unwrap_or(0));
-    let counted = Arc::clone(node);
-    let ticket =
-        Ticket::new(move |it| counted.statistics.refused.add((it != Outcome::Stored).into()));
+    let own = Arc::clone(node);
+    let ticket = Ticket::new(move |outcome| match receipt {
+        Some(receipt) => send_receipt(&own, receipt, outcome != Outcome::Stored),
+        None => own.statistics.refused.add((outcome != Outcome::Stored).into()),
+    });
     node.send_to_memory((node.incarnation.node, id), &message, schedule, ticket);
     Some(())
 }

@@ -16,7 +16,7 @@ use wire::Uuid;
 use crate::account::Account;
 use crate::catalog::Catalog;
 use crate::dead_letters::DeadLetter;
-use crate::inbox::Inboxes;
+use crate::inbox::{self, Inboxes};
 use crate::janitor::Chores;
 use crate::local::{Local, Memory, Stored};
 use crate::lock;
@@ -156,6 +156,11 @@ impl Node {
                     stored.publish(account, message.clone(), schedule, ticket.clone());
                 }
                 (Home::Memory { owner, .. }, _) => {
+                    if owner.node != self.incarnation.node && queue.settings.rejects_when_full() {
+                        let address = (owner.node, queue.id);
+                        inbox::send_with_receipt(self, address, message, schedule, ticket.clone());
+                        continue;
+                    }
                     self.send_to_memory((owner.node, queue.id), message, schedule, ticket.clone());
                 }
                 (Home::Topic(_), _) => {}
@@ -175,7 +180,7 @@ impl Node {
         ticket: Ticket,
     ) {
         if node != self.incarnation.node {
-            return self.inboxes.send(self, (node, id), message.clone(), schedule, ticket);
+            return self.inboxes.write(self, node, inbox::entry(id, message, schedule, ticket));
         }
         ticket.finish(match self.existing_local(id) {
             Some(Local::Memory(memory)) => memory.publish(message, schedule),

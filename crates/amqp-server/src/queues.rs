@@ -76,10 +76,13 @@ impl Client {
             false => Home::Topic(names::resource(&self.vhost, &name)),
         };
         let id = Uuid(node.env.random().uuid());
-        let declared = Queue::new(declaration.clone(), id, home, Table::default())?;
         let _lock = node.lock_name(&name).await;
         node.catalog.sync().await?;
-        let is_new = node.catalog.read().queue(&self.vhost, &name).is_none();
+        let existing = node.catalog.read().queue(&self.vhost, &name).cloned();
+        // RabbitMQ reports another connection's exclusive queue before invalid arguments.
+        existing.as_ref().map_or(Ok(()), |queue| self.check_owner(queue))?;
+        let declared = Queue::new(declaration.clone(), id, home, Table::default())?;
+        let is_new = existing.is_none();
         if is_new {
             Box::pin(self.create(declared)).await?;
         }

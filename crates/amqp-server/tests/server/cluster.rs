@@ -45,6 +45,24 @@ fn requests_replies_and_broadcasts_cross_nodes() {
 }
 
 #[test]
+fn a_full_exclusive_queue_rejects_messages_from_another_node() {
+    on_three_nodes(3, async |world, [mut owner, mut publisher, _]| {
+        let arguments =
+            [("x-max-length", Value::I32(1)), ("x-overflow", Value::text("reject-publish"))];
+        owner.declare("own", true, Table::from(arguments)).await.unwrap();
+        assert_eq!(publisher.counts("own").await, Err(405));
+        publisher.confirms().await;
+        let began = world.env.now();
+        for (body, expected) in [("a", id::BASIC_ACK), ("b", id::BASIC_NACK)] {
+            publisher.publish("own", &[body]).await;
+            assert_eq!(publisher.next().await.id, expected);
+        }
+        assert!(world.env.now() < began + seconds(5));
+        assert_eq!(owner.drain("own").await, ["a"]);
+    });
+}
+
+#[test]
 fn a_dead_node_leaves_no_consumer_and_no_temporary_queue() {
     on_three_nodes(2, async |world, [mut victim, mut standby, mut observer]| {
         let single = Table::from([("x-single-active-consumer", Value::Bool(true))]);

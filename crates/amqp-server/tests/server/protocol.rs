@@ -16,6 +16,14 @@ fn errors_have_rabbitmqs_codes() {
         assert_eq!(peer.declare("q", false, ttl).await, Err(406));
         assert_eq!(peer.declare("amq.q", false, Table::default()).await, Err(403));
         assert_eq!(peer.consume("own", 0).await, Err(405));
+        let invalid = Table::from([("x-message-ttl", Value::I8(-1))]);
+        assert_eq!(peer.declare("own", false, invalid).await, Err(405));
+        other.bind("own", "amq.direct", "bound").await.unwrap();
+        for (routing_key, error) in [("bound", Some(405)), ("unbound", None)] {
+            let (queue, exchange, arguments) = ("own", "amq.direct", Table::default());
+            let unbind = Method::QueueUnbind { queue, exchange, routing_key, arguments };
+            assert_eq!(peer.call(unbind).await.err(), error);
+        }
         assert_eq!(
             [peer.bind("q", "", "").await, peer.bind("q", "none", "").await],
             [Err(403), Err(404)]
