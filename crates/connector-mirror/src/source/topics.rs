@@ -21,6 +21,8 @@ use crate::settings::{
     SYNC_ACLS, SYNC_CONFIGS, TOPICS, TOPICS_EXCLUDE,
 };
 
+const ALL_TOPICS: &str = "*";
+
 // Codes of DescribeConfigs and DescribeAcls.
 const TOPIC_CONFIG: i8 = 1;
 const STATIC_BROKER_CONFIG: i8 = 4;
@@ -228,9 +230,11 @@ impl Topics {
         };
         let mut rules = BTreeMap::<ResourcePattern, Vec<AclRule>>::new();
         for (pattern, rule) in acls {
+            // Every task copies these, since its grants depend on them.
+            let is_denial_for_all = pattern.name == *ALL_TOPICS && rule.permission != ALLOW;
             if (pattern.resource_type, pattern.pattern_type) != (TOPIC_RESOURCE, LITERAL)
                 || (rule.permission, rule.operation) == (ALLOW, WRITE)
-                || !self.share.has(&pattern.name, Some(0))
+                || !(is_denial_for_all || self.share.has(&pattern.name, Some(0)))
                 || !self.is_replicated(&pattern.name)?
             {
                 continue;
@@ -241,8 +245,15 @@ impl Topics {
             let remote = ResourcePattern { name, ..pattern };
             rules.entry(remote).or_default().push(AclRule { operation, ..rule });
         }
+        // The wildcard sorts before every topic name.
         for (pattern, rules) in rules {
+            let denies_all =
+                pattern.name == *ALL_TOPICS && rules.iter().any(|rule| rule.permission != ALLOW);
             match self.create_acls(&pattern, rules).await {
+                Err(error) if denies_all && !error.may_pass() => {
+                    tracing::warn!("copying no ACLs, since a DENY for all topics fails: {error}");
+                    break;
+                }
                 Err(error) if !error.may_pass() => {
                     tracing::warn!("cannot create ACLs of topic {}: {error}", pattern.name);
                 }
