@@ -112,9 +112,8 @@ impl RunningBroker {
         let (mut lifecycle, shutdown) = register(&broker, resources, cluster, progress).await?;
         let broker_epoch = lifecycle.broker_epoch();
         // Others send clients here as soon as the broker is unfenced; before, it can create no topic.
-        let Some(listeners) = resources.client_server.take() else {
-            return Err(StartError::Unsupported("a broker needs a listener".to_owned()));
-        };
+        let no_listener = || StartError::Unsupported("a broker needs a listener".to_owned());
+        let listeners = resources.client_server.take().ok_or_else(no_listener)?;
         let handler = Arc::new(BrokerHandler::new(Arc::clone(&broker)));
         let server = listen(env, config, listeners, handler).await?;
         broker.report_times_of(server.meter());
@@ -126,8 +125,7 @@ impl RunningBroker {
         tasks.extend(look_after_directories(env, &broker, assignments));
         tasks.extend(tiering.map(|running| env.spawn("tiered storage", running)));
         tasks.push(env.spawn("heartbeats", lifecycle.run()));
-        let servers: Vec<Arc<Server>> =
-            std::iter::once(Arc::clone(&server)).chain(cluster.server.clone()).collect();
+        let servers: Vec<_> = [&server].into_iter().chain(&cluster.server).cloned().collect();
         let meters = servers.iter().map(|server| server.meter()).collect();
         tasks.push(keep_limits(env, config, &broker, servers, reconfigured));
         let (weak, liveness) = (Arc::downgrade(&broker), cluster.liveness.clone());

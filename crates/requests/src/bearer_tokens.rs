@@ -39,6 +39,8 @@ pub enum TokenSettingsError {
 }
 
 const HANDLER: &str = "sasl.server.callback.handler.class";
+const ANY_AUDIENCE: &str = "sasl.oauthbearer.allow.unverified.audience";
+const ANY_ISSUER: &str = "sasl.oauthbearer.allow.unverified.issuer";
 const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 /// Apache Kafka's class for signed tokens; it has been in two packages.
 const SIGNED: &str = ".OAuthBearerValidatorCallbackHandler";
@@ -123,28 +125,19 @@ impl TokenSettings {
         let text = |name: &str, default: &str| get(name).unwrap_or(default).to_owned();
         let audience = get("sasl.oauthbearer.expected.audience").unwrap_or_default().split(',');
         let audience = audience.map(str::trim).filter(|name| !name.is_empty());
-        let allows_unverified = |claim: &str| {
-            let allowed = get(&format!("sasl.oauthbearer.allow.unverified.{claim}"));
-            allowed.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
-        };
         let rules = TokenRules {
             clock_skew_ms: number("sasl.oauthbearer.clock.skew.seconds").saturating_mul(1_000),
             expected_audience: audience.map(str::to_owned).collect(),
-            allow_unverified_audience: allows_unverified("audience"),
+            allow_unverified_audience: is_true(get(ANY_AUDIENCE)),
             expected_issuer: get("sasl.oauthbearer.expected.issuer").map(str::to_owned),
             scope_claim: text("sasl.oauthbearer.scope.claim.name", "scope"),
             sub_claim: text("sasl.oauthbearer.sub.claim.name", "sub"),
         };
-        let unset = [
-            ("audience", rules.expected_audience.is_empty()),
-            ("issuer", rules.expected_issuer.is_none()),
-        ];
-        for (claim, _) in unset.iter().filter(|(claim, unset)| *unset && !allows_unverified(claim))
-        {
+        for (claim, allowance) in unverified_claims(&rules, is_true(get(ANY_ISSUER))) {
             tracing::warn!(
                 "{prefix}sasl.oauthbearer.expected.{claim} is not set, so tokens that were issued \
                  for another service may be accepted, and Apache Kafka 4.4 would not start; set \
-                 it, or set sasl.oauthbearer.allow.unverified.{claim}=true"
+                 it, or set {allowance}=true"
             );
         }
         let millis =
@@ -178,6 +171,18 @@ impl TokenSettings {
     }
 }
 
+fn is_true(value: Option<&str>) -> bool {
+    value.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
+}
+
+/// Returns the claims that are neither expected nor waived, with the settings that waive them.
+fn unverified_claims(rules: &TokenRules, any_issuer: bool) -> Vec<(&'static str, &'static str)> {
+    let audience = rules.expected_audience.is_empty() && !rules.allow_unverified_audience;
+    let issuer = rules.expected_issuer.is_none() && !any_issuer;
+    let audience = audience.then_some(("audience", ANY_AUDIENCE));
+    audience.into_iter().chain(issuer.then_some(("issuer", ANY_ISSUER))).collect()
+}
+
 impl TokenCheck {
     /// Whom a token proves.
     pub(crate) fn check(&self, token: &str, now_ms: i64) -> Result<Proven, BadToken> {
@@ -196,5 +201,30 @@ impl TokenCheck {
                 })
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_claim_that_is_neither_expected_nor_waived_is_named_with_its_setting() {
+        let mut rules = TokenRules {
+            clock_skew_ms: 0,
+            expected_audience: Vec::new(),
+            allow_unverified_audience: false,
+            expected_issuer: None,
+            scope_claim: String::new(),
+            sub_claim: String::new(),
+        };
+        let audience = ("audience", "sasl.oauthbearer.allow.unverified.audience");
+        let issuer = ("issuer", "sasl.oauthbearer.allow.unverified.issuer");
+        assert_eq!(unverified_claims(&rules, false), [audience, issuer]);
+        assert_eq!(unverified_claims(&rules, true), [audience]);
+        rules.allow_unverified_audience = true;
+        assert_eq!(unverified_claims(&rules, false), [issuer]);
+        rules.expected_issuer = Some("provider".to_owned());
+        assert_eq!(unverified_claims(&rules, false), []);
     }
 }

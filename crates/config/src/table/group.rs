@@ -151,7 +151,6 @@ pub(super) const ROWS: &[Setting] = &[
     int("group.streams.max.warmup.replicas", 20)
         .at_least(0)
         .internal()
-        .works()
         .doc("Maximum allowed `streams.num.warmup.replicas`."),
     int("group.streams.min.assignment.interval.ms", 0)
         .at_least(0)
@@ -192,7 +191,7 @@ pub(super) const ROWS: &[Setting] = &[
         .internal()
         .works()
         .doc("Default interval at which members report the changelog offsets of their tasks."),
-    class("group.streams.topology.description.plugin.class", "").null().works().doc(
+    class("group.streams.topology.description.plugin.class", "").null().never().doc(
         "Storage of the topology descriptions of streams groups. They are kept in memory whether \
          this is unset or `org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin`. \
          Other classes are rejected.",

@@ -7,6 +7,7 @@ use wire::messages::{
     InitializeShareGroupStateRequest, InitializeShareGroupStateResponse, JoinGroupRequest,
     ListGroupsRequest, ListTransactionsRequest, OffsetCommitRequest, OffsetFetchRequest,
     ProduceRequest, ShareGroupHeartbeatRequest, StreamsGroupHeartbeatRequest,
+    StreamsGroupHeartbeatResponse,
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
     initialize_share_group_state_request::{
         InitializeStateData as InitializeTopic, PartitionData as InitializePartition,
@@ -52,29 +53,30 @@ async fn join(world: &World, kind: &str, group: &str, member: &str) -> (i16, i32
             (answer.error_code, answer.heartbeat_interval_ms)
         }
         _ => {
-            let subtopology = Subtopology {
-                subtopology_id: Str::from("0"),
-                source_topics: vec![TOPIC],
-                ..Subtopology::default()
-            };
-            let request = StreamsGroupHeartbeatRequest {
-                group_id,
-                member_id,
-                rebalance_timeout_ms: 10_000,
-                process_id: Some(Str::copy_from(member)),
-                active_tasks: Some(Vec::new()),
-                standby_tasks: Some(Vec::new()),
-                warmup_tasks: Some(Vec::new()),
-                topology: Some(Topology {
-                    subtopologies: vec![subtopology],
-                    ..Topology::default()
-                }),
-                ..StreamsGroupHeartbeatRequest::default()
-            };
-            let answer = world.ask(group, 0, &request, |answer| answer.error_code).await;
+            let answer = join_streams(world, group, member).await;
             (answer.error_code, answer.heartbeat_interval_ms)
         }
     }
+}
+
+async fn join_streams(world: &World, group: &str, member: &str) -> StreamsGroupHeartbeatResponse {
+    let subtopology = Subtopology {
+        subtopology_id: Str::from("0"),
+        source_topics: vec![TOPIC],
+        ..Subtopology::default()
+    };
+    let request = StreamsGroupHeartbeatRequest {
+        group_id: Str::copy_from(group),
+        member_id: Str::copy_from(member),
+        rebalance_timeout_ms: 10_000,
+        process_id: Some(Str::copy_from(member)),
+        active_tasks: Some(Vec::new()),
+        standby_tasks: Some(Vec::new()),
+        warmup_tasks: Some(Vec::new()),
+        topology: Some(Topology { subtopologies: vec![subtopology], ..Topology::default() }),
+        ..StreamsGroupHeartbeatRequest::default()
+    };
+    world.ask(group, 0, &request, |answer| answer.error_code).await
 }
 
 /// Joins a group with the classic protocol; the error in the answer.
@@ -117,7 +119,7 @@ async fn alter_group(cluster: &Cluster, group: &str, name: &str, value: &str) ->
 }
 
 /// The limits of what groups can set for themselves, other than by default.
-const LIMITS: [(&str, i32); 25] = [
+const LIMITS: [(&str, i32); 27] = [
     ("group.consumer.min.session.timeout.ms", 30_000),
     ("group.consumer.max.session.timeout.ms", 70_000),
     ("group.consumer.min.heartbeat.interval.ms", 2_000),
@@ -143,6 +145,8 @@ const LIMITS: [(&str, i32); 25] = [
     ("group.streams.min.assignment.interval.ms", 100),
     ("group.streams.max.assignment.interval.ms", 16_000),
     ("group.streams.max.standby.replicas", 3),
+    ("group.streams.max.warmup.replicas", 5),
+    ("group.streams.min.task.offset.interval.ms", 20_000),
 ];
 
 #[test]
@@ -153,8 +157,8 @@ fn groups_set_values_within_the_limits_of_the_node() {
         for (limit, value) in LIMITS {
             let (kind, rest) = limit.strip_prefix("group.").unwrap().split_once('.').unwrap();
             let (end, rest) = rest.split_once('.').unwrap();
-            let rest = rest.replace("standby.replicas", "num.standby.replicas");
-            let name = format!("{kind}.{rest}");
+            let count = if rest.ends_with(".replicas") { "num." } else { "" };
+            let name = format!("{kind}.{count}{rest}");
             let beyond = if end == "min" { value - 1 } else { value + 1 };
             let alter = async |value: i32| {
                 alter_group(&world.cluster, limit, &name, &value.to_string()).await
@@ -184,6 +188,38 @@ fn members_send_heartbeats_as_often_as_the_node_or_the_group_says() {
             let group = format!("own {kind}");
             assert_eq!(alter_group(&world.cluster, &group, own, "9000").await, 0);
             assert_eq!(join(world, kind, &group, "m").await, (0, 9_000), "{own}");
+        }
+    });
+}
+
+#[test]
+fn streams_members_get_the_settings_of_the_node_or_the_group() {
+    let settings = [
+        ("group.streams.acceptable.recovery.lag", "7"),
+        ("group.streams.task.offset.interval.ms", "20000"),
+        ("group.streams.rack.aware.assignment.tags", "zone"),
+        ("group.streams.assignors", "sticky"),
+    ];
+    let own = [
+        ("streams.acceptable.recovery.lag", "8"),
+        ("streams.task.offset.interval.ms", "30000"),
+        ("streams.rack.aware.assignment.tags", "rack"),
+        ("streams.assignor.name", "sticky"),
+    ];
+    with(&settings, async |world| {
+        for (name, value) in own {
+            assert_eq!(alter_group(&world.cluster, "own", name, value).await, 0, "{name}");
+        }
+        let unknown = alter_group(&world.cluster, "own", "streams.assignor.name", "other").await;
+        assert_eq!(unknown, ErrorCode::InvalidConfig.code());
+        for (group, lag, interval_ms, tags) in
+            [("plain", 7, 20_000, "[zone]"), ("own", 8, 30_000, "[rack]")]
+        {
+            let joined = join_streams(world, group, "m").await;
+            assert_eq!(joined.acceptable_recovery_lag, lag);
+            assert_eq!(joined.task_offset_interval_ms, interval_ms);
+            let status = joined.status.unwrap_or_default();
+            assert!(status.iter().any(|it| it.status_detail.contains(tags)), "{status:?}");
         }
     });
 }

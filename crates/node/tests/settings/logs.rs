@@ -1,6 +1,6 @@
 //! Logs of topics: what is accepted, how it is stored, and how long it is kept.
 
-use records::BatchBuilder;
+use records::{BatchBuilder, Compression};
 use wire::messages::{
     DescribeLogDirsRequest, ListOffsetsRequest, ProduceRequest,
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
@@ -15,6 +15,10 @@ use crate::support::*;
 async fn produce_aged(world: &World, age_ms: i64, value: &[u8]) -> (i16, i64) {
     let mut batch = BatchBuilder::new(0);
     batch.push_key_value(world.env.clock().wall_ms() - age_ms, Some(b"key"), Some(value));
+    produce_batch(world, batch).await
+}
+
+async fn produce_batch(world: &World, batch: BatchBuilder) -> (i16, i64) {
     let records = Some(Records::Bytes(batch.build()));
     let data = PartitionProduceData { records, ..PartitionProduceData::default() };
     let topic =
@@ -200,6 +204,17 @@ fn a_batch_is_as_large_as_the_node_says() {
         assert_eq!(produce_aged(world, 0, &[b'x'; 800]).await.0, 0);
         let too_large = ErrorCode::MessageTooLarge.code();
         assert_eq!(produce_aged(world, 0, &[b'x'; 1_000]).await.0, too_large);
+    });
+}
+
+#[test]
+fn a_compressed_record_is_as_large_as_the_node_says() {
+    with(&[("max.decompressed.message.bytes", "1000")], async |world| {
+        for (size, error) in [(800, 0), (1_000, ErrorCode::InvalidRecord.code())] {
+            let mut batch = BatchBuilder::new(0).codec(Compression::Gzip);
+            batch.push_key_value(world.env.clock().wall_ms(), None, Some(&vec![b'x'; size]));
+            assert_eq!(produce_batch(world, batch).await.0, error, "{size}");
+        }
     });
 }
 
