@@ -115,22 +115,29 @@ fn a_registration_outlasts_the_death_of_any_registry() {
 #[test]
 fn a_leader_that_was_paused_and_replaced_overwrites_no_version() {
     // The pause begins before the request, and at each step of its write.
-    for (paused, delay_ms) in (0..3).flat_map(|host| (0..8).map(move |delay| (host, delay))) {
+    let delays = || [None].into_iter().chain((0..8).map(Some));
+    for (paused, delay_ms) in (0..3).flat_map(|host| delays().map(move |delay| (host, delay))) {
         on_three_hosts(3, async |env, hosts, registries| {
             for (id, registry) in (1..).zip(&registries) {
                 assert_eq!(register(registry, &format!("s{id}")).await, id);
             }
             env.sleep(Duration::from_secs(1)).await;
             let path = "POST /subjects/s/versions";
+            if delay_ms.is_none() {
+                hosts[paused].pause();
+            }
             let late = ask(&registries[paused], path, r#"{"schema":"\"long\""}"#);
             let meanwhile = async {
-                env.sleep(Duration::from_millis(delay_ms)).await;
-                hosts[paused].pause();
+                if let Some(delay_ms) = delay_ms {
+                    env.sleep(Duration::from_millis(delay_ms)).await;
+                    hosts[paused].pause();
+                }
                 env.sleep(Duration::from_secs(15)).await;
                 let response = ask(&registries[(paused + 1) % 3], path, r#"{"schema":"\"int\""}"#);
                 let response = response.await;
                 // A 409 means that the other schema was stored before the pause.
-                assert!(response == r#"200 {"id":4}"# || response.starts_with("409"), "{response}");
+                let was_stored = delay_ms.is_some() && response.starts_with("409");
+                assert!(response == r#"200 {"id":4}"# || was_stored, "{response}");
                 hosts[paused].resume();
             };
             tokio::join!(biased; late, meanwhile);
