@@ -208,6 +208,7 @@ pub(crate) const OFFSETS_TOPIC: Setting = Setting::string(
 .or_nothing()
 .importance(Importance::Low)
 .group(OFFSETS)
+.width(Width::Long)
 .display_name("Offsets topic");
 
 /// Settings of all connectors, in the order of Kafka Connect's form.

@@ -294,7 +294,7 @@ pub(crate) fn sections(
                 .width(Width::None),
         ];
         if let Some((plugin, _)) = catalogue.transform(class.trim()) {
-            own.extend(plugin.settings);
+            own.extend(plugin.settings.iter().map(|it| it.width(Width::None)));
         }
         sections.push((prefix, Some(format!("Transforms: {alias}")), own));
     }
@@ -303,7 +303,7 @@ pub(crate) fn sections(
         let class = settings.given(&format!("{prefix}type")).unwrap_or_default();
         let mut own = vec![kind("type", "The class of the predicate.")];
         if let Some(plugin) = catalogue.predicate(class.trim()) {
-            own.extend(plugin.settings);
+            own.extend(plugin.settings.iter().map(|it| it.width(Width::None)));
         }
         sections.push((prefix, Some(format!("Predicates: {alias}")), own));
     }
@@ -361,7 +361,11 @@ pub(crate) fn definition(
 ) -> Definition {
     let group = group.or_else(|| Some(setting.group).filter(|group| !group.is_empty()));
     let own = [setting.display_name, setting.name];
-    let display_name = own.into_iter().find(|name| !name.is_empty()).unwrap_or_default();
+    let display_name = match (setting.name, group.and_then(|group| group.split_once(": "))) {
+        ("type", Some(("Transforms", alias))) => format!("Transformation type for {alias}"),
+        ("type", Some(("Predicates", alias))) => format!("Predicate type for {alias}"),
+        _ => own.into_iter().find(|name| !name.is_empty()).unwrap_or_default().to_owned(),
+    };
     Definition {
         name: name.to_owned(),
         setting_type: match setting.setting_type {
@@ -393,7 +397,7 @@ pub(crate) fn definition(
             Width::Medium => "MEDIUM",
             Width::Long => "LONG",
         },
-        display_name: display_name.to_owned(),
+        display_name,
         dependents: setting.dependents.iter().map(|name| (*name).to_owned()).collect(),
         order_in_group: order,
     }
