@@ -1,5 +1,6 @@
 """Ottla's Kafka Connect worker beside Apache Kafka's, on one broker."""
 
+import difflib
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -24,7 +25,10 @@ def bootstrap(directory: Path, stack: ExitStack) -> str:
 @pytest.mark.requires("Apache Kafka")
 def test_responses_and_internal_topics_match(bootstrap: str, directory: Path, stack: ExitStack) -> None:
     theirs, ours = (comparison.answers(kind, bootstrap, kind, directory / kind, stack) for kind in ("apache", "ottla"))
-    assert "\n".join(ours) == "\n".join(theirs)
+    # Ottla leaves the values out of this message, since they may be secrets.
+    theirs = [line.replace("Connector config {x=y, name=a}", "Connector config {x, name}") for line in theirs]
+    differences = "\n".join(difflib.unified_diff(theirs, ours, "Apache Kafka", "Ottla", n=8, lineterm=""))
+    assert not differences, differences
 
 
 @pytest.mark.requires("Apache Kafka")

@@ -17,10 +17,10 @@ import pytest
 from serializer_package import SERIALIZERS
 
 from harness import install
-from harness.nodes import Ottla, free_port
+from harness.nodes import NO_HTTP, Ottla, free_port
 from harness.plugin import kept_after_failure
 from harness.waiting import TIMEOUT_SECONDS
-from harness.worker import NO_HTTP, start_broker
+from harness.worker import start_broker
 
 HERE = Path(__file__).parent
 #: Flink bundles Confluent's client for Java, which is not on Maven Central by itself.
@@ -68,7 +68,11 @@ def run_with_serializers(program: str, *arguments: object) -> None:
 @pytest.mark.requires("curl")
 def test_examples_of_the_manuals(node: Node) -> None:
     """This test comes first, because the manuals start with an empty registry."""
-    assert manuals.run(node.registry, node.proxy) == 0
+    try:
+        assert manuals.run(node.registry, node.proxy) == 0
+    finally:
+        # One example turns compatibility checks off for all subjects, and the other tests expect the default.
+        manuals.curl("PUT", f"{node.registry}/config", manuals.SCHEMA, {"compatibility": "BACKWARD"})
 
 
 def test_python_serializers(node: Node) -> None:
