@@ -1,6 +1,7 @@
 """Kafka Connect workers, Ottla's and Apache Kafka's, and a client of their REST API."""
 
 import json
+import subprocess
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Mapping, Sequence
@@ -9,19 +10,16 @@ from pathlib import Path
 from typing import Any
 
 from harness import jars, nodes
+from harness.nodes import HTTP, NO_HTTP
 from harness.servers import LOOPBACK, Server
 from harness.waiting import TIMEOUT_SECONDS, Failure, expect, until
 
 Settings = Mapping[str, object]
 
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 STRING = "org.apache.kafka.connect.storage.StringConverter"
 #: A JVM that starts quickly, but is too slow for a benchmark.
 QUICK_JVM = "-Xmx700m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.timezone=UTC -Dfile.encoding=UTF-8"
-SERVICES = ("metrics", "schema.registry", "rest.proxy", "console", "connect", "ksql")
-#: A space, because a node leaves out the line of an empty value, and the default port would apply.
-NO_HTTP = {f"{name}.listeners": " " for name in SERVICES}
 STOP_SECONDS = 60
 
 
@@ -100,7 +98,7 @@ class ConnectApi:
 class Worker(ConnectApi, Server):
     """A worker process: distributed if it has a `group`, and otherwise standalone, starting with `connectors`.
 
-    `kind` is `ottla` or `apache`. Apache Kafka's worker has the `plugins`, or else its own file connectors.
+    `kind` is `ottla` or `apache`. Apache Kafka's worker has its own file connectors, and the `plugins`.
     Standalone workers in the same directory share their offsets.
     """
 
@@ -155,8 +153,7 @@ class Worker(ConnectApi, Server):
         if self.kind == "ottla":
             return [self.binary, f"connect-{mode}"]
         logging = f"-Dlog4j2.configurationFile={nodes.HERE / 'apache' / 'log4j2.properties'}"
-        libraries = nodes.apache_libs() if self.plugins else with_file_connectors()
-        return ["java", *self.jvm.split(), logging, "-cp", f"{libraries}/*",
+        return ["java", *self.jvm.split(), logging, "-cp", f"{apache_worker_libraries()}/*",
                 f"org.apache.kafka.connect.cli.Connect{mode.title()}"]
 
     def command(self) -> list[object]:
@@ -200,11 +197,23 @@ class Worker(ConnectApi, Server):
         return nodes.cpu_seconds_of(self.process.pid)
 
 
-def with_file_connectors() -> Path:
-    """Returns the directory with the jars of Apache Kafka's worker and connect-file."""
+def apache_worker_libraries() -> Path:
+    """Returns the directory with the jars of Apache Kafka's worker and connect-file.
+
+    This release suits the plugins too: Debezium 3.6 needs `common.utils.Sanitizer`, which Kafka 4.4 does not have.
+    """
     artifacts = [f"org.apache.kafka:connect-{name}:{nodes.KAFKA_CONNECTORS}" for name in ("runtime", "file")]
     artifacts += [f"org.apache.logging.log4j:log4j-{name}:2.25.1" for name in ("slf4j-impl", "core")]
     return jars.of_project("connect", jars.project_of(*artifacts))
+
+
+def count_records(bootstrap: str, prefix: str) -> int:
+    """Returns the number of records in the topic `PREFIX` and the topics `PREFIX.*`."""
+    command = [nodes.Ottla.binary(), "kafka-get-offsets", "--bootstrap-server", bootstrap]
+    # The command fails while there are no topics.
+    listed = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+    ends = [line.split(":") for line in listed.splitlines()]
+    return sum(int(end) for topic, _, end in ends if topic == prefix or topic.startswith(f"{prefix}."))
 
 
 def start_broker(stack: ExitStack, directory: Path, settings: Settings | None = None) -> nodes.Ottla:

@@ -13,9 +13,9 @@ from collections.abc import Iterator
 from typing import Any
 
 import compare
-
-import cdc
 from case import Case, Finding, brief
+
+from harness.jars import DEBEZIUM
 
 #: Raise this when `normalize` or a setting outside the profile changes: it invalidates cached results.
 FORMAT = 1
@@ -134,7 +134,7 @@ class Cache:
         self.directory.mkdir(parents=True, exist_ok=True)
 
     def path(self, case: Case) -> pathlib.Path:
-        return self.directory / f"{case.digest(FORMAT, cdc.DEBEZIUM)}.json.gz"
+        return self.directory / f"{case.digest(FORMAT, DEBEZIUM)}.json.gz"
 
     def get(self, case: Case) -> Events | str | None:
         path = self.path(case)

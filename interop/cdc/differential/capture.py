@@ -7,8 +7,10 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from case import Case, Phase
+from kafka_side import Broker, LazyWorker, holds_in_time
 from source_servers import Source
-from workers import Broker, RequestFailed, Worker, wait_for
+
+from harness.worker import RequestFailed
 
 #: Namespaces and connectors have six digits, so that normalization can find them in any text.
 NUMBERS = itertools.count(1)
@@ -27,7 +29,7 @@ class ConnectorFailed(Exception):
 class Batch:
     """Cases with the same profile, each in its own namespace."""
 
-    def __init__(self, source: Source, broker: Broker, cases: Sequence[Case], worker: Worker) -> None:
+    def __init__(self, source: Source, broker: Broker, cases: Sequence[Case], worker: LazyWorker) -> None:
         self.source, self.broker, self.cases, self.worker = source, broker, cases, worker
         self.connector = f"run{next(NUMBERS):06}"
         self.namespaces = [f"ns{next(NUMBERS):06}" for _ in cases]
@@ -81,7 +83,7 @@ class Batch:
 
     def start(self) -> None:
         config = self.source.connector(self.connector, self.broker.bootstrap) | SHARED_SETTINGS
-        config |= DEBEZIUM_SETTINGS if self.worker.product == "debezium" else {}
+        config |= DEBEZIUM_SETTINGS if self.worker.kind == "apache" else {}
         self.worker.create(self.connector, config | dict(self.cases[0].profile.settings))
         self.wait("the end of the snapshot", self.is_streaming)
 
@@ -106,8 +108,7 @@ class Batch:
 
     def change_state(self, action: str, states: list[str]) -> None:
         self.worker.request("PUT", f"/connectors/{self.connector}/{action}")
-        self.wait(f"the connector to {action}",
-                  lambda: [part["state"] for part in self.worker.status(self.connector)] == states)
+        self.wait(f"the connector to {action}", lambda: self.worker.states(self.connector) == states)
 
     def wait(self, what: str, is_done: Callable[[], bool]) -> None:
         def is_over() -> bool:
@@ -115,7 +116,7 @@ class Batch:
                 raise ConnectorFailed(failure)
             return is_done()
 
-        if not wait_for(is_over):
+        if not holds_in_time(is_over):
             raise ConnectorFailed(f"timed out waiting for {what}: {self.worker.status(self.connector)}")
 
     def is_transient(self) -> bool:

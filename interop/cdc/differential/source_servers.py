@@ -6,13 +6,11 @@ import time
 from dataclasses import dataclass
 from typing import Any
 
-import databases
 import psycopg
 import pymysql
-import servers
-
-from harness import nodes
 from case import Step
+
+from harness import databases, servers
 
 
 @dataclass(frozen=True)
@@ -87,18 +85,13 @@ class Source(abc.ABC):
         return [table for name, table in sorted(found.items()) if name[0] in "tT"]
 
 
-class PostgresServer(servers.Postgres):
-    def command(self) -> list[object]:
-        # Vacuum would change the physical order of rows, and with it the order of a multi-row UPDATE's events.
-        settings = ["autovacuum=off", "full_page_writes=off", "jit=off", "timezone=UTC", "max_connections=200"]
-        return [*super().command(), *(word for setting in settings for word in ("-c", setting))]
-
-
 class Postgres(Source):
     QUOTE = '"'
 
     def __init__(self, name: str, directory: pathlib.Path, options: tuple[str, ...]) -> None:
-        self.server = PostgresServer(directory / name)
+        self.server = servers.Postgres(directory / name)
+        # Vacuum would change the physical order of rows, and with it the order of a multi-row UPDATE's events.
+        self.server.configure(autovacuum="off", full_page_writes="off", jit="off", timezone="UTC", max_connections=200)
         self.name, self.port = name, self.server.port
 
     def start(self) -> None:
@@ -170,28 +163,17 @@ FAST_INNODB = ["--innodb-flush-log-at-trx-commit=0", "--sync-binlog=0", "--innod
                "--max-connections=300"]
 
 
-class MariaDbServer(databases.MariaDb):
-    options: tuple[str, ...] = ()
-
-    def command(self) -> list[object]:
-        return [*super().command(), *FAST_INNODB, *self.options]
-
-
-class MySqlServer(databases.MySql):
-    def command(self) -> list[object]:
-        return [*super().command(), *FAST_INNODB, *self.options]
-
-
 class MySql(Source):
     QUOTE = "`"
 
     def __init__(self, name: str, directory: pathlib.Path, options: tuple[str, ...]) -> None:
-        self.name, self.port = name, nodes.free_port()
-        self.server = (MySqlServer if name == "mysql" else MariaDbServer)(directory / name, self.port)
-        self.server.options = options
+        kind = databases.MySql if name == "mysql" else databases.MariaDb
+        self.server = kind(directory / name, [*FAST_INNODB, *options])
+        self.name, self.port = name, self.server.port
 
     def start(self) -> None:
         self.server.start()
+        self.server.create_shop()
         # Without converters, values arrive as the server's text.
         self.connection = pymysql.connect(host="127.0.0.1", port=self.port, user="root", autocommit=True, conv={})
         for statement in ("CREATE DATABASE control", "CREATE TABLE control.marks (id int PRIMARY KEY)",
@@ -200,9 +182,7 @@ class MySql(Source):
             self.query(statement)
 
     def stop(self) -> None:
-        if self.server.process:
-            self.server.process.kill()
-            self.server.process.wait()
+        self.server.kill()
 
     def run(self, step: Step, namespace: str) -> str:
         try:

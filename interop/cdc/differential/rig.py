@@ -11,8 +11,10 @@ import source_servers
 import targets
 from capture import Batch
 from case import Case, Finding, Profile, task_failure
+from kafka_side import Broker, LazyWorker
 from oracle_sinks import SinkRun
-from workers import Broker, Worker
+
+from harness.servers import started
 
 BATCH_SIZE = 50
 
@@ -44,15 +46,13 @@ class Rig:
         self.deliberate = deliberate_patterns(database)
         self.sources: dict[tuple[str, ...], source_servers.Source] = {}
         self.targets: dict[str, targets.Target] = {}
-        self.broker = Broker(directory)
-        stack.callback(self.broker.stop)
-        self.broker.start()
-        self.ottla = Worker("ottla", database, directory, self.broker.bootstrap)
-        self.debezium = Worker("debezium", database, directory, self.broker.bootstrap)
+        self.broker = Broker(directory, stack)
+        self.ottla = LazyWorker("ottla", database, directory, self.broker.bootstrap)
+        self.debezium = LazyWorker("apache", database, directory, self.broker.bootstrap)
 
     def close(self) -> None:
-        self.ottla.stop()
-        self.debezium.stop()
+        self.ottla.kill()
+        self.debezium.kill()
 
     def source(self, options: tuple[str, ...]) -> source_servers.Source:
         if options not in self.sources:
@@ -67,8 +67,7 @@ class Rig:
         if name not in self.targets:
             self.targets[name] = target = targets.KINDS[name](self.directory)
             if target.server:
-                self.stack.callback(target.server.stop)
-                target.server.start()
+                started(self.stack, target.server)
         return self.targets[name]
 
     def evaluate(self, cases: Sequence[Case], oracles: Collection[str]) -> list[Result]:

@@ -11,11 +11,10 @@ from collections.abc import Callable
 from typing import Any
 
 import pymongo
-import servers
-from clickhouse_servers import ChdbServer, ClickHouseServer
-
 from source_servers import Source, SourceTable
-from workers import HTTP
+
+from harness import databases, servers
+from harness.nodes import HTTP
 
 Row = dict[str, Any]
 Reader = Callable[[Any], object]
@@ -62,7 +61,7 @@ class MongoDb(Target):
     server: servers.Server
 
     def __init__(self, directory: pathlib.Path) -> None:
-        self.server = servers.Mongo(directory / "mongodb")
+        self.server = databases.Mongo(directory / "mongodb")
         self.uri = f"mongodb://127.0.0.1:{self.server.port}"
         self.client: Any = pymongo.MongoClient(self.uri, connect=False)
 
@@ -153,6 +152,6 @@ class ClickHouse(Target):
 KINDS: dict[str, Callable[[pathlib.Path], Target]] = {
     "jdbc": lambda _: Jdbc(),
     "mongodb": MongoDb,
-    "clickhouse": lambda directory: ClickHouse(ClickHouseServer(directory / "clickhouse")),
-    "chdb": lambda directory: ClickHouse(ChdbServer(directory / "chdb"), CURRENT_TYPES),
+    "clickhouse": lambda directory: ClickHouse(databases.ClickHouse(directory / "clickhouse")),
+    "chdb": lambda directory: ClickHouse(databases.Chdb(directory / "chdb"), CURRENT_TYPES),
 }

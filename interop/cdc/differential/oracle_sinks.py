@@ -14,9 +14,11 @@ from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition
 
 from capture import NUMBERS, Batch
 from case import Case, Finding, brief, task_failure
+from kafka_side import holds_in_time
 from source_servers import SourceTable
 from targets import Row, Target
-from workers import RequestFailed, wait_for
+
+from harness.worker import RequestFailed
 
 #: A sink that commits nothing for this long has stalled.
 STALL_SECONDS = 60
@@ -88,7 +90,7 @@ class SinkRun:
             self.start(copy)
         patience = STALL_SECONDS
         for copy in copies:
-            if not wait_for(lambda it=copy: self.is_finished(it), patience):  # type: ignore[misc]
+            if not holds_in_time(lambda it=copy: self.is_finished(it), patience):  # type: ignore[misc]
                 # The others have had the same time.
                 copy.failure, patience = "no progress", 1
             self.worker.delete(copy.name)
