@@ -1,42 +1,55 @@
 """Cases in which the MySQL and MariaDB sources must deliver the right rows, or stop with the reason."""
 
-from __future__ import annotations
-
 import base64
-from collections.abc import Callable
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+import os
+from collections.abc import Iterator
+from contextlib import ExitStack
+
+import pytest
+from binlog_rig import Rig, Run
 
 from harness import nodes
+from harness.databases import REQUIREMENTS
+from harness.plugin import kept_after_failure
 
-if TYPE_CHECKING:
-    from binlog import Run
+pytestmark = pytest.mark.requires("kcat")
 
+#: An earlier build of Ottla, whose offsets and schema histories this one must resume from.
+PREVIOUS = os.environ.get("OTTLA_PREVIOUS", "")
 T = "CREATE TABLE t (id int PRIMARY KEY, a varchar(20), b varchar(20));"
 SKIP_EVENTS = {"event.deserialization.failure.handling.mode": "warn"}
-LOWER_CASE = ("--lower-case-table-names=1",)
+lower_case_names = pytest.mark.usefixtures("with_lower_case_names")
 #: The numbers from 0 to 255.
 BYTES = "(" + " UNION ALL ".join(f"SELECT {n} AS n" for n in range(256)) + ")"
 
 
-@dataclass
-class Case:
-    run: Callable[[Run], None]
-    only: str | None
-    options: tuple[str, ...]
-    is_upgrade: bool
+@pytest.fixture(scope="module", params=[
+    pytest.param(name, marks=pytest.mark.requires(*REQUIREMENTS[name])) for name in ("mariadb", "mysql")
+])
+def rig(request: pytest.FixtureRequest) -> Iterator[Rig]:
+    with kept_after_failure(request.session) as directory, ExitStack() as stack:
+        yield Rig(request.param, directory, stack)
 
 
-CASES: list[Case] = []
+@pytest.fixture
+def with_lower_case_names() -> None:
+    """Selects the server with `--lower-case-table-names=1`."""
 
 
-def case(only: str | None = None, options: tuple[str, ...] = (), is_upgrade: bool = False
-         ) -> Callable[[Callable[[Run], None]], None]:
-    return lambda run: CASES.append(Case(run, only, options, is_upgrade))
+@pytest.fixture
+def run(rig: Rig, request: pytest.FixtureRequest) -> Iterator[Run]:
+    options = ("--lower-case-table-names=1",) if "with_lower_case_names" in request.fixturenames else ()
+    run = Run(rig, request.node.originalname.removeprefix("test_"), options)
+    yield run
+    run.delete()
 
 
-@case()
-def inherited_charsets(run: Run) -> None:
+def only_on(name: str, run: Run) -> None:
+    if run.rig.name != name:
+        pytest.skip(f"a feature of {name}")
+
+
+def test_inherited_charsets(run: Run) -> None:
     run.sql(T)
     run.start()
     run.sql("""ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4; ALTER TABLE t MODIFY a varchar(50);
@@ -55,8 +68,7 @@ def inherited_charsets(run: Run) -> None:
     run.has("w", "c id=1 größe=süß")
 
 
-@case()
-def every_charset(run: Run) -> None:
+def test_every_charset(run: Run) -> None:
     """Every character of the Basic Multilingual Plane that a character set has, and every single byte."""
     sets = [it.split() for it in run.sql("SELECT character_set_name, maxlen FROM information_schema.character_sets")
             .splitlines()]
@@ -109,19 +121,17 @@ def all_types(run: Run) -> None:
     assert run.events("t")[0]["after"]["2c"] == -1250000
 
 
-@case()
-def every_type(run: Run) -> None:
+def test_every_type(run: Run) -> None:
     all_types(run)
 
 
-@case(options=LOWER_CASE)
-def every_type_with_metadata(run: Run) -> None:
+@lower_case_names
+def test_every_type_with_metadata(run: Run) -> None:
     run.sql("SET GLOBAL binlog_row_metadata = FULL")
     all_types(run)
 
 
-@case()
-def alter_table(run: Run) -> None:
+def test_alter_table(run: Run) -> None:
     run.sql(T)
     run.start()
     run.stop()
@@ -140,16 +150,15 @@ def alter_table(run: Run) -> None:
     run.has("s", "c id=10 period=p")
 
 
-@case(options=LOWER_CASE)
-def lower_case_names(run: Run) -> None:
+@lower_case_names
+def test_lower_case_names(run: Run) -> None:
     run.sql(T)
     run.start()
     run.sql("ALTER TABLE LOWER_CASE_NAMES.T MODIFY a varchar(20) AFTER b; INSERT INTO T SET id = 1, a = 'a', b = 'b'")
     run.has("t", "c id=1 b=b a=a")
 
 
-@case()
-def uncaptured_tables(run: Run) -> None:
+def test_uncaptured_tables(run: Run) -> None:
     run.sql(f"{T} CREATE DATABASE other; CREATE TABLE other.x (id int PRIMARY KEY, j json, a text CHARSET gbk)")
     run.start()
     run.sql("""CREATE TABLE other.x_new LIKE other.x; ALTER TABLE other.x_new ADD b int FIRST;
@@ -160,8 +169,7 @@ def uncaptured_tables(run: Run) -> None:
     run.has("moved", "u b=2 id=1 j=None a=北京")
 
 
-@case()
-def unlogged_ddl(run: Run) -> None:
+def test_unlogged_ddl(run: Run) -> None:
     run.sql(T)
     run.start()
     run.sql("SET sql_log_bin = 0; ALTER TABLE t MODIFY a int AFTER b; SET sql_log_bin = 1;"
@@ -176,8 +184,8 @@ def unlogged_ddl(run: Run) -> None:
     run.has("t", "c id=1 b=b a=2", "c id=3 b=None c=None a=5")
 
 
-@case(options=LOWER_CASE)
-def unlogged_rename(run: Run) -> None:
+@lower_case_names
+def test_unlogged_rename(run: Run) -> None:
     run.sql(f"SET GLOBAL binlog_row_metadata = FULL; {T}")
     run.start()
     run.sql("SET sql_log_bin = 0; ALTER TABLE t MODIFY a varchar(20) AFTER b; SET sql_log_bin = 1;"
@@ -185,8 +193,7 @@ def unlogged_rename(run: Run) -> None:
     run.has("t", "c id=1 b=b a=a")
 
 
-@case()
-def existing_table(run: Run) -> None:
+def test_existing_table(run: Run) -> None:
     """The statement has no effect, but MySQL logs it."""
     run.start()
     run.sql(f"SET sql_log_bin = 0; {T} SET sql_log_bin = 1;"
@@ -195,8 +202,7 @@ def existing_table(run: Run) -> None:
     run.has("t", "c id=1 a=a b=b")
 
 
-@case()
-def purged_binlog(run: Run) -> None:
+def test_purged_binlog(run: Run) -> None:
     """The offset follows the binlog although no captured table changes."""
     run.start()
     run.sql("FLUSH BINARY LOGS")
@@ -208,8 +214,7 @@ def purged_binlog(run: Run) -> None:
     run.has("t", "c id=1 a=None b=None")
 
 
-@case()
-def lost_history(run: Run) -> None:
+def test_lost_history(run: Run) -> None:
     run.sql(T)
     run.start()
     run.stop()
@@ -220,8 +225,7 @@ def lost_history(run: Run) -> None:
     run.has("t", "c id=1 a=ä b=b")
 
 
-@case()
-def changes_without_rows(run: Run) -> None:
+def test_changes_without_rows(run: Run) -> None:
     run.sql(f"{T} INSERT INTO t (id) VALUES (1)")
     run.start()
     for statement, reason in [
@@ -235,8 +239,7 @@ def changes_without_rows(run: Run) -> None:
     run.has("t", "r id=1 a=None b=None")
 
 
-@case()
-def savepoints(run: Run) -> None:
+def test_savepoints(run: Run) -> None:
     run.sql("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE m (id int PRIMARY KEY) ENGINE = MyISAM")
     run.start()
     is_mysql = run.rig.name == "mysql"
@@ -255,8 +258,7 @@ def savepoints(run: Run) -> None:
                 "SET GLOBAL gtid_mode = ON")
 
 
-@case()
-def xa_transactions(run: Run) -> None:
+def test_xa_transactions(run: Run) -> None:
     def prepare(id_: int) -> None:
         run.sql(f"XA START 'x{id_}', 'b', 7; INSERT INTO t VALUES ({id_}); XA END 'x{id_}', 'b', 7;"
                 f"XA PREPARE 'x{id_}', 'b', 7")
@@ -275,8 +277,7 @@ def xa_transactions(run: Run) -> None:
     run.has("t", "c id=3", "c id=1", "c id=6", "c id=4", "c id=7")
 
 
-@case()
-def large_transactions(run: Run) -> None:
+def test_large_transactions(run: Run) -> None:
     """More rows than wait for a commit. The connector reads them, but only a short prefix is published."""
     run.sql("CREATE TABLE t (id int PRIMARY KEY, a longtext CHARSET utf8mb4)")
     run.start({"column.truncate.to.1.chars": f"{run.name}.t.a"})
@@ -305,14 +306,14 @@ def compressed(run: Run) -> None:
         run.sql(on % 0)
 
 
-@case()
-def compression(run: Run) -> None:
+def test_compression(run: Run) -> None:
     compressed(run)
 
 
-@case(only="mysql", options=LOWER_CASE)
-def without_gtids(run: Run) -> None:
+@lower_case_names
+def test_without_gtids(run: Run) -> None:
     """The server once had GTIDs."""
+    only_on("mysql", run)
     run.sql("; ".join(f"SET GLOBAL gtid_mode = {it}" for it in ("ON_PERMISSIVE", "OFF_PERMISSIVE", "OFF")))
     compressed(run)
     run.stop()
@@ -323,8 +324,8 @@ def without_gtids(run: Run) -> None:
     assert [it["after"]["id"] for it in run.events("marks")] == list(range(1, run.marks + 1))
 
 
-@case(only="mariadb")
-def hidden_columns(run: Run) -> None:
+def test_hidden_columns(run: Run) -> None:
+    only_on("mariadb", run)
     run.sql("""CREATE SEQUENCE s NOCACHE; CREATE TABLE v (id int PRIMARY KEY, a int) WITH SYSTEM VERSIONING;
         INSERT INTO v VALUES (1, 1); CREATE TABLE h (id int PRIMARY KEY, a text, UNIQUE (a))""")
     run.start()
@@ -343,8 +344,8 @@ def hidden_columns(run: Run) -> None:
     run.equals_snapshot("e")
 
 
-@case(only="mysql")
-def generated_columns(run: Run) -> None:
+def test_generated_columns(run: Run) -> None:
+    only_on("mysql", run)
     run.start({"include.query": "true"})
     run.stop()
     run.sql("""SET sql_generate_invisible_primary_key = ON, binlog_rows_query_log_events = ON;
@@ -355,13 +356,12 @@ def generated_columns(run: Run) -> None:
     assert run.events("t")[0]["source"]["query"] == "INSERT INTO t (a) VALUES (4)"
 
 
-@case()
-def settings(run: Run) -> None:
+def test_settings(run: Run) -> None:
     run.sql(f"{T} INSERT INTO t VALUES (1, 'secret', 'secret'); CREATE TABLE private (id int)")
     for wrong, name in [({"database.password": "wrong"}, "Access denied"),
                         ({"gtid.source.includes": "a"}, "gtid.source")]:
-        status, body = run.rig.request("PUT", "/connectors/wrong/config", run.config("wrong", wrong))
-        assert status == 400 and name in body, body
+        status, body = run.rig.worker.ask("PUT", "/connectors/wrong/config", run.config("wrong", wrong))
+        assert status == 400 and name in str(body), body
     run.start({"column.mask.with.5.chars": "settings.t.a", "column.exclude.list": "settings.t.b",
                "table.exclude.list": "settings.private.*", "snapshot.locking.mode": "extended",
                "database.initial.statements": "SET @a = ';;'; SET @b = 1",
@@ -375,11 +375,11 @@ def settings(run: Run) -> None:
     run.has("t", "r id=1 a=*****", "c id=2 a=*****", "r id=1 a=*****", "r id=2 a=*****")
 
 
-@case(is_upgrade=True)
-def upgrade(run: Run) -> None:
+@pytest.mark.skipif(not PREVIOUS, reason="needs the variable OTTLA_PREVIOUS")
+def test_upgrade(run: Run) -> None:
     """The previous build stores tables without character sets, and in MySQL position 0 for compressed rows."""
     run.sql(f"{T} ALTER DATABASE `upgrade` CHARACTER SET utf8mb4")
-    run.rig.start_worker(str(run.rig.previous))
+    run.rig.restart_worker(PREVIOUS)
     try:
         run.start()
         run.sql("""CREATE TABLE u (id int PRIMARY KEY, a text, e enum('it''s', 'b\\\\c'), d bit(3) DEFAULT b'101',
@@ -388,7 +388,7 @@ def upgrade(run: Run) -> None:
             run.sql("SET GLOBAL binlog_transaction_compression = ON")
         run.stop()
     finally:
-        run.rig.start_worker(nodes.Ottla.binary())
+        run.rig.restart_worker(nodes.Ottla.binary())
     run.sql("""INSERT INTO t VALUES (3, 1, 'ä', 'b'); INSERT INTO u VALUES (1, '北京', 2, 1, FROM_UNIXTIME(1));
         ALTER TABLE u DROP s; CREATE TABLE v (id int PRIMARY KEY, a text);
         INSERT INTO v VALUES (1, '😀'); DROP TABLE v""")
