@@ -4,15 +4,22 @@ Both read the same table of PostgreSQL, one after the other, and write to the sa
 then rows that are inserted in large transactions, then single ones. Processor time and memory are those of the worker.
 """
 
+import contextlib
 import json
 import pathlib
 import subprocess
 import sys
+import tempfile
 import time
 
-import cdc
-from harness import nodes
-import databases
+from harness import jars, servers
+from harness.databases import PostgresSource
+from harness.worker import Worker, count_records, start_broker
+
+
+class DurablePostgres(PostgresSource):
+    def command(self):
+        return [*super().command(), "-c", "fsync=on"]
 
 
 def resident_mib(worker):
@@ -23,7 +30,7 @@ def resident_mib(worker):
 
 def until(bootstrap, topic, count):
     """Waits until a topic has so many records."""
-    while cdc.count(bootstrap, topic) < count:
+    while count_records(bootstrap, topic) < count:
         time.sleep(0.1)
 
 
@@ -50,13 +57,13 @@ def delays(database, bootstrap, topic, count):
 
 def follow(worker, database, bootstrap, there, rows, singles):
     """The figures of one worker. The table has `there` rows at the start, `rows` are inserted, then single ones."""
-    topic = f"{worker.name}.public.orders"
-    worker.start()
+    topic = f"{next(iter(worker.connectors))}.public.orders"
+    worker.launch()
     try:
         # What a worker does before its first record is another figure.
         began = time.time()
         until(bootstrap, topic, 1)
-        started, before, at, since = time.time() - began, worker.cpu_seconds(), cdc.count(bootstrap, topic), time.time()
+        started, before, at, since = time.time() - began, worker.cpu_seconds(), count_records(bootstrap, topic), time.time()
         until(bootstrap, topic, there)
         read, seconds, cpu = there - at, time.time() - since, worker.cpu_seconds() - before
         figures = {"start to first record, s": started, "existing rows: worker CPU per record, µs": cpu * 1e6 / read,
@@ -81,28 +88,22 @@ def follow(worker, database, bootstrap, there, rows, singles):
 def measure(quick, only=None):
     """The columns of the table."""
     rows = 50_000 if quick else 500_000
-    folder = nodes.fresh(nodes.CACHE / "bench" / "changes")
-    folder.mkdir(parents=True)
-    database, ottla = databases.Postgres(folder / "database", nodes.free_port()), nodes.Ottla(folder / "broker", {"num.partitions": 1})
-    java = nodes.java("org.apache.kafka.connect.cli.ConnectStandalone", heap="-Xmx512m")
-    workers = {"Ottla": ("ours", [nodes.Ottla.binary(), "connect-standalone"], None),
-               "Debezium": ("theirs", java, cdc.plugin("postgres"))}
-    try:
-        ottla.start()
-        database.start()
-        ottla.wait_ready()
+    workers = {"Ottla": ("ours", "ottla", []), "Debezium": ("theirs", "apache", [jars.debezium("postgres")])}
+    with tempfile.TemporaryDirectory() as temporary, contextlib.ExitStack() as stack:
+        folder = pathlib.Path(temporary)
+        # PostgreSQL runs as another user.
+        folder.chmod(0o755)
+        database, ottla = servers.started(stack, DurablePostgres(folder / "database")), start_broker(stack, folder)
         columns = {}
-        for name, (prefix, command, plugins) in workers.items():
-            if only and only != {"Ottla": "ottla", "Debezium": "apache"}[name]:
+        for name, (prefix, kind, plugins) in workers.items():
+            if only and only != kind:
                 continue
             print(f"measuring {name} ...", file=sys.stderr)
             database.query("DROP TABLE IF EXISTS orders; "
                            "CREATE TABLE orders (id serial PRIMARY KEY, name text, price numeric(9,2), at timestamptz DEFAULT now())")
             insert(database, rows)
             settings = database.connector(prefix, ottla.bootstrap) | {"provide.transaction.metadata": "false"}
-            worker = cdc.Worker(prefix, folder, ottla.bootstrap, command, settings, plugins, schemas="false")
+            worker = Worker(folder / prefix, ottla.bootstrap, {"value.converter.schemas.enable": "false"}, kind=kind,
+                            connectors={prefix: settings}, plugins=plugins, jvm="-Xmx512m")
             columns[name] = follow(worker, database, ottla.bootstrap, rows, rows, 30 if quick else 200)
         return columns
-    finally:
-        for part in (database, ottla):
-            part.stop()

@@ -6,8 +6,8 @@ counted, a program's own time is not."""
 import sys
 import time
 
-import cdc
 from harness import nodes
+from harness.worker import Worker, count_records
 
 RECORD_BYTES = 200
 SOURCE = '''#!/usr/bin/env python3
@@ -53,11 +53,9 @@ def write(folder, name, row, count):
 
 def run(folder, ottla, name, settings, is_done):
     """The worker's processor time for one connector, in seconds, and the time that passed."""
-    command = [nodes.Ottla.binary(), "connect-standalone"]
-    worker = cdc.Worker(name, folder, ottla.bootstrap, command, settings, schemas="false")
-    with worker.file.open("a", encoding="utf-8") as file:
-        file.write(f"programs.path={folder / 'programs'}\nconsumer.auto.offset.reset=earliest\n")
-    worker.start()
+    own = {"value.converter.schemas.enable": "false", "programs.path": folder / "programs", "consumer.auto.offset.reset": "earliest"}
+    worker = Worker(folder / f"worker-{name}", ottla.bootstrap, own, connectors={name: settings})
+    worker.launch()
     try:
         began = time.time()
         while not is_done(worker):
@@ -87,18 +85,15 @@ def measure(quick, part="all"):
         if part != "all" and part not in name:
             return
         print(f"measuring {name} ...", file=sys.stderr)
-        is_written = lambda _: cdc.count(ottla.bootstrap, topic) >= count  # noqa: E731
+        is_written = lambda _: count_records(ottla.bootstrap, topic) >= count  # noqa: E731
         cpu, passed = run(folder, ottla, name.replace(" ", "-"), settings, is_done or is_written)
         figures[f"{name}: records per second of CPU"] = count / cpu
         figures[f"{name}: MB per second of CPU"] = count * RECORD_BYTES / 1e6 / cpu
         figures[f"{name}: records/s"] = count / passed
 
     def is_read(worker):
-        try:
-            offsets = worker.ask("GET", f"/connectors/{worker.name}/offsets")["offsets"]
-        except OSError:
-            return False
-        return sum(one["offset"]["kafka_offset"] for one in offsets) >= count
+        status, found = worker.ask("GET", f"/connectors/{next(iter(worker.connectors))}/offsets")
+        return status == 200 and sum(one["offset"]["kafka_offset"] for one in found["offsets"]) >= count
 
     try:
         ottla.start()

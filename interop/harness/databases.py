@@ -31,7 +31,7 @@ class PostgresSource(Postgres):
             "connector.class": "io.debezium.connector.postgresql.PostgresConnector", "topic.prefix": prefix,
             "database.hostname": self.address, "database.port": str(self.port), "database.dbname": "postgres",
             "database.user": "postgres", "database.password": "unused", "plugin.name": "pgoutput", "slot.name": prefix,
-            "publication.name": "both", "provide.transaction.metadata": "true", "skipped.operations": "none",
+            "publication.name": "cdc", "provide.transaction.metadata": "true", "skipped.operations": "none",
         }
 
 
