@@ -1,44 +1,79 @@
 """Situations in which the PostgreSQL connector could lose, leak or distort data, against a real server.
 
-Each case is a function with a database of its own. Some also need Debezium, or an earlier release of Ottla.
+Each test has a database of its own. Some also need Debezium, or an earlier release of Ottla.
 """
 
-import argparse
-import concurrent.futures
-import pathlib
+import functools
+import os
 import subprocess
-import sys
-import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-import compare  # noqa: E402
-import databases  # noqa: E402
-from postgres_rig import Case, Server, Settings, Worker, wait_for  # noqa: E402
+import beside_debezium
+import compare
+import pytest
+from postgres_rig import Case, Server, Settings
 
-import cdc  # noqa: E402
-from harness import certificates  # noqa: E402
-from harness import nodes  # noqa: E402
+from harness import certificates, install, jars
+from harness.eventually import eventually
+from harness.plugin import kept_after_failure
+from harness.servers import started
+from harness.worker import Worker, start_broker
 
-Function = Callable[[Case], None]
-#: Each case, with the worker that it needs.
-CASES: list[tuple[Function, str]] = []
+pytestmark = pytest.mark.requires("PostgreSQL", "kcat", "openssl", "localedef", "/usr/share/i18n/locales/ja_JP")
+
+#: An earlier build of Ottla.
+PREVIOUS = os.environ.get("OTTLA_PREVIOUS", "")
 FILTERED = {"publication.autocreate.mode": "filtered", "table.include.list": "public.t"}
 OWN = {"publication.autocreate.mode": "disabled", "publication.name": "own"}
 PARTITIONED = """CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id);
     CREATE TABLE p_1 PARTITION OF p FOR VALUES FROM (0) TO (10); INSERT INTO p VALUES (1);"""
 
 
-def case(worker: str = "ottla") -> Callable[[Function], None]:
-    return lambda function: CASES.append((function, worker))
+@pytest.fixture(scope="module")
+def shared(request: pytest.FixtureRequest) -> Iterator[tuple[Path, ExitStack]]:
+    """The directory and the stack of the servers that all tests use."""
+    with kept_after_failure(request.session) as directory, ExitStack() as stack:
+        yield directory, stack
+
+
+@pytest.fixture(scope="module")
+def server(shared: tuple[Path, ExitStack], pytestconfig: pytest.Config) -> Server:
+    directory, stack = shared
+    version = pytestconfig.getoption("--postgres-version")
+    return started(stack, Server(directory, install.conda(f"postgresql={version}") / "bin" if version else None))
+
+
+@pytest.fixture(scope="module")
+def worker(shared: tuple[Path, ExitStack], server: Server) -> Callable[[str], Worker]:
+    """Returns the worker `ottla`, `previous` or `debezium`, which starts when it is first needed."""
+    directory, stack = shared
+    bootstrap = start_broker(stack, directory).bootstrap
+
+    @functools.cache
+    def start(name: str) -> Worker:
+        kind = {"kind": "apache", "plugins": [jars.debezium("postgres")]} if name == "debezium" else {}
+        worker = Worker(directory / name, bootstrap, {"offset.flush.interval.ms": 300}, **kind)
+        if name == "previous":
+            worker.binary = PREVIOUS
+        return started(stack, worker)
+
+    return start
+
+
+@pytest.fixture
+def it(server: Server, worker: Callable[[str], Worker], request: pytest.FixtureRequest) -> Iterator[Case]:
+    case = Case(request.node.name.removeprefix("test_"), server, worker)
+    yield case
+    case.close()
 
 
 def says(step: str, outcome: str, *texts: str) -> None:
     assert step.startswith(outcome) and all(text in step for text in texts), step
 
 
-@case()
-def recreated_slot(it: Case) -> None:
+def test_recreated_slot(it: Case) -> None:
     connector = it.connector().start()
     it.insert(2)
     connector.has("r1 c2")
@@ -51,8 +86,7 @@ def recreated_slot(it: Case) -> None:
     connector.resume({"snapshot.mode": "when_needed"}).has("r1 c2 r1 r2 r3")
 
 
-@case()
-def advanced_slot_before_any_change(it: Case) -> None:
+def test_advanced_slot_before_any_change(it: Case) -> None:
     connector = it.connector({"snapshot.mode": "no_data"}).start()
     connector.stop()
     it.insert(2)
@@ -63,12 +97,11 @@ def advanced_slot_before_any_change(it: Case) -> None:
     connector.resume({"offset.mismatch.strategy": "trust_slot"}).has("c3")
 
 
-@case()
-def idle_connector_releases_wal(it: Case) -> None:
+def test_idle_connector_releases_wal(it: Case) -> None:
     connector = it.connector(FILTERED).start()
     for key, events in ((2, "r1 c2"), (3, "r1 c2 c3")):
         # The insert is in the WAL before the position that is confirmed while its transaction is open.
-        with subprocess.Popen(it.server.psql(it.name), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as session:
+        with subprocess.Popen(it.server.client(it.name), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as session:
             assert session.stdin and session.stdout
             session.stdin.write(f"BEGIN; INSERT INTO t VALUES ({key}) RETURNING id;\n".encode())
             session.stdin.flush()
@@ -81,8 +114,7 @@ def idle_connector_releases_wal(it: Case) -> None:
     connector.has("r1 c2 c3")
 
 
-@case()
-def offset_beyond_the_wal(it: Case) -> None:
+def test_offset_beyond_the_wal(it: Case) -> None:
     connector = it.connector().start()
     connector.stop()
     offset = {"partition": {"server": it.name}, "offset": {"lsn": 1 << 50, "lsn_commit": 1 << 50}}
@@ -90,8 +122,7 @@ def offset_beyond_the_wal(it: Case) -> None:
     connector.resume().fails_with("restored or replaced")
 
 
-@case()
-def shared_publication(it: Case) -> None:
+def test_shared_publication(it: Case) -> None:
     it.sql("CREATE TABLE u (id int PRIMARY KEY)")
     first = it.connector(FILTERED, "_1").start()
     second = it.connector(FILTERED | {"table.include.list": "public.u"}, "_2")
@@ -111,8 +142,7 @@ def shared_publication(it: Case) -> None:
     first.resume().has("r1 c2 r1 r2 r4")
 
 
-@case()
-def changed_table_list(it: Case) -> None:
+def test_changed_table_list(it: Case) -> None:
     it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
     connector = it.connector(FILTERED).start()
     connector.stop()
@@ -122,8 +152,7 @@ def changed_table_list(it: Case) -> None:
     connector.has("c2", "u")
 
 
-@case()
-def new_table_in_filtered_publication(it: Case) -> None:
+def test_new_table_in_filtered_publication(it: Case) -> None:
     connector = it.connector(FILTERED | {"table.include.list": "public.t.*"}).start()
     it.sql("BEGIN; CREATE TABLE t2 (id int PRIMARY KEY); INSERT INTO t2 VALUES (1); COMMIT")
     connector.has("r1", "t2")
@@ -135,8 +164,7 @@ def new_table_in_filtered_publication(it: Case) -> None:
     connector.has("r1 c2", "t2")
 
 
-@case()
-def incomplete_publication(it: Case) -> None:
+def test_incomplete_publication(it: Case) -> None:
     it.sql("CREATE TABLE u (id int PRIMARY KEY); CREATE PUBLICATION own FOR TABLE t WITH (publish = 'insert')")
     connector = it.connector(OWN | {"table.include.list": "public.t,public.u"})
     says(connector.test()["publication"], "bad", "does not include public.u")
@@ -150,8 +178,7 @@ def incomplete_publication(it: Case) -> None:
     connector.fails_with("does not publish insert")
 
 
-@case()
-def dropped_publication(it: Case) -> None:
+def test_dropped_publication(it: Case) -> None:
     connector = it.connector().start()
     connector.stop()
     it.sql("DROP PUBLICATION dbz_publication")
@@ -162,8 +189,7 @@ def dropped_publication(it: Case) -> None:
     connector.resume({"snapshot.mode": "when_needed"}).has("r1 r1 r2")
 
 
-@case()
-def partition_root_by_publication(it: Case) -> None:
+def test_partition_root_by_publication(it: Case) -> None:
     it.sql(PARTITIONED + "CREATE PUBLICATION own FOR TABLE p WITH (publish_via_partition_root = true)")
     connector = it.connector(OWN | {"table.include.list": "public.p"}).start()
     it.insert(2, "p")
@@ -171,8 +197,7 @@ def partition_root_by_publication(it: Case) -> None:
     it.connector(OWN | {"table.include.list": "public.p_1"}, "_1").create().fails_with("as those of public.p,")
 
 
-@case()
-def partitions(it: Case) -> None:
+def test_partitions(it: Case) -> None:
     it.sql(PARTITIONED)
     connector = it.connector(FILTERED | {"table.include.list": "public.p"})
     connector.create().fails_with("under the names of its partitions")
@@ -183,13 +208,13 @@ def partitions(it: Case) -> None:
     it.sql("CREATE TABLE p_2 PARTITION OF p FOR VALUES FROM (10) TO (20); INSERT INTO p VALUES (11)")
     connector.has("c11", "p_2")
     it.sql("ALTER TABLE p DETACH PARTITION p_2")
-    wait_for(lambda: it.sql("SELECT count(*) FROM pg_publication_tables WHERE tablename = 'p_2'"), "1")
+    published = "SELECT count(*) FROM pg_publication_tables WHERE tablename = 'p_2'"
+    eventually("the detached partition is published", lambda: it.sql(published), "1")
     it.insert(2, "p")
     connector.has("r1 c2", "p_1")
 
 
-@case()
-def snapshot_has_the_published_columns(it: Case) -> None:
+def test_snapshot_has_the_published_columns(it: Case) -> None:
     it.sql("ALTER TABLE t ADD twice int GENERATED ALWAYS AS (id * 2) STORED;"
            "CREATE PUBLICATION own FOR TABLE t (id, a)")
     generated, listed = it.connector(FILTERED, "_1").start(), it.connector(OWN, "_2").start()
@@ -200,16 +225,14 @@ def snapshot_has_the_published_columns(it: Case) -> None:
         assert [list(change["after"]) for change in connector.changes()] == [columns, columns]
 
 
-@case()
-def key_that_cannot_be_captured(it: Case) -> None:
+def test_key_that_cannot_be_captured(it: Case) -> None:
     it.sql("CREATE TABLE u (id int, at pg_lsn, PRIMARY KEY (id, at)); INSERT INTO u VALUES (1, '0/1')")
     connector = it.connector()
     says(connector.test()["columns"], "bad", "key column at cannot be captured")
     connector.create().fails_with("key column at cannot be captured")
 
 
-@case()
-def key_is_the_replica_identity(it: Case) -> None:
+def test_key_is_the_replica_identity(it: Case) -> None:
     it.sql("CREATE TABLE u (a int UNIQUE, id int NOT NULL UNIQUE); INSERT INTO u VALUES (5, 1)")
     connector = it.connector({"replica.identity.autoset.values": "public.u:INDEX u_id_key"}).start()
     it.sql("DELETE FROM u")
@@ -217,9 +240,8 @@ def key_is_the_replica_identity(it: Case) -> None:
     assert all(record["key"]["payload"] == {"id": 1} for record in connector.records("public.u"))
 
 
-@case()
-def masks_in_every_kind_of_event(it: Case) -> None:
-    it.sql(f"ALTER TABLE t REPLICA IDENTITY FULL; CREATE TABLE signals {cdc.SIGNALS};"
+def test_masks_in_every_kind_of_event(it: Case) -> None:
+    it.sql(f"ALTER TABLE t REPLICA IDENTITY FULL; CREATE TABLE signals {beside_debezium.SIGNALS};"
            "CREATE TABLE child () INHERITS (t); INSERT INTO child VALUES (9)")
     connector = it.connector(FILTERED | {
         "column.mask.with.5.chars": "public.t.a", "column.mask.hash.v2.MD5.with.salt.pepper": "public.t.b",
@@ -232,8 +254,7 @@ def masks_in_every_kind_of_event(it: Case) -> None:
     assert rows == [{"id": 1, "a": "*****", "b": it.sql("SELECT md5('pepperb')")}] * 5, rows
 
 
-@case()
-def snapshot_statements(it: Case) -> None:
+def test_snapshot_statements(it: Case) -> None:
     it.insert(2)
     it.sql("CREATE SCHEMA other; CREATE VIEW other.wanted AS SELECT 1 AS id")
     connector = it.connector({
@@ -245,8 +266,7 @@ def snapshot_statements(it: Case) -> None:
     assert it.sql("SELECT count(*) FROM pg_publication") == "0"
 
 
-@case()
-def money_without_a_fraction(it: Case) -> None:
+def test_money_without_a_fraction(it: Case) -> None:
     it.sql(f"ALTER DATABASE {it.name} SET lc_monetary = 'yen'")
     it.sql("ALTER TABLE t ADD price money DEFAULT -1234")
     connector = it.connector({"decimal.handling.mode": "string"}).start()
@@ -255,8 +275,7 @@ def money_without_a_fraction(it: Case) -> None:
     assert [change["after"]["price"] for change in connector.changes()] == ["-1234", "-1234"]
 
 
-@case()
-def validation(it: Case) -> None:
+def test_validation(it: Case) -> None:
     assert it.connector().errors() == ""
     says(it.connector({"database.dbname": "missing"}).errors(), "database.hostname", "does not exist")
     for name, value in {"poll.interval.ms": "-1", "table.include.list": "a(", "table.whitelist": "public.t",
@@ -266,8 +285,7 @@ def validation(it: Case) -> None:
         assert name in errors, errors
 
 
-@case()
-def client_certificate(it: Case) -> None:
+def test_client_certificate(it: Case) -> None:
     it.sql("CREATE ROLE certified LOGIN")
     settings = {"database.user": "certified", "database.sslmode": "require"}
     says(it.connector(settings).errors(), "database.hostname", "certificate")
@@ -280,8 +298,7 @@ def client_certificate(it: Case) -> None:
         assert it.connector(settings).errors() == ""
 
 
-@case()
-def connection_test_warns(it: Case) -> None:
+def test_connection_test_warns(it: Case) -> None:
     it.sql("ALTER TABLE t ADD state text DEFAULT 'open', ADD shape box; CREATE TABLE keyless (a int)")
     steps = it.connector({"table.include.list": "public.t,public.typo", "column.mask.with.5.chars": "t.a",
                           "message.key.columns": "public.t:a"}).test()
@@ -309,19 +326,19 @@ def take_over(it: Case, worker: str) -> None:
     for key, target, events in ((3, "ottla", "r1 c2 c3"), (4, worker, "r1 c2 c3 c4")):
         connector.stop()
         it.insert(key)
-        connector.move_to(it.workers[target])
+        connector.move_to(it.worker(target))
         connector.has(events)
         if target == "ottla":
             connector.wait_confirmed()
 
 
-@case("previous")
-def offsets_of_the_previous_release(it: Case) -> None:
+@pytest.mark.skipif(not PREVIOUS, reason="needs the variable OTTLA_PREVIOUS")
+def test_offsets_of_the_previous_release(it: Case) -> None:
     take_over(it, "previous")
 
 
-@case("debezium")
-def offsets_of_debezium(it: Case) -> None:
+@pytest.mark.requires("Apache Kafka")
+def test_offsets_of_debezium(it: Case) -> None:
     take_over(it, "debezium")
 
 
@@ -333,13 +350,13 @@ def equal_to_debezium(it: Case, settings: Settings, script: str, topics: dict[st
     for connector in both:
         for topic, count in topics.items():
             connector.wait_records(topic, count)
-        found.append(cdc.without_moments({topic: connector.records(topic) for topic in topics}))
+        found.append(beside_debezium.without_moments({topic: connector.records(topic) for topic in topics}))
     differences = compare.differences(found[0], found[1], [connector.name for connector in both])
     assert not differences, "\n".join(differences)
 
 
-@case("debezium")
-def masks(it: Case) -> None:
+@pytest.mark.requires("Apache Kafka")
+def test_masks(it: Case) -> None:
     row = "'Köln 😀', 'Köln', repeat('é', 40000), 'x', 'abcdef', '\\x01020304', '{\"a\": 1}', 'ab', 'sad'"
     it.sql("CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE m (id int PRIMARY KEY, v1 text, v1_short varchar(12),"
            "v1_long text, v2 char(3), cut text, cut_bytes bytea, cut_json json, cut_short varchar(3), star mood);"
@@ -350,8 +367,8 @@ def masks(it: Case) -> None:
     equal_to_debezium(it, settings, f"INSERT INTO m VALUES (3, {row}); INSERT INTO m VALUES (4)", {"public.m": 4})
 
 
-@case("debezium")
-def source_types(it: Case) -> None:
+@pytest.mark.requires("Apache Kafka")
+def test_source_types(it: Case) -> None:
     types = ["serial", "bigserial", "smallint", "oid", "real", "float8", "numeric", "numeric(10,2)", "money", "bool",
              "char(5)", "varchar", "varchar(7)", "bytea", "bit(5)", "varbit(9)", "uuid", "jsonb", "date", "time(1)",
              "timetz(2)", "timestamp(0)", "timestamp(1)", "timestamptz", "interval", "interval(3)", "int[]",
@@ -363,8 +380,8 @@ def source_types(it: Case) -> None:
     equal_to_debezium(it, settings, "INSERT INTO m VALUES (2)", {"public.m": 2, "public.t": 1})
 
 
-@case("debezium")
-def keys_topics_and_messages(it: Case) -> None:
+@pytest.mark.requires("Apache Kafka")
+def test_keys_topics_and_messages(it: Case) -> None:
     it.sql("CREATE TABLE m (shop int, id int, a text, PRIMARY KEY (shop, id)); ALTER TABLE t REPLICA IDENTITY FULL")
     settings = {"column.exclude.list": "public.m.shop,public.t.b", "message.key.columns": "public.t:a|x",
                 "binary.handling.mode": "hex", "skip.messages.without.change": "true",
@@ -374,76 +391,12 @@ def keys_topics_and_messages(it: Case) -> None:
     equal_to_debezium(it, settings, script, {"m": 2, "t": 4, "message": 1})
 
 
-def server_programs(version: str | None) -> str:
-    if not version:
-        databases.install("postgresql-15", "pg_config")
-        return subprocess.check_output(["pg_config", "--bindir"], text=True).strip()
-    prefix = cdc.FOLDER / f"postgresql-{version}"
-    if not (prefix / "bin" / "postgres").exists():
-        package = f"postgresql={version}"
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", package], check=True)
-    return str(prefix / "bin")
-
-
-def run(function: Function, server: Server, workers: dict[str, Worker]) -> bool:
-    try:
-        it = Case(function.__name__, server, workers)
-        try:
-            function(it)
-        finally:
-            it.close()
-    except (AssertionError, RuntimeError):
-        print(f"FAILED {function.__name__}\n{traceback.format_exc()}", flush=True)
-        return False
-    return True
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("cases", nargs="*", help="the default is all")
-    parser.add_argument("--debezium", action="store_true", help="also run the cases that need Debezium")
-    parser.add_argument("--previous", metavar="BINARY", help="also resume from the offsets of this release")
-    parser.add_argument("--server", metavar="VERSION", help="use this PostgreSQL from conda-forge")
-    options = parser.parse_args()
-    folder = nodes.fresh(cdc.FOLDER / "run" / "postgres-cases")
-    server = Server(folder, server_programs(options.server))
-    broker = nodes.Ottla(folder / "broker", {"num.partitions": 1})
-    commands: dict[str, tuple[list[str], Settings]] = {"ottla": ([nodes.Ottla.binary(), "connect-standalone"], {})}
-    if options.previous:
-        commands["previous"] = ([options.previous, "connect-standalone"], {})
-    if options.debezium:
-        heap = "-Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dfile.encoding=UTF-8"
-        plugins = {"plugin.path": str(folder / "plugins"), "plugin.discovery": "service_load"}
-        (folder / "plugins").mkdir()
-        (folder / "plugins" / "debezium").symlink_to(cdc.plugin("postgres").resolve())
-        commands["debezium"] = (nodes.java("org.apache.kafka.connect.cli.ConnectStandalone", heap=heap), plugins)
-    chosen = [it for it, worker in CASES if worker in commands and it.__name__ in (options.cases or [it.__name__])]
-    workers: dict[str, Worker] = {}
-    try:
-        broker.start()
-        server.start()
-        broker.wait_ready()
-        for name, (command, settings) in commands.items():
-            workers[name] = Worker(name, folder, broker.bootstrap, command, settings)
-        wait_for(lambda: all(worker.is_ready() for worker in workers.values()))
-        with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            passed = sum(pool.map(lambda function: run(function, server, workers), chosen))
-        # The server shuts down only after its replication clients have confirmed all WAL.
-        last = Case("shutdown", server, workers)
-        connector = last.connector(FILTERED | {"status.update.interval.ms": "10000"}).start()
-        last.sql("CREATE TABLE uncaptured ()")
-        server.run(f"pg_ctl -D {server.folder} -w -t 30 -m fast stop")
-        server.launch()
-        last.insert(2)
-        connector.has("r1 c2")
-    finally:
-        for worker in workers.values():
-            worker.stop()
-        server.stop()
-        broker.stop(kill=True)
-    print(f"PostgreSQL {server.version}: {passed} of {len(chosen)} cases passed")
-    return int(passed < len(chosen) or not chosen)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_shutdown(it: Case) -> None:
+    """The server shuts down only after its replication clients have confirmed all WAL."""
+    connector = it.connector(FILTERED | {"status.update.interval.ms": "10000"}).start()
+    it.sql("CREATE TABLE uncaptured ()")
+    it.server.process.send_signal(it.server.stop_signal)
+    it.server.process.wait(30)
+    it.server.start()
+    it.insert(2)
+    connector.has("r1 c2")
