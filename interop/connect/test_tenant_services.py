@@ -1,7 +1,5 @@
 """Kafka Connect and SQL serve two tenants that use the same names, on two nodes, with PostgreSQL.
 
-tenant_services.py
-
 Each tenant copies a table through a JDBC source, a persistent query and a JDBC sink, with Avro. That
 has to go on after a restart, and to end with its owner, its allowed hosts or its tenant.
 """
@@ -9,33 +7,28 @@ has to go on after a restart, and to end with its owner, its allowed hosts or it
 import base64
 import contextlib
 import json
-import os
 import pathlib
 import re
-import shutil
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Iterator
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+
 from harness import nodes
-from harness.nodes import CACHE, Ottla
-from run import PYTHON, prepare_python
+from harness.databases import PostgresSource, start_source
+from harness.nodes import HTTP, NO_HTTP, Ottla
+from harness.plugin import kept_after_failure
+from harness.waiting import until
 
-if pathlib.Path(sys.prefix) != PYTHON.parent.parent:
-    prepare_python()
-    os.execv(PYTHON, [str(PYTHON), *sys.argv])
-
-sys.path.insert(0, str(nodes.HERE / "cdc"))
-from confluent_kafka import Consumer, TopicPartition  # noqa: E402
-from databases import Postgres  # noqa: E402
+pytestmark = pytest.mark.requires("PostgreSQL")
 
 TENANTS = ("acme", "globex")
 SETTINGS = {"connect": "connect", "sql": "ksql", "schemas": "schema.registry", "console": "console"}
@@ -43,19 +36,10 @@ PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 AVRO = {"value.converter": "io.confluent.connect.avro.AvroConverter", "key.converter": "StringConverter"}
 
 
-def wait(what: str, is_done: Callable[[], object], seconds: float = 120) -> None:
-    until = time.time() + seconds
-    while not is_done():
-        if time.time() > until:
-            raise TimeoutError(what)
-        time.sleep(0.5)
-    print(f"ok: {what}", flush=True)
-
-
 class Rig:
     """Two nodes and a database. Users are named as they log in, such as `acme/ann`."""
 
-    def __init__(self, folder: pathlib.Path, database: Postgres) -> None:
+    def __init__(self, folder: pathlib.Path, database: PostgresSource) -> None:
         self.folder, self.database = folder, database
         self.nodes = [Ottla(folder / str(number)) for number in (1, 2)]
         self.ports = [{service: nodes.free_port() for service in SETTINGS} for _ in self.nodes]
@@ -86,7 +70,7 @@ class Rig:
                 "ksql.query.retry.backoff.initial.ms": 1000,
                 "ksql.query.retry.backoff.max.ms": 2000,
                 "ksql.streams.commit.interval.ms": 200,
-                "rest.proxy.listeners": " ",
+                **NO_HTTP,
                 "amqp.listeners": " ",
                 **{
                     f"{SETTINGS[service]}.listeners": f"http://127.0.0.1:{port}"
@@ -127,7 +111,7 @@ class Rig:
             method=method,
         )
         try:
-            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sent, timeout=120)
+            response = HTTP.open(sent, timeout=120)
         except urllib.error.HTTPError as error:
             response = error
         text = response.read().decode()
@@ -162,20 +146,9 @@ class Rig:
         )
 
     def psql(self, database: str, text: str) -> list[str]:
-        line = [
-            "psql",
-            "-h",
-            "127.0.0.1",
-            "-p",
-            str(self.database.port),
-            "-U",
-            "postgres",
-            "-d",
-            database,
-            "-qAtc",
-            text,
-        ]
-        return subprocess.run(line, capture_output=True, text=True, check=False).stdout.split()
+        """Returns nothing if the statement fails, for example because a sink has not created its table yet."""
+        command = [*self.database.client(database), "-c", text]
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout.split()
 
     def jdbc(self, tenant: str, kind: str) -> dict[str, str]:
         own = {
@@ -206,7 +179,7 @@ class Rig:
 
     def copied(self, tenant: str, *words: str) -> None:
         expected = {f"{tenant}-{word}".upper() for word in words}
-        wait(
+        until(
             f"{tenant} has copied exactly {words}",
             lambda: set(self.psql(tenant, 'SELECT "ITEM" FROM copy')) == expected,
         )
@@ -291,7 +264,7 @@ def pipelines(rig: Rig) -> None:
         rig.expect(
             201, "'ottla.owner': 'ann'", ann, "connect", "PUT /connectors/in/config", rig.jdbc(tenant, "Source"), node
         )
-        wait(f"{tenant} has its schema", partial(rig.has_schema, ann))
+        until(f"{tenant} has its schema", partial(rig.has_schema, ann))
         rig.sql(
             ann,
             "CREATE STREAM orders WITH (KAFKA_TOPIC='team.orders', VALUE_FORMAT='AVRO');"
@@ -309,7 +282,7 @@ def pipelines(rig: Rig) -> None:
                 rows = str(rig.ask(f"{tenant}/ann", "sql", "POST /query", {"ksql": "SELECT * FROM counts;"}, node))
                 return re.findall(r"\w+-a\b", rows) == [f"{tenant}-a"]
 
-            wait(f"node {node} answers a pull query of {tenant}", pulled)
+            until(f"node {node} answers a pull query of {tenant}", pulled)
     workers = {
         found
         for tenant in TENANTS
@@ -319,7 +292,20 @@ def pipelines(rig: Rig) -> None:
     assert len(workers) == 2, f"only {workers} run connectors"
 
 
-def captured(rig: Rig) -> None:
+@pytest.fixture(scope="module")
+def rig(request: pytest.FixtureRequest) -> Iterator[Rig]:
+    """Both tenants, with their pipelines running."""
+    with kept_after_failure(request.session) as directory, contextlib.ExitStack() as stack:
+        rig = Rig(directory, start_source(stack, directory, "postgres"))
+        stack.callback(rig.stop)
+        rig.start()
+        pipelines(rig)
+        yield rig
+        rig.stop()
+        assert not any("panicked" in node.log.read_text() for node in rig.nodes)
+
+
+def test_cdc_writes_into_its_tenant(rig: Rig) -> None:
     config = {
         **rig.database.connector("team.cdc", ""),
         "database.dbname": "globex",
@@ -332,11 +318,11 @@ def captured(rig: Rig) -> None:
     }
     rig.expect(201, "", "globex/ann", "connect", "PUT /connectors/cdc/config", config)
     topic = "globex.team.cdc.public.orders"
-    wait("CDC writes into its tenant", lambda: topic in rig.topics() and rig.records(topic) == 1)
+    until("CDC writes into its tenant", lambda: topic in rig.topics() and rig.records(topic) == 1)
     rig.expect(204, "", "globex/ann", "connect", "DELETE /connectors/cdc")
 
 
-def isolation(rig: Rig) -> None:
+def test_isolation(rig: Rig) -> None:
     assert rig.expect(200, "", "node", "connect", "GET /connectors") == [] and "ORDERS" not in str(
         rig.sql("node", "SHOW STREAMS;")
     )
@@ -362,7 +348,7 @@ def isolation(rig: Rig) -> None:
     sink = {**rig.jdbc("acme", "Sink"), "table.name.format": "bobs", "consumer.override.group.id": "bob.sink"}
     rig.expect(403, "ottla.owner", "acme/bob", "connect", "PUT /connectors/bobs/config", {**sink, "ottla.owner": "ann"})
     rig.expect(201, "", "acme/bob", "connect", "PUT /connectors/bobs/config", sink)
-    wait("a connector lacks what its owner lacks", lambda: "authoriz" in rig.task("acme", "bobs").lower())
+    until("a connector lacks what its owner lacks", lambda: "authoriz" in rig.task("acme", "bobs").lower())
     assert rig.psql("acme", "SELECT count(*) FROM bobs") == []
     rig.expect(204, "", "acme/admin", "connect", "DELETE /connectors/bobs")
     rig.sql(
@@ -373,7 +359,7 @@ def isolation(rig: Rig) -> None:
     )
 
 
-def rejected(rig: Rig) -> None:
+def test_files_and_hosts_are_rejected(rig: Rig) -> None:
     """Every file that a setting names here is one of this test, and every port is its mock's."""
     hits: list[str] = []
 
@@ -465,20 +451,20 @@ def rejected(rig: Rig) -> None:
         rig.sql("acme/admin", f"ALTER SYSTEM '{name}'='{file}';", 400, name)
     rig.sql("acme/admin", f"RUN SCRIPT '{file}';", 400)
     rig.sql("acme/admin", "INSERT INTO loud WITH (QUERY_ID='../x') SELECT item FROM orders;", 400)
-    print(f"ok: {len(cases)} settings and {len(closed)} connector classes are rejected")
     rig.expect(201, "", "acme/admin", "connect", "PUT /connectors/hook/config", http)
-    wait(
+    until(
         "a sink does not get to a host that is not allowed",
         lambda: "is not in tenant.connector.hosts" in rig.task("acme", "hook"),
     )
     assert not hits and not (rig.folder / "x.db").exists()
     rig.command("node", "tenant", "set", "acme", "--connector-hosts", f"127.0.0.1:{rig.database.port},{address}")
-    wait("it does once the host is allowed", lambda: any("ACME-A" in hit for hit in hits))
+    until("it does once the host is allowed", lambda: any("ACME-A" in hit for hit in hits))
     rig.expect(204, "", "acme/admin", "connect", "DELETE /connectors/hook")
     mock.shutdown()
 
 
-def lifecycle(rig: Rig) -> None:
+def test_lifecycle(rig: Rig) -> None:
+    """This test comes last, because it deletes the tenants."""
     rig.stop()
     rig.start()
     # No request is sent: the nodes have to find the tenants themselves.
@@ -487,9 +473,9 @@ def lifecycle(rig: Rig) -> None:
     for tenant in TENANTS:
         rig.copied(tenant, "a", "b")
     rig.command("node", "tenant", "suspend", "globex")
-    wait("a suspended tenant's connectors stop", lambda: rig.connections("globex") == 0)
+    until("a suspended tenant's connectors stop", lambda: rig.connections("globex") == 0)
     rig.insert("globex", "c")
-    wait(
+    until(
         "its users are rejected",
         lambda: all(
             rig.ask("globex/ann", *it)[0] == 401 for it in (("connect", "GET /connectors"), ("sql", "GET /info"))
@@ -497,46 +483,22 @@ def lifecycle(rig: Rig) -> None:
     )
     rig.command("node", "tenant", "resume", "globex")
     rig.command("acme/admin", "user", "delete", "ann")
-    wait("a deleted owner's tasks fail", lambda: all("FAILED" in rig.task("acme", name) for name in ("in", "out")))
-    wait("and so do its queries", lambda: "RUNNING" not in str(rig.sql("acme/admin", "SHOW QUERIES;")))
+    until("a deleted owner's tasks fail", lambda: all("FAILED" in rig.task("acme", name) for name in ("in", "out")))
+    until("and so do its queries", lambda: "RUNNING" not in str(rig.sql("acme/admin", "SHOW QUERIES;")))
     rig.expect(
         400, "does not exist", "acme/admin", "connect", "PATCH /connectors/in/config", {"poll.interval.ms": "301"}
     )
     read, written = rig.records("acme.team.orders"), rig.records("acme.team.loud")
     rig.insert("acme", "c")
     rig.expect(200, "", "acme/admin", "connect", "PATCH /connectors/in/config", {"ottla.owner": "admin"})
-    wait("a connector goes on with a new owner", lambda: rig.records("acme.team.orders") > read)
+    until("a connector goes on with a new owner", lambda: rig.records("acme.team.orders") > read)
     rig.copied("globex", "a", "b", "c")
     time.sleep(3)
     assert rig.records("acme.team.loud") == written, "the query of a deleted author runs"
     for tenant in TENANTS:
-        wait(f"{tenant} is deleted", partial(rig.delete, tenant))
-    wait(
+        until(f"{tenant} is deleted", partial(rig.delete, tenant))
+    until(
         "no thread, connection or state is left",
         lambda: rig.threads() + rig.connections("acme") + len(list(rig.folder.glob("*/data-sql/tenant-*"))) == 0,
     )
     assert not any(tenant in rig.topics() for tenant in TENANTS), rig.topics()
-
-
-def main() -> int:
-    folder = nodes.fresh(CACHE / "run" / "tenant-services")
-    folder.mkdir(parents=True)
-    # PostgreSQL's user has to get to its folder.
-    outside = pathlib.Path(tempfile.mkdtemp())
-    outside.chmod(0o755)
-    rig = Rig(folder, Postgres(outside / "postgres", nodes.free_port()))
-    try:
-        rig.database.start()
-        rig.start()
-        for step in (pipelines, captured, isolation, rejected, lifecycle):
-            step(rig)
-    finally:
-        rig.stop()
-        rig.database.stop()
-        shutil.rmtree(outside)
-    assert not any("panicked" in node.log.read_text() for node in rig.nodes)
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
