@@ -12,17 +12,19 @@ from typing import Any
 import boto3
 import fastavro
 import pyarrow.parquet
-import servers
+import pytest
 from azure.storage import blob
-from store_harness import JSON, Harness, Worker
+from store_harness import Harness, Sinks
 
-from harness import nodes
-import round_trip
-from round_trip import expect, run
+from harness import servers
+from harness.eventually import eventually
+from harness.servers import Azurite, output
+from harness.worker import JSON
+
+pytestmark = pytest.mark.requires("openssl")
 
 S3 = "io.confluent.connect.s3.S3SinkConnector"
 AIVEN_S3 = "io.aiven.kafka.connect.s3.AivenKafkaConnectS3SinkConnector"
-AZURITE = "azurite@3.35.0"
 ROWS = [{"id": number, "city": "Köln"} for number in range(3)]
 SCHEMA = {"type": "struct", "fields": [{"field": "id", "type": "int32"}, {"field": "city", "type": "string"}]}
 #: Two parts of 5 MiB and a rest.
@@ -32,7 +34,7 @@ BYTES = {"topics": "large", "format.class": "ByteArrayFormat", "flush.size": len
 ORDERS = {"topics": "orders", "flush.size": len(ROWS), "value.converter": JSON}
 
 
-def fill(worker: Worker) -> None:
+def fill(worker: Sinks) -> None:
     worker.produce("orders", [(str(row["id"]), {"schema": SCHEMA, "payload": row}) for row in ROWS])
     worker.produce("large", [("k", value) for value in LARGE])
 
@@ -47,16 +49,13 @@ def rows(name: str, content: bytes) -> list[Any]:
     return [json.loads(line) for line in content.splitlines()]
 
 
-class Minio(round_trip.Minio):
+class Minio(servers.Minio):
     """With TLS, which SSE-C requires, and a KMS key named `lake`."""
 
     def __init__(self, harness: Harness) -> None:
         super().__init__(harness.directory / "minio")
-        self.url, self.authority = f"https://127.0.0.1:{self.port}", str(harness.authority.certificate)
-        pem, folder = harness.authority.sign("minio"), self.folder / "certs"
-        folder.mkdir()
-        (folder / "public.crt").write_bytes(pem.with_suffix(".crt").read_bytes())
-        (folder / "private.key").write_bytes(pem.with_suffix(".key").read_bytes())
+        self.require_tls(harness.authority)
+        self.authority = str(harness.authority.certificate)
         self.s3 = self.client("s3")
         self.anonymous = {"connector.class": S3, "store.url": self.url, "s3.bucket.name": "lake",
                           "s3.region": "us-east-1", "s3.part.size": 5 << 20, "ssl.truststore.location": self.authority}
@@ -66,9 +65,6 @@ class Minio(round_trip.Minio):
         key = base64.b64encode(bytes(32)).decode()
         return {"env": {**super().options()["env"], "MINIO_KMS_SECRET_KEY": f"lake:{key}"}}
 
-    def answers(self) -> bool:
-        return bool(servers.Server.answers(self))
-
     def client(self, service: str) -> Any:
         return boto3.client(service, endpoint_url=self.url, verify=self.authority, region_name="us-east-1",
                             aws_access_key_id=self.KEY, aws_secret_access_key=self.SECRET)
@@ -77,7 +73,7 @@ class Minio(round_trip.Minio):
         return self.s3.get_object(Bucket=bucket, Key=key, **more)
 
     def expect_rows(self, key: str, expected: object) -> None:
-        expect(f"{key} exists", lambda: self.s3.list_objects_v2(Bucket="lake", Prefix=key)["KeyCount"], 1)
+        eventually(f"{key} exists", lambda: self.s3.list_objects_v2(Bucket="lake", Prefix=key)["KeyCount"], 1)
         assert (found := rows(key, self.get(key)["Body"].read())) == expected, found
 
 
@@ -85,7 +81,7 @@ def first(directory: str, topic: str = "orders", offset: int = 0) -> str:
     return f"{directory}/{topic}/partition=0/{topic}+0+{offset:010}"
 
 
-def formats(minio: Minio, worker: Worker) -> None:
+def formats(minio: Minio, worker: Sinks) -> None:
     store = {**minio.anonymous, **minio.keys, **ORDERS}
     for codec, extension, stored in [("SNAPPY", "snappy", "SNAPPY"), ("gzip", "gz", "GZIP"), ("zstd", "zstd", "ZSTD"),
                                      ("lz4", "lz4", None)]:
@@ -110,7 +106,7 @@ def formats(minio: Minio, worker: Worker) -> None:
     minio.expect_rows("orders-0-0.gz", ROWS)
 
 
-def encryption(minio: Minio, worker: Worker) -> None:
+def encryption(minio: Minio, worker: Sinks) -> None:
     key = b"k" * 32
     cases: list[tuple[str, dict[str, str], dict[str, object], dict[str, str]]] = [
         ("sse-s3", {"s3.ssea.name": "AES256"}, {}, {"ServerSideEncryption": "AES256"}),
@@ -131,7 +127,8 @@ def encryption(minio: Minio, worker: Worker) -> None:
             assert content == LARGE_BYTES or rows("", content) == ROWS
 
 
-def s3(harness: Harness) -> None:
+@pytest.mark.requires("micromamba", "curl")
+def test_s3(harness: Harness) -> None:
     minio, worker = harness.start(Minio(harness)), harness.worker()
     minio.s3.create_bucket(Bucket="lake")
     fill(worker)
@@ -151,13 +148,14 @@ def s3(harness: Harness) -> None:
         worker.sink(name, locked)
         worker.expect_committed(name, len(ROWS))
     versions = minio.s3.list_object_versions(Bucket="locked")["Versions"]
-    expect("a replay writes nothing twice", lambda: [it["Key"] for it in versions], [f"{first('ä b%')}.json"])
+    eventually("a replay writes nothing twice", lambda: [it["Key"] for it in versions], [f"{first('ä b%')}.json"])
     worker.sink("shorter", {**locked, "flush.size": 2})
     worker.expect_committed("shorter", 2)
     assert rows("", minio.get(versions[0]["Key"], "locked")["Body"].read()) == ROWS[:2]
 
 
-def aws_credentials(harness: Harness) -> None:
+@pytest.mark.requires("micromamba", "curl")
+def test_aws_credentials(harness: Harness) -> None:
     minio = harness.start(Minio(harness))
     minio.s3.create_bucket(Bucket="lake")
     role = "arn:aws:iam::123456789012:role/writer"
@@ -223,23 +221,10 @@ def aws_credentials(harness: Harness) -> None:
     harness.expect_test(worker, {**assuming, "aws.secret.access.key": "wrong"}, False, "credentials: cannot get AWS")
 
 
-class Azurite(servers.Server):
-    ACCOUNT, KEY = "shop", base64.b64encode(b"k" * 64).decode()
-
-    def prepare(self) -> None:
-        prefix = nodes.CACHE / AZURITE.replace("@", "-")
-        self.program = prefix / "node_modules" / ".bin" / "azurite-blob"
-        if not self.program.exists():
-            run("npm", "install", "--prefix", prefix, "--ignore-scripts", "--no-audit", "--no-fund", AZURITE)
-
-    def command(self) -> list[object]:
-        return ["env", f"AZURITE_ACCOUNTS={self.ACCOUNT}:{self.KEY}", self.program, "--blobHost", "127.0.0.1",
-                "--blobPort", self.port, "--inMemoryPersistence", "--disableTelemetry", "--skipApiVersionCheck"]
-
-
-def azure(harness: Harness) -> None:
+@pytest.mark.requires("node", "npm")
+def test_azure(harness: Harness) -> None:
     server, worker = harness.start(Azurite(harness.directory / "azurite")), harness.worker()
-    url = f"http://127.0.0.1:{server.port}/{server.ACCOUNT}"
+    url = server.url
     connection = f"AccountName={server.ACCOUNT};AccountKey={server.KEY};BlobEndpoint={url}"
     container = blob.BlobServiceClient.from_connection_string(connection).create_container("lake")
     fill(worker)
@@ -266,12 +251,13 @@ def azure(harness: Harness) -> None:
     assert blobs.pop(f"{first('topics', 'large')}.bin") == LARGE_BYTES
     wrapped = [{"value": row} for row in ROWS]
     expected = {f"{first('topics')}.json.gz": ROWS, "key/orders-0-0": wrapped, "sas/orders-0-0": wrapped}
-    expect("the blobs hold all records", lambda: {name: rows(name, it) for name, it in blobs.items()}, expected)
+    eventually("the blobs hold all records", lambda: {name: rows(name, it) for name, it in blobs.items()}, expected)
 
 
-def gcs(harness: Harness) -> None:
+def test_gcs(harness: Harness) -> None:
+    """A mock verifies the service account's token, since there is no server of GCS."""
     key = harness.directory / "key.pem"
-    run("openssl", "genpkey", "-algorithm", "RSA", "-out", key)
+    output("openssl", "genpkey", "-algorithm", "RSA", "-out", key)
     account = json.dumps({"type": "service_account", "private_key": key.read_text(), "private_key_id": "1",
                           "client_email": "writer@example.com"})
     file = harness.directory / "account.json"
@@ -282,7 +268,7 @@ def gcs(harness: Harness) -> None:
         signed, _, encoded = headers["Authorization"].removeprefix("Bearer ").rpartition(".")
         signature = harness.directory / f"signature-{threading.get_ident()}"
         signature.write_bytes(base64.urlsafe_b64decode(encoded + "=="))
-        run("openssl", "dgst", "-sha256", "-prverify", key, "-signature", signature, stdin=signed)
+        output("openssl", "dgst", "-sha256", "-prverify", key, "-signature", signature, stdin=signed)
         objects[f"{method} {urllib.parse.unquote(path)}"] = rows("", body)
         return 200, ""
 
@@ -292,7 +278,4 @@ def gcs(harness: Harness) -> None:
         worker.sink(name, {"connector.class": "io.confluent.connect.gcs.GcsSinkConnector", "store.url": url,
                            "gcs.bucket.name": "lake", f"gcs.credentials.{name}": value, "topics.dir": name, **ORDERS})
     expected = {f"PUT /lake/{first(name)}.json": ROWS for name in ("path", "json")}
-    expect("both kinds of key sign their requests", lambda: objects, expected)
-
-
-SCENARIOS = {"s3": s3, "aws-credentials": aws_credentials, "azure": azure, "gcs": gcs}
+    eventually("both kinds of key sign their requests", lambda: objects, expected)

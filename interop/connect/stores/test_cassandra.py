@@ -9,10 +9,12 @@ from typing import Any
 import cassandra.auth
 import cassandra.cluster
 import cassandra.util
-import servers
-from store_harness import JSON, STORE_PASSWORD, Harness, Worker
+import pytest
+from store_harness import STORE_PASSWORD, Harness, Sinks
 
-from round_trip import expect
+from harness.databases import Cassandra
+from harness.eventually import eventually
+from harness.worker import JSON
 
 CLASS = "com.datastax.oss.kafka.sink.CassandraSinkConnector"
 CODE = "00112233-4455-6677-8899-aabbccddeeff"
@@ -50,19 +52,20 @@ TYPES: dict[str, tuple[str, dict[str, object], object, object]] = {
 }
 
 
-class Node(servers.Cassandra):
+class Node(Cassandra):
     """Nodes share their ports and have their own loopback address. TLS is optional, with a name in the certificate."""
 
     def __init__(self, harness: Harness, host: str, first: "Node | None") -> None:
-        super().__init__(harness.directory / f"cassandra-{host}", first.port if first else None)
-        self.host, self.keystore = host, harness.keystore(f"cassandra-{host}-node", "localhost")
-        self.peers_port: int = first.peers_port if first else self.peers_port
+        super().__init__(harness.directory / f"cassandra-{host}", host)
+        self.keystore = harness.keystore(f"cassandra-{host}-node", "localhost")
+        if first:
+            self.port, self.peers_port = first.port, first.peers_port
 
     def settings(self) -> dict[str, object]:
         encryption = {"enabled": True, "optional": True, "keystore": str(self.keystore),
                       "keystore_password": STORE_PASSWORD, "store_type": "PKCS12"}
-        return {**super().settings(), "listen_address": self.host, "rpc_address": self.host,
-                "client_encryption_options": encryption, "auth_read_consistency_level": "LOCAL_ONE",
+        return {**super().settings(), "client_encryption_options": encryption,
+                "auth_read_consistency_level": "LOCAL_ONE",
                 # A busy host must not make the server drop writes.
                 "commitlog_sync": "periodic", "commitlog_sync_period": "10s", "write_request_timeout": "20s"}
 
@@ -72,9 +75,8 @@ class Node(servers.Cassandra):
                 "-Dcassandra.auth_bcrypt_gensalt_log2_rounds=4",
                 *(word for word in rest if "ring_delay" not in str(word))]
 
-    def answers(self) -> bool:
-        log = self.folder.parent / f"{self.folder.name}.log"
-        return b"Starting listening for CQL clients" in log.read_bytes()
+    def is_ready(self) -> bool:
+        return b"Starting listening for CQL clients" in self.log.read_bytes()
 
 
 def connect(node: Node, user: str) -> Any:
@@ -82,7 +84,7 @@ def connect(node: Node, user: str) -> Any:
     deadline = time.monotonic() + 120
     while True:
         try:
-            session = cassandra.cluster.Cluster([node.host], port=node.port, auth_provider=login).connect()
+            session = cassandra.cluster.Cluster([node.address], port=node.port, auth_provider=login).connect()
             session.default_timeout = 60
             return session
         except cassandra.cluster.NoHostAvailable:
@@ -96,7 +98,7 @@ def table(topic: str, name: str, **settings: str) -> dict[str, str]:
     return {"topics": topic, **{f"topic.{topic}.shop.{name}.{part}": value for part, value in settings.items()}}
 
 
-def types(worker: Worker, session: Any, store: dict[str, object]) -> None:
+def types(worker: Sinks, session: Any, store: dict[str, object]) -> None:
     session.execute("CREATE TYPE shop.address (city text, zip int)")
     columns = ", ".join(f"{name} {kind}" for name, (kind, *_) in TYPES.items())
     session.execute(f"CREATE TABLE shop.forms (id text PRIMARY KEY, made_by timeuuid, {columns})")
@@ -112,7 +114,7 @@ def types(worker: Worker, session: Any, store: dict[str, object]) -> None:
     assert 0 < session.execute("SELECT TTL(whole) FROM shop.forms").one()[0] <= 3600
 
 
-def errors(harness: Harness, worker: Worker, session: Any, store: dict[str, object]) -> None:
+def errors(harness: Harness, worker: Sinks, session: Any, store: dict[str, object]) -> None:
     session.execute("CREATE TABLE shop.doomed (id text PRIMARY KEY, turn int)")
     doomed = {**store, "errors.tolerance": "all", **table("doomed", "doomed", mapping="id=key, turn=value")}
     secure = {**doomed, "ssl.provider": "JDK", "ssl.truststore.path": harness.authority.certificate}
@@ -130,7 +132,8 @@ def errors(harness: Harness, worker: Worker, session: Any, store: dict[str, obje
     query = "INSERT INTO shop.doomed (id, turn) VALUES (:id, :turn)"
     worker.sink("doomed", {**doomed, **table("doomed", "doomed", query=query)})
     worker.expect_committed("doomed", 303)
-    expect("bad records are skipped", lambda: list(session.execute("SELECT id, turn FROM shop.doomed")), [("a", 299)])
+    eventually("bad records are skipped", lambda: list(session.execute("SELECT id, turn FROM shop.doomed")),
+               [("a", 299)])
     session.execute("DROP TABLE shop.doomed")
     worker.produce("doomed", [("c", "1")])
     worker.expect_failure("doomed", "doomed")
@@ -144,7 +147,9 @@ def numbers(session: Any) -> object:
         return error
 
 
-def scenario(harness: Harness) -> None:
+@pytest.mark.timeout(1800)
+@pytest.mark.requires("Apache Kafka", "openssl")
+def test_types_errors_and_failover(harness: Harness) -> None:
     first = harness.start(Node(harness, "127.0.0.1", None))
     session = connect(first, "cassandra")
     replication = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}"
@@ -159,7 +164,7 @@ def scenario(harness: Harness) -> None:
                       "GRANT ALL ON KEYSPACE shop TO writer"):
         session.execute(statement)
     worker = harness.worker()
-    store = {"connector.class": CLASS, "contactPoints": first.host, "port": first.port,
+    store = {"connector.class": CLASS, "contactPoints": first.address, "port": first.port,
              "loadBalancing.localDc": "datacenter1", "auth.username": "writer", "auth.password": "writer"}
     types(worker, session, store)
     errors(harness, worker, session, store)
@@ -178,5 +183,5 @@ def scenario(harness: Harness) -> None:
         worker.produce("numbers", records + [(key, None) for key in keys[::10]])
         expected.update({key: turn for key in keys if key not in keys[::10]})
         worker.expect_committed("numbers", 620 * (turn + 1))
-        expect(what, lambda: numbers(session), expected)
+        eventually(what, lambda: numbers(session), expected)
     session.cluster.shutdown()

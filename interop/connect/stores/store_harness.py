@@ -1,4 +1,4 @@
-"""What the scenarios of stores.py share: servers that end with the scenario, and a Connect worker."""
+"""What the tests of this directory share: servers that end with the test, and a Connect worker."""
 
 import contextlib
 import http.server
@@ -8,25 +8,23 @@ import pathlib
 import subprocess
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 from unittest import mock
 
-import servers
+from harness import certificates, nodes
+from harness.eventually import eventually
+from harness.servers import AnyServer, output
+from harness.worker import STRING, ConnectApi, start_built_in
 
-from harness import certificates
-from harness import nodes
-from round_trip import ConnectNode, expect, ottla, run
-
-STRING = "org.apache.kafka.connect.storage.StringConverter"
-JSON = "org.apache.kafka.connect.json.JsonConverter"
 STORE_PASSWORD = "changeit"
 
-AnyServer = TypeVar("AnyServer", bound=servers.Server)
 #: Takes the method, path, headers and body of a request, and returns a status and a body.
 Responder = Callable[[str, str, Any, bytes], tuple[int, str]]
 
 
-class Worker(ConnectNode):
+class Sinks(ConnectApi):
+    """The sink connectors of a node's built-in worker."""
+
     def produce(self, topic: str, records: Iterable[tuple[str, object]]) -> None:
         """Each record has the header `origin`. A value of None is a tombstone; one that is no string is JSON."""
 
@@ -34,9 +32,9 @@ class Worker(ConnectNode):
             return "NULL" if value is None else value if isinstance(value, str) else json.dumps(value)
 
         options = ("parse.key=true", "parse.headers=true", "null.marker=NULL")
-        ottla("kafka-console-producer", "--bootstrap-server", self.bootstrap, "--topic", topic,
-              *(word for option in options for word in ("--reader-property", option)),
-              stdin="".join(f"origin:test\t{key}\t{text(value)}\n" for key, value in records))
+        output(nodes.Ottla.binary(), "kafka-console-producer", "--bootstrap-server", self.bootstrap, "--topic", topic,
+               *(word for option in options for word in ("--reader-property", option)),
+               stdin="".join(f"origin:test\t{key}\t{text(value)}\n" for key, value in records))
 
     def sink(self, name: str, config: Mapping[str, object]) -> None:
         self.create(name, texts(config))
@@ -50,14 +48,14 @@ class Worker(ConnectNode):
             task = self.task(name)
             return task.get("state") == "FAILED" and reason in task["trace"] or task
 
-        expect(f"{name} stops: {reason}", read, True)
+        eventually(f"{name} stops: {reason}", read, True)
 
     def expect_committed(self, name: str, offset: int) -> None:
         def read() -> object:
             found: Any = self.request("GET", f"/connectors/{name}/offsets")
             return [entry["offset"]["kafka_offset"] for entry in found["offsets"]] or self.task(name)
 
-        expect(f"{name} commits offset {offset}", read, [offset])
+        eventually(f"{name} commits offset {offset}", read, [offset])
 
 
 def texts(config: Mapping[str, object]) -> dict[str, str]:
@@ -71,30 +69,30 @@ class Harness:
         self.authority = certificates.Authority(directory / "certificates")
 
     def start(self, server: AnyServer) -> AnyServer:
-        self.stack.callback(lambda: server.process and server.kill())
+        self.stack.callback(server.kill)
         server.start()
         return server
 
-    def worker(self, **variables: str) -> Worker:
+    def worker(self, **variables: str) -> Sinks:
         with mock.patch.dict(os.environ, variables):
             directory = self.directory / f"worker-{nodes.free_port()}"
-            return Worker(directory, self.stack, {"connect.offset.flush.interval.ms": "500"})
+            api = start_built_in(self.stack, directory, {"connect.offset.flush.interval.ms": "500"})
+        return Sinks(api.url, api.bootstrap)
 
-    def expect_test(self, worker: Worker, config: Mapping[str, object], passes: bool, text: str) -> None:
+    def expect_test(self, worker: Sinks, config: Mapping[str, object], passes: bool, text: str) -> None:
         """Runs `ottla connector test`."""
         file = self.directory / "test.json"
         file.write_text(json.dumps({"name": "test", "config": texts(config)}))
         command = [nodes.Ottla.binary(), "connector", "test", "--connect", worker.url, str(file)]
         done = subprocess.run(command, capture_output=True, text=True)
-        output = " ".join((done.stdout + done.stderr).split())
-        assert (done.returncode == 0) == passes and text in output, output
-        print(f"  the connection test says: {text}", flush=True)
+        printed = " ".join((done.stdout + done.stderr).split())
+        assert (done.returncode == 0) == passes and text in printed, printed
 
     def keystore(self, name: str, host: str = "127.0.0.1") -> pathlib.Path:
         """A PKCS#12 file, beside which the same key and certificate are in PEM."""
         pem = self.authority.sign(name, host)
         file = pem.with_suffix(".p12")
-        run("openssl", "pkcs12", "-export", "-in", pem, "-out", file, "-passout", f"pass:{STORE_PASSWORD}")
+        output("openssl", "pkcs12", "-export", "-in", pem, "-out", file, "-passout", f"pass:{STORE_PASSWORD}")
         return pathlib.Path(file)
 
     def mock(self, respond: Responder) -> str:
