@@ -1,11 +1,10 @@
-"""The systems of servers.py when they accept only connections with TLS, and clients that look at them."""
+"""The servers of the harness when they accept only connections with TLS, and clients that look at them."""
 
 import json
-import os
 import ssl
 import urllib.request
 
-import servers
+from harness import databases, servers
 from harness.certificates import Authority
 
 __all__ = ["Authority", "ClickHouse", "Look", "MariaDb", "Minio", "Mongo", "Postgres", "RabbitMq"]
@@ -21,41 +20,33 @@ class Secure:
 
 
 class Postgres(Secure, servers.Postgres):
-    def prepare(self):
-        super().prepare()
+    def initialize(self):
+        super().initialize()
         for kind in ("crt", "key"):
-            file = self.folder / f"server.{kind}"
+            file = self.directory / f"server.{kind}"
             file.write_bytes(self.certificate.with_suffix(f".{kind}").read_bytes())
             file.chmod(0o600)
-            if self.user:
-                os.chown(file, self.user.pw_uid, self.user.pw_gid)
-        (self.folder / "data" / "pg_hba.conf").write_text("hostssl all all 127.0.0.1/32 trust\n")
+            self.hand_over(file)
+        (self.directory / "data" / "pg_hba.conf").write_text("hostssl all all 127.0.0.1/32 trust\n")
 
     def command(self):
-        options = {"ssl": "on", "ssl_cert_file": self.folder / "server.crt", "ssl_key_file": self.folder / "server.key"}
+        options = {"ssl": "on", "ssl_cert_file": self.directory / "server.crt", "ssl_key_file": self.directory / "server.key"}
         return [*super().command(), *(word for name, value in options.items() for word in ("-c", f"{name}={value}"))]
 
 
-class MariaDb(Secure, servers.MariaDb):
+class MariaDb(Secure, databases.MariaDb):
     def command(self):
         return [*super().command(), f"--ssl-cert={self.certificate.with_suffix('.crt')}",
                 f"--ssl-key={self.certificate.with_suffix('.key')}", "--require-secure-transport=ON"]
 
 
-class Minio(Secure, servers.Minio):
-    def prepare(self):
-        folder = self.folder / "certificates"
-        folder.mkdir(exist_ok=True)
-        (folder / "public.crt").write_bytes(self.certificate.with_suffix(".crt").read_bytes())
-        (folder / "private.key").write_bytes(self.certificate.with_suffix(".key").read_bytes())
-
-    def command(self):
-        return [*super().command(), "--certs-dir", self.folder / "certificates"]
-
-    answers = servers.Server.answers
+class Minio(servers.Minio):
+    def __init__(self, folder, authority):
+        super().__init__(folder)
+        self.require_tls(authority)
 
 
-class Mongo(Secure, servers.Mongo):
+class Mongo(Secure, databases.Mongo):
     def command(self):
         return [*super().command(), "--tlsMode", "requireTLS", "--tlsCertificateKeyFile", self.certificate,
                 "--tlsCAFile", self.authority.certificate, "--tlsAllowConnectionsWithoutCertificates"]
@@ -67,7 +58,7 @@ class RabbitMq(Secure, servers.RabbitMq):
                 "ssl_options.certfile": self.certificate.with_suffix(".crt"), "ssl_options.keyfile": self.certificate.with_suffix(".key")}
 
 
-class ClickHouse(Secure, servers.ClickHouse):
+class ClickHouse(Secure, databases.Chdb):
     def command(self):
         return [*super().command(), self.certificate]
 

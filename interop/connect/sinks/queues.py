@@ -5,9 +5,9 @@ import random
 import ssl
 import time
 
-import servers
 import sources
-import worker
+
+from harness import servers
 
 SINK = "io.confluent.connect.rabbitmq.sink.RabbitMQSinkConnector"
 SOURCE = "io.confluent.connect.rabbitmq.RabbitMQSourceConnector"
@@ -49,28 +49,28 @@ def run(scenario, run, count):
         connectors[f"to-{kind}"] = {"connector.class": SINK, "topics": "orders", "rabbitmq.exchange": "shop", "rabbitmq.routing.key": kind,
                                     "rabbitmq.delivery.mode": "PERSISTENT", "rabbitmq.forward.kafka.key": "true", **login(server)}
         connectors[f"from-{kind}"] = {"connector.class": SOURCE, "rabbitmq.queue": kind, "rabbitmq.prefetch.count": 200, "kafka.topic": f"from-{kind}", **login(server)}
-    one = run.worker(worker.Ottla, "worker", connectors,
+    one = run.worker("ottla", "worker", connectors,
                      # The source asks for commits by itself; otherwise 200 messages a minute would come.
                      {"offset.flush.interval.ms": 60_000, "consumer.session.timeout.ms": 2000, "consumer.heartbeat.interval.ms": 300})
     chance, sent, began = random.Random(1), 0, time.monotonic()
     for turn in range(8):
         scenario.send(run.broker.bootstrap, "orders", [(f"key-{n}", json.dumps({"id": n})) for n in range(sent, sent + count)])
         sent += count
-        one.until(lambda: len(sources.read(run.broker, "from-classic")) > sent - count)
+        one.wait(lambda: len(sources.read(run.broker, "from-classic")) > sent - count)
         time.sleep(chance.random() / 5)
         victim = server if turn < 6 else one
         victim.kill()
         victim.start()
         if turn == 5:
             for kind in kinds:
-                one.until(lambda: len({key for key, _ in sources.read(run.broker, f"from-{kind}")}) >= sent)
+                one.wait(lambda: len({key for key, _ in sources.read(run.broker, f"from-{kind}")}) >= sent)
                 found = sources.read(run.broker, f"from-{kind}")
                 print(f"{kind} queue, killed 6 times: {len(found) - len(set(found))} messages came twice", flush=True)
     print(f"8 kills in {time.monotonic() - began:.0f} s, {sent} records", flush=True)
     failed = 0
     wanted = {f"orders-0-{n}": json.dumps({"id": n}) for n in range(sent)}
     for kind in kinds:
-        one.until(lambda: len({key for key, _ in sources.read(run.broker, f"from-{kind}")}) >= sent)
+        one.wait(lambda: len({key for key, _ in sources.read(run.broker, f"from-{kind}")}) >= sent)
         found = sources.read(run.broker, f"from-{kind}")
         print(f"{kind} queue: {len(found) - len(set(found))} messages came twice")
         failed += scenario.expect(f"messages of a {kind} queue after kills", dict(found), wanted)

@@ -1,14 +1,17 @@
 """The JDBC connectors when things go wrong: bad records, failover, locks, required TLS, and clocks that go back."""
 
-import os
 import pathlib
 from typing import Any
 
 import look
+import pytest
 import secure
-import servers
-import worker
 from connectors import TOLERANT, Config, Connectors, typed
+from sink_run import Run
+
+from harness import databases, servers
+
+pytestmark = pytest.mark.requires("kcat")
 
 SINK = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "insert.mode": "upsert",
         "pk.mode": "record_value", "pk.fields": "id", "retry.backoff.ms": 100}
@@ -21,7 +24,7 @@ class Database:
     """A connection in UTC, and the URL for connectors."""
 
     def __init__(self, server: Any, connection: Any) -> None:
-        self.address, self.cursor = f"127.0.0.1:{server.port}", connection.cursor()
+        self.server, self.address, self.cursor = server, f"127.0.0.1:{server.port}", connection.cursor()
         self.is_postgres = isinstance(server, servers.Postgres)
         self.name = "postgres" if self.is_postgres else "mariadb"
         if not self.is_postgres:
@@ -46,19 +49,37 @@ class Standby(servers.Postgres):
         self.primary = primary
         super().__init__(folder)
 
-    def prepare(self) -> None:
-        self.bin, self.user = self.primary.bin, self.primary.user
-        if self.user:
-            os.chown(self.folder, self.user.pw_uid, self.user.pw_gid)
-        servers.quiet([self.bin / "pg_basebackup", "-R", "-c", "fast", "-N", "-h", "127.0.0.1", "-p", self.primary.port,
-                       "-U", "postgres", "-D", self.folder / "data"], **self.options())
+    def initialize(self) -> None:
+        source = ("-h", self.primary.address, "-p", self.primary.port, "-U", "postgres")
+        servers.output(self.programs / "pg_basebackup", "-R", "-c", "fast", "-N", *source,
+                       "-D", self.directory / "data", cwd=self.directory, **self.options())
+
+
+@pytest.fixture(params=[
+    pytest.param("postgres", marks=pytest.mark.requires("PostgreSQL")),
+    pytest.param("mariadb", marks=pytest.mark.requires(*databases.REQUIREMENTS["mariadb"], "openssl")),
+])
+def database(run: Run, request: pytest.FixtureRequest) -> Database:
+    if request.param == "postgres":
+        server = run.start(servers.Postgres)
+        return Database(server, look.postgres(server))
+    # This one requires TLS, which `jdbc:mysql:` uses without being asked.
+    authority = secure.Authority(run.folder / "certificates")
+    server = servers.started(run.stack, secure.MariaDb(run.folder / "encrypted", authority))
+    return Database(server, secure.Look(authority).mariadb(server))
+
+
+@pytest.fixture
+def connectors(run: Run, database: Database) -> Connectors:
+    """The worker starts after the database, and so stops before it."""
+    return Connectors(run, "ottla")
 
 
 def send(connectors: Connectors, topic: str, rows: list[tuple[int, int]]) -> None:
     connectors.send(topic, [typed({"id": "int32", "Small": "int32"}, {"id": n, "Small": small}) for n, small in rows])
 
 
-def errors(connectors: Connectors, database: Database) -> None:
+def test_errors(connectors: Connectors, database: Database) -> None:
     """Only a record's own errors make it a dead letter."""
     name = f"{database.name}_errors"
     database.run(f"CREATE TABLE {name} (id int PRIMARY KEY, small smallint NOT NULL CHECK (small <> 13))")
@@ -73,7 +94,7 @@ def errors(connectors: Connectors, database: Database) -> None:
     connectors.expect(name, "validation connects", lambda: "_missing" in connectors.create("x", SINK | missing), True)
 
 
-def lock(connectors: Connectors, database: Database) -> None:
+def test_lock(connectors: Connectors, database: Database) -> None:
     """A statement that gets no response ends, and its batch is retried."""
     name = f"{database.name}_lock"
     database.run(f"CREATE TABLE {name} (id int PRIMARY KEY, small int)", "BEGIN", f"INSERT INTO {name} VALUES (1, 0)")
@@ -85,7 +106,7 @@ def lock(connectors: Connectors, database: Database) -> None:
     connectors.expect(name, "row", lambda: database.ids(name), [1])
 
 
-def clocks_go_back(connectors: Connectors, database: Database) -> None:
+def test_clocks_go_back(connectors: Connectors, database: Database) -> None:
     """The first two rows are in the first 02:xx of that night in Berlin, the next in the second."""
     name = f"{database.name}_dst"
     kind, zone = ("timestamptz", "Z") if database.is_postgres else ("timestamp(6)", "")
@@ -110,26 +131,16 @@ def failover(connectors: Connectors, first: Database, second: Database, switch: 
     connectors.expect(name, "on the new primary", lambda: second.ids(name)[-1:], [2])
 
 
-def run(scenario: Any) -> int:
-    connectors = Connectors(scenario, worker.Ottla)
-    primary = scenario.start(servers.Postgres)
-    postgres = Database(primary, look.postgres(primary))
-    # This one requires TLS, which `jdbc:mysql:` uses without being asked.
-    authority = secure.Authority(scenario.folder / "certificates")
-    encrypted = secure.MariaDb(scenario.folder / "encrypted", authority)
-    scenario.started.append(encrypted)
-    mariadb = Database(encrypted, secure.Look(authority).mariadb(encrypted.start()))
-    for database in (postgres, mariadb):
-        for check in (errors, lock, clocks_go_back):
-            check(connectors, database)
-    plain = scenario.start(servers.MariaDb)
-    replica = Database(plain, look.mariadb(plain))
-    for database in (postgres, mariadb, replica):
-        database.run(f"CREATE TABLE {database.name}_failover (id int PRIMARY KEY, small int)")
-    replica.run("SET GLOBAL read_only = 1")
-    failover(connectors, mariadb, replica,
-             lambda: (mariadb.run("SET GLOBAL read_only = 1"), replica.run("SET GLOBAL read_only = 0")))
-    server = scenario.start(Standby, primary)
-    standby = Database(server, look.postgres(server))
-    failover(connectors, postgres, standby, lambda: (primary.kill(), standby.run("SELECT pg_promote()")))
-    return connectors.failures
+def test_failover(run: Run, connectors: Connectors, database: Database) -> None:
+    table = f"CREATE TABLE {database.name}_failover (id int PRIMARY KEY, small int)"
+    database.run(table)
+    if database.is_postgres:
+        server = run.start(Standby, database.server)
+        standby = Database(server, look.postgres(server))
+        failover(connectors, database, standby, lambda: (database.server.kill(), standby.run("SELECT pg_promote()")))
+    else:
+        server = run.start(databases.MariaDb)
+        replica = Database(server, look.mariadb(server))
+        replica.run(table, "SET GLOBAL read_only = 1")
+        failover(connectors, database, replica,
+                 lambda: (database.run("SET GLOBAL read_only = 1"), replica.run("SET GLOBAL read_only = 0")))

@@ -4,9 +4,9 @@ import json
 import random
 import time
 
-import servers
 import sources
-import worker
+
+from harness import databases
 
 CLASS = "com.datastax.oss.kafka.sink.CassandraSinkConnector"
 USER = "cassandra"
@@ -40,13 +40,13 @@ def settings(server):
 
 
 def run(scenario, run, count):
-    server = run.start(servers.Cassandra)
+    server = run.start(databases.Cassandra)
     look = session(server)
     look.execute("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
     look.execute('CREATE TABLE shop."Numbers" (id text PRIMARY KEY, turn int)')
     look.execute("CREATE TABLE shop.forms (id text PRIMARY KEY, " + ", ".join(f"{name} {kind}" for name, (kind, _, _) in TYPES.items()) + ")")
     mapping = ", ".join(["id=key", *(f"{name}=value.{name}" for name in TYPES)])
-    one = run.worker(worker.Ottla, "worker", {
+    one = run.worker("ottla", "worker", {
         "numbers": {**settings(server), "topics": "numbers", "topic.numbers.shop.Numbers.mapping": "id=key, turn=value.turn"},
         "forms": {**settings(server), "topics": "forms", "topic.forms.shop.forms.mapping": mapping}},
         {"consumer.session.timeout.ms": 2000, "consumer.heartbeat.interval.ms": 300})
@@ -68,7 +68,7 @@ def run(scenario, run, count):
         if victim is server:
             look = session(server)
     print(f"6 kills in {time.monotonic() - began:.0f} s, {len(wanted)} rows", flush=True)
-    one.until(lambda: found() == wanted, 120)
+    one.wait(lambda: found() == wanted, 120)
     failed = scenario.expect("Cassandra after kills", found() == wanted, True)
     row = look.execute("SELECT * FROM shop.forms").one()
     texts = {name: str(getattr(row, name)) for name in TYPES}

@@ -2,6 +2,7 @@
 
 import http.server
 import json
+import pathlib
 import ssl
 import threading
 import time
@@ -9,30 +10,23 @@ import urllib.error
 import urllib.request
 
 import records
-import worker
 from connectors import Connectors
-from servers import FOLDER, HERE, Server, quiet
+
+from harness import jars
+from harness.servers import Server
 
 ELASTICSEARCH = "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector"
 OPENSEARCH = "io.aiven.kafka.connect.opensearch.OpensearchSinkConnector"
 HTTP = "io.confluent.connect.http.HttpSinkConnector"
-
-
-def jars():
-    """OpenSearch, fetched once by Maven coordinates."""
-    folder = FOLDER / "opensearch"
-    if not (folder / ".complete").exists():
-        quiet(["mvn", "-q", "-B", "-f", HERE / "opensearch.xml", "dependency:copy-dependencies", "-DincludeScope=runtime",
-               f"-DoutputDirectory={folder}"])
-        (folder / ".complete").touch()
-    return folder
+HERE = pathlib.Path(__file__).parent
 
 
 class OpenSearch(Server):
     def command(self):
-        return ["java", "-Xmx512m", "-cp", f"{jars()}/*", HERE / "Search.java", self.folder / "data", self.port]
+        libraries = jars.of_project("opensearch", (HERE / "opensearch.xml").read_text())
+        return ["java", "-Xmx512m", "-cp", f"{libraries}/*", HERE / "Search.java", self.directory / "data", self.port]
 
-    def answers(self):
+    def is_ready(self):
         try:
             return self.ask("/_cluster/health")["status"] in ("yellow", "green")
         except OSError:
@@ -92,7 +86,7 @@ class Web:
 def blocked(run, search):
     """An index that is blocked for a while loses nothing, although malformed documents are ignored."""
     search.ask("/blocked", {"settings": {"index.blocks.write": True}, "mappings": {"properties": {"n": {"type": "long"}}}}, "PUT")
-    sinks = Connectors(run, worker.Ottla, "blocked")
+    sinks = Connectors(run, "ottla", "blocked")
     sinks.send("blocked", [{"n": 1}, {"n": "malformed"}, {"n": 3}])
     sinks.start("blocked", {"connector.class": ELASTICSEARCH, "topics": "blocked", "key.ignore": "true",
                             "connection.url": f"http://127.0.0.1:{search.port}", "value.converter.schemas.enable": "false",
@@ -100,7 +94,6 @@ def blocked(run, search):
     sinks.expect_status("blocked", "RUNNING", "cluster_block_exception")
     search.ask("/blocked/_settings", {"index.blocks.write": False}, "PUT")
     sinks.expect("blocked", "documents", lambda: sorted(row["n"] for row in search.documents("blocked").values()), [1, 3])
-    return sinks.failures
 
 
 def run(scenario, run, rows):
@@ -111,14 +104,14 @@ def run(scenario, run, rows):
     scenario.send(run.broker.bootstrap, "flat", pairs[:half])
     by_id = {"transforms": "id", "transforms.id.type": "org.apache.kafka.connect.transforms.ExtractField$Key",
              "transforms.id.field": "id", "connection.url": f"http://127.0.0.1:{search.port}", "behavior.on.null.values": "delete"}
-    one = run.worker(worker.Ottla, "worker", {
+    one = run.worker("ottla", "worker", {
         "elasticsearch": {"connector.class": ELASTICSEARCH, "topics": "flat", **by_id},
         "opensearch": {"connector.class": OPENSEARCH, "topics": "flat", **by_id, "topic.index.map": "flat:again",
                        "index.write.method": "upsert"},
         "http": {"connector.class": HTTP, "topics": "flat", "http.api.url": f"http://127.0.0.1:{web.port}/${{topic}}",
                  "request.method": "PUT", "request.body.format": "json", "batch.max.size": 10, "batch.json.as.array": "true",
                  "retry.backoff.ms": 10}})
-    one.until(lambda: len(search.documents("flat")) == half)
+    one.wait(lambda: len(search.documents("flat")) == half)
     search.kill()
     scenario.send(run.broker.bootstrap, "flat", pairs[half:])
     gone = [key for key, _ in pairs[::5]]
@@ -126,8 +119,8 @@ def run(scenario, run, rows):
     time.sleep(1)
     search.start()
     left = rows - len(gone)
-    one.until(lambda: len(search.documents("flat")) == left and len(search.documents("again")) == left)
-    one.until(lambda: sum(len(body) for _, body in web.taken) >= rows)
+    one.wait(lambda: len(search.documents("flat")) == left and len(search.documents("again")) == left)
+    one.wait(lambda: sum(len(body) for _, body in web.taken) >= rows)
     wanted = {str(row["id"]): row["name"] for row in (json.loads(value)["payload"] for _, value in pairs)}
     for key in gone:
         del wanted[str(json.loads(key)["payload"]["id"])]
@@ -138,7 +131,7 @@ def run(scenario, run, rows):
     types = search.ask("/flat/_mapping")["flat"]["mappings"]["properties"]
     failed += scenario.expect("types of fields", {name: types[name]["type"] for name in ("id", "name", "made")},
                               {"id": "long", "name": "text", "made": "date"})
-    failed += blocked(run, search)
+    blocked(run, search)
     ids = [row["id"] for _, body in web.taken for row in body]
     failed += scenario.expect("web server", (sorted(ids), {path for path, _ in web.taken}), (list(range(rows)), {"/flat"}))
     return failed

@@ -1,26 +1,18 @@
-"""The scenarios; see ../sinks.py."""
+"""The scenarios; see test_delivery.py."""
 
 import json
 import random
-import subprocess
-import sys
 import time
 
-import clickhouse_sink
-import jdbc_faults
-import jdbc_types
 import look
-import mongo_compare
-import mongo_faults
 import queues
 import records
-import rows
 import secure
-import servers
-import sources
 import web
-import worker
-from servers import FOLDER, nodes
+from sink_run import send
+
+from harness import databases, servers
+from harness.waiting import Failure
 
 ROWS = 300
 # How many records an object has while things crash.
@@ -32,43 +24,11 @@ S3 = "io.confluent.connect.s3.S3SinkConnector"
 CLICKHOUSE = "com.clickhouse.kafka.connect.ClickHouseSinkConnector"
 
 
-def send(bootstrap, topic, pairs):
-    """Produces keys and values; kcat makes a null of an empty value."""
-    text = "".join(f"{key}\x01{value or ''}\x02" for key, value in pairs)
-    subprocess.run(["kcat", "-P", "-b", bootstrap, "-t", topic, "-K", "\x01", "-D", "\x02", "-Z", "-X", "acks=all"],
-                   input=text.encode(), check=True)
-
-
-class Run:
-    """The servers of a run. Those that are asked for are started, and all are stopped at the end."""
-
-    def __init__(self, name):
-        self.folder = nodes.fresh(FOLDER / name)
-        self.broker = nodes.Ottla(self.folder / "broker", {"auto.create.topics.enable": "true", "group.min.session.timeout.ms": 1000})
-        self.started = []
-
-    def __enter__(self):
-        self.broker.start().wait_ready()
-        return self
-
-    def start(self, kind, *arguments):
-        server = kind(self.folder / kind.__name__.lower(), *arguments)
-        self.started.append(server)
-        return server.start()
-
-    def worker(self, kind, name, connectors, settings=None):
-        one = kind(self.folder / name, self.broker.bootstrap, connectors, settings)
-        self.started.append(one)
-        return one.start()
-
-    def __exit__(self, *_):
-        for one in reversed(self.started):
-            try:
-                one.stop()
-            except Exception as error:
-                print(f"{one.folder}: {error}")
-                one.kill()
-        self.broker.stop()
+def timed(one, done, seconds=180):
+    """Waits until `done()` is true, and returns the seconds it took."""
+    begun = time.monotonic()
+    one.wait(done, seconds)
+    return time.monotonic() - begun
 
 
 def compared(what, ours, theirs):
@@ -86,7 +46,7 @@ def compared(what, ours, theirs):
 
 
 def compare(run):
-    postgres, mongo = run.start(servers.Postgres), run.start(servers.Mongo)
+    postgres, mongo = run.start(servers.Postgres), run.start(databases.Mongo)
     for database in ["ours", "theirs"]:
         look.postgres(postgres).execute(f"CREATE DATABASE {database}")
     send(run.broker.bootstrap, "flat", records.flat(ROWS))
@@ -105,14 +65,14 @@ def compare(run):
             f"{database}-changes": {**documents, "topics": "shop.public.orders", "change.data.capture.handler": handler},
         }
     left = len(records.orders_left(ROWS))
-    for kind, database in [(worker.Ottla, "ours"), (worker.Apache, "theirs")]:
+    for kind, database in [("ottla", "ours"), ("apache", "theirs")]:
         connection, found = look.postgres(postgres, database), look.mongo(mongo, database)
         one = run.worker(kind, database, connectors(database))
-        seconds = one.until(lambda: look.count(connection, "flat") == ROWS
+        seconds = timed(one, lambda: look.count(connection, "flat") == ROWS
                             and look.count(connection, "shop_public_orders") == left
                             and found["flat"].count_documents({}) == ROWS
                             and found["shop.public.orders"].count_documents({}) == left)
-        print(f"compare: {one.name} is done after {seconds:.1f} s")
+        print(f"compare: {one.kind} is done after {seconds:.1f} s")
         one.stop()
     ours, theirs = (look.tables(look.postgres(postgres, database)) for database in ["ours", "theirs"])
     failed = compared("tables", ours, theirs)
@@ -126,8 +86,8 @@ def expect(what, found, wanted):
 
 
 def systems(run):
-    mariadb, minio = run.start(servers.MariaDb), run.start(servers.Minio)
-    clickhouse = run.start(servers.ClickHouse, run.start(servers.ZooKeeper))
+    mariadb, minio = run.start(databases.MariaDb), run.start(servers.Minio)
+    clickhouse = run.start(databases.Chdb, run.start(databases.ZooKeeper))
     look.mariadb(mariadb).cursor().execute("CREATE DATABASE shop CHARACTER SET utf8mb4")
     look.s3(minio).create_bucket(Bucket="lake")
     look.clickhouse(clickhouse, "CREATE TABLE flat (id Int64, name Nullable(String), price Nullable(Decimal(12, 2)), "
@@ -151,13 +111,13 @@ def systems(run):
                        "ssl": "false", "exactlyOnce": "true"},
         **{f"s3-{name}": {**store, **more, "topics.dir": name} for name, more in formats.items()},
     }
-    one = run.worker(worker.Ottla, "worker", connectors)
+    one = run.worker("ottla", "worker", connectors)
     left, client = records.orders_left(ROWS), look.s3(minio)
-    one.until(lambda: look.count(look.mariadb(mariadb, "shop"), "orders") == len(left))
-    one.until(lambda: file.exists() and look.sqlite(file, "SELECT count(*) FROM sqlite_master")[0][0] > 0
+    one.wait(lambda: look.count(look.mariadb(mariadb, "shop"), "orders") == len(left))
+    one.wait(lambda: file.exists() and look.sqlite(file, "SELECT count(*) FROM sqlite_master")[0][0] > 0
               and look.sqlite(file, "SELECT count(*) FROM flat")[0][0] == ROWS)
-    one.until(lambda: len(look.clickhouse(clickhouse, "SELECT id FROM flat")) >= ROWS)
-    one.until(lambda: len(list(look.objects(client, "lake"))) >= 3 * len(formats))
+    one.wait(lambda: len(look.clickhouse(clickhouse, "SELECT id FROM flat")) >= ROWS)
+    one.wait(lambda: len(list(look.objects(client, "lake"))) >= 3 * len(formats))
     failed = 0
     with look.mariadb(mariadb, "shop").cursor() as cursor:
         cursor.execute("SELECT id, city, total FROM orders ORDER BY id")
@@ -180,7 +140,7 @@ def tls(run):
     authority = secure.Authority(run.folder / "certificates")
     systems = {kind.__name__: run.start(kind, authority) for kind in [secure.Postgres, secure.MariaDb, secure.Minio, secure.Mongo]}
     postgres, mariadb, minio, mongo = systems.values()
-    clickhouse = run.start(secure.ClickHouse, run.start(servers.ZooKeeper), authority)
+    clickhouse = run.start(secure.ClickHouse, run.start(databases.ZooKeeper), authority)
     rabbitmq = run.start(secure.RabbitMq, authority)
     channel = queues.open_channel(rabbitmq, authority)
     channel.queue_declare("flat", durable=True)
@@ -192,7 +152,7 @@ def tls(run):
     send(run.broker.bootstrap, "flat", records.flat(ROWS))
     trusted, address = authority.certificate, "127.0.0.1"
     jdbc = {"connector.class": JDBC, "topics": "flat", "insert.mode": "upsert", "primary.key.mode": "record_key", "schema.evolution": "basic"}
-    one = run.worker(worker.Ottla, "worker", {
+    one = run.worker("ottla", "worker", {
         "postgres": {**jdbc, "connection.username": "postgres",
                      "connection.url": f"jdbc:postgresql://{address}:{postgres.port}/postgres?sslmode=verify-full&sslrootcert={trusted}"},
         "mariadb": {**jdbc, "connection.username": "root",
@@ -216,15 +176,15 @@ def tls(run):
         "a web server": lambda: len(site.taken)}
     failed = 0
     for name, count in counts.items():
-        one.until(lambda: count() >= ROWS)
+        one.wait(lambda: count() >= ROWS)
         failed += expect(f"{name} with TLS", count(), ROWS)
     return failed
 
 
 def crash(run, times):
     """Worker and systems are killed in turn while records come; every kill is somewhere within a second of work."""
-    postgres, minio, mongo = run.start(servers.Postgres), run.start(servers.Minio), run.start(servers.Mongo)
-    clickhouse = run.start(servers.ClickHouse, run.start(servers.ZooKeeper))
+    postgres, minio, mongo = run.start(servers.Postgres), run.start(servers.Minio), run.start(databases.Mongo)
+    clickhouse = run.start(databases.Chdb, run.start(databases.ZooKeeper))
     look.s3(minio).create_bucket(Bucket="lake")
     look.clickhouse(clickhouse, "CREATE TABLE numbers (id Int64) ENGINE = MergeTree ORDER BY id "
                                 "SETTINGS non_replicated_deduplication_window = 10000")
@@ -246,7 +206,7 @@ def crash(run, times):
         "ClickHouse": lambda: [int(row["id"]) for row in look.clickhouse(clickhouse, "SELECT id FROM numbers")]}
     schema, sent = records.struct(records.KEY, "number"), 0
     # The broker lets go of a worker that was killed after this time, 45 s by default.
-    one = run.worker(worker.Ottla, "worker", connectors, {"consumer.session.timeout.ms": 2000, "consumer.heartbeat.interval.ms": 300})
+    one = run.worker("ottla", "worker", connectors, {"consumer.session.timeout.ms": 2000, "consumer.heartbeat.interval.ms": 300})
     chance, systems, began = random.Random(1), dict(zip(found, [postgres, minio, mongo, clickhouse])), time.monotonic()
     for turn in range(times):
         name = [*found][turn // 2 % len(found)]
@@ -255,7 +215,7 @@ def crash(run, times):
         send(run.broker.bootstrap, "numbers", [(records.data(schema, {"id": n}),) * 2 for n in numbers])
         sent = numbers.stop
         # Something is under way when one of both sides goes.
-        one.until(lambda: len(found[name]()) > before, 60)
+        one.wait(lambda: len(found[name]()) > before, 60)
         time.sleep(chance.random() / 5)
         victim = systems[name] if turn % 2 else one
         victim.kill()
@@ -266,8 +226,8 @@ def crash(run, times):
     for name, ids in found.items():
         wanted = sent // SLICE * SLICE if name == "S3" else sent
         try:
-            seconds = one.until(lambda: len(set(ids())) >= wanted, 60)
-        except (RuntimeError, TimeoutError) as error:
+            seconds = timed(one, lambda: len(set(ids())) >= wanted, 60)
+        except Failure as error:
             print(f"{name}: {error}")
             seconds = 60
         there = ids()
@@ -279,11 +239,11 @@ def crash(run, times):
 
 
 def speed(run, count):
-    postgres, mongo = run.start(servers.Postgres), run.start(servers.Mongo)
+    postgres, mongo = run.start(servers.Postgres), run.start(databases.Mongo)
     for database in ["ours", "theirs"]:
         look.postgres(postgres).execute(f"CREATE DATABASE {database}")
     send(run.broker.bootstrap, "flat", records.flat(count))
-    for kind, database in [(worker.Ottla, "ours"), (worker.Apache, "theirs")]:
+    for kind, database in [("ottla", "ours"), ("apache", "theirs")]:
         settings = {
             "postgres": {"connector.class": JDBC, "topics": "flat", "insert.mode": "upsert", "primary.key.mode": "record_key",
                          "connection.url": f"jdbc:postgresql://127.0.0.1:{postgres.port}/{database}", "connection.username": "postgres",
@@ -293,37 +253,15 @@ def speed(run, count):
         connection, documents = look.postgres(postgres, database), look.mongo(mongo, database)
         for name, done in [("postgres", lambda: look.count(connection, "flat") >= count),
                            ("mongo", lambda: documents["flat"].estimated_document_count() >= count)]:
+            launched = time.monotonic()
             one = run.worker(kind, f"{database}-{name}", {f"{database}-{name}": settings[name]})
-            first = one.until(lambda: look.count(connection, "flat") > 0 if name == "postgres"
-                              else documents["flat"].estimated_document_count() > 0)
+            one.wait(lambda: look.count(connection, "flat") > 0 if name == "postgres"
+                     else documents["flat"].estimated_document_count() > 0)
+            first = time.monotonic() - launched
             begun = one.cpu_seconds()
-            seconds = one.until(done)
+            seconds = timed(one, done)
             cpu = one.cpu_seconds() - begun
-            print(f"speed: {name}, {one.name}: {count / max(seconds, 0.01):,.0f} records/s after the first, which came after "
+            print(f"speed: {name}, {one.kind}: {count / max(seconds, 0.01):,.0f} records/s after the first, which came after "
                   f"{first:.1f} s; {cpu:.1f} CPU seconds")
             one.stop()
     return 0
-
-
-def main(words):
-    words, chosen = words or ["compare", "systems", "tls", "web", "sources", "mongodb", "mongodb-faults", "queues", "rows", "jdbc", "types", "clickhouse", "crash"], []
-    for word in words:
-        if word.isdigit():
-            chosen[-1].append(int(word))
-        else:
-            chosen.append([word])
-    known = {"compare": (compare, []), "systems": (systems, []), "tls": (tls, []), "crash": (crash, [32]), "speed": (speed, [100_000]),
-             "sources": (lambda run, count: sources.run(expect, run, count), [200]),
-             "mongodb": (lambda run, seed: mongo_compare.run(sys.modules[__name__], run, seed, 60), [1]),
-             "mongodb-faults": (lambda run: mongo_faults.run(sys.modules[__name__], run), []),
-             "queues": (lambda run, count: queues.run(sys.modules[__name__], run, count), [2_000]),
-             "rows": (lambda run, count: rows.run(sys.modules[__name__], run, count), [2_000]),
-             "jdbc": (jdbc_faults.run, []), "types": (jdbc_types.run, []), "clickhouse": (clickhouse_sink.run, []),
-             "web": (lambda run, rows: web.run(sys.modules[__name__], run, rows), [ROWS])}
-    failed = 0
-    for name, *numbers in chosen:
-        scenario, usual = known[name]
-        with Run(name) as run:
-            failed += scenario(run, *(numbers or usual))
-    print(f"sinks: {'ok' if failed == 0 else f'{failed} differences'}")
-    return 1 if failed else 0

@@ -1,18 +1,17 @@
-"""A MongoDB replica set, a proxy that can be cut, and Apache Kafka's worker with both MongoDB plugins."""
+"""A MongoDB replica set, a proxy that can be cut, and a reader of topics."""
 
 import contextlib
-import pathlib
 import socket
 import subprocess
 import threading
-import time
 from typing import Any, NamedTuple
 
 import pymongo
-import servers
-import worker
 
-PLUGINS = {"mongo": worker.MONGO, "debezium-mongodb": "io.debezium:debezium-connector-mongodb:3.6.1.Final"}
+from harness import databases
+from harness.servers import started
+from harness.waiting import until
+
 SOURCE = "com.mongodb.kafka.connect.MongoSourceConnector"
 SINK = "com.mongodb.kafka.connect.MongoSinkConnector"
 DEBEZIUM = "io.debezium.connector.mongodb.MongoDbConnector"
@@ -21,7 +20,7 @@ STRING = "org.apache.kafka.connect.storage.StringConverter"
 STRINGS = {"key.converter": STRING, "value.converter": STRING}
 
 
-class Member(servers.Mongo):
+class Member(databases.Mongo):
     def command(self) -> list[Any]:
         return [
             *super().command(),
@@ -40,18 +39,14 @@ class ReplicaSet:
     """The first member starts as the primary."""
 
     def __init__(self, run: Any, size: int) -> None:
-        self.members = [Member(run.folder / f"mongo{index}") for index in range(size)]
-        run.started.extend(self.members)
-        for member in self.members:
-            member.start()
+        self.members = [started(run.stack, Member(run.folder / f"mongo{index}")) for index in range(size)]
         self.hosts = [f"127.0.0.1:{member.port}" for member in self.members]
         first: Any = pymongo.MongoClient(self.hosts[0], directConnection=True)
         members = [{"_id": index, "host": host, "priority": 1 if index else 2} for index, host in enumerate(self.hosts)]
         first.admin.command(
             "replSetInitiate", {"_id": "rs", "members": members, "settings": {"electionTimeoutMillis": 3000}}
         )
-        while not first.admin.command("hello")["isWritablePrimary"]:
-            time.sleep(0.1)
+        until("the first member is the primary", lambda: first.admin.command("hello")["isWritablePrimary"])
         first.close()
         self.client: Any = pymongo.MongoClient(
             self.hosts, replicaSet="rs", datetime_conversion="DATETIME_MS", serverSelectionTimeoutMS=90_000
@@ -93,44 +88,6 @@ class Proxy:
                 connection.shutdown(socket.SHUT_RDWR)
 
 
-def plugins() -> pathlib.Path:
-    folder: pathlib.Path = servers.FOLDER / "mongo-plugins"
-    for name, coordinates in PLUGINS.items():
-        if (folder / name / ".complete").exists():
-            continue
-        group, artifact, version = coordinates.split(":")
-        pom = servers.FOLDER / f"{name}.xml"
-        pom.write_text(
-            '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion><groupId>i</groupId>'
-            f"<artifactId>plugin</artifactId><version>1</version><dependencies><dependency><groupId>{group}</groupId>"
-            f"<artifactId>{artifact}</artifactId><version>{version}</version></dependency></dependencies></project>"
-        )
-        servers.quiet(
-            [
-                "mvn",
-                "-q",
-                "-B",
-                "-f",
-                pom,
-                "dependency:copy-dependencies",
-                "-DincludeScope=runtime",
-                "-DexcludeArtifactIds=connect-api,kafka-clients",
-                f"-DoutputDirectory={folder / name}",
-            ]
-        )
-        (folder / name / ".complete").touch()
-    return folder
-
-
-class Apache(worker.Apache):
-    def more(self) -> dict[str, Any]:
-        return {"plugin.path": plugins(), "plugin.discovery": "only_scan"}
-
-    def command(self) -> list[Any]:
-        java, *rest = super().command()
-        return [java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", *rest]
-
-
 class Record(NamedTuple):
     key: str | None
     value: str | None
@@ -167,11 +124,3 @@ def read(run: Any, topic: str) -> list[Record]:
             position += max(size, 0)
         records.append(Record(parts[0], parts[1], headers))
     return records
-
-
-def escaped(connectors: dict[str, dict[str, Any]]) -> dict[str, dict[str, str]]:
-    """Settings as a properties file needs them."""
-    return {
-        name: {key: str(value).replace("\\", "\\\\") for key, value in settings.items()}
-        for name, settings in connectors.items()
-    }

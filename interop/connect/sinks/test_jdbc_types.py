@@ -1,15 +1,20 @@
 """Change events of every type through Debezium's JDBC sink and Ottla's: the created columns and their values."""
 
-import json
-import os
-import urllib.request
+from collections.abc import Iterator
+from contextlib import ExitStack
 from typing import Any
 
 import psycopg
 import pymysql
-import servers
-import worker
-from connectors import Config, Connectors, wait
+import pytest
+from connectors import Config, Connectors
+from sink_run import Run
+
+from harness import databases, servers
+from harness.plugin import kept_after_failure
+from harness.waiting import until
+
+pytestmark = pytest.mark.requires("Apache Kafka", "PostgreSQL", "micromamba")
 
 #: Without points, for which Debezium needs PostGIS.
 POSTGRES = {
@@ -44,28 +49,10 @@ VARIANTS: dict[str, tuple[Config, Config]] = {
     "connect_zone": ({"time.precision.mode": "connect"}, {"use.time.zone": "Europe/Berlin"})}
 
 
-class MySql(servers.Server):
-    """MySQL from conda-forge, in the folder that the CDC suite uses too."""
-
-    def prepare(self) -> None:
-        home = servers.CACHE / "cdc" / "mysql"
-        if not (home / ".complete").exists():
-            servers.quiet(["micromamba", "create", "-y", "-q", "-p", home, "-c", "conda-forge",
-                           "mysql-server", "mysql-client"])
-            (home / ".complete").touch()
-        self.program = [home / "bin" / "mysqld", "--no-defaults", f"--user={os.environ.get('USER', 'root')}",
-                        f"--datadir={self.folder / 'data'}"]
-        servers.quiet([*self.program, "--initialize-insecure"])
-
-    def command(self) -> list[object]:
-        return [*self.program, f"--port={self.port}", "--bind-address=127.0.0.1", f"--socket={self.folder}/s.sock",
-                "--mysqlx=OFF", "--innodb-buffer-pool-size=64M", "--default-time-zone=+00:00"]
-
-
 class Postgres:
     name, types = "postgres", POSTGRES
 
-    def __init__(self, run: Any) -> None:
+    def __init__(self, run: Run) -> None:
         self.port: int = run.start(servers.Postgres).port
         self.query("CREATE EXTENSION ltree; CREATE EXTENSION citext; CREATE EXTENSION hstore")
         columns = ", ".join(f"c{n} {kind}" for n, kind in enumerate(POSTGRES))
@@ -96,8 +83,8 @@ class Postgres:
 class MySqlDatabase:
     name, types = "mysql", MYSQL
 
-    def __init__(self, run: Any) -> None:
-        self.port: int = run.start(MySql).port
+    def __init__(self, run: Run) -> None:
+        self.port: int = run.start(databases.MySql, ["--default-time-zone=+00:00"]).port
         self.bootstrap: str = run.broker.bootstrap
         self.query("CREATE DATABASE shop", None)
         self.query(f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c{n} {kind}' for n, kind in enumerate(MYSQL))})")
@@ -128,12 +115,35 @@ class MySqlDatabase:
         return [(kind, str(value)) for row in rows for (kind,), value in zip(types, row, strict=True)][1:]
 
 
+@pytest.fixture(scope="module")
+def run(request: pytest.FixtureRequest) -> Iterator[Run]:
+    with kept_after_failure(request.session) as directory, ExitStack() as stack:
+        yield Run(directory, stack)
+
+
+@pytest.fixture(scope="module")
+def ours(run: Run) -> Connectors:
+    return Connectors(run, "ottla", "ours")
+
+
+@pytest.fixture(scope="module")
+def theirs(run: Run) -> Connectors:
+    return Connectors(run, "apache", "theirs")
+
+
+@pytest.fixture(scope="module", params=[Postgres, MySqlDatabase], ids=lambda kind: kind.name)
+def database(run: Run, request: pytest.FixtureRequest) -> Postgres | MySqlDatabase:
+    return request.param(run)
+
+
 def copied(database: Postgres | MySqlDatabase, connectors: Connectors, table: str) -> list[tuple[str, str]]:
-    wait(lambda: bool(database.columns(table)) or "FAILED" in connectors.status(table), 180)
-    return database.columns(table)
+    until(f"{table} has a row", lambda: database.columns(table) or "FAILED" in connectors.status(table))
+    assert (columns := database.columns(table)), f"{table}: no row; {connectors.status(table)[:6000]}"
+    return columns
 
 
-def compare(database: Postgres | MySqlDatabase, variant: str, ours: Connectors, theirs: Connectors) -> int:
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_columns_match(database: Postgres | MySqlDatabase, variant: str, ours: Connectors, theirs: Connectors) -> None:
     prefix = f"{database.name}_{variant}"
     of_source, of_sink = VARIANTS[variant]
     common = {"database.hostname": "127.0.0.1", "database.port": database.port, "topic.prefix": prefix}
@@ -142,36 +152,20 @@ def compare(database: Postgres | MySqlDatabase, variant: str, ours: Connectors, 
     for connectors, table in [(ours, f"{prefix}_ours"), (theirs, f"{prefix}_theirs")]:
         connectors.start(table, SINK | database.sink(prefix) | {"collection.name.format": table} | of_sink)
         found.append(copied(database, connectors, table))
-        if not found[-1]:
-            print(f"{table}: no row; {connectors.status(table)[:6000]}")
-            return 1
-    differences = [(kind, our, their) for kind, our, their in zip(database.types, *found, strict=True)
+    differences = [f"{kind}: got {our}, Debezium {their}"
+                   for kind, our, their in zip(database.types, *found, strict=True)
                    if our[1] != their[1] or (our[0] != their[0] and (our[0], their[0]) not in DELIBERATE)]
-    for kind, our, their in differences:
-        print(f"{prefix}: {kind}: got {our}, Debezium {their}")
-    print(f"{prefix}: {len(database.types) - len(differences)} of {len(database.types)} columns agree", flush=True)
-    return len(differences)
+    assert not differences, "\n".join(differences)
 
 
-def unknown_settings(ours: Connectors, theirs: Connectors) -> int:
+def test_settings_of_debezium_are_known(ours: Connectors, theirs: Connectors) -> None:
     """Every setting of Debezium's sink is known, and its default is accepted."""
     path = f"/connector-plugins/{SINK['connector.class']}/config"
-    defaults = {setting["name"]: setting["default_value"] or "" for setting in theirs.worker.ask(path)}
-    defined = {setting["name"] for setting in ours.worker.ask(path)}
+    defaults = {setting["name"]: setting["default_value"] or "" for setting in theirs.worker.request("GET", path)}
+    defined = {setting["name"] for setting in ours.worker.request("GET", path)}
     config = {name: value for name, value in defaults.items() if name not in defined}
     config |= SINK | {"name": "settings", "topics": "t", "connection.url": "jdbc:sqlite:unused.db"}
-    request = urllib.request.Request(f"http://127.0.0.1:{ours.worker.port}{path}/validate", json.dumps(config).encode(),
-                                     {"content-type": "application/json"}, method="PUT")
-    with urllib.request.urlopen(request, timeout=30) as response:
-        result = json.load(response)
+    result = ours.worker.request("PUT", f"{path}/validate", config)
     problems = [error for setting in result["configs"] for error in (setting["value"] or {}).get("errors", [])]
     problems += [warning for warning in result.get("warnings", []) if "is unknown" in warning]
-    print(f"settings: {len(defaults)} of Debezium's, {len(problems)} unknown or rejected {problems or ''}", flush=True)
-    return len(problems)
-
-
-def run(scenario: Any) -> int:
-    ours, theirs = Connectors(scenario, worker.Ottla, "ours"), Connectors(scenario, worker.Apache, "theirs")
-    databases: list[Postgres | MySqlDatabase] = [Postgres(scenario), MySqlDatabase(scenario)]
-    differences = sum(compare(database, variant, ours, theirs) for database in databases for variant in VARIANTS)
-    return differences + unknown_settings(ours, theirs)
+    assert not problems, problems

@@ -5,10 +5,13 @@ import urllib.request
 from typing import Any
 
 import look
-import servers
-import worker
-from clickhouse_servers import ChdbServer, ClickHouseServer
+import pytest
 from connectors import TOLERANT, Config, Connectors, typed
+from sink_run import Run
+
+from harness import databases, servers
+
+pytestmark = pytest.mark.requires("kcat")
 
 #: A source column, its value, the column in ClickHouse, and what that prints.
 TYPES = [
@@ -40,8 +43,21 @@ def sink(server: Any, topic: str) -> Config:
             "hostname": "127.0.0.1", "port": server.port, "ssl": "false"}
 
 
-def bad_records(connectors: Connectors, server: Any, name: str) -> None:
+@pytest.fixture
+def connectors(run: Run) -> Connectors:
+    return Connectors(run, "ottla")
+
+
+@pytest.fixture(params=[
+    pytest.param(databases.ClickHouse, marks=pytest.mark.requires("/usr/sbin/clickhouse-server")), databases.Chdb,
+])
+def server(run: Run, request: pytest.FixtureRequest) -> servers.Server:
+    return run.start(request.param)
+
+
+def test_bad_records(server: servers.Server, connectors: Connectors) -> None:
     """Each bad value costs its own record, whether the sink or the server finds it."""
+    name = "records"
     query(server, f"CREATE TABLE {name} (id Int32, small Int16, day Date, total Int32, state Enum8('open' = 1)) "
                   "ENGINE = MergeTree ORDER BY id")
     fields = {"id": "int32", "small": "int32", "day": "int32 Date", "Total": "int32", "state": "string"}
@@ -55,8 +71,9 @@ def bad_records(connectors: Connectors, server: Any, name: str) -> None:
                       lambda: sorted(value["payload"]["id"] for value in connectors.read(f"{name}.dead")), [1, 2, 3, 4])
 
 
-def failing_view(connectors: Connectors, server: Any, name: str) -> None:
+def test_failing_view(server: servers.Server, connectors: Connectors) -> None:
     """The table may have the rows when a view fails, so nothing is sent again."""
+    name = "viewed"
     query(server, f"CREATE TABLE {name} (id Int32) ENGINE = MergeTree ORDER BY id")
     query(server, f"CREATE MATERIALIZED VIEW {name}_view ENGINE = Memory AS SELECT throwIf(id = 7) AS x FROM {name}")
     connectors.send(name, [typed({"id": "int32"}, {"id": n}) for n in range(64)])
@@ -66,7 +83,9 @@ def failing_view(connectors: Connectors, server: Any, name: str) -> None:
     connectors.expect(name, "doubled rows", lambda: [row for row in query(server, doubled) if row != ["0"]], [])
 
 
-def cdc_types(connectors: Connectors, server: Any, postgres: Any) -> None:
+@pytest.mark.requires("PostgreSQL")
+def test_cdc_types(run: Run) -> None:
+    server, postgres, connectors = run.start(databases.Chdb), run.start(servers.Postgres), Connectors(run, "ottla")
     source = look.postgres(postgres)
     source.execute(f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c{n} {row[0]}' for n, row in enumerate(TYPES))})")
     source.execute(f"INSERT INTO t VALUES (1, {', '.join(repr(row[1]) for row in TYPES)})")
@@ -87,13 +106,3 @@ def cdc_types(connectors: Connectors, server: Any, postgres: Any) -> None:
     connectors.expect("types", "added column", lambda: query(server, "SELECT * FROM t FINAL")[0][-1], "1.25")
     source.execute("DELETE FROM t")
     connectors.expect("types", "deletion", lambda: query(server, select), [])
-
-
-def run(scenario: Any) -> int:
-    connectors = Connectors(scenario, worker.Ottla)
-    engine = scenario.start(ChdbServer)
-    for name, server in [("server", scenario.start(ClickHouseServer)), ("engine", engine)]:
-        bad_records(connectors, server, f"{name}_records")
-        failing_view(connectors, server, f"{name}_viewed")
-    cdc_types(connectors, engine, scenario.start(servers.Postgres))
-    return connectors.failures

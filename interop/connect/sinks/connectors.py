@@ -2,11 +2,14 @@
 
 import json
 import subprocess
-import time
-import urllib.error
-import urllib.request
 from collections.abc import Callable, Iterable
 from typing import Any
+
+from sink_run import Run
+
+from harness.eventually import eventually
+from harness.waiting import Failure
+from harness.worker import strings
 
 Config = dict[str, Any]
 #: A rejected record goes to the topic `CONNECTOR.dead`.
@@ -14,32 +17,18 @@ TOLERANT = {"errors.tolerance": "all", "errors.deadletterqueue.topic.replication
 
 
 class Connectors:
-    """The connectors of one worker. `failures` counts the expectations that were not met."""
+    """The connectors of one worker."""
 
-    def __init__(self, run: Any, kind: Any, name: str = "worker") -> None:
+    def __init__(self, run: Run, kind: str, name: str = "worker") -> None:
         self.bootstrap: str = run.broker.bootstrap
         self.worker = run.worker(kind, name, {})
-        self.failures = 0
-        wait(self.is_ready, 120)
-
-    def is_ready(self) -> bool:
-        try:
-            return isinstance(self.worker.ask("/connectors"), list)
-        except OSError:
-            return False
 
     def create(self, name: str, config: Config) -> str:
         """Returns why the worker rejects the connector, or nothing."""
         if "errors.tolerance" in config:
             config = config | {"errors.deadletterqueue.topic.name": f"{name}.dead"}
-        body = json.dumps({"name": name, "config": {key: str(value) for key, value in config.items()}})
-        request = urllib.request.Request(f"http://127.0.0.1:{self.worker.port}/connectors", body.encode(),
-                                         {"content-type": "application/json"})
-        try:
-            urllib.request.urlopen(request, timeout=90).close()
-        except urllib.error.HTTPError as error:
-            return error.read().decode()
-        return ""
+        status, body = self.worker.ask("POST", "/connectors", {"name": name, "config": strings(config)})
+        return "" if status == 201 else str(body)
 
     def start(self, name: str, config: Config) -> None:
         if reason := self.create(name, config):
@@ -47,7 +36,7 @@ class Connectors:
 
     def status(self, name: str) -> str:
         """The state of a connector's task, and its last error."""
-        tasks = self.worker.ask(f"/connectors/{name}/status")["tasks"]
+        tasks = self.worker.status(name)[1:]
         return " ".join(f"{task['state']} {task.get('trace', '')}".strip() for task in tasks)
 
     def send(self, topic: str, values: Iterable[Any], key: Callable[[Any], Any] = lambda _: None) -> None:
@@ -61,27 +50,18 @@ class Connectors:
         output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
         return [json.loads(line) for line in output.splitlines() if line]
 
-    def expect(self, name: str, what: str, found: Callable[[], Any], wanted: Any, seconds: int = 30) -> None:
+    def expect(self, name: str, what: str, found: Callable[[], Any], wanted: Any) -> None:
         """Waits until `found()` has the wanted value, while connector `name` runs."""
-        is_met = wait(lambda: found() == wanted, seconds)
-        detail = "ok" if is_met else f"{found()}, not {wanted}; {self.status(name)[:1500]}"
-        print(f"{name}: {what}: {detail}", flush=True)
-        self.failures += not is_met
+        try:
+            eventually(f"{name}: {what}", found, wanted)
+        except Failure as failure:
+            raise Failure(f"{failure}; {self.status(name)[:1500]}") from None
 
     def expect_status(self, name: str, state: str, text: str) -> None:
         def has_it() -> bool:
             status = self.status(name)
             return status.startswith(state) and text in status
         self.expect(name, f"{state} with {text!r}", has_it, True)
-
-
-def wait(condition: Callable[[], bool], seconds: int) -> bool:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.3)
-    return True
 
 
 def typed(fields: dict[str, str], payload: dict[str, Any]) -> dict[str, Any]:

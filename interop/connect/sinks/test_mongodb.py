@@ -3,17 +3,19 @@
 Halfway the workers swap their offset files, so that each resumes from the other's offsets."""
 
 import json
+import os
 import re
-from collections.abc import Callable
 from typing import Any
 
 import mongo_documents
-import worker
+import pytest
 from bson import json_util
-from mongo_servers import DEBEZIUM, SINK, SINK_CLASSES, SOURCE, STRINGS, Apache, Record, ReplicaSet, escaped, read
+from mongo_servers import DEBEZIUM, SINK, SINK_CLASSES, SOURCE, STRINGS, Record, ReplicaSet, read
+from sink_run import Run, send
 
 Settings = dict[str, Any]
 
+SEED = int(os.environ.get("MONGODB_SEED", 1))
 FORMATTERS = "com.mongodb.kafka.connect.source.json.formatter"
 IDS, PROCESSORS, STRATEGIES = (
     f"{SINK_CLASSES}.processor.id.strategy",
@@ -278,7 +280,7 @@ def stored(collection: Any, ignored: tuple[str, ...] = ()) -> list[str]:
     return sorted(map(text, collection.find()))
 
 
-def produce(run: Any, send: Callable[..., None], generator: mongo_documents.Generator, count: int) -> None:
+def produce(run: Run, generator: mongo_documents.Generator, count: int) -> None:
     options = [json_util.CANONICAL_JSON_OPTIONS, json_util.RELAXED_JSON_OPTIONS]
     times = [1577934245120, "2020-01-02T03:04:05.120Z", "2020-01-02 03:04:05", "2020-01-02"]
     pairs = [
@@ -301,13 +303,16 @@ def produce(run: Any, send: Callable[..., None], generator: mongo_documents.Gene
         send(run.broker.bootstrap, topic, pairs)
 
 
-def run(scenario: Any, run: Any, seed: int, count: int) -> int:
+@pytest.mark.timeout(1800)
+@pytest.mark.requires("Apache Kafka", "micromamba", "kcat")
+def test_records_and_documents_match(run: Run) -> None:
+    count = 60
     replica_set = ReplicaSet(run, 1)
     client, uri = (
         replica_set.client,
         f"mongodb://localhost:{replica_set.members[0].port},{replica_set.hosts[0]}/?replicaSet=rs",
     )
-    generator = mongo_documents.Generator(seed)
+    generator = mongo_documents.Generator(SEED)
     collections = [
         (client.shop.create_collection(name, changeStreamPreAndPostImages={"enabled": True}), value)
         for name, value in [
@@ -325,7 +330,7 @@ def run(scenario: Any, run: Any, seed: int, count: int) -> int:
             collection.insert_one({"_id": marker, "a": marker})
         for one, side in zip(workers, sides, strict=True):
             for topic in topics.values():
-                one.until(
+                one.wait(
                     lambda name=f"{side}.{topic}": any(marker in (record.value or "") for record in read(run, name)),
                     400,
                 )
@@ -342,49 +347,47 @@ def run(scenario: Any, run: Any, seed: int, count: int) -> int:
     client.shop.any.insert_one(mongo_documents.deprecated_types())
     for collection, _ in collections:
         collection.insert_one({"_id": "marker1", "a": "marker1"})
-    produce(run, scenario.send, generator, count)
+    produce(run, generator, count)
     workers = [
-        run.worker(kind, side, escaped(sources(side, uri) | sinks(side, uri)))
-        for kind, side in zip([worker.Ottla, Apache], sides, strict=True)
+        run.worker(kind, side, sources(side, uri) | sinks(side, uri))
+        for kind, side in zip(["ottla", "apache"], sides, strict=True)
     ]
     mark(workers, "marker1", insert=False)
     change(0)
     mark(workers, "marker2")
     for one, side in zip(workers, sides, strict=True):
-        one.until(
+        one.wait(
             lambda database=client[side]: all(
                 database[name].count_documents({}) == count for name in ["plain", "block", "allow", "rename", "series"]
             )
         )
-        print(f"{one.name}: {one.cpu_seconds():.1f} CPU seconds")
+        print(f"{one.kind}: {one.cpu_seconds():.1f} CPU seconds")
         one.stop()
     change(1)
     workers = [
-        run.worker(Apache, sides[0], escaped(sources(sides[0], uri))),
-        run.worker(worker.Ottla, sides[1], escaped(sources(sides[1], uri) | replicas(sides[1], uri))),
+        run.worker("apache", sides[0], sources(sides[0], uri)),
+        run.worker("ottla", sides[1], sources(sides[1], uri) | replicas(sides[1], uri)),
     ]
     mark(workers, "marker3")
-    workers[1].until(
-        lambda: all(client.replicas[name].find_one({"_id": "marker3"}) for name in ["mongodb", "debezium"])
-    )
+    workers[1].wait(lambda: all(client.replicas[name].find_one({"_id": "marker3"}) for name in ["mongodb", "debezium"]))
     for one in workers:
         one.stop()
     failed = 0
     for name, topic in topics.items():
         first, second = ([normalized(record, side) for record in read(run, f"{side}.{topic}")] for side in sides)
         failed += difference(f"source {name}", first, second)
-        if sum("marker1" in (record.value or "") for record in first) != 1:
-            failed += scenario.expect(f"source {name} after the swap", "repeats its snapshot", "resumes")
+        assert sum("marker1" in (record.value or "") for record in first) == 1, f"{name} repeats its snapshot"
     failed += difference(
         "heartbeats", *([normalized(read(run, f"__debezium-heartbeat.{side}.events")[0], side)] for side in sides)
     )
     for name in sorted({*SINKS, "routed0", "routed1"} - {"routed"}):
         ignored = ("_id",) if name == "business" else ()
         failed += difference(f"sink {name}", *(stored(client[side][name], ignored) for side in sides))
-    return failed + sum(
+    failed += sum(
         difference(f"replica from {name}", relaxed(client.replicas[name]), relaxed(client.shop.any))
         for name in ["mongodb", "debezium"]
     )
+    assert failed == 0, "the output shows the differences"
 
 
 def relaxed(collection: Any) -> list[str]:

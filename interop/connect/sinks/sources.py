@@ -6,8 +6,8 @@ import subprocess
 import time
 
 import look
-import servers
-import worker
+
+from harness import databases, servers
 
 JDBC = "io.confluent.connect.jdbc.JdbcSourceConnector"
 MONGO = "com.mongodb.kafka.connect.MongoSourceConnector"
@@ -17,7 +17,7 @@ TEXTS = {"key.converter": TEXT, "value.converter": TEXT}
 FORMATTERS = "com.mongodb.kafka.connect.source.json.formatter"
 
 
-class ReplicaSet(servers.Mongo):
+class ReplicaSet(databases.Mongo):
     """Only a replica set tells its changes."""
 
     def command(self):
@@ -34,12 +34,9 @@ class ReplicaSet(servers.Mongo):
         return self
 
 
-class Redis(servers.Server):
-    def command(self):
-        return [servers.conda() / "redis-server", "--port", self.port, "--bind", "127.0.0.1", "--save", ""]
-
+class Redis(databases.Redis):
     def ask(self, *words):
-        command = [servers.conda() / "redis-cli", "-p", str(self.port), "-n", "1", *words]
+        command = [self.programs() / "redis-cli", "-p", str(self.port), "-n", "1", *words]
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
 
 
@@ -69,18 +66,18 @@ def changes(run, expect):
     forms = {"whole": {}, "extended": {"output.json.formatter": f"{FORMATTERS}.ExtendedJson"},
              "simple": {"output.json.formatter": f"{FORMATTERS}.SimplifiedJson", "publish.full.document.only": "true",
                         "publish.full.document.only.tombstone.on.delete": "true"}}
-    pairs = [(worker.Ottla, "ours"), (worker.Apache, "theirs")]
+    pairs = [("ottla", "ours"), ("apache", "theirs")]
     workers = [run.worker(kind, name, {f"{name}-{form}": {**common, **more, "topic.prefix": f"{name}-{form}"} for form, more in forms.items()})
                for kind, name in pairs]
     topics = [f"{name}-{form}.shop.orders" for _, name in pairs for form in forms]
     for one in workers:
-        one.until(lambda: all(len(read(run.broker, topic)) >= len(values) for topic in topics))
+        one.wait(lambda: all(len(read(run.broker, topic)) >= len(values) for topic in topics))
     orders.insert_one({"_id": "new", "a": {"b": 1}})
     orders.update_one({"_id": "new"}, {"$set": {"a.b": 2}, "$unset": {"v": 1}})
     orders.replace_one({"_id": "new"}, {"c": 3})
     orders.delete_one({"_id": "new"})
     for one in workers:
-        one.until(lambda: all(len(read(run.broker, topic)) >= len(values) + 4 for topic in topics))
+        one.wait(lambda: all(len(read(run.broker, topic)) >= len(values) + 4 for topic in topics))
         one.stop()
     return sum(expect(f"MongoDB's changes, {form}", parsed(read(run.broker, f"ours-{form}.shop.orders")),
                       parsed(read(run.broker, f"theirs-{form}.shop.orders")))
@@ -89,7 +86,7 @@ def changes(run, expect):
 
 def rows(run, expect, count):
     """Rows are written while worker and databases are killed; each has to arrive, and by Redis the last of each key."""
-    postgres, mariadb, redis = run.start(servers.Postgres), run.start(servers.MariaDb), run.start(Redis)
+    postgres, mariadb, redis = run.start(servers.Postgres), run.start(databases.MariaDb), run.start(Redis)
     look.mariadb(mariadb).cursor().execute("CREATE DATABASE shop")
     systems = {"postgres": (postgres, lambda: look.postgres(postgres), f"jdbc:postgresql://127.0.0.1:{postgres.port}/postgres?user=postgres"),
                "mariadb": (mariadb, lambda: look.mariadb(mariadb, "shop"), f"jdbc:mariadb://127.0.0.1:{mariadb.port}/shop?user=root")}
@@ -107,7 +104,7 @@ def rows(run, expect, count):
                                      "key.converter": TEXT}
                   for name, (_, _, url) in systems.items() for mode, more in modes.items()}
     connectors["redis"] = {"connector.class": REDIS, "topics": "postgres-incrementing-orders", "redis.hosts": f"127.0.0.1:{redis.port}", **TEXTS}
-    one = run.worker(worker.Ottla, "rows", connectors)
+    one = run.worker("ottla", "rows", connectors)
     chance = random.Random(1)
     for turn in range(4):
         for _, connect, _ in systems.values():
@@ -121,11 +118,7 @@ def rows(run, expect, count):
     failed, wanted = 0, {str(id) for id in range(4 * count)}
     for name in connectors.keys() - {"redis"}:
         topic = name.replace("+", "-") + "-orders"
-        one.until(lambda: {key for key, _ in read(run.broker, topic)} >= wanted)
+        one.wait(lambda: {key for key, _ in read(run.broker, topic)} >= wanted)
         failed += expect(f"rows of {name} after kills", {key for key, _ in read(run.broker, topic)}, wanted)
-    one.until(lambda: int(redis.ask("dbsize") or 0) > len(wanted))
+    one.wait(lambda: int(redis.ask("dbsize") or 0) > len(wanted))
     return failed + expect("Redis", redis.ask("get", "7")[:7], '{"id":7')
-
-
-def run(expect, run, count):
-    return changes(run, expect) + rows(run, expect, count)
