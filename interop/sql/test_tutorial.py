@@ -4,11 +4,10 @@ import contextlib
 import os
 import pathlib
 
-import pipeline
 import pytest
 from sql_harness import SqlNode
 
-from harness import nodes
+from harness import nodes, page
 from harness.servers import Postgres
 
 
@@ -29,8 +28,8 @@ def test_tutorial(directory: pathlib.Path, stack: contextlib.ExitStack, binary: 
         "OTTLA_SQL_URL": node.url,
         "OTTLA_SERVER": node.bootstrap,
     }
-    here = pipeline.Here(directory, {5432: postgres.port, 8088: node.url.rsplit(":", 1)[1]}, environment)
-    for commands, wanted in pipeline.blocks(nodes.ROOT / "docs" / "guide" / "sql.md"):
+    here = page.Here(directory, {5432: postgres.port, 8088: node.url.rsplit(":", 1)[1]}, environment)
+    for commands, wanted in page.blocks(nodes.ROOT / "docs" / "guide" / "sql.md"):
         commands = commands.replace("'5432'", f"'{postgres.port}'")
         if wanted is None:
             here.run(commands)

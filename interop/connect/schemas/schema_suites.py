@@ -1,7 +1,9 @@
 """Public test suites and schemas against the registry and a strict topic. Their files stay outside the project.
 
-schema_suites.py json FOLDER      a checkout of github.com/json-schema-org/JSON-Schema-Test-Suite
-schema_suites.py protobuf FOLDER  the folder `proto` of github.com/bufbuild/protovalidate
+In the directory `interop`, `python3 -m connect.schemas.schema_suites` takes these arguments:
+
+json FOLDER      a checkout of github.com/json-schema-org/JSON-Schema-Test-Suite
+protobuf FOLDER  the folder `proto` of github.com/bufbuild/protovalidate
 
 `json` runs every required test that needs no remote document, and compares the verdicts on the optional tests of
 `format` with those of everit and json-sKema, which Confluent uses. `protobuf` registers every file as text and as
@@ -24,8 +26,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from harness import nodes
-import schemas
+from harness import jars, nodes
 
 DRAFTS = {
     "draft4": "http://json-schema.org/draft-04/schema#",
@@ -142,26 +143,11 @@ class StrictTopics:
 
 
 def confluent_verdicts(tests: list[Case]) -> list[str]:
-    source = nodes.HERE / "java" / "JsonSchemaVerdicts.java"
-
-    def prepare(folder: pathlib.Path) -> None:
-        dependencies = "".join(
-            f"<dependency><groupId>com.github.erosb</groupId><artifactId>{name}</artifactId>"
-            f"<version>{version}</version></dependency>"
-            for name, version in VALIDATORS.items()
-        )
-        (folder / "pom.xml").write_text(
-            "<project><modelVersion>4.0.0</modelVersion><groupId>interop</groupId><artifactId>validators"
-            f"</artifactId><version>1</version><dependencies>{dependencies}</dependencies></project>"
-        )
-        subprocess.run(
-            ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=."], cwd=folder, check=True
-        )
-        subprocess.run(["javac", "-nowarn", "-cp", f"{folder}/*", "-d", folder, source], check=True)
-
-    folder = schemas.prepared("validators", source.read_text() + str(VALIDATORS), prepare)
+    artifacts = [f"com.github.erosb:{name}:{version}" for name, version in VALIDATORS.items()]
+    libraries = jars.of_project("validators", jars.project_of(*artifacts))
+    source = pathlib.Path(__file__).with_name("JsonSchemaVerdicts.java")
     lines = "".join(f"{schema}\n{value}\n" for _, schema, value, _ in tests)
-    command = ["java", "-Xmx256m", "-cp", f"{folder}:{folder}/*", source.stem]
+    command = ["java", "-Xmx256m", "-cp", f"{libraries}/*", str(source)]
     return subprocess.run(command, input=lines, stdout=subprocess.PIPE, text=True, check=True).stdout.split()
 
 
@@ -260,7 +246,7 @@ def main(suite: str, folder: str) -> None:
         "schema.registry.listeners": f"http://127.0.0.1:{ports[0]}",
         "rest.proxy.listeners": f"http://127.0.0.1:{ports[1]}",
     }
-    ottla = nodes.Ottla(nodes.fresh(schemas.FOLDER / f"suite-{suite}"), settings).start()
+    ottla = nodes.Ottla(nodes.fresh(nodes.CACHE / "schemas" / f"suite-{suite}"), settings).start()
     try:
         ottla.wait_ready()
         run = {"json": json_suite, "protobuf": protobuf_suite}[suite]

@@ -1,6 +1,6 @@
 """Validates the connector configs in other people's git repositories against a fresh node.
 
-    python3 interop/public_configs.py --binary target/debug/ottla REPOSITORY...
+    python3 interop/connect/public_configs.py --binary target/debug/ottla REPOSITORY...
 
 Nothing is created. The hosts, files and secrets that the configs name exist only in their authors'
 setups, so the node runs in a network namespace of its own, and errors about them are counted apart.
