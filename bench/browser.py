@@ -3,15 +3,16 @@ filtering in 50 ms, 200 MB of records searched per second of a core, and less th
 
 import json
 import os
-import shutil
 import subprocess
 import time
 import urllib.request
 
-import console
+from console import console
 from harness import nodes
+from harness.browser import chromium, copy_with_packages
 from confluent_kafka.admin import AdminClient, NewTopic
 
+FOLDER = nodes.CACHE / "console"
 TOPICS = 10_000
 SEARCHED = 1_000_000
 OPEN_S = 30
@@ -27,9 +28,8 @@ def create(node, count):
 
 def browse(url, browser, seconds=0):
     """Runs the browser, and returns what it measured."""
-    for name in ["browser.mjs", "speed.mjs"]:
-        shutil.copy(nodes.HERE / "console" / name, console.FOLDER)
-    command = ["node", console.FOLDER / "speed.mjs", url, str(seconds)]
+    programs = copy_with_packages(nodes.HERE / "console", nodes.fresh(FOLDER / "programs"))
+    command = ["node", programs / "speed.mjs", url, str(seconds)]
     return subprocess.Popen(command, env={**os.environ, "CHROMIUM": browser}, stdout=subprocess.PIPE, text=True)
 
 
@@ -53,11 +53,11 @@ def search(node, url):
 
 
 def measure():
-    browser = console.prepare()
+    browser = chromium()
     url = f"http://127.0.0.1:{nodes.free_port()}"
     other = {f"{name}.listeners": "http://127.0.0.1:0" for name in ["schema.registry", "rest.proxy", "metrics"]}
     settings = {"console.listeners": url, "connect.listeners": "", "console.connect.url": "http://127.0.0.1:1", **other}
-    node = nodes.Ottla(nodes.fresh(console.FOLDER / "speed"), settings)
+    node = nodes.Ottla(nodes.fresh(FOLDER / "speed"), settings)
     node.start().wait_ready()
     try:
         console.wait_for(url)

@@ -1,6 +1,6 @@
 """What an assistant does with a cluster, through the official library of the Model Context Protocol.
 
-assistant.py OTTLA BOOTSTRAP URL: over HTTP and over the standard streams, as new clients do it and as older ones do."""
+assistant.py OTTLA BOOTSTRAP URL UNREACHABLE_URL: over HTTP and over the standard streams, as new clients do it and as older ones do."""
 
 import asyncio
 import json
@@ -42,8 +42,8 @@ async def use(server, mode, may_change):
         return client.protocol_version
 
 
-async def main(ottla, bootstrap, url):
-    words = ["mcp", "--bootstrap-server", bootstrap, "--schema-registry", "http://127.0.0.1:1", "--connect", "http://127.0.0.1:1"]
+async def main(ottla, bootstrap, url, unreachable):
+    words = ["mcp", "--bootstrap-server", bootstrap, "--schema-registry", unreachable, "--connect", unreachable]
     for mode in ["auto", "legacy"]:
         for name, server, may_change in [
             ("http", f"{url}/mcp", False),

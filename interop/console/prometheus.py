@@ -1,29 +1,17 @@
-"""A Prometheus scrapes a node under load, and every expression of dashboards gives data.
-
-prometheus.py [DASHBOARD.json ...]
-
-Takes the binary that OTTLA names, and Debian's `prometheus`. Without a dashboard it looks at the one in deploy/grafana;
-the alert rules in deploy/prometheus are evaluated in any case, and none may fire. Dashboards made for Strimzi find the
-labels that Kubernetes would add.
-"""
+"""The load, the server and the queries of test_prometheus.py."""
 
 import json
 import math
-import os
 import pathlib
 import re
 import shutil
 import subprocess
-import sys
-import threading
-import time
 import urllib.parse
 import urllib.request
 
 from harness import nodes
 
 ROOT = nodes.ROOT
-FOLDER = nodes.CACHE / "prometheus"
 # What scraping in a cluster of Kubernetes adds.
 ADDED = {"namespace": "kafka", "strimzi_io_cluster": "ottla", "strimzi_io_name": "ottla-kafka", "strimzi_io_kind": "Kafka",
          "kubernetes_pod_name": "ottla-kafka-0", "node_name": "node", "container": "kafka", "pod": "ottla-kafka-0",
@@ -46,16 +34,15 @@ def load(node, stopped):
                  str(count), "--timeout-ms", "3000").wait(60)
 
 
-def prometheus(targets, port):
-    shutil.rmtree(FOLDER / "tsdb", ignore_errors=True)
-    shutil.copy(ROOT / "deploy" / "prometheus" / "rules.yml", FOLDER / "rules.yml")
+def prometheus(folder, targets, port):
+    shutil.copy(ROOT / "deploy" / "prometheus" / "rules.yml", folder / "rules.yml")
     labels = "".join(f"          {name}: '{value}'\n" for name, value in ADDED.items())
-    (FOLDER / "prometheus.yml").write_text(
+    (folder / "prometheus.yml").write_text(
         "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]\nscrape_configs:\n"
         f"  - job_name: ottla\n    static_configs:\n      - targets: {json.dumps(targets)}\n        labels:\n{labels}")
-    return subprocess.Popen(["prometheus", f"--config.file={FOLDER / 'prometheus.yml'}", f"--web.listen-address=127.0.0.1:{port}",
-                             f"--storage.tsdb.path={FOLDER / 'tsdb'}"], stdout=subprocess.DEVNULL,
-                            stderr=(FOLDER / "prometheus.log").open("wb"))
+    return subprocess.Popen(["prometheus", f"--config.file={folder / 'prometheus.yml'}", f"--web.listen-address=127.0.0.1:{port}",
+                             f"--storage.tsdb.path={folder / 'tsdb'}"], stdout=subprocess.DEVNULL,
+                            stderr=(folder / "prometheus.log").open("wb"))
 
 
 def ask(port, path, **parameters):
@@ -100,36 +87,3 @@ def look(port, dashboards):
                 empty.append(f"{pathlib.Path(path).name}: {title}: {expression}")
     print(f"{count - len(empty)} of {count} expressions give data")
     return empty
-
-
-def main():
-    dashboards = sys.argv[1:] or [ROOT / "deploy" / "grafana" / "ottla.json"]
-    if not shutil.which("prometheus"):
-        sys.exit("prometheus is not installed: apt-get install prometheus")
-    watched, port = nodes.free_port(), nodes.free_port()
-    node = nodes.Ottla(nodes.fresh(FOLDER / "node"), {"metrics.listeners": f"http://127.0.0.1:{watched}"})
-    node.start().wait_ready()
-    stopped = threading.Event()
-    threading.Thread(target=load, args=(node, stopped), daemon=True).start()
-    process = prometheus([f"127.0.0.1:{watched}"], port)
-    try:
-        time.sleep(float(os.environ.get("SECONDS_OF_LOAD", 30)))
-        empty = look(port, dashboards)
-        groups = ask(port, "rules")["groups"]
-        rules = [rule for group in groups for rule in group["rules"]]
-        wrong = [f"{r['name']}: {r['health']} {r['state']}" for r in rules if r["health"] != "ok" or r["state"] == "firing"]
-        print(f"{len(rules) - len(wrong)} of {len(rules)} alert rules are evaluated and silent")
-        took = ask(port, "query", query='max_over_time(scrape_duration_seconds{job="ottla"}[1m])')["result"]
-        samples = ask(port, "query", query='scrape_samples_scraped{job="ottla"}')["result"]
-        print(f"{samples[0]['value'][1]} samples, the slowest scrape took {float(took[0]['value'][1]) * 1000:.0f} ms")
-    finally:
-        stopped.set()
-        process.terminate()
-        process.wait(30)
-        node.stop()
-    for line in empty + wrong:
-        print(f"WITHOUT DATA OR WRONG: {line}")
-    sys.exit(1 if empty or wrong else 0)
-
-
-main()
