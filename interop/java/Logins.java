@@ -7,7 +7,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Logs in as each case of a file says, writes one record, and prints what came of it; see python/logins.py. */
+/** Logs in as each case of a file says, writes one record, and prints what came of it; see security/login_clients/logins.py. */
 public class Logins {
     static final String SECURITY = "org.apache.kafka.common.security.";
 

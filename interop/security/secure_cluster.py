@@ -1,7 +1,5 @@
 """Clusters of Ottla's and Apache Kafka's nodes whose connections are all encrypted, and whose nodes log in.
 
-secure_cluster.py [--only NAME]
-
 Three nodes, each broker and controller, with an authorizer and three replicas of every record. Both kinds of tools make
 topics, write and read; a leader is killed; a fourth node joins.
 
@@ -13,15 +11,15 @@ easy    `ottla start --secure`, and `--join node.properties` for the others: no 
 Each but the last runs with three nodes of Ottla, and with Apache Kafka among them (NAME-mixed).
 """
 
-import argparse
 import re
 import subprocess
-import sys
 import time
 
 from harness import nodes
 from harness.certificates import Authority
-from harness.nodes import CACHE, CLUSTER_ID, Apache, Ottla
+from harness.eventually import eventually
+from harness.nodes import CLUSTER_ID, Apache, Ottla
+from harness.waiting import Failure, succeed
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
@@ -83,21 +81,8 @@ def run(tool, *words, apache=False, given=None, check=True, seconds=300):
     command = nodes.java(CLASSES[tool], *words) if apache else [Ottla.binary(), tool, *words]
     done = subprocess.run([str(word) for word in command], input=given, capture_output=True, text=True, timeout=seconds)
     if check and done.returncode != 0:
-        raise RuntimeError(f"{tool} {' '.join(map(str, words))}:\n{done.stdout[-2000:]}{done.stderr[-2000:]}")
+        raise Failure(f"{tool} {' '.join(map(str, words))}:\n{done.stdout[-2000:]}{done.stderr[-2000:]}")
     return done.stdout + ("" if check else done.stderr)
-
-
-def until(what, holds, seconds=60):
-    """Asks again until something holds; returns it."""
-    end, last = time.time() + seconds, None
-    while time.time() < end:
-        try:
-            if last := holds():
-                return last
-        except (RuntimeError, subprocess.TimeoutExpired) as error:
-            last = error
-        time.sleep(0.2)
-    raise TimeoutError(f"not within {seconds} s: {what} ({last})")
 
 
 def properties(file, lines):
@@ -119,8 +104,8 @@ class Easy(Ottla):
 
 
 class Cluster:
-    def __init__(self, name, security, kinds):
-        self.folder = nodes.fresh(CACHE / "run" / f"secure-{name}")
+    def __init__(self, folder, security, kinds):
+        self.folder, self.security = folder, security
         self.authority = Authority(self.folder / "certificates")
         self.settings, client = SECURITY[security]
         admin = self.authority.sign("admin") if security == "ssl" else None
@@ -146,7 +131,7 @@ class Cluster:
             node.folder.mkdir(parents=True, exist_ok=True)
             (node.folder / "server.properties").write_text(node.properties())
             users = [f"SCRAM-SHA-512=[name={name},password={password}]" for name, password in (("node", f'"{PASSWORD}"'), ("admin", "of admin"))]
-            add = [word for user in users for word in ("--add-scram", user)] if "scram" in self.folder.name else []
+            add = [word for user in users for word in ("--add-scram", user)] if self.security == "scram" else []
             run("kafka-storage", "format", "-t", CLUSTER_ID, "-c", node.folder / "server.properties", *add, apache=isinstance(node, Apache))
         for node in self.nodes:
             node.start()
@@ -187,9 +172,9 @@ def leader_of(cluster, topic, among):
     return cluster.nodes[int(re.search(r"Leader: (\d+)", text).group(1)) - 1]
 
 
-def play(name):
+def play(name, folder):
     security, _, mixed = name.partition("-")
-    cluster = EasyCluster(name) if name == "easy" else Cluster(name, security, KINDS[f"-{mixed}" if mixed else ""])
+    cluster = EasyCluster(folder) if name == "easy" else Cluster(folder, security, KINDS[f"-{mixed}" if mixed else ""])
     try:
         began = time.time()
         cluster.start()
@@ -198,8 +183,8 @@ def play(name):
         leader = leader_of(cluster, "first", cluster.nodes)
         leader.stop(kill=True)
         others = [node for node in cluster.nodes if node is not leader]
-        until("another leader", lambda: leader_of(cluster, "first", others) is not leader)
-        until("a topic without that node", lambda: write_and_read(cluster, "second") is None)
+        eventually("another leader", lambda: leader_of(cluster, "first", others) is not leader, True, 60)
+        succeed(lambda: write_and_read(cluster, "second"), 60)
         leader.start().wait_ready(300)
         print(f"{name}: written and read with both kinds of tools, before and after a leader was killed", flush=True)
         cluster.join()
@@ -213,15 +198,15 @@ def play(name):
 class EasyCluster(Cluster):
     """One node began the cluster with `--secure`; the others have a copy of its node.properties."""
 
-    def __init__(self, name):
-        self.folder = nodes.fresh(CACHE / "run" / f"secure-{name}")
+    def __init__(self, folder):
+        self.folder = folder
         first = Easy(self.folder / "node-1", "--secure")
         self.nodes, self.client = [first], first.data / "client.properties"
 
     def start(self):
         self.nodes[0].start().wait_ready(300)
         # It is written once the first user is there.
-        until("how to join", lambda: f"bootstrap.servers={self.nodes[0].bootstrap}" in (self.nodes[0].data / "node.properties").read_text())
+        eventually("how to join", lambda: f"bootstrap.servers={self.nodes[0].bootstrap}" in (self.nodes[0].data / "node.properties").read_text(), True, 60)
         self.join()
         self.join()
 
@@ -229,16 +214,3 @@ class EasyCluster(Cluster):
         node = Easy(self.folder / f"node-{len(self.nodes) + 1}", "--join", self.nodes[0].data / "node.properties")
         self.nodes.append(node)
         return node.start().wait_ready(300)
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    names = [security + mixed for security in SECURITY for mixed in KINDS] + ["easy"]
-    arguments.add_argument("--only", choices=names)
-    options = arguments.parse_args()
-    for name in [options.only] if options.only else names:
-        play(name)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

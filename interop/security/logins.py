@@ -1,36 +1,20 @@
-"""Clients of five languages log in by every mechanism, rightly and wrongly, to Apache Kafka and to Ottla.
+"""The identity provider, listeners and cases of test_logins.py."""
 
-logins.py [--only CLIENT] [--ottla]
-
-Both brokers have to answer alike: what works there works here, and what fails is told in the same words.
-
---only CLIENT   confluent, kafka_python, kafkajs, java or go
---ottla         only shows what happens with Ottla
-"""
-
-import argparse
 import base64
-import difflib
 import hashlib
 import http.server
 import json
-import os
 import re
-import shutil
 import ssl
 import subprocess
-import sys
 import threading
 import time
 
 from harness import nodes
-import run
-from harness.certificates import Authority, openssl
-from harness.nodes import CACHE, HERE, Apache, Ottla
+from harness.certificates import openssl
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 OAUTH = "org.apache.kafka.common.security.oauthbearer."
-FOLDER = CACHE / "run" / "logins"
 
 
 def encode(data):
@@ -110,7 +94,7 @@ def cases(node, authority, others, provider):
     def add(name, port, protocol, **more):
         one = {"name": name, "bootstrap": f"127.0.0.1:{node.ports[port]}", "protocol": protocol, "topic": "t", **more}
         if token := one.get("token"):
-            file = FOLDER / f"token-{hashlib.sha256(token.encode()).hexdigest()[:16]}"
+            file = node.folder / f"token-{hashlib.sha256(token.encode()).hexdigest()[:16]}"
             file.write_text(token)
             one["token_file"] = str(file)
         found.append(one)
@@ -139,92 +123,8 @@ def cases(node, authority, others, provider):
     return found
 
 
-def prepare_go():
-    folder = CACHE / "go"
-    folder.mkdir(parents=True, exist_ok=True)
-    shutil.copy(HERE / "go" / "logins.go", folder)
-    if not (folder / "go.mod").exists():
-        subprocess.run(["go", "mod", "init", "logins"], cwd=folder, check=True, stderr=subprocess.DEVNULL)
-        subprocess.run(["go", "get", "github.com/twmb/franz-go/pkg/kgo"], cwd=folder, check=True, stderr=subprocess.DEVNULL)
-    subprocess.run(["go", "build", "-o", "logins", "."], cwd=folder, check=True)
-    return [folder / "logins"]
-
-
-def prepare_node():
-    run.prepare_node()
-    shutil.copy(HERE / "node" / "logins.mjs", CACHE / "node")
-    return ["node", CACHE / "node" / "logins.mjs"]
-
-
-def of_python(client):
-    run.prepare_python()
-    return [run.PYTHON, HERE / "python" / "logins.py", client]
-
-
-CLIENTS = {
-    "confluent": lambda: of_python("confluent"), "kafka_python": lambda: of_python("kafka_python"),
-    "kafkajs": prepare_node, "java": lambda: nodes.java_program("Logins"), "go": prepare_go,
-}
-
-
 def masked(line):
     """Ports, ids and times differ from run to run. Ottla's alerts of TLS say more than those of Java."""
     if line.startswith(("certificate missing", "certificate expired", "certificate foreign", "tls of")):
         return line if line.endswith(": ok") else line.split(":")[0] + ": refused"
     return re.sub(r"\b\d{3,}\b", "#", re.sub(r"[0-9a-f]{8}-[0-9a-f-]{27}", "#", line))
-
-
-def play(kind, clients, authority, others, provider):
-    node = kind(nodes.fresh(FOLDER / kind.__name__))
-    node.settings = settings(node, authority, authority.sign("node"), provider)
-    node.folder.mkdir(parents=True, exist_ok=True)
-    seen = {}
-    java_options = f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file://{provider.keys},{provider.url}"
-    os.environ["JAVA_TOOL_OPTIONS"] = java_options
-    try:
-        node.start().wait_ready(120)
-        make = [Ottla.binary(), "kafka-topics", "--bootstrap-server", node.bootstrap, "--create", "--topic", "t"]
-        subprocess.run(make, check=True, stdout=subprocess.DEVNULL)
-        for mechanism in ("SCRAM-SHA-256", "SCRAM-SHA-512"):
-            user = [Ottla.binary(), "kafka-configs", "--bootstrap-server", node.bootstrap, "--alter", "--entity-type", "users",
-                    "--entity-name", "ada", "--add-config", f"{mechanism}=[password=of ada]"]
-            subprocess.run(user, check=True, stdout=subprocess.DEVNULL)
-        all_cases = cases(node, authority, others, provider)
-        file = node.folder / "cases.json"
-        file.write_text(json.dumps(all_cases))
-        tokens = ",".join(f"file://{one['token_file']}" for one in all_cases if "token" in one)
-        os.environ["JAVA_TOOL_OPTIONS"] = f"{java_options},{tokens}"
-        for name, command in clients.items():
-            done = subprocess.run([str(word) for word in (*command, file)], stdout=subprocess.PIPE, text=True, timeout=400,
-                                  stderr=(node.folder / f"{name}.err").open("w"))
-            seen[name] = [masked(line) for line in done.stdout.splitlines() if line]
-            print(f"  {node.name}: {name} tried {len(seen[name])} ways", file=sys.stderr)
-    finally:
-        node.stop()
-        os.environ.pop("JAVA_TOOL_OPTIONS", None)
-    return seen
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--only", choices=CLIENTS)
-    arguments.add_argument("--ottla", action="store_true")
-    options = arguments.parse_args()
-    nodes.fresh(FOLDER).mkdir(parents=True)
-    clients = {name: CLIENTS[name]() for name in ([options.only] if options.only else CLIENTS)}
-    authority, others = Authority(FOLDER / "ca"), Authority(FOLDER / "others", "others")
-    provider = Provider(FOLDER, authority)
-    ours = play(Ottla, clients, authority, others, provider)
-    if options.ottla:
-        return print("\n".join(f"{name} {line}" for name, lines in ours.items() for line in lines))
-    theirs = play(Apache, clients, authority, others, provider)
-    failed = 0
-    for name in clients:
-        difference = list(difflib.unified_diff(theirs[name], ours[name], "Apache Kafka", "Ottla", lineterm="", n=0))
-        failed += bool(difference)
-        print("\n".join([f"{name}:", *difference]) if difference else f"{name}: the same {len(ours[name])} answers")
-    return failed
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,18 +1,10 @@
-"""`ottla user` makes, lists and deletes users of Apache Kafka as it does those of Ottla.
-
-users.py [--ottla]
-
-A user who was made may use topics with the prefix, by Apache Kafka's tools, and no others.
-
---ottla   leaves Apache Kafka's broker out
-"""
+"""The steps of test_users.py. A user who was made may use topics with the prefix, by Apache Kafka's tools, and no others."""
 
 import json
 import re
 import subprocess
-import sys
 
-from harness.nodes import Apache, Ottla
+from harness.nodes import Ottla
 from secure_cluster import Cluster, run
 
 
@@ -31,8 +23,8 @@ def user(cluster, *words):
     return f"{'' if done.returncode == 0 else 'failed: '}{text.strip()}"
 
 
-def play(kind):
-    cluster = One(f"scram-users-{kind.__name__}", "scram", [kind])
+def play(kind, folder):
+    cluster = One(folder, "scram", [kind])
     try:
         cluster.start()
         ann = cluster.folder / "ann.properties"
@@ -52,17 +44,3 @@ def play(kind):
         return seen
     finally:
         cluster.stop()
-
-
-def main():
-    ours = play(Ottla)
-    print("\n".join(ours), flush=True)
-    if "--ottla" in sys.argv[1:]:
-        return 0
-    theirs = play(Apache)
-    print("\nthe same with Apache Kafka" if ours == theirs else "\nApache Kafka:\n" + "\n".join(theirs))
-    return int(ours != theirs)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,26 +1,14 @@
-"""Logins by Kerberos, with a KDC on loopback: to Ottla and to Apache Kafka, by their tools and by kafka-python, and between nodes.
+"""The KDC and the steps of test_kerberos.py."""
 
-kerberos.py [--ottla]
-
-Needs Debian's krb5-kdc, krb5-admin-server, krb5-user and libkrb5-dev, and a build of Ottla with `--features kerberos` (OTTLA names it).
-With kcat and libsasl2-modules-gssapi-mit librdkafka logs in, too; with faketime a client's clock is wrong.
-
---ottla   leaves Apache Kafka's broker out
-"""
-
-import argparse
 import os
 import shutil
 import subprocess
-import sys
 import time
 
 from harness import nodes
-import run as scenarios
-from harness.nodes import CACHE, Apache, Ottla
+from harness.nodes import Ottla
 from secure_cluster import AUTHORIZER, properties, run
 
-FOLDER = CACHE / "run" / "kerberos"
 REALM = "OTTLA.TEST"
 MODULE = "com.sun.security.auth.module.Krb5LoginModule required"
 #: Where Debian has the programs of the server.
@@ -101,9 +89,9 @@ print("written at offset", producer.send("first", b"by kafka-python").get(20).of
 """
 
 
-def play(kind, kdc, keys):
+def play(kind, kdc, keys, directory, interpreter):
     """What came of each step."""
-    members = [kind(FOLDER / f"{kind.__name__}-{number}") for number in (1, 2)]
+    members = [kind(directory / f"{kind.__name__}-{number}") for number in (1, 2)]
     seen = []
     try:
         for number, node in enumerate(members, 1):
@@ -114,10 +102,10 @@ def play(kind, kdc, keys):
         at = ("--bootstrap-server", f"localhost:{members[0].port}")
         clients = {}
         for name in ("alice-of-test", "bob"):
-            clients[name] = properties(FOLDER / f"{name}.properties", {
+            clients[name] = properties(directory / f"{name}.properties", {
                 "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "GSSAPI", "sasl.kerberos.service.name": "kafka",
                 "sasl.jaas.config": line(keys[name], name)})
-        tickets = properties(FOLDER / "tickets.properties", {
+        tickets = properties(directory / "tickets.properties", {
             "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "GSSAPI", "sasl.kerberos.service.name": "kafka",
             "sasl.jaas.config": f"{MODULE} useTicketCache=true;"})
         alice = clients["alice-of-test"]
@@ -126,7 +114,7 @@ def play(kind, kdc, keys):
         run("kafka-console-producer", *at, "--command-config", alice, "--topic", "first", "--command-property", "acks=all", apache=True,
             given="by Java\n")
         seen.append("alice made a topic with two replicas, and wrote to it")
-        python = subprocess.run([scenarios.PYTHON, "-c", KAFKA_PYTHON, f"localhost:{members[0].port}"], capture_output=True, text=True)
+        python = subprocess.run([interpreter, "-c", KAFKA_PYTHON, f"localhost:{members[0].port}"], capture_output=True, text=True)
         seen.append(f"kafka-python: {(python.stdout or python.stderr[-300:]).strip()}")
         if shutil.which("kcat"):
             kcat = ["kcat", "-b", f"localhost:{members[0].port}", "-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=GSSAPI",
@@ -144,12 +132,12 @@ def play(kind, kdc, keys):
             node.stop(kill=True)
 
 
-def refusals(kdc, keys):
+def refusals(kdc, keys, directory):
     """What people read when something is wrong: the client says it, or else the node writes it into its log."""
-    node = Ottla(FOLDER / "refusing")
+    node = Ottla(directory / "refusing")
     node.settings = {**settings(node, keys["kafka/localhost"], 1, node), "default.replication.factor": 1, "min.insync.replicas": 1}
     node.start().wait_ready()
-    folder, seen = FOLDER / "refused", []
+    folder, seen = directory / "refused", []
     folder.mkdir()
 
     def look(what, login, expected, *before, service="kafka"):
@@ -189,28 +177,3 @@ def refusals(kdc, keys):
         return seen
     finally:
         node.stop(kill=True)
-
-
-def main():
-    arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--ottla", action="store_true")
-    options = arguments.parse_args()
-    scenarios.prepare_python()
-    subprocess.run([scenarios.PYTHON, "-m", "pip", "install", "-q", "gssapi"], check=True)
-    kdc = Kdc(nodes.fresh(FOLDER) / "kdc")
-    try:
-        keys = {name: kdc.keys(name) for name in ("kafka/localhost", "alice-of-test", "bob")}
-        began = time.time()
-        ours = play(Ottla, kdc, keys)
-        print("\n".join(ours), f"\n({time.time() - began:.0f} s)", flush=True)
-        theirs = ours if options.ottla else play(Apache, kdc, keys)
-        if not options.ottla:
-            print("the same with Apache Kafka" if ours == theirs else "Apache Kafka:\n" + "\n".join(theirs))
-        print("\n".join(refusals(kdc, keys)))
-        return int(ours != theirs)
-    finally:
-        kdc.process.terminate()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,4 +1,4 @@
-// Logs in as each case of a file says, writes one record, and prints what came of it; see python/logins.py.
+// Logs in as each case of a file says, writes one record, and prints what came of it; see logins.py.
 import { readFileSync } from 'node:fs'
 import { Kafka, logLevel } from 'kafkajs'
 
