@@ -2,14 +2,21 @@
 
 import json
 from collections.abc import Callable
-from functools import partial
+from contextlib import ExitStack
+from pathlib import Path
 
-from harness.certificates import Authority
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
-from identity_cluster import RUN, Cluster, basic, check, create, eventually, ldap_settings, log_in, plain, produce
+from identity_cluster import Cluster, basic, check, create, ldap_settings, log_in, plain, produce
 from provider import Provider
-from slapd import SUFFIX, Slapd, group, user
+from slapd import SUFFIX, Slapd, group, start_slapd, user
+
+from harness.certificates import Authority
+from harness.eventually import eventually
+from harness.servers import started
+
+pytestmark = pytest.mark.requires("apt-get", "dpkg-deb", "node", "npm", "openssl")
 
 DENIED = "TOPIC_AUTHORIZATION_FAILED"
 USERS = ("owner", "other-owner", "cy", "dee", "twice", "lost", "new", "acme/owner")
@@ -25,6 +32,39 @@ GROUPS = {
 def membership(change: str, name: str, member: str) -> str:
     head = f"dn: cn={name},ou=groups,{SUFFIX}\nchangetype: modify\n"
     return f"{head}{change}: member\nmember: cn={member},ou=users,{SUFFIX}\n"
+
+
+@pytest.fixture
+def provider(stack: ExitStack, directory: Path) -> Provider:
+    return started(stack, Provider(directory / "provider", Authority(directory / "certificates")))
+
+
+@pytest.fixture
+def slapd(stack: ExitStack, directory: Path, provider: Provider) -> Slapd:
+    server = start_slapd(stack, directory, provider.authority)
+    entries = [*(user(name, name) for name in USERS), *(group(name, *of) for name, of in GROUPS.items())]
+    server.modify(*entries, membership("add", "billing", "cy"))
+    return server
+
+
+@pytest.fixture
+def cluster(stack: ExitStack, directory: Path, slapd: Slapd, provider: Provider) -> Cluster:
+    settings = {
+        **ldap_settings(slapd),
+        **provider.broker_settings(),
+        "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER,SCRAM-SHA-512",
+        "ldap.tenant.group.prefix": "tenant-",
+        "ldap.cluster.groups": "filler-0",
+        "sasl.oauthbearer.tenant.claim.name": "org",
+        "sasl.oauthbearer.sub.claim.name": "name",
+    }
+    cluster = Cluster(directory, [settings | provider.console_settings(), settings]).start(stack)
+    create_tenants(cluster)
+    return cluster
+
+
+def expect_event(cluster: Cluster, **fields: object) -> None:
+    eventually(f"the audit topic has {fields}", lambda: cluster.has_event(**fields), True)
 
 
 def create_tenants(cluster: Cluster) -> None:
@@ -49,7 +89,7 @@ def through_http(
     check(f"{kind}: the other tenant has no such subject", subjects, (200, "[]"))
 
 
-def by_ldap(cluster: Cluster, slapd: Slapd) -> None:
+def test_tenant_by_ldap_group(cluster: Cluster, slapd: Slapd) -> None:
     for name, why in {
         "twice": "is in two tenants",
         "lost": "is in a tenant that does not exist",
@@ -75,7 +115,7 @@ def by_ldap(cluster: Cluster, slapd: Slapd) -> None:
         "allowed: role ResourceOwner of Group:billing on prefix:billing.",
     )
     through_http(cluster, "LDAP", "billing.a", lambda: basic("ANN", "of Ann"), lambda: basic("cy", "of cy"))
-    slapd.modify(membership("delete", "tenant-acme", "dee") + "\n" + membership("add", "tenant-globex", "dee"))
+    slapd.modify(membership("delete", "tenant-acme", "dee"), membership("add", "tenant-globex", "dee"))
     eventually(
         "a user who moves to another tenant loses the first one's topics",
         lambda: (
@@ -84,9 +124,14 @@ def by_ldap(cluster: Cluster, slapd: Slapd) -> None:
         ),
         ((200, "[]"), {}),
     )
+    expect_event(
+        cluster, principal="User:acme/Ann", resource="Topic:LITERAL:acme.billing.a", role="ResourceOwner",
+        group="billing",
+    )
+    expect_event(cluster, principal="User:acme/Ann", type="http", status=200)
 
 
-def by_token(cluster: Cluster, provider: Provider) -> None:
+def test_tenant_by_claim(cluster: Cluster, provider: Provider) -> None:
     def bearer(client: str) -> Callable[[], str]:
         return lambda: f"Bearer {provider.token(client)}"
 
@@ -101,52 +146,18 @@ def by_token(cluster: Cluster, provider: Provider) -> None:
         check(f"the token of {client} is refused", cluster.http("rest.proxy", "/topics", bearer(client)())[0], 401)
     check("also through Kafka", log_in(cluster.client(provider.login("nobody~app"))), "refused")
     through_http(cluster, "token", "billing.by-token", bearer("acme~app.billing"), bearer("globex~app.billing"))
+    expect_event(cluster, principal="User:globex/app.billing", type="authorization", allowed=False)
+    expect_event(cluster, principal="User:globex/app.billing", type="http", status=403)
+
+
+@pytest.mark.requires("Chromium")
+def test_single_sign_on(cluster: Cluster, provider: Provider) -> None:
+    cluster.ottla("topic", "create", "billing.by-token", user="owner")
     check("single sign-on to a tenant in Chromium", provider.sign_on("tenant"), 0)
+    expect_event(cluster, principal="User:acme/root.owners", type="http", method="POST")
 
 
-def audit(cluster: Cluster) -> None:
-    events: dict[str, dict[str, object]] = {
-        "an LDAP user's topic": {
-            "principal": "User:acme/Ann",
-            "resource": "Topic:LITERAL:acme.billing.a",
-            "role": "ResourceOwner",
-            "group": "billing",
-        },
-        "a token's denial": {"principal": "User:globex/app.billing", "type": "authorization", "allowed": False},
-        "an LDAP user's request": {"principal": "User:acme/Ann", "type": "http", "status": 200},
-        "a token's request": {"principal": "User:globex/app.billing", "type": "http", "status": 403},
-        "the console's change": {"principal": "User:acme/root.owners", "type": "http", "method": "POST"},
-    }
-    for what, fields in events.items():
-        eventually(f"the audit topic names the tenant of {what}", partial(cluster.has_event, **fields), True)
-
-
-def suspension(cluster: Cluster, provider: Provider) -> None:
+def test_suspended_tenant(cluster: Cluster, provider: Provider) -> None:
     cluster.ottla("tenant", "suspend", "acme")
     logins = [cluster.client(plain("Ann")), cluster.client(provider.login("acme~app.billing"))]
     eventually("a suspended tenant lets nobody in", lambda: [log_in(login) for login in logins], ["refused"] * 2)
-
-
-def tenants(authority: Authority) -> None:
-    slapd, provider = Slapd(RUN / "tenants-slapd", authority), Provider(authority)
-    settings = {
-        **ldap_settings(slapd),
-        **provider.broker_settings(),
-        "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER,SCRAM-SHA-512",
-        "ldap.tenant.group.prefix": "tenant-",
-        "ldap.cluster.groups": "filler-0",
-        "sasl.oauthbearer.tenant.claim.name": "org",
-        "sasl.oauthbearer.sub.claim.name": "name",
-    }
-    cluster = Cluster("tenants", [settings | provider.console_settings(), settings])
-    try:
-        entries = [*(user(name, name) for name in USERS), *(group(name, *of) for name, of in GROUPS.items())]
-        slapd.modify("\n".join([*entries, membership("add", "billing", "cy")]))
-        with provider.running(), cluster.running():
-            create_tenants(cluster)
-            by_ldap(cluster, slapd)
-            by_token(cluster, provider)
-            audit(cluster)
-            suspension(cluster, provider)
-    finally:
-        slapd.stop()

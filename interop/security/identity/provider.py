@@ -1,46 +1,31 @@
 """npm's oidc-provider on loopback, and Chromium as the browser that signs in there."""
 
-import contextlib
 import json
 import os
 import pathlib
-import shutil
 import ssl
 import subprocess
 import urllib.request
-from collections.abc import Iterator
 
+from identity_cluster import Settings, basic, truststore
+
+from harness import browser
 from harness.certificates import Authority
-from identity_cluster import RUN, Settings, basic, truststore
-from harness.nodes import CACHE, free_port
-from slapd import wait_for_port
-
-HERE = pathlib.Path(__file__).resolve().parent
-PROGRAMS = CACHE / "identity"
+from harness.nodes import free_port
+from harness.servers import Server
 
 
-class Provider:
-    def __init__(self, authority: Authority) -> None:
-        self.authority, self.port = authority, free_port()
+class Provider(Server):
+    def __init__(self, directory: pathlib.Path, authority: Authority) -> None:
+        super().__init__(directory)
+        self.authority = authority
         self.issuer, self.console = f"https://127.0.0.1:{self.port}", f"https://127.0.0.1:{free_port()}"
+        self.programs = browser.copy_with_packages(pathlib.Path(__file__).parent, directory / "programs")
 
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        PROGRAMS.mkdir(parents=True, exist_ok=True)
-        for name in ("package.json", "provider.mjs", "sign_on.mjs"):
-            shutil.copy(HERE / name, PROGRAMS)
-        subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund"], cwd=PROGRAMS, check=True)
+    def command(self) -> list[object]:
         identity = self.authority.sign("provider")
-        files = [str(identity.with_suffix(suffix)) for suffix in (".key", ".crt")]
-        command = ["node", "provider.mjs", str(self.port), f"{self.console}/auth/callback", *files]
-        with (RUN / "provider.log").open("ab") as log:
-            process = subprocess.Popen(command, cwd=PROGRAMS, stdout=log, stderr=log)
-        try:
-            wait_for_port(self.port)
-            yield
-        finally:
-            process.kill()
-            process.wait()
+        files = [identity.with_suffix(suffix) for suffix in (".key", ".crt")]
+        return ["node", self.programs / "provider.mjs", self.port, f"{self.console}/auth/callback", *files]
 
     def broker_settings(self) -> Settings:
         module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
@@ -89,7 +74,6 @@ class Provider:
 
     def sign_on(self, scenario: str) -> int:
         """Runs a scenario of sign_on.mjs, and returns its exit code."""
-        browser = os.environ.get("CHROMIUM") or shutil.which("chromium-headless-shell") or shutil.which("chromium")
-        command = ["node", "sign_on.mjs", scenario, self.console, str(RUN / f"{scenario}.png")]
-        environment = {**os.environ, "CHROMIUM": browser or "chromium"}
-        return subprocess.run(command, cwd=PROGRAMS, env=environment, check=False).returncode
+        command = ["node", "sign_on.mjs", scenario, self.console, str(self.directory / f"{scenario}.png")]
+        environment = {**os.environ, "CHROMIUM": browser.chromium()}
+        return subprocess.run(command, cwd=self.programs, env=environment, check=False).returncode

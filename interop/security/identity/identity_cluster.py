@@ -7,44 +7,36 @@ import pathlib
 import socket
 import struct
 import subprocess
-import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, Self
 
-from harness.certificates import Authority, openssl
 from confluent_kafka import KafkaError, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
-from harness.nodes import CACHE, Ottla, free_port
 from slapd import SEARCHER, SIZE_LIMIT, SUFFIX, Slapd
 
-RUN = CACHE / "run" / "identity"
+from harness.certificates import Authority, openssl
+from harness.local_cluster import ottla, running
+from harness.nodes import HTTP, Ottla, free_port
+from harness.waiting import expect
+
 LDAP_HANDLER = "io.confluent.security.auth.provider.ldap.LdapAuthenticateCallbackHandler"
 SERVICES = ("schema.registry", "rest.proxy", "connect", "ksql", "console")
 Settings = dict[str, Any]
 
 
 def check(what: str, found: object, expected: object) -> None:
-    if found != expected:
-        raise AssertionError(f"{what}: expected {expected!r}, found {found!r}")
-    print(f"ok  {what}", flush=True)
-
-
-def eventually(what: str, look: Callable[[], object], expected: object) -> None:
-    end = time.monotonic() + 60
-    while (found := look()) != expected and time.monotonic() < end:
-        time.sleep(0.3)
-    check(what, found, expected)
+    expect(found == expected, f"{what}: expected {expected!r}, found {found!r}")
 
 
 class Cluster:
     """Clients log in at the listener CLIENTS. The nodes and the administrator are anonymous super users at INTERNAL."""
 
-    def __init__(self, name: str, of_brokers: list[Settings]) -> None:
+    def __init__(self, directory: pathlib.Path, of_brokers: list[Settings]) -> None:
+        self.directory = directory
         self.internal = [free_port() for _ in of_brokers]
         self.ports = [{service: free_port() for service in (*SERVICES, "metrics")} for _ in of_brokers]
-        self.controller = Ottla(RUN / name / "controller")
+        self.controller = Ottla(directory / "controller")
         shared = {
             "controller.quorum.voters": f"9@127.0.0.1:{self.controller.controller_port}",
             "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
@@ -62,7 +54,7 @@ class Cluster:
         }
         self.brokers = [
             Ottla(
-                RUN / name / str(at),
+                directory / f"broker{at + 1}",
                 {
                     **shared,
                     "node.id": at + 1,
@@ -78,24 +70,16 @@ class Cluster:
             for at, own in enumerate(of_brokers)
         ]
 
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        try:
-            for node in (self.controller, *self.brokers):
-                node.start()
-            for node in self.brokers:
-                node.wait_ready(120)
-            yield
-        finally:
-            for node in (*self.brokers, self.controller):
-                node.stop(kill=True)
+    def start(self, stack: contextlib.ExitStack) -> Self:
+        stack.enter_context(running(self.controller, *self.brokers))
+        return self
 
     def ottla(self, *words: str, user: str | None = None) -> str:
         """Runs a command as the administrator, or as an LDAP user."""
         server = ["--server", f"127.0.0.1:{self.internal[0]}"]
         if user:
             module = "org.apache.kafka.common.security.plain.PlainLoginModule"
-            properties = RUN / "user.properties"
+            properties = self.directory / "user.properties"
             properties.write_text(
                 "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
                 f'sasl.jaas.config={module} required username="{user}" password="of {user}";\n'
@@ -108,7 +92,7 @@ class Cluster:
         """Changes cluster-wide broker settings."""
         server = ["--bootstrap-server", f"127.0.0.1:{self.internal[0]}"]
         change = ["--alter", "--entity-type", "brokers", "--entity-default", "--add-config", settings]
-        subprocess.run([Ottla.binary(), "kafka-configs", *server, *change], stdout=subprocess.DEVNULL, check=True)
+        ottla("kafka-configs", *server, *change)
 
     def client(self, login: Settings, broker: int = 0) -> Settings:
         return {
@@ -125,7 +109,7 @@ class Cluster:
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(f"http://127.0.0.1:{self.ports[broker][service]}{path}", data, headers)
         try:
-            with urllib.request.urlopen(request, timeout=60) as response:
+            with HTTP.open(request, timeout=60) as response:
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()

@@ -1,0 +1,188 @@
+"""Passwords and groups from OpenLDAP on a controller and two brokers, with roles, the audit topic and outages."""
+
+import json
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Consumer, Producer
+from identity_cluster import (
+    Cluster,
+    Settings,
+    basic,
+    check,
+    create,
+    ldap_settings,
+    log_in,
+    plain,
+    plain_error,
+    produce,
+    truststore,
+)
+from slapd import ODD_NAME, SUFFIX, Slapd, start_slapd
+
+from harness.certificates import Authority
+from harness.eventually import eventually
+from harness.nodes import free_port
+
+pytestmark = pytest.mark.requires("apt-get", "dpkg-deb", "openssl")
+
+
+@pytest.fixture
+def authority(directory: Path) -> Authority:
+    return Authority(directory / "certificates")
+
+
+@pytest.fixture
+def slapd(stack: ExitStack, directory: Path, authority: Authority) -> Slapd:
+    return start_slapd(stack, directory, authority)
+
+
+def settings(slapd: Slapd) -> Settings:
+    return {
+        "sasl.enabled.mechanisms": "PLAIN",
+        "authentication.method": "BASIC",
+        **ldap_settings(slapd),
+        "ldap.retry.timeout.ms": 8000,
+        "ldap.com.sun.jndi.ldap.connect.timeout": 3000,
+        "ldap.com.sun.jndi.ldap.read.timeout": 3000,
+    }
+
+
+@pytest.fixture
+def over_tls(slapd: Slapd, authority: Authority) -> Settings:
+    """The settings of a broker whose first server is down."""
+    return settings(slapd) | {
+        "ldap.java.naming.provider.url": f"ldaps://127.0.0.1:{free_port()} ldaps://127.0.0.1:{slapd.tls_port}",
+        "ldap.ssl.truststore.location": truststore(authority),
+        "ldap.ssl.truststore.password": "trust",
+        "ldap.ssl.keystore.location": authority.sign("broker", password="hidden"),
+        "ldap.ssl.keystore.password": "hidden",
+    }
+
+
+@pytest.fixture
+def cluster(stack: ExitStack, directory: Path, slapd: Slapd, over_tls: Settings) -> Cluster:
+    by_users = {"ldap.search.mode": "USERS", "ldap.user.memberof.attribute.pattern": "cn=(.*),ou=groups,.*"}
+    return Cluster(directory, [over_tls, settings(slapd) | by_users]).start(stack)
+
+
+def test_passwords(cluster: Cluster) -> None:
+    for name, password, expected in [
+        ("Ann", None, "accepted"),
+        (ODD_NAME, None, "accepted"),
+        ("Ann", "wrong", "refused"),
+        ("nobody", None, "refused"),
+        ("A*", "of Ann", "refused"),
+        ("Ann)(sn=x", "of Ann", "refused"),
+        ("Ann ", "of Ann", "refused"),
+        ("\\41nn", "of Ann", "refused"),
+    ]:
+        check(
+            f"login of {name!r}",
+            [log_in(cluster.client(plain(name, password), at)) for at in (0, 1)],
+            [expected] * 2,
+        )
+    errors = [plain_error(cluster.brokers[0].port, "Ann", password) for password in ("of Ann", "")]
+    check("an empty password is refused, though the server would accept it", errors, [0, 58])
+    statuses = [cluster.http("rest.proxy", "/topics", basic("Ann", password))[0] for password in ("of Ann", "")]
+    check("HTTP takes the password, and no empty one", statuses, [200, 401])
+
+
+def test_roles_of_groups(cluster: Cluster) -> None:
+    ann, bob = cluster.client(plain("ann", "of Ann")), cluster.client(plain("bob"), 1)
+    check("without a role, nothing is allowed", create(ann, "billing.a"), "TOPIC_AUTHORIZATION_FAILED")
+    for role in ("DeveloperManage", "DeveloperWrite", "DeveloperRead"):
+        check(
+            f"grant {role}",
+            cluster.ottla("role", "grant", role, "--to", "Group:billing", "--prefix", "billing.").split()[0],
+            "granted",
+        )
+    check("a group's right creates a topic through the controller", create(ann, "billing.a"), "created")
+    check("another group's does not", create(bob, "billing.b"), "TOPIC_AUTHORIZATION_FAILED")
+    check("DeveloperWrite produces", produce(Producer({**ann, "enable.idempotence": True}), "billing.a"), "written")
+    cluster.ottla("role", "add-member", "auditors", "Group:sales")
+    cluster.ottla("role", "grant", "DeveloperRead", "--to", "Role:auditors", "--topic", "billing.a", "--group", "audit")
+    consumer = Consumer({**bob, "group.id": "audit", "auto.offset.reset": "earliest"})
+    consumer.subscribe(["billing.a"])
+    eventually("a group in a custom role consumes", lambda: (record := consumer.poll(1)) and record.value(), b"value")
+    consumer.close()
+    check("but does not produce", produce(Producer(bob), "billing.a"), "TOPIC_AUTHORIZATION_FAILED")
+    check(
+        "why-denied names the role",
+        cluster.ottla("why-denied", "Ann", "write", "billing.a", "--member-of", "billing").strip(),
+        "allowed: role DeveloperWrite of Group:billing on prefix:billing.",
+    )
+    check(
+        "and the groups that would do",
+        "As a member of Group:billing, allowed" in cluster.ottla("why-denied", "bob", "write", "billing.a"),
+        True,
+    )
+    check("who-can lists groups", "Group:sales" in cluster.ottla("who-can", "read", "billing.a"), True)
+    cluster.ottla("role", "revoke", "DeveloperRead", "--from", "Group:billing", "--prefix", "billing.")
+    listed = [
+        (row["principal"], row["role"], row["acls"]) for row in json.loads(cluster.ottla("role", "--format", "json"))
+    ]
+    check(
+        "revoking one role leaves the others whole",
+        [row for row in listed if row[0] == "Group:billing"],
+        [("Group:billing", "DeveloperManage", "complete"), ("Group:billing", "DeveloperWrite", "complete")],
+    )
+    eventually(
+        "the controller's audit event has the user as LDAP spells it, the role and the group",
+        lambda: cluster.has_event(
+            node=9,
+            principal="User:Ann",
+            resource="Topic:LITERAL:billing.a",
+            allowed=True,
+            role="DeveloperManage",
+            group="billing",
+        ),
+        True,
+    )
+
+
+def test_outages_and_lost_membership(cluster: Cluster, slapd: Slapd) -> None:
+    ann = cluster.client(plain("Ann"))
+    for role in ("DeveloperManage", "DeveloperWrite"):
+        cluster.ottla("role", "grant", role, "--to", "Group:billing", "--prefix", "billing.")
+    check("a member creates a topic", create(ann, "billing.a"), "created")
+    producer = Producer(ann)
+    check("a producer is connected", produce(producer, "billing.a"), "written")
+    slapd.pause(True)
+    check("a directory that hangs lets nobody in", log_in(ann), "disconnected")
+    slapd.pause(False)
+    slapd.stop()
+    check("nor one that is down", log_in(ann), "disconnected")
+    check("HTTP says so", cluster.http("rest.proxy", "/topics", basic("bob", "of bob"))[0], 503)
+    eventually("groups expire", lambda: produce(producer, "billing.a"), "TOPIC_AUTHORIZATION_FAILED")
+    slapd.start()
+    eventually("and come back", lambda: produce(Producer(ann), "billing.a"), "written")
+    slapd.modify(
+        f"dn: cn=billing,ou=groups,{SUFFIX}\nchangetype: modify\ndelete: member\nmember: cn=Ann Lee,ou=users,{SUFFIX}\n"
+    )
+    for broker in (0, 1):
+        eventually(
+            f"leaving the group takes effect on broker {broker + 1}",
+            partial(cluster.metric, "ottla_ldap_group_members", broker),
+            2,
+        )
+    check("the rights are gone", produce(Producer(ann), "billing.a"), "TOPIC_AUTHORIZATION_FAILED")
+    check("failures are counted", cluster.metric('ottla_ldap_logins_total{result="unavailable"}') >= 3, True)
+
+
+def test_untrusted_server_and_size_limit(stack: ExitStack, directory: Path, slapd: Slapd, over_tls: Settings) -> None:
+    strangers = {"ldap.ssl.truststore.location": truststore(Authority(directory / "other"))}
+    # The certificate is for 127.0.0.1.
+    unpaged = {
+        "ldap.search.page.size": 0,
+        "ldap.java.naming.provider.url": f"ldaps://localhost:{slapd.tls_port}",
+        "ldap.ssl.endpoint.identification.algorithm": " ",
+        "ldap.ssl.keystore.password": "",
+        "ldap.ssl.key.password": "hidden",
+    }
+    cluster = Cluster(directory, [over_tls | strangers, over_tls | unpaged]).start(stack)
+    check("an untrusted server gets no password", log_in(cluster.client(plain("Ann"))), "disconnected")
+    eventually("the log names the setting", lambda: "ldap.search.page.size" in cluster.brokers[1].log.read_text(), True)
+    check("a part of the groups is not used", cluster.metric("ottla_ldap_group_members", 1), 0)
