@@ -22,9 +22,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "interop
 
 from harness import nodes
 import page
+from harness.local_cluster import ottla, running
 from harness.nodes import CACHE, Ottla
 from requests_by_hand import checksum, read_answers
-from tenants import AUTHORIZER, PLAIN, log_in, ottla, running
+from security.tenant_proxy import AUTHORIZER, PLAIN, log_in
 
 ROUNDS = 25
 FLOOD_RATE = 5_000_000
@@ -119,10 +120,8 @@ def idle_mib(node: Ottla) -> float:
         values = "state=active", "super.users=User:admin", "max.partitions=100"
         numbers = range(start_at, start_at + 100)
         added = ",".join(f"tenant.idle-{number}.{value}" for number in numbers for value in values)
-        printed = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--alter", "--broker-defaults",
-                        "--add-config", added)
-        if printed.startswith("failed"):
-            raise RuntimeError(printed)
+        ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--alter", "--broker-defaults",
+              "--add-config", added)
     time.sleep(2)
     return node.resident_mib() - before
 
