@@ -1,16 +1,20 @@
-"""Runs the tests of ottla-client (crates/client/tests/client/facade.rs) against Apache Kafka.
+"""The tests of ottla-client (crates/client/tests/client/facade.rs) pass against Apache Kafka.
 
-Once with transactions of KIP-890, and once with the protocol before it, over TLS with SASL.
-`--tests PATH` names a prebuilt test binary.
+OTTLA_CLIENT_TESTS may name a build of crates/client/tests/client.
 """
 
-import argparse
 import os
 import pathlib
 import subprocess
-import sys
+from contextlib import ExitStack
 
-from harness import nodes
+import pytest
+
+from harness import builds, nodes
+from harness.local_cluster import start
+from harness.servers import output
+
+pytestmark = [pytest.mark.requires("Apache Kafka"), pytest.mark.timeout(2400)]
 
 SETTINGS = {
     "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
@@ -38,31 +42,22 @@ def secure_listener(folder: pathlib.Path, node: nodes.Node) -> dict[str, str]:
             "sasl.jaas.config": f"{LOGIN};", "ssl.truststore.location": str(certificate)}
 
 
-def passes(tests: list[str], is_old: bool) -> bool:
-    folder = nodes.fresh(nodes.CACHE / "run" / "rust-client")
-    folder.mkdir(parents=True)
-    node = nodes.Apache(folder, dict(SETTINGS))
-    properties = secure_listener(folder, node) if is_old else {"bootstrap.servers": node.bootstrap}
-    node.start()
-    try:
-        node.wait_ready(180)
-        if is_old:
-            subprocess.run(nodes.java("org.apache.kafka.tools.FeatureCommand", "--bootstrap-server", node.bootstrap,
-                                      "downgrade", "--feature", "transaction.version=1"), check=True)
-        lines = "\n".join(f"{name}={value}" for name, value in properties.items())
-        return subprocess.run(tests, env={**os.environ, "OTTLA_TEST_CLIENT": lines}, cwd=nodes.ROOT).returncode == 0
-    finally:
-        node.stop(kill=True)
+def run_tests(properties: dict[str, str]) -> None:
+    tests = builds.test_command("OTTLA_CLIENT_TESTS", "ottla-client", "client")
+    lines = "\n".join(f"{name}={value}" for name, value in properties.items())
+    subprocess.run([*tests, "facade::"], env={**os.environ, "OTTLA_TEST_CLIENT": lines}, cwd=nodes.ROOT, check=True)
 
 
-def main() -> None:
-    arguments = argparse.ArgumentParser(description=__doc__)
-    arguments.add_argument("--tests")
-    binary = arguments.parse_args().tests
-    tests = [binary] if binary else ["cargo", "test", "--package", "ottla-client", "--test", "client", "--"]
-    results = [passes([*tests, "facade::"], is_old) for is_old in (False, True)]
-    sys.exit(0 if all(results) else 1)
+def test_transactions_v2(directory: pathlib.Path, stack: ExitStack) -> None:
+    node = start(stack, nodes.Apache(directory, SETTINGS))
+    run_tests({"bootstrap.servers": node.bootstrap})
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.requires("openssl")
+def test_transactions_v1_over_tls_with_sasl(directory: pathlib.Path, stack: ExitStack) -> None:
+    node = nodes.Apache(directory, dict(SETTINGS))
+    properties = secure_listener(directory, node)
+    start(stack, node)
+    downgrade = ("--bootstrap-server", node.bootstrap, "downgrade", "--feature", "transaction.version=1")
+    output(*nodes.java("org.apache.kafka.tools.FeatureCommand", *downgrade))
+    run_tests(properties)
