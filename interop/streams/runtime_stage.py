@@ -1,17 +1,20 @@
-"""Brokers, instances and topics for the scenarios of runtime.py."""
+"""Brokers, instances and topics for test_runtime.py."""
 
 import collections
-import os
+import functools
 import pathlib
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterable
-from typing import Any, Self
+from collections.abc import Iterable
+from typing import Self
 
-from harness import nodes
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+
+from harness import builds, nodes
+from harness.local_cluster import LocalCluster
+from harness.waiting import expect, until
 
 Record = tuple[str, str, int]
 ByKey = dict[str, list[str | None]]
@@ -28,16 +31,10 @@ BROKER_SETTINGS = {
 }
 
 
-def expect(condition: object, message: str) -> None:
-    if not condition:
-        raise SystemExit(f"failed: {message}")
-
-
-def until(what: str, is_met: Callable[[], object], seconds: float = 180) -> None:
-    deadline = time.monotonic() + seconds
-    while not is_met():
-        expect(time.monotonic() < deadline, f"not within {seconds} s: {what}")
-        time.sleep(0.1)
+@functools.cache
+def rust_program() -> str:
+    options = ("--release", "--package", "ottla-streams", "--example", "interop")
+    return str(builds.built("STREAMS_PROGRAM", "release/examples/interop", *options))
 
 
 class Instance:
@@ -86,27 +83,18 @@ class Stage:
 
     def __init__(self, folder: pathlib.Path, count: int, apache: bool) -> None:
         self.folder = folder
-        kind = nodes.Apache if apache else nodes.Ottla
-        self.brokers: list[Any] = [kind(folder / f"broker-{number}") for number in range(count)]
-        voters = ",".join(f"{n + 1}@127.0.0.1:{broker.controller_port}" for n, broker in enumerate(self.brokers))
-        shared = {**BROKER_SETTINGS, "controller.quorum.voters": voters}
+        shared = dict(BROKER_SETTINGS)
         for name in ("default", "offsets.topic", "transaction.state.log"):
             shared[f"{name}.replication.factor"] = count
         shared["min.insync.replicas"] = shared["transaction.state.log.min.isr"] = min(count, 2)
-        for number, broker in enumerate(self.brokers):
-            broker.settings = {**shared, "node.id": number + 1}
-        self.client = {"bootstrap.servers": ",".join(broker.bootstrap for broker in self.brokers), "log_level": 0}
+        kind: type[nodes.Node] = nodes.Apache if apache else nodes.Ottla
+        self.cluster = LocalCluster(kind, folder, count, shared)
+        self.brokers = self.cluster.nodes
+        self.client = {"bootstrap.servers": self.cluster.bootstrap, "log_level": 0}
         self.instances: list[Instance] = []
 
     def __enter__(self) -> Self:
-        try:
-            for broker in self.brokers:
-                broker.start()
-            for broker in self.brokers:
-                broker.wait_ready(180)
-        except BaseException:
-            self.__exit__()
-            raise
+        self.cluster.__enter__()
         self.admin = AdminClient(self.client)
         self.producer = Producer({**self.client, "enable.idempotence": True, "linger.ms": 20,
                                   "partitioner": "murmur2_random"})
@@ -115,15 +103,14 @@ class Stage:
     def __exit__(self, *_: object) -> None:
         for instance in self.instances:
             instance.kill()
-        for broker in self.brokers:
-            broker.stop(kill=True)
+        self.cluster.__exit__()
 
     def start(self, program: str, application: str, state: str, settings: dict[str, object],
               wrapper: Iterable[str] = ()) -> Instance:
         """`program` is `java`, or a topology of the Rust program. `state` names the state directory."""
         properties = {"application.id": application, "bootstrap.servers": self.client["bootstrap.servers"],
                       "state.dir": self.folder / state, **settings}
-        command = nodes.java_program("StreamsPeer") if program == "java" else [os.environ["STREAMS_PROGRAM"], program]
+        command = nodes.java_program("StreamsPeer") if program == "java" else [rust_program(), program]
         arguments = [f"{name}={value}" for name, value in properties.items()]
         log = self.folder / f"{len(self.instances)}-{program}-{state}.log"
         self.instances.append(Instance([*wrapper, *command, *arguments], log))
@@ -166,7 +153,7 @@ class Stage:
         until(f"{application} has processed its input", lambda: is_committed(f"{application}-input"), 600)
         for topic in self.admin.list_topics(timeout=30).topics:
             if topic.startswith(f"{application}-") and topic.endswith("-repartition"):
-                until(f"{topic} is processed", lambda topic=topic: is_committed(topic))  # type: ignore[misc]
+                until(f"{topic} is processed", functools.partial(is_committed, topic))
         consumer.close()
 
     def read(self, topic: str) -> ByKey:

@@ -14,7 +14,7 @@ import tempfile
 import generate
 import pytest
 
-from harness import install, nodes
+from harness import builds, install, nodes
 
 HERE = pathlib.Path(__file__).resolve().parent
 RECORDED = nodes.ROOT / "crates" / "streams-core" / "tests" / "streams" / "transcript.txt"
@@ -81,7 +81,6 @@ def test_generated_topologies(directory: pathlib.Path) -> None:
     invalid, failed = transcript.count("\n! invalid"), transcript.count("\n! failed")
     print(f"Kafka Streams rejected {invalid} of {len(seeds)} topologies and failed in {failed}")
     assert invalid + failed <= 1 + len(seeds) // 20
-    built = os.environ.get("STREAMS_CORE_TESTS")
-    tests = [built] if built else ["cargo", "test", "-p", "ottla-streams-core", "--test", "streams", "--"]
+    tests = builds.test_command("STREAMS_CORE_TESTS", "ottla-streams-core", "streams")
     environment = {**os.environ, "STREAMS_TRANSCRIPT": str(path)}
     subprocess.run([*tests, "oracle", "--nocapture"], cwd=nodes.ROOT, env=environment, check=True)

@@ -1,4 +1,8 @@
-"""The scenarios of runtime.py."""
+"""The runtime of ottla-streams as real processes, on loopback. conftest.py has the options.
+
+STREAMS_PROGRAM may name a build of crates/streams/tests/programs/interop.rs, and STREAMS_SIMULATION_TESTS one of
+the test `simulation` in crates/streams.
+"""
 
 import argparse
 import os
@@ -10,8 +14,15 @@ import subprocess
 import threading
 import time
 
-from harness import nodes
-from runtime_stage import ByKey, Instance, Record, Stage, expect
+import pytest
+from runtime_stage import ByKey, Instance, Record, Stage
+
+from harness import builds, nodes
+from harness.waiting import expect
+
+#: The first test waits for a release build.
+pytestmark = pytest.mark.timeout(3600)
+each_protocol = pytest.mark.parametrize("protocol", ["classic", "streams"])
 
 OUTPUTS = ("copies", "counts", "windows", "sessions", "joins")
 EXACTLY_ONCE: dict[str, object] = {"processing.guarantee": "exactly_once_v2"}
@@ -78,12 +89,13 @@ def disturb(stage: Stage, instances: dict[str, Instance], chance: random.Random,
     return fault
 
 
-def faults(folder: pathlib.Path, options: argparse.Namespace) -> None:
+def test_faults(directory: pathlib.Path, options: argparse.Namespace) -> None:
+    """Under kill -9, SIGSTOP and scaling, three instances on three brokers give an undisturbed run's results."""
     chance, records = random.Random(options.seed), events(options.seed, options.rounds * 400)
     settings = {**EVERY_UPDATE, "session.timeout.ms": 4000, "heartbeat.interval.ms": 500, "num.standby.replicas": 1,
                 "commit.interval.ms": 500, "state.checkpoint.interval.ms": 1500,
                 "state.memory.max.bytes": 100_000, "repartition.purge.interval.ms": 3000}
-    with Stage(folder, 3, options.apache) as stage:
+    with Stage(directory, 3, options.apache) as stage:
         expected = undisturbed(stage, records)
         stage.create("disturbed", OUTPUTS)
         instances = {name: stage.start("mixed", "disturbed", name, settings) for name in "abc"}
@@ -111,25 +123,27 @@ def faults(folder: pathlib.Path, options: argparse.Namespace) -> None:
         compare(stage, "disturbed", expected)
 
 
-def takeover(folder: pathlib.Path, options: argparse.Namespace) -> None:
+@each_protocol
+@pytest.mark.requires("Apache Kafka")
+def test_takeover(protocol: str, directory: pathlib.Path, options: argparse.Namespace) -> None:
+    """Kafka Streams for Java and ottla-streams continue each other's state."""
     records = events(options.seed, 3000)
-    with Stage(folder, 1, options.apache) as stage:
+    with Stage(directory, 1, options.apache) as stage:
         expected = undisturbed(stage, records)
-        for protocol in options.protocols.split(","):
-            stage.create(protocol, OUTPUTS)
-            # Kafka Streams does not leave a classic group when it closes, so its session has to expire.
-            java = {"group.protocol": protocol, "session.timeout.ms": 10_000, "heartbeat.interval.ms": 1000}
-            for step, program in enumerate(["java", "mixed", "java"]):
-                settings = {**EVERY_UPDATE, **LONG_TRANSACTIONS, **(java if program == "java" else {})}
-                if step == 2:
-                    # The streams group now has our description of the topology, which Java cannot replace.
-                    settings["group.protocol"] = "classic"
-                instance = stage.start(program, protocol, f"{protocol}-{step}", settings).wait_running()
-                stage.produce(protocol, records[step * 1000:(step + 1) * 1000])
-                stage.wait_processed(protocol, [instance])
-                instance.close()
-                expect(program == "java" or instance.metric("restore_total") > 1000, "nothing was restored")
-            compare(stage, protocol, expected)
+        stage.create(protocol, OUTPUTS)
+        # Kafka Streams does not leave a classic group when it closes, so its session has to expire.
+        java = {"group.protocol": protocol, "session.timeout.ms": 10_000, "heartbeat.interval.ms": 1000}
+        for step, program in enumerate(["java", "mixed", "java"]):
+            settings = {**EVERY_UPDATE, **LONG_TRANSACTIONS, **(java if program == "java" else {})}
+            if step == 2:
+                # The streams group now has our description of the topology, which Java cannot replace.
+                settings["group.protocol"] = "classic"
+            instance = stage.start(program, protocol, f"{protocol}-{step}", settings).wait_running()
+            stage.produce(protocol, records[step * 1000:(step + 1) * 1000])
+            stage.wait_processed(protocol, [instance])
+            instance.close()
+            expect(program == "java" or instance.metric("restore_total") > 1000, "nothing was restored")
+        compare(stage, protocol, expected)
 
 
 def keyed(seed: int, keys: int, times: int) -> list[Record]:
@@ -144,46 +158,46 @@ def expect_counts(stage: Stage, application: str, keys: int, count: int) -> None
     expect(len(found) == keys and not wrong, f"{len(found)} of {keys} keys, {len(wrong)} wrong counts")
 
 
-def reset(folder: pathlib.Path, options: argparse.Namespace) -> None:
+@each_protocol
+def test_reset(protocol: str, directory: pathlib.Path, options: argparse.Namespace) -> None:
     """The forced reset removes a paused instance, which must not go on with its old state when it wakes."""
     keys = 200
-    with Stage(folder, 1, options.apache) as stage:
+    with Stage(directory, 1, options.apache) as stage:
 
         def run_tool(application: str, *flags: str) -> subprocess.CompletedProcess[str]:
             command = [nodes.Ottla.binary(), "kafka-streams-application-reset", "--application-id", application,
                        "--bootstrap-server", stage.brokers[0].bootstrap, "--input-topics", f"{application}-input"]
             return subprocess.run([*command, *flags], capture_output=True, text=True, check=False)
 
-        for protocol in options.protocols.split(","):
-            settings = {**EVERY_UPDATE, "group.protocol": protocol, "state.checkpoint.interval.ms": 100}
-            stage.create(protocol, ["counts"])
-            stage.produce(protocol, keyed(options.seed, keys, 2))
-            instance = stage.start("count", protocol, protocol, settings).wait_running()
-            stage.wait_processed(protocol, [instance])
-            refused = run_tool(protocol)
-            expect(refused.returncode == 1 and "is still active" in refused.stderr, f"not refused: {refused}")
-            stage.produce(protocol, keyed(options.seed, keys, 1))
-            stage.wait_processed(protocol, [instance])
-            instance.process.send_signal(signal.SIGSTOP)
-            forced = run_tool(protocol, "--force")
-            expect(forced.returncode == 0 and "-changelog]" in forced.stdout, f"not reset: {forced}")
-            instance.process.send_signal(signal.SIGCONT)
-            expect(instance.process.wait(120) == 1 and "changelog" in instance.output(), instance.output())
-            print(f"  {protocol}: {instance.output().splitlines()[-1][:200]}")
-            began = time.monotonic()
-            instance = stage.start("count", protocol, protocol, settings).wait_running()
-            expect(time.monotonic() - began < 30, "the new instance has waited for a session to expire")
-            stage.wait_processed(protocol, [instance])
-            instance.close()
-            found = stage.read(f"{protocol}-counts")
-            wrong = {key: values for key, values in found.items() if "".join(map(str, values)) != "123123"}
-            expect(len(found) == keys and not wrong, f"{len(found)} keys; wrong: {list(wrong.items())[:3]}")
+        settings = {**EVERY_UPDATE, "group.protocol": protocol, "state.checkpoint.interval.ms": 100}
+        stage.create(protocol, ["counts"])
+        stage.produce(protocol, keyed(options.seed, keys, 2))
+        instance = stage.start("count", protocol, protocol, settings).wait_running()
+        stage.wait_processed(protocol, [instance])
+        refused = run_tool(protocol)
+        expect(refused.returncode == 1 and "is still active" in refused.stderr, f"not refused: {refused}")
+        stage.produce(protocol, keyed(options.seed, keys, 1))
+        stage.wait_processed(protocol, [instance])
+        instance.process.send_signal(signal.SIGSTOP)
+        forced = run_tool(protocol, "--force")
+        expect(forced.returncode == 0 and "-changelog]" in forced.stdout, f"not reset: {forced}")
+        instance.process.send_signal(signal.SIGCONT)
+        expect(instance.process.wait(120) == 1 and "changelog" in instance.output(), instance.output())
+        print(f"  {protocol}: {instance.output().splitlines()[-1][:200]}")
+        began = time.monotonic()
+        instance = stage.start("count", protocol, protocol, settings).wait_running()
+        expect(time.monotonic() - began < 30, "the new instance has waited for a session to expire")
+        stage.wait_processed(protocol, [instance])
+        instance.close()
+        found = stage.read(f"{protocol}-counts")
+        wrong = {key: values for key, values in found.items() if "".join(map(str, values)) != "123123"}
+        expect(len(found) == keys and not wrong, f"{len(found)} keys; wrong: {list(wrong.items())[:3]}")
 
 
-def outputs(folder: pathlib.Path, options: argparse.Namespace) -> None:
+def test_strict_and_deleted_outputs(directory: pathlib.Path, options: argparse.Namespace) -> None:
     """With compression, only the broker can tell that a batch is too large."""
     keys = 5000
-    with Stage(folder, 1, options.apache) as stage:
+    with Stage(directory, 1, options.apache) as stage:
         for guarantee in ("at_least_once", "exactly_once_v2"):
             application = guarantee.replace("_", "")
             stage.create(application, ["counts"], {"max.message.bytes": "2000"})
@@ -200,11 +214,11 @@ def outputs(folder: pathlib.Path, options: argparse.Namespace) -> None:
             expect(instance.output().count(" WARN ") <= 3, f"too many warnings:\n{instance.output()}")
 
 
-def memory(folder: pathlib.Path, options: argparse.Namespace) -> None:
+def test_memory_is_bounded(directory: pathlib.Path, options: argparse.Namespace) -> None:
     """Both runs have the same number of records. The write buffers just hold the smaller set of keys."""
     peaks, budget = [], options.keys * 450
     settings = {**EXACTLY_ONCE, **LONG_TRANSACTIONS, "commit.interval.ms": 1000, "state.memory.max.bytes": budget}
-    with Stage(folder, 1, options.apache) as stage:
+    with Stage(directory, 1, options.apache) as stage:
         for keys, times in ((options.keys, 20), (options.keys * 10, 2)):
             application = f"keys{keys}"
             stage.create(application, ["counts"])
@@ -221,7 +235,8 @@ def memory(folder: pathlib.Path, options: argparse.Namespace) -> None:
     expect(peaks[1] - peaks[0] < (budget >> 20) + 16, f"memory grew by more than the budget of {budget >> 20} MiB")
 
 
-def directory(folder: pathlib.Path, options: argparse.Namespace) -> None:
+@pytest.mark.requires("unshare")
+def test_corrupt_or_full_state_directory(directory: pathlib.Path, options: argparse.Namespace) -> None:
     keys = 60_000
     settings = {**EXACTLY_ONCE, "state.memory.max.bytes": 8 << 20}
 
@@ -233,21 +248,21 @@ def directory(folder: pathlib.Path, options: argparse.Namespace) -> None:
         expect(instance.process.wait(120) == 1 and text in instance.output(), f"not '{text}':\n{instance.output()}")
         print(f"  {instance.output().splitlines()[-1][:240]}")
 
-    with Stage(folder, 1, options.apache) as stage:
+    with Stage(directory, 1, options.apache) as stage:
         stage.create("app", ["counts"])
         instance = run("state")
         stage.wait_processed("app", [instance])
         instance.close()
-        for table in folder.glob("state/*/db/keyspaces/[1-9]*/tables/*"):
+        for table in directory.glob("state/*/db/keyspaces/[1-9]*/tables/*"):
             with table.open("r+b") as file:
                 file.seek(table.stat().st_size // 3)
                 file.write(b"damaged")
         expect_error(run("state"), "is corrupt")
-        shutil.rmtree(folder / "state")
+        shutil.rmtree(directory / "state")
         # A small file system that only this process sees.
-        (folder / "small").mkdir()
+        (directory / "small").mkdir()
         script = 'mount -t tmpfs -o size=600k tmpfs "$0" && exec "$@"'
-        wrapper = ("unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, str(folder / "small"))
+        wrapper = ("unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, str(directory / "small"))
         expect_error(run("small", wrapper), "cannot use the state directory")
         instance = run("state")
         stage.wait_processed("app", [instance])
@@ -255,8 +270,8 @@ def directory(folder: pathlib.Path, options: argparse.Namespace) -> None:
         expect_counts(stage, "app", keys, 4)
 
 
-def many(folder: pathlib.Path, options: argparse.Namespace) -> None:
-    with Stage(folder, 1, options.apache) as stage:
+def test_many_idle_applications(directory: pathlib.Path, options: argparse.Namespace) -> None:
+    with Stage(directory, 1, options.apache) as stage:
         stage.create("many", ["counts"])
         stage.produce("many", keyed(options.seed, 100, 1))
         instance = stage.start("many", "many", "state", {"commit.interval.ms": 0}).wait_running()
@@ -272,11 +287,8 @@ def many(folder: pathlib.Path, options: argparse.Namespace) -> None:
         expect(peak < 100, "a hundred idle applications need 100 MiB or more")
 
 
-def simulation(_: pathlib.Path, options: argparse.Namespace) -> None:
+def test_simulation(options: argparse.Namespace) -> None:
+    """More seeds than `cargo test` runs."""
     seeds = f"{options.seed * 100}..{options.seed * 100 + options.rounds * 5}"
-    command = ["cargo", "test", "--quiet", "--package", "ottla-streams", "--test", "simulation", "faults"]
-    subprocess.run(command, check=True, cwd=nodes.ROOT, env={**os.environ, "STREAMS_SEEDS": seeds})
-
-
-SCENARIOS = (faults, takeover, reset, outputs, memory, directory, many, simulation)
-ALL = {scenario.__name__: scenario for scenario in SCENARIOS}
+    command = builds.test_command("STREAMS_SIMULATION_TESTS", "ottla-streams", "simulation")
+    subprocess.run([*command, "faults"], check=True, cwd=nodes.ROOT, env={**os.environ, "STREAMS_SEEDS": seeds})

@@ -1,6 +1,6 @@
 """Confluent's serializers write orders for the `schemas` example of ottla-streams, and read what it writes.
 
-streams_serdes.py BOOTSTRAP REGISTRY_URL
+confluent_serdes.py BOOTSTRAP REGISTRY_URL
 """
 
 import json
