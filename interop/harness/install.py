@@ -35,10 +35,10 @@ def python(*packages: str) -> Path:
     return installed(f"python-{digest}", install) / "bin" / "python"
 
 
-def conda(package: str) -> Path:
-    """Returns the prefix of a package from conda-forge, given as `NAME=VERSION`."""
+def conda(*packages: str) -> Path:
+    """Returns a prefix with packages from conda-forge, each given as `NAME=VERSION`."""
 
-    def install(directory: Path) -> None:
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", directory, "-c", "conda-forge", package], check=True)
+    def install(prefix: Path) -> None:
+        subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", *packages], check=True)
 
-    return installed(package.replace("=", "-"), install)
+    return installed("+".join(packages).replace("=", "-"), install)

@@ -1,29 +1,41 @@
-"""Clients that use the operator's Secrets, and the servers that connectors and backups reach."""
+"""Clients that use the operator's Secrets, and the resources that tests give it."""
 
+import base64
 import contextlib
-import os
-import pwd
-import socket
-import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-from namespace import CLUSTER, Namespace, command, expect, until
-from kube_api import GATEWAY, Object
+from kube_api import Object
+from namespace import CLUSTER, Namespace
+
+from harness.servers import output
+from harness.waiting import expect, until
 
 SCRAM = {"name": "scram", "port": 9094, "type": "internal", "tls": True, "authentication": {"type": "scram-sha-512"}}
 MTLS = {"name": "mtls", "port": 9093, "type": "internal", "tls": True, "authentication": {"type": "tls"}}
 #: Fields of `spec.kafka`. The user `admin` may do everything.
 SECURE = {"listeners": [MTLS, SCRAM], "authorization": {"type": "simple", "superUsers": ["admin"]}}
 OTTLA = "ottla.io/v1"
-MINIO_KEYS = {"AWS_ACCESS_KEY_ID": "AKIDEXAMPLE0000", "AWS_SECRET_ACCESS_KEY": "wJalrXUtnFEMI0K7MDENG"}
 
 
 def secret(name: str, entries: dict[str, str]) -> Object:
     return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": entries}
+
+
+def certificate_secret(name: str, files: dict[str, bytes]) -> Object:
+    data = {key: base64.b64encode(value).decode() for key, value in files.items()}
+    metadata = {"name": name, "labels": {"strimzi.io/cluster": CLUSTER, "strimzi.io/kind": "Kafka"}}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data}
+
+
+def self_signed(*extensions: str) -> tuple[bytes, bytes]:
+    with tempfile.TemporaryDirectory() as directory:
+        certificate, key = Path(directory, "crt"), Path(directory, "key")
+        request = "openssl req -x509 -newkey rsa:2048 -nodes -days 400 -subj /CN=own".split()
+        output(*request, "-out", certificate, "-keyout", key, *(word for it in extensions for word in ("-addext", it)))
+        return certificate.read_bytes(), key.read_bytes()
 
 
 def rule(kind: str, name: str, operations: str, pattern: str = "literal") -> Object:
@@ -92,51 +104,3 @@ def read(config: Object, topic: str, count: int, seconds: float = 60) -> list[st
             expect(time.monotonic() < deadline, f"{topic} has {len(values)} of {count} records")
             values += [(it.value() or b"").decode() for it in consumer.consume(count, 0.2) if not it.error()]
     return values
-
-
-def free_port() -> int:
-    with socket.create_server((GATEWAY, 0)) as server:
-        return int(server.getsockname()[1])
-
-
-def listens(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex((GATEWAY, port)) == 0
-
-
-@contextlib.contextmanager
-def postgres() -> Iterator[tuple[int, Callable[[str], str]]]:
-    """Runs a PostgreSQL that asks pods for a password. Yields its port, and a function that runs SQL."""
-    binaries, account, port = Path(command("pg_config", "--bindir").strip()), pwd.getpwnam("postgres"), free_port()
-    with tempfile.TemporaryDirectory() as directory:
-        os.chown(directory, account.pw_uid, account.pw_gid)
-        data = Path(directory, "data")
-        initdb = [str(binaries / "initdb"), "--no-sync", "--auth-local=trust", "--username=postgres", str(data)]
-        subprocess.run(initdb, user=account.pw_uid, cwd=directory, check=True, capture_output=True)
-        (data / "pg_hba.conf").write_text("local all all trust\nhost all all 0.0.0.0/0 scram-sha-256\n")
-        line = [str(binaries / "postgres"), "-D", str(data), "-h", GATEWAY, "-p", str(port), "-k", directory]
-        line += ["-c", "wal_level=logical", "-c", "fsync=off"]
-        with subprocess.Popen(line, user=account.pw_uid, cwd=directory, stderr=subprocess.DEVNULL) as server:
-            try:
-                address = ["-h", directory, "-p", str(port), "-U", "postgres"]
-                probe = [str(binaries / "pg_isready"), "-q", *address]
-                until("PostgreSQL starts", lambda: subprocess.call(probe) == 0)
-                yield port, lambda sql: command(binaries / "psql", *address, "-Atc", sql).strip()
-            finally:
-                server.send_signal(3)
-
-
-@contextlib.contextmanager
-def minio(bucket: str) -> Iterator[str]:
-    """Runs a MinIO with one bucket, and yields its URL."""
-    port, (name, password) = free_port(), MINIO_KEYS.values()
-    settings = {"MINIO_ROOT_USER": name, "MINIO_ROOT_PASSWORD": password, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
-    with tempfile.TemporaryDirectory() as directory:
-        Path(directory, "data", bucket).mkdir(parents=True)
-        line = ["minio", "server", "data", "--address", f"{GATEWAY}:{port}", "--certs-dir", "certs", "--quiet"]
-        with subprocess.Popen(line, cwd=directory, env=os.environ | settings, stdout=subprocess.DEVNULL) as server:
-            try:
-                until("MinIO starts", lambda: listens(port))
-                yield f"http://{GATEWAY}:{port}"
-            finally:
-                server.kill()

@@ -10,15 +10,16 @@ import itertools
 import json
 import os
 import secrets
-import subprocess
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
+import pytest
 from kube_api import Api, Object
-from testbed import ROOT
+
+from harness.nodes import ROOT
+from harness.servers import output
+from harness.waiting import Failure, expect, until
 
 CHART = ROOT / "deploy/helm/ottla"
 STRIMZI = "kafka.strimzi.io/v1"
@@ -29,37 +30,10 @@ CLUSTER_WIDE = {
     "rbac.authorization": ("clusterroles", "clusterrolebindings"),
     "admissionregistration": ("validatingadmissionpolicies", "validatingadmissionpolicybindings"),
 }
-T = TypeVar("T")
 
 
-class Failure(Exception):
-    """The product did not do what the scenario expects."""
-
-
-class Skipped(Exception):
-    """The scenario lacks an option."""
-
-
-def expect(holds: object, otherwise: str) -> None:
-    if not holds:
-        raise Failure(otherwise)
-
-
-def until(what: str, probe: Callable[[], T | None], seconds: float = 120) -> T:
-    """Returns the first result of `probe` that is true."""
-    started = time.monotonic()
-    while not (result := probe()):
-        waited = time.monotonic() - started
-        expect(waited < seconds, f"not within {seconds} s: {what}")
-        time.sleep(min(0.2 + waited / 20, 2))
-    return result
-
-
-def command(*words: object, stdin: str | None = None, seconds: float = 300) -> str:
-    line = [str(word) for word in words]
-    done = subprocess.run(line, input=stdin or "", capture_output=True, text=True, timeout=seconds, check=False)
-    expect(done.returncode == 0, f"exit {done.returncode}: {' '.join(line)}\n{done.stdout}{done.stderr}")
-    return done.stdout
+def delete_crds() -> None:
+    output("kubectl", "delete", "crd", "--all", "--timeout=120s")
 
 
 def condition(item: Object, kind: str) -> Object:
@@ -93,15 +67,13 @@ class Bed:
     api: Api
     #: The tag of both images. The broker's image also has the tag `TAG-next`, for upgrades.
     tag: str
-    #: The directory of `--strimzi`, with `examples` and `crds`.
-    strimzi: Path | None
     #: Whether others use this cluster too.
     is_shared: bool
     keeps_failed: bool
 
     def require_exclusive(self) -> None:
         if self.is_shared:
-            raise Skipped("it affects the whole cluster, so it does not run with --bed")
+            pytest.skip("it affects the whole cluster, so it does not run with --bed")
 
     @contextlib.contextmanager
     def namespace(self, purpose: str, values: Object | None = None, operator: bool = True) -> Iterator["Namespace"]:
@@ -135,8 +107,8 @@ class Namespace:
     def forget_requests(self) -> None:
         self.audit_start = (self.bed.state / "logs/audit.jsonl").stat().st_size
 
-    def kubectl(self, *words: object, stdin: str | None = None) -> str:
-        return command("kubectl", "--namespace", self.name, *words, stdin=stdin)
+    def kubectl(self, *words: object, stdin: str = "") -> str:
+        return output("kubectl", "--namespace", self.name, *words, stdin=stdin)
 
     def install(self, values: Object) -> None:
         """Installs or upgrades the release `ottla`, and waits for its operator. Earlier values stay."""
@@ -144,7 +116,7 @@ class Namespace:
         defaults = self.bed.state / f"values-{self.bed.tag}.json"
         defaults.write_text(json.dumps(images))
         options = ["--reuse-values"] if self.is_installed else ["--install", "--values", str(defaults)]
-        command("helm", "upgrade", "ottla", CHART, "-n", self.name, *options, "--values", "-", stdin=json.dumps(values))
+        output("helm", "upgrade", "ottla", CHART, "-n", self.name, *options, "--values", "-", stdin=json.dumps(values))
         self.is_installed = True
         self.kubectl("rollout", "status", "deployment/ottla-operator", "--timeout=60s")
 

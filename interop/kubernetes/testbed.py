@@ -6,6 +6,7 @@
     testbed.py down STATE                        stops it
 
 `STATE/enter COMMAND...` runs a command in the cluster's network, with its DNS, kubectl and helm.
+The variable PYTHONPATH must name the directory `interop`.
 """
 
 import contextlib
@@ -16,17 +17,19 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 from urllib.parse import quote
 
 from control_plane import kubeconfig
 from kube_api import GATEWAY
 
+from harness import install
+from harness.cluster import LIBC, join_network
+from harness.waiting import expect, until
+
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
-CACHE = Path(os.environ.get("OTTLA_INTEROP_CACHE", ROOT / "target" / "interop"))
-PACKAGES = "kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd bubblewrap minio-server=2025"
+CLONE_NEWNS = 0x20000
+PACKAGES = ("kubernetes-server=1.34", "kubernetes-client=1.34", "kubernetes-helm", "etcd", "bubblewrap")
 ENTER = """#!/bin/sh
 # Runs a command in the test bed's network.
 state={state}
@@ -37,18 +40,13 @@ exec nsenter --net=/proc/{pid}/ns/net unshare --mount sh -c \\
 
 
 def tools() -> Path:
-    prefix = (CACHE / "kubernetes-tools").resolve()
-    if not (prefix / "bin/kube-apiserver").exists():
-        install = ["micromamba", "create", "-y", "-q", "-p", str(prefix), "-c", "conda-forge", *PACKAGES.split()]
-        subprocess.run(install, check=True)
-    return prefix
+    return install.conda(*PACKAGES).resolve()
 
 
-def up(state: Path) -> None:
-    if os.geteuid() != 0:
-        sys.exit("the test bed needs root, to run pods as their own users")
-    if state.exists() and any(state.iterdir()):
-        sys.exit(f"{state} is not empty")
+def up(state: Path) -> subprocess.Popen[bytes]:
+    """Returns the process that ends with the test bed."""
+    expect(os.geteuid() == 0, "the test bed needs root, to run pods as their own users")
+    expect(not (state.exists() and any(state.iterdir())), f"{state} is not empty")
     for directory in ("logs/pods", "hold", "images", "pods", "volumes"):
         (state / directory).mkdir(parents=True)
     state.chmod(0o755)
@@ -60,15 +58,29 @@ def up(state: Path) -> None:
     with (state / "logs/control-plane.log").open("w") as log:
         command = [*isolated, sys.executable, "-B", str(HERE / "control_plane.py"), str(state), str(prefix)]
         process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
-    deadline = time.monotonic() + 240
-    while not (state / "ready").exists():
-        if process.poll() is not None or time.monotonic() > deadline:
-            process.kill()
-            sys.exit(f"the control plane did not start: see {state}/logs")
-        time.sleep(0.2)
+    try:
+        until("the control plane is ready", lambda: (state / "ready").exists() or process.poll() is not None, 600)
+        expect(process.poll() is None, f"the control plane has exited: see {state}/logs")
+    except BaseException:
+        process.kill()
+        raise
+    (state / "pid").write_text(str(process.pid))
     script = ENTER.format(state=shlex.quote(str(state)), tools=shlex.quote(str(prefix)), pid=process.pid)
     (state / "enter").write_text(script)
     (state / "enter").chmod(0o755)
+    return process
+
+
+def enter(state: Path) -> None:
+    """Does what `STATE/enter` does, for this thread and the threads and processes that it starts from now on."""
+    with open(f"/proc/{(state / 'pid').read_text()}/ns/net", "rb") as network:
+        join_network(network)
+    expect(LIBC.unshare(CLONE_NEWNS) == 0, "cannot create a mount namespace")
+    # Otherwise the next mount would propagate to the host.
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+    subprocess.run(["mount", "--bind", state / "resolv.conf", "/etc/resolv.conf"], check=True)
+    os.environ["PATH"] = f"{tools()}/bin:{os.environ['PATH']}"
+    os.environ.update(KUBECONFIG=str(state / "kubeconfig"), KUBECACHEDIR=str(state / "cache"))
 
 
 def kill(state: Path, name: str) -> None:

@@ -7,8 +7,10 @@ from collections.abc import Iterator
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
-from namespace import CLUSTER, Namespace, expect, until
 from kube_api import Object, spawn
+from namespace import CLUSTER, Namespace
+
+from harness.waiting import expect, until
 
 TOPIC = "orders"
 PARTITIONS = 6
@@ -122,6 +124,16 @@ def voters(space: Namespace) -> list[int]:
     tool = ["kafka-metadata-quorum.sh", "--bootstrap-server", space.bootstrap(), "describe", "--replication"]
     rows = [line.split() for line in space.kubectl("exec", min(space.nodes()), "--", *tool).splitlines()[1:]]
     return sorted(int(row[0]) for row in rows if row[-1] in ("Leader", "Follower"))
+
+
+def expect_highly_available(space: Namespace) -> None:
+    expect(len(voters(space)) == 3, f"the voters are {voters(space)}")
+    assigned = {key: found for key, (found, _) in replicas(space).items() if len(found) != 3}
+    expect(not assigned, f"the Kafka is Ready, but these partitions do not have three replicas: {assigned}")
+    wait_in_sync(space, 3)
+    expect(topic_setting(space, "min.insync.replicas") == "2", "min.insync.replicas is not 2")
+    hosts = {pod["spec"]["nodeName"] for pod in space.nodes().values()}
+    expect(len(hosts) == 3, f"three nodes run on {hosts}")
 
 
 def incarnations(space: Namespace) -> dict[str, tuple[str, int]]:

@@ -1,21 +1,21 @@
 """Listeners of every type, racks, certificates of the user's own, and resources that are invalid."""
 
-import base64
 import json
-import tempfile
-from pathlib import Path
 
 import workload
-from namespace import CLUSTER, PLAIN, TLS, Bed, Namespace, command, condition, expect, kafka, pool, resource, until
+from applications import certificate_secret, self_signed
 from kube_api import Object
+from namespace import CLUSTER, PLAIN, TLS, Bed, Namespace, condition, kafka, pool, resource
 from workload import client, tls_client, under_load
+
+from harness.waiting import expect, until
 
 
 def addresses(space: Namespace) -> dict[str, str]:
     return {it["name"]: it["bootstrapServers"] for it in space.get("kafkas", CLUSTER)["status"]["listeners"]}
 
 
-def listeners(bed: Bed) -> None:
+def test_listeners(bed: Bed) -> None:
     """A client with only the address in the status and the CA reaches all three brokers, which are in three racks."""
     hosts = {"bootstrap": {"host": "kafka.example"}, "hostTemplate": "broker-{nodeId}.example"}
     outer = [
@@ -40,21 +40,7 @@ def listeners(bed: Bed) -> None:
         expect(names == {f"{CLUSTER}-kafka-bootstrap", f"{CLUSTER}-kafka-brokers"}, f"Services are left: {names}")
 
 
-def secret(name: str, files: dict[str, bytes]) -> Object:
-    data = {key: base64.b64encode(value).decode() for key, value in files.items()}
-    metadata = {"name": name, "labels": {"strimzi.io/cluster": CLUSTER, "strimzi.io/kind": "Kafka"}}
-    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data}
-
-
-def self_signed(*extensions: str) -> tuple[bytes, bytes]:
-    with tempfile.TemporaryDirectory() as directory:
-        certificate, key = Path(directory, "crt"), Path(directory, "key")
-        request = "openssl req -x509 -newkey rsa:2048 -nodes -days 400 -subj /CN=own".split()
-        command(*request, "-out", certificate, "-keyout", key, *(word for it in extensions for word in ("-addext", it)))
-        return certificate.read_bytes(), key.read_bytes()
-
-
-def own_certificates(bed: Bed) -> None:
+def test_own_certificates(bed: Bed) -> None:
     """The user's CA signs the nodes' certificates, and a listener follows a Secret such as cert-manager renews."""
     with bed.namespace("certificates") as space:
         authority, authority_key = self_signed()
@@ -65,12 +51,12 @@ def own_certificates(bed: Bed) -> None:
         cluster["spec"]["clusterCa"] = {"generateCertificateAuthority": False}
         space.apply(pool("nodes", 1), cluster)
         space.wait("kafkas", CLUSTER, "NotReady", f"{CLUSTER}-cluster-ca")
-        space.apply(secret(f"{CLUSTER}-cluster-ca-cert", {"ca.crt": authority}))
-        space.apply(secret(f"{CLUSTER}-cluster-ca", {"ca.key": authority_key}))
+        space.apply(certificate_secret(f"{CLUSTER}-cluster-ca-cert", {"ca.crt": authority}))
+        space.apply(certificate_secret(f"{CLUSTER}-cluster-ca", {"ca.key": authority_key}))
         before = None
         for topic in ("first", "renewed"):
             certificate, key = self_signed(names, "basicConstraints=CA:FALSE")
-            space.apply(secret("issued", {"tls.crt": certificate, "tls.key": key}))
+            space.apply(certificate_secret("issued", {"tls.crt": certificate, "tls.key": key}))
             space.wait("kafkas", CLUSTER)
             with under_load(tls_client(space, 9094, ssl_ca_pem=certificate.decode()), topic):
                 before = before or workload.incarnations(space)
@@ -95,7 +81,7 @@ INVALID: list[tuple[Object, str]] = [
 ]
 
 
-def invalid(bed: Bed) -> None:
+def test_invalid(bed: Bed) -> None:
     """Each mistake in a running cluster's resources is named in a condition, and does no harm."""
     with bed.namespace("invalid") as space:
         space.apply(kafka())
@@ -118,6 +104,3 @@ def invalid(bed: Bed) -> None:
             space.wait("kafkatopics", "stray", "NotReady", "no-such-cluster")
             space.wait("kafkas", CLUSTER)
         expect(workload.incarnations(space) == before, "the node was restarted")
-
-
-SCENARIOS = {"listeners": listeners, "own-certificates": own_certificates, "invalid": invalid}

@@ -1,6 +1,6 @@
 """Strimzi's examples become Ready or name what they lack, over the chart's CRDs and over Strimzi's own.
 
-`--strimzi DIRECTORY` has `examples/VERSION/**/*.yaml`, and for each set of CRDs a directory in `crds`.
+`--strimzi=DIRECTORY` has `examples/VERSION/**/*.yaml`, and for each set of CRDs a directory in `crds`.
 """
 
 import contextlib
@@ -9,12 +9,15 @@ import re
 import time
 from pathlib import Path
 
+import pytest
 import workload
 import yaml
 from applications import read, write
-from namespace import CLUSTER, Bed, Failure, Namespace, Skipped, command, condition, expect, kafka, pool, until
 from kube_api import Object
-from scenario_chart import delete_crds
+from namespace import CLUSTER, Bed, Namespace, condition, delete_crds, kafka, pool
+
+from harness.servers import output
+from harness.waiting import Failure, expect, until
 
 #: By kind, what a resource may name instead of becoming Ready.
 MAY_LACK = {
@@ -136,39 +139,39 @@ def run_examples(space: Namespace, directory: Path) -> None:
         remove(space, examples[applied.pop()])
 
 
-def directories(bed: Bed, name: str) -> list[Path]:
-    if not bed.strimzi:
-        raise Skipped("it needs --strimzi DIRECTORY")
-    return sorted(path for path in (bed.strimzi / name).iterdir() if path.is_dir())
+@pytest.fixture(scope="session")
+def strimzi(pytestconfig: pytest.Config) -> Path:
+    return pytestconfig.getoption("strimzi") or pytest.skip("needs --strimzi=DIRECTORY")
 
 
-def examples(bed: Bed) -> None:
-    for directory in directories(bed, "examples"):
+def directories(parent: Path) -> list[Path]:
+    return sorted(path for path in parent.iterdir() if path.is_dir())
+
+
+def test_examples(strimzi: Path, bed: Bed) -> None:
+    for directory in directories(strimzi / "examples"):
         with bed.namespace("examples") as space:
             run_examples(space, directory)
 
 
-def strimzi_crds(bed: Bed) -> None:
+def test_strimzi_crds(strimzi: Path, bed: Bed) -> None:
     """The chart leaves Strimzi's CRDs alone, and the operator the resources that are not labelled for it."""
     bed.require_exclusive()
-    for crds in directories(bed, "crds"):
+    for crds in directories(strimzi / "crds"):
         delete_crds()
-        command("kubectl", "create", "-f", crds.resolve())
-        command("kubectl", "wait", "--for=condition=Established", "crd", "--all")
+        output("kubectl", "create", "-f", crds.resolve())
+        output("kubectl", "wait", "--for=condition=Established", "crd", "--all")
         versions = ["kubectl", "get", "crd", "--selector=app=strimzi", "-o=jsonpath={..metadata.resourceVersion}"]
-        before = command(*versions)
+        before = output(*versions)
         try:
             with bed.namespace("strimzi") as space:
-                expect(command(*versions) == before, "the chart changed Strimzi's CRDs")
+                expect(output(*versions) == before, "the chart changed Strimzi's CRDs")
                 space.apply(pool("nodes", 1), kafka())
                 time.sleep(3)
                 expect(not space.nodes() and "status" not in space.get("kafkas", CLUSTER), "it took Strimzi's Kafka")
                 space.kubectl("delete", "kafka,kafkanodepool", "--all")
                 # The oldest version that these CRDs serve.
                 served = {it["version"] for it in bed.api.get("/apis/kafka.strimzi.io")["versions"]}
-                run_examples(space, max(it for it in directories(bed, "examples") if it.name in served))
+                run_examples(space, max(it for it in directories(strimzi / "examples") if it.name in served))
         finally:
             delete_crds()
-
-
-SCENARIOS = {"examples": examples, "strimzi-crds": strimzi_crds}

@@ -5,10 +5,12 @@ import json
 import urllib.request
 
 import workload
-from namespace import CLUSTER, Bed, Namespace, expect, kafka, pool, until
+from applications import certificate_secret, self_signed
 from kube_api import Object
-from scenario_listeners import secret, self_signed
+from namespace import CLUSTER, Bed, Namespace, kafka, pool
 from workload import client, incarnations, tls_client, under_load, wait_for_nodes, wait_in_sync
+
+from harness.waiting import expect, until
 
 
 def with_storage(item: Object, storage: Object) -> Object:
@@ -16,7 +18,7 @@ def with_storage(item: Object, storage: Object) -> Object:
     return item
 
 
-def roles(bed: Bed) -> None:
+def test_roles(bed: Bed) -> None:
     """Three combined nodes hand their votes to a pool of controllers, take them back, and that pool is deleted."""
     with bed.namespace("roles") as space:
         space.start_cluster(3)
@@ -31,7 +33,7 @@ def roles(bed: Bed) -> None:
             wait_in_sync(space, 3)
 
 
-def move(bed: Bed) -> None:
+def test_move(bed: Bed) -> None:
     """The only node gives way to one of another pool and StorageClass, which cannot expand its volume."""
     storage = {"type": "persistent-claim", "size": "1Gi", "class": "fixed-size", "deleteClaim": True}
     with bed.namespace("move") as space:
@@ -60,7 +62,7 @@ def move(bed: Bed) -> None:
         until("only the claim with deleteClaim is gone", lambda: claims() == [f"data-{CLUSTER}-nodes-0"])
 
 
-def ephemeral(bed: Bed) -> None:
+def test_ephemeral(bed: Bed) -> None:
     """A rolling restart that adds a JBOD volume empties every node in turn, and loses nothing."""
     volumes = [{"id": number, "type": "ephemeral"} for number in range(2)]
     with bed.namespace("ephemeral") as space:
@@ -81,7 +83,7 @@ def ephemeral(bed: Bed) -> None:
         wait_for_nodes(space, 3)
 
 
-def issuer(bed: Bed) -> None:
+def test_issuer(bed: Bed) -> None:
     """The cluster CA is a Secret as cert-manager writes it, and gets another key under the same name."""
     with bed.namespace("issuer") as space:
         cluster = kafka()
@@ -91,7 +93,7 @@ def issuer(bed: Bed) -> None:
         for topic in ("first", "second"):
             certificate, key = self_signed()
             files = {"tls.crt": certificate, "tls.key": key, "ca.crt": certificate}
-            space.apply(secret(f"{CLUSTER}-cluster-ca", files))
+            space.apply(certificate_secret(f"{CLUSTER}-cluster-ca", files))
 
             def is_published(certificate: bytes = certificate) -> bool:
                 return space.secret(f"{CLUSTER}-cluster-operator-certs").get("ca.crt") == certificate
@@ -117,7 +119,7 @@ def pod_url(space: Namespace, pod: str, port: int) -> str:
     return f"http://{pod}.{CLUSTER}-kafka-brokers.{space.name}.svc:{port}"
 
 
-def services(bed: Bed) -> None:
+def test_services(bed: Bed) -> None:
     """The HTTP services are off until the Kafka asks for them, and then work through any broker."""
     with bed.namespace("services") as space:
         space.start_cluster(3)
@@ -136,6 +138,3 @@ def services(bed: Bed) -> None:
         answers = {"console": ("/", "<html"), "schema-registry": ("/subjects", "s2"), "rest-proxy": ("/topics", "s2")}
         for name, (path, text) in (answers | {"sql": ("/info", "RUNNING")}).items():
             expect(text in http(f"http://{CLUSTER}-{name}.{space.name}.svc:{ports[name]}{path}"), f"{name} is silent")
-
-
-SCENARIOS = {"roles": roles, "move": move, "ephemeral": ephemeral, "issuer": issuer, "services": services}

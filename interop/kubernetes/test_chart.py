@@ -5,17 +5,15 @@ import subprocess
 
 import workload
 import yaml
-from namespace import CHART, CLUSTER, Bed, command, expect, resource, until
 from kube_api import Api, ApiError, Object
-from scenario_day_two import expect_highly_available
-from workload import client, incarnations, under_load, wait_for_nodes
+from namespace import CHART, CLUSTER, Bed, delete_crds, resource
+from workload import client, expect_highly_available, incarnations, under_load, wait_for_nodes
+
+from harness.servers import output
+from harness.waiting import expect, until
 
 
-def delete_crds() -> None:
-    command("kubectl", "delete", "crd", "--all", "--timeout=120s")
-
-
-def install(bed: Bed) -> None:
+def test_install(bed: Bed) -> None:
     bed.require_exclusive()
     delete_crds()
     cluster = {"plan": "standard", "services": {"schemaRegistry": True}}
@@ -23,7 +21,7 @@ def install(bed: Bed) -> None:
         space.wait("kafkas", CLUSTER)
         space.apply(resource("KafkaTopic", "kept", {}))
         space.wait("kafkatopics", "kept")
-        command(
+        output(
             "curl", "--fail", "--silent", "--max-time", 30, f"{CLUSTER}-schema-registry.{space.name}.svc:8081/subjects"
         )
         with under_load(client(space)):
@@ -32,7 +30,7 @@ def install(bed: Bed) -> None:
             expect_highly_available(space)
             before = incarnations(space)
             space.check_operator()
-            command("helm", "uninstall", "ottla", "-n", space.name)
+            output("helm", "uninstall", "ottla", "-n", space.name)
             until("the operator is gone", lambda: not space.operator_pods())
             topic = space.get("kafkatopics", "kept")
             expect(topic and not topic["metadata"].get("finalizers"), f"after uninstalling, the topic is {topic}")
@@ -58,13 +56,13 @@ def helm_error(*words: object) -> str:
 
 
 def render(values: Object) -> list[Object]:
-    text = command("helm", "template", "ottla", CHART, "-n", "123", "--values", "-", stdin=json.dumps(values))
+    text = output("helm", "template", "ottla", CHART, "-n", "123", "--values", "-", stdin=json.dumps(values))
     return [item for item in yaml.load_all(text, yaml.CSafeLoader) if item]
 
 
-def values(_bed: Bed) -> None:
+def test_values(bed: Bed) -> None:
     """The schema rejects mistakes, and text in values arrives unchanged."""
-    command("helm", "lint", "--strict", CHART)
+    output("helm", "lint", "--strict", CHART)
     for wrong in (
         "cluster.plan=huge",
         "watchNamespace=a",
@@ -87,7 +85,7 @@ def values(_bed: Bed) -> None:
     expect(by_kind["Deployment"]["metadata"]["namespace"] == "123", "the namespace is not a string")
 
 
-def permissions(bed: Bed) -> None:
+def test_permissions(bed: Bed) -> None:
     """Outside the namespaces that it watches, the operator may only get Nodes."""
     with bed.namespace("rbac") as space:
         for namespace, verb, group, target, is_allowed in (
@@ -118,6 +116,3 @@ def permissions(bed: Bed) -> None:
                 return False
 
             until("the policy confines the ClusterRole for finalizers", is_refused, 20)
-
-
-SCENARIOS = {"install": install, "values": values, "permissions": permissions}

@@ -3,11 +3,17 @@
 import json
 import urllib.request
 from collections.abc import Callable
+from contextlib import ExitStack
+from pathlib import Path
 
+import pytest
 import workload
-from applications import SECURE, annotate, client_of, postgres, read, rule, secret, user, warnings, write
-from namespace import CLUSTER, Bed, Namespace, expect, kafka, pool, resource, until
+from applications import SECURE, annotate, client_of, read, rule, secret, user, warnings, write
 from kube_api import GATEWAY, Object
+from namespace import CLUSTER, Bed, Namespace, kafka, pool, resource
+
+from harness.servers import Postgres, started
+from harness.waiting import expect, until
 
 CONNECTORS = "kafkaconnectors"
 CONNECTS = "kafkaconnects"
@@ -92,12 +98,17 @@ def manage_offsets(space: Namespace) -> None:
     carry_out(space, CONNECTORS, "cdc", "strimzi.io/restart-task", "0")
 
 
-def connector(bed: Bed) -> None:
+@pytest.mark.requires("PostgreSQL")
+def test_connector(bed: Bed, directory: Path, stack: ExitStack) -> None:
     """The first connector needs no KafkaConnect, and takes its database's password from a Secret."""
-    with postgres() as (port, sql), bed.namespace("connector") as space:
+    postgres = Postgres(directory / "postgres", GATEWAY)
+    rules = "host all postgres samehost trust\nhost all all all scram-sha-256\n"
+    (postgres.directory / "data" / "pg_hba.conf").write_text(rules)
+    started(stack, postgres)
+    with bed.namespace("connector") as space:
         space.apply(resource("KafkaUser", "admin", user("scram-sha-512")))
         space.start_cluster(1, **SECURE)
-        capture_changes(space, port, sql)
+        capture_changes(space, postgres.port, lambda statement: postgres.sql("postgres", statement))
         manage_offsets(space)
         key = {"file": f"${{secrets:{CLUSTER}-cluster-ca:ca.key}}", "topic": "t"}
         space.apply(
@@ -161,7 +172,7 @@ def replace_authorities(space: Namespace) -> None:
     expect(pods == {it["metadata"]["uid"] for it in space.all("pods", selector)}, "the workers were restarted")
 
 
-def connect(bed: Bed) -> None:
+def test_connect(bed: Bed) -> None:
     """Two workers with a client certificate, whose change of settings is a rolling restart."""
     with bed.namespace("connect") as space:
         plugins = [
@@ -193,7 +204,7 @@ def connect(bed: Bed) -> None:
         space.wait(CONNECTORS, "lines", "NotReady", "it has no workers")
 
 
-def mirror(bed: Bed) -> None:
+def test_mirror(bed: Bed) -> None:
     """Records are mirrored from a cluster with SCRAM to one with client certificates."""
     with bed.namespace("mirror") as space:
         space.apply(
@@ -228,6 +239,3 @@ def mirror(bed: Bed) -> None:
         space.patch(MIRRORS, "copy", {"spec": {"mirrors": [flow]}})
         expect(len(space.wait(MIRRORS, "copy")["status"]["connectors"]) == 2, "the heartbeat connector is still there")
         expect("Heartbeat" not in ask(space, "copy-mirrormaker2", "/connectors"), "the workers still have it")
-
-
-SCENARIOS = {"connector": connector, "connect": connect, "mirror": mirror}

@@ -6,10 +6,11 @@ import time
 
 import testbed
 import workload
-from namespace import CLUSTER, Bed, Failure, Namespace, condition, expect, kafka, pool, resource, until
 from kube_api import ApiError
-from scenario_day_two import expect_highly_available
-from workload import client, incarnations, under_load, wait_for_nodes, wait_in_sync
+from namespace import CLUSTER, Bed, Namespace, condition, kafka, pool, resource
+from workload import client, expect_highly_available, incarnations, under_load, wait_for_nodes, wait_in_sync
+
+from harness.waiting import Failure, expect, until
 
 
 def lease_path(space: Namespace) -> str:
@@ -41,7 +42,7 @@ def kill_until_ready(space: Namespace, nodes: int, image: str, chance: random.Ra
     raise Failure(f"no progress towards {nodes} nodes {image} over 60 restarts of the operator")
 
 
-def operator_killed(bed: Bed) -> None:
+def test_operator_killed(bed: Bed) -> None:
     seed = random.randrange(10_000)
     chance = random.Random(seed)
     with bed.namespace(f"killed-{seed}") as space:
@@ -59,7 +60,7 @@ def operator_killed(bed: Bed) -> None:
         print(f"  the operator was killed {kills} times")
 
 
-def standby(bed: Bed) -> None:
+def test_standby(bed: Bed) -> None:
     """Of two operators only the leader writes, and the other takes over when it is killed."""
     with bed.namespace("standby", {"operator": {"replicas": 2}}) as space:
         space.start_cluster(1)
@@ -73,7 +74,7 @@ def standby(bed: Bed) -> None:
         space.wait("kafkatopics", "after", seconds=60)
 
 
-def api_server_away(bed: Bed) -> None:
+def test_api_server_away(bed: Bed) -> None:
     """The API server is down for longer than the Lease lasts, in the middle of an upgrade."""
     bed.require_exclusive()
     with bed.namespace("away") as space:
@@ -117,7 +118,7 @@ def evict(space: Namespace, name: str) -> bool:
     return True
 
 
-def pods_deleted(bed: Bed) -> None:
+def test_pods_deleted(bed: Bed) -> None:
     """The budget allows one eviction at a time. All pods, and the Services and Secrets, come back when deleted."""
     with bed.namespace("deleted") as space:
         space.start_cluster(3)
@@ -140,7 +141,7 @@ def pods_deleted(bed: Bed) -> None:
             wait_in_sync(space, 3)
 
 
-def volume_lost(bed: Bed) -> None:
+def test_volume_lost(bed: Bed) -> None:
     """Each node in turn loses its volume, so that in the end every record is a copy."""
     with bed.namespace("lost") as space:
         space.start_cluster(3)
@@ -164,7 +165,7 @@ def volume_lost(bed: Bed) -> None:
                 expect(len(workload.voters(space)) == 3, f"after {name} the voters are {workload.voters(space)}")
 
 
-def namespace_deleted(bed: Bed) -> None:
+def test_namespace_deleted(bed: Bed) -> None:
     """No finalizer holds up a namespace, whether the operator runs in another one or goes with it."""
     with bed.namespace("watched", operator=False) as watched:
         with bed.namespace("own", {"watchNamespaces": [watched.name]}) as own:
@@ -184,13 +185,3 @@ def namespace_deleted(bed: Bed) -> None:
             own.kubectl("delete", "namespace", own.name, "--timeout=120s")
             # Its roles were deleted under it.
             own.forget_requests()
-
-
-SCENARIOS = {
-    "operator-killed": operator_killed,
-    "standby": standby,
-    "api-server-away": api_server_away,
-    "pods-deleted": pods_deleted,
-    "volume-lost": volume_lost,
-    "namespace-deleted": namespace_deleted,
-}

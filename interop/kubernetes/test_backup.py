@@ -1,9 +1,15 @@
 """KafkaBackup and KafkaRestore, with MinIO and with a volume."""
 
+from contextlib import ExitStack
+from pathlib import Path
+
 import workload
-from applications import MINIO_KEYS, OTTLA, SECURE, client_of, minio, read, secret, user, write
-from namespace import Bed, Namespace, expect, kafka, pool, resource, until
-from kube_api import Object
+from applications import OTTLA, SECURE, client_of, read, secret, user, write
+from kube_api import GATEWAY, Object
+from namespace import Bed, Namespace, kafka, pool, resource
+
+from harness.servers import Minio, started
+from harness.waiting import expect, succeed, until
 
 BACKUPS = "kafkabackups"
 RESTORES = "kafkarestores"
@@ -41,12 +47,15 @@ def to_a_volume(space: Namespace) -> None:
     expect(read(client_of(space, "admin"), "copy", 1000) == VALUES, "the restored topic differs")
 
 
-def backup(bed: Bed) -> None:
-    with minio("backups") as endpoint, bed.namespace("backup") as space:
+def test_backup(bed: Bed, directory: Path, stack: ExitStack) -> None:
+    minio = started(stack, Minio(directory / "minio", GATEWAY))
+    succeed(lambda: minio.request("PUT", "backups"))
+    keys = {"AWS_ACCESS_KEY_ID": minio.KEY, "AWS_SECRET_ACCESS_KEY": minio.SECRET}
+    with bed.namespace("backup") as space:
         space.apply(
             resource("KafkaTopic", "orders", {}),
             resource("KafkaUser", "admin", user("scram-sha-512")),
-            secret("store", MINIO_KEYS | {"AWS_ENDPOINT_URL": endpoint, "AWS_REGION": "us-east-1"}),
+            secret("store", keys | {"AWS_ENDPOINT_URL": minio.url, "AWS_REGION": "us-east-1"}),
             secret("passphrase", {"it": "correct horse"}),
         )
         space.start_cluster(1, **SECURE)
@@ -56,6 +65,3 @@ def backup(bed: Bed) -> None:
         to_a_volume(space)
         secrets = {"credentialsSecret": "store", "passphraseSecret": {"name": "passphrase", "key": "it"}}
         to_another_cluster(space, {"url": "s3://backups/kafka", **secrets})
-
-
-SCENARIOS = {"backup": backup}

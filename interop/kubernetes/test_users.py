@@ -6,8 +6,11 @@ from pathlib import Path
 
 import workload
 from applications import OTTLA, SECURE, annotate, client_of, expect_write, rule, secret, user, write
-from namespace import CLUSTER, Bed, Namespace, command, expect, resource, until
 from kube_api import Object
+from namespace import CLUSTER, Bed, Namespace, resource
+
+from harness.servers import output
+from harness.waiting import expect, until
 
 USERS = "kafkausers"
 BINDINGS = "kafkabindings"
@@ -66,7 +69,7 @@ def certificates(space: Namespace) -> None:
     with tempfile.TemporaryDirectory() as directory:
         Path(directory, "user.p12").write_bytes(keys["user.p12"])
         line = ["openssl", "pkcs12", "-in", f"{directory}/user.p12", "-noenc", "-passin", "stdin"]
-        opened = command(*line, stdin=keys["user.password"].decode())
+        opened = output(*line, stdin=keys["user.password"].decode())
         expect(keys["user.crt"].decode().split()[2] in opened and "PRIVATE KEY" in opened, "the keystore differs")
     first = client_of(space, "service")
     expect_write(first, "other", "ok")
@@ -94,7 +97,7 @@ def start(space: Namespace, *topics: str) -> None:
         space.wait("kafkatopics", name)
 
 
-def users(bed: Bed) -> None:
+def test_users(bed: Bed) -> None:
     with bed.namespace("users") as space:
         start(space, "shop.orders", "other")
         passwords(space)
@@ -149,11 +152,8 @@ def bind(space: Namespace, app: Namespace) -> None:
     expect(client["sasl.password"] not in json.dumps(app.all(BINDINGS)), "the status has the password")
 
 
-def bindings(bed: Bed) -> None:
+def test_bindings(bed: Bed) -> None:
     with bed.namespace("app", operator=False) as app, bed.namespace("kafka", {"watchNamespaces": [app.name]}) as space:
         start(space, f"{app.name}.orders", "other")
         bind(space, app)
         workload.expect_quiet(space)
-
-
-SCENARIOS = {"users": users, "bindings": bindings}

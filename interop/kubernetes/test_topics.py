@@ -3,7 +3,9 @@
 import workload
 from applications import annotate, read, warnings, write
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
-from namespace import CLUSTER, Bed, Namespace, expect, resource, until
+from namespace import CLUSTER, Bed, Namespace, resource
+
+from harness.waiting import expect, until
 
 TOPICS = "kafkatopics"
 REBALANCES = "kafkarebalances"
@@ -67,7 +69,7 @@ def share_topic(space: Namespace) -> None:
     until("the topic is deleted with its resource", lambda: not assignment(space, "A_b"))
 
 
-def topics(bed: Bed) -> None:
+def test_topics(bed: Bed) -> None:
     with bed.namespace("topics") as space:
         space.apply(resource("KafkaTopic", "early", {}), resource("KafkaTopic", "bad", {"topicName": "a/b"}))
         space.wait(TOPICS, "early", "NotReady", "ClusterNotFound")
@@ -120,7 +122,7 @@ def drain_and_refill(space: Namespace) -> None:
     space.wait(REBALANCES, "out", "ProposalReady")
 
 
-def rebalance(bed: Bed) -> None:
+def test_rebalance(bed: Bed) -> None:
     """Replication factors change and replicas move under a producer, although the operator is killed."""
     with bed.namespace("rebalance") as space:
         space.start_cluster(3, config={"default.replication.factor": 2, "offsets.topic.replication.factor": 2})
@@ -130,6 +132,3 @@ def rebalance(bed: Bed) -> None:
         space.apply(resource("KafkaRebalance", "disks", {"mode": "remove-disks"}))
         space.wait(REBALANCES, "disks", "NotReady", "remove-disks is not supported")
         workload.expect_quiet(space)
-
-
-SCENARIOS = {"topics": topics, "rebalance": rebalance}

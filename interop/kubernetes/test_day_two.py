@@ -5,19 +5,11 @@ import ssl
 
 import workload
 from confluent_kafka import Consumer, TopicPartition
-from namespace import CLUSTER, Bed, Namespace, expect, kafka, pool, until
 from kube_api import Informer, Object
-from workload import client, incarnations, tls_client, under_load, wait_for_nodes, wait_in_sync
+from namespace import CLUSTER, Bed, Namespace, kafka, pool
+from workload import client, expect_highly_available, incarnations, tls_client, under_load, wait_for_nodes, wait_in_sync
 
-
-def expect_highly_available(space: Namespace) -> None:
-    expect(len(workload.voters(space)) == 3, f"the voters are {workload.voters(space)}")
-    assigned = {key: found for key, (found, _) in workload.replicas(space).items() if len(found) != 3}
-    expect(not assigned, f"the Kafka is Ready, but these partitions do not have three replicas: {assigned}")
-    wait_in_sync(space, 3)
-    expect(workload.topic_setting(space, "min.insync.replicas") == "2", "min.insync.replicas is not 2")
-    hosts = {pod["spec"]["nodeName"] for pod in space.nodes().values()}
-    expect(len(hosts) == 3, f"three nodes run on {hosts}")
+from harness.waiting import expect, until
 
 
 def committed(space: Namespace, offset: int | None = None) -> int:
@@ -29,7 +21,7 @@ def committed(space: Namespace, offset: int | None = None) -> int:
     return int(found.offset)
 
 
-def growth(bed: Bed) -> None:
+def test_growth(bed: Bed) -> None:
     """One node becomes three, the first can then be lost, and three become one again."""
     with bed.namespace("growth") as space:
         space.start_cluster(1)
@@ -47,7 +39,7 @@ def growth(bed: Bed) -> None:
             expect(len(workload.voters(space)) == 1 and committed(space) == 1, "the single node is not complete")
 
 
-def upgrade(bed: Bed) -> None:
+def test_upgrade(bed: Bed) -> None:
     """A new image and a static setting each roll one node at a time. A dynamic setting restarts nothing."""
     with bed.namespace("upgrade") as space:
         space.start_cluster(3)
@@ -98,7 +90,7 @@ def change_authority(space: Namespace, secret: str, annotation: str) -> None:
     space.wait("kafkas", CLUSTER, seconds=240)
 
 
-def ca_renewal(bed: Bed) -> None:
+def test_ca_renewal(bed: Bed) -> None:
     """The CA is renewed, then gets a new key, under TLS clients that keep the old certificate. No node restarts."""
     with bed.namespace("renewal") as space:
         space.start_cluster(3)
@@ -118,7 +110,7 @@ def ca_renewal(bed: Bed) -> None:
         expect(all(workload.read_all(old).values()), "a client with the old CA reads nothing")
 
 
-def scaling(bed: Bed) -> None:
+def test_scaling(bed: Bed) -> None:
     """With separate controllers: an added broker gets replicas, a removed one is drained, and its claim stays."""
     with bed.namespace("scaling") as space:
         space.apply(pool("controllers", 1, "controller"), pool("brokers", 3, "broker"), kafka())
@@ -142,7 +134,7 @@ def scaling(bed: Bed) -> None:
         expect(len(space.all("persistentvolumeclaims")) == 7, "a claim was deleted")
 
 
-def volumes(bed: Bed) -> None:
+def test_volumes(bed: Bed) -> None:
     """Claims grow, do not shrink, and outlive their Kafka, which finds its records when it is created again."""
     with bed.namespace("volumes") as space:
         space.start_cluster(1)
@@ -164,6 +156,3 @@ def volumes(bed: Bed) -> None:
         until("the pods are gone", lambda: not space.nodes())
         space.start_cluster(1)
         expect(sum(map(len, workload.read_all(client(space)).values())) == load.sent, "records are missing")
-
-
-SCENARIOS = {"growth": growth, "upgrade": upgrade, "ca-renewal": ca_renewal, "scaling": scaling, "volumes": volumes}
