@@ -2,7 +2,7 @@
 // Any password is right. A user or client named NAME.GROUP is in that group.
 // TENANT~NAME has the claims `org` and `name`.
 
-import { generateKeyPairSync } from "node:crypto";
+import { createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:https";
 import Provider from "oidc-provider";
@@ -16,12 +16,15 @@ const claimsOf = (id) => {
 };
 const application = (name) => ({ client_id: name, client_secret: "secret", grant_types: ["client_credentials"], redirect_uris: [], response_types: [] });
 
+// Node.js 20 deadlocks if the garbage collector runs while a generated key object is exported, so the key goes through PEM.
+const signingKey = generateKeyPairSync("rsa", { modulusLength: 2048, privateKeyEncoding: { type: "pkcs8", format: "pem" } }).privateKey;
+
 const provider = new Provider(`https://127.0.0.1:${port}`, {
   clients: [
     { client_id: "console", client_secret: "a secret:+%", grant_types: ["authorization_code", "refresh_token"], redirect_uris: [redirect] },
     ...["app.billing", "app.sales", "acme~app.billing", "acme~app.sales", "globex~app.billing", "nobody~app", "acme/app.billing"].map(application),
   ],
-  jwks: { keys: [generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" })] },
+  jwks: { keys: [createPrivateKey(signingKey).export({ format: "jwk" })] },
   cookies: { keys: ["of this test"] },
   pkce: { required: () => true },
   issueRefreshToken: () => true,
