@@ -15,6 +15,7 @@ SETTINGS = {
     "auto.create.topics.enable": "false", "log.retention.ms": -1, "offsets.topic.num.partitions": 1,
     "transaction.state.log.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1,
     "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1,
+    "controller.quorum.election.timeout.ms": 100,
 }
 if nodes.KAFKA >= "4.4":
     SETTINGS["group.streams.topology.description.plugin.class"] = "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin"
