@@ -18,6 +18,7 @@ from tenant_proxy import AUTHORIZER, PLAIN, TENANTS, Proxy
 from harness import nodes, scenarios
 from harness.local_cluster import running, start
 from harness.nodes import Apache, Node, Ottla
+from harness.waiting import expect
 
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 #: It reads the files of the node's telemetry receiver, which is the operator's.
@@ -38,6 +39,7 @@ OF_OPERATORS = {
         "raw bump (add by broker|commit v5|commit repeated|abort of commit repeated|add old epoch)"
     ),
     "streams": "raw no group|raw describe unknown",
+    "group_versions": "update without group",
     # The last step reads `__consumer_offsets`.
     "consumer_group_requests": r"no group|blank group|describe empty id|listed \[(consumer)?\]:|record of ",
 }
@@ -99,7 +101,7 @@ def test_client_in_two_tenants(name: str, directory: pathlib.Path, stack: ExitSt
     commands = [scenarios.SCENARIOS[name][2](f"127.0.0.1:{proxy.port}") for proxy in proxies.values()]
     with ThreadPoolExecutor() as pool:
         wrong = [line for lines in pool.map(play, proxies.values(), commands) for line in lines]
-    assert not wrong, "\n".join(wrong)
+    expect(not wrong, "\n".join(wrong))
     assert all(proxy.bytes for proxy in proxies.values())
 
 
@@ -201,7 +203,7 @@ def test_commands(directory: pathlib.Path) -> None:
             (["topic", *ann], "\nteam.t"),
             (["tenant", *operator], "max.retention.ms=86400000"),
         ])
-    assert not wrong, "\n".join(wrong)
+    expect(not wrong, "\n".join(wrong))
 
 
 @pytest.mark.requires("Apache Kafka")
