@@ -11,6 +11,8 @@ use crate::format::Writer;
 use crate::settings::{Config, Output};
 use crate::store::explain;
 
+const NOT_ABORTED: &str = "cannot abort an upload; its parts remain in the bucket";
+
 /// An object that is being made. Whatever fails can be tried again: bytes are kept until the
 /// server has them.
 pub(crate) struct Object {
@@ -111,6 +113,9 @@ impl Object {
             sent.map_err(|failure| explain(store, &self.name, &failure))?;
         }
         let result = match &self.upload {
+            Some(upload) if config.conditional && !upload.was_free => {
+                replace(store, &self.name, upload, assigned_ms).await
+            }
             Some(upload) => complete(store, &self.name, upload).await,
             None => {
                 put(store, &self.name, &self.attributes, &self.unsent, config, assigned_ms).await
@@ -134,9 +139,24 @@ impl Object {
         let Some(upload) = self.upload.take() else { return true };
         let Err(failure) = store.abort(&self.name, &upload.id).await else { return true };
         let (object, error) = (&self.name, &failure.message);
-        tracing::warn!(object, error, "cannot abort an upload; its parts remain in the bucket");
+        tracing::warn!(object, error, "{NOT_ABORTED}");
         !failure.is_transient()
     }
+}
+
+/// Whether the bucket has a longer object that was written since the task got the partition.
+///
+/// A task that hung may not know yet that another has taken over. That one's object begins with the
+/// same record, so if it is longer, it has all of this task's records, and committed ones too.
+fn is_superseded(name: &str, head: &Head, bytes: u64, assigned_ms: i64) -> bool {
+    let is_longer = matches!(
+        *head,
+        Head::Found { size, modified_ms, .. } if modified_ms >= assigned_ms && size > bytes
+    );
+    if is_longer {
+        tracing::warn!(object = name, "keeping a longer object that another task has written");
+    }
+    is_longer
 }
 
 async fn put(
@@ -164,14 +184,7 @@ async fn put(
         {
             Ok(())
         }
-        // A task that hung may not know yet that another has its partition. That one's object begins
-        // with the same record, so if it is longer, it has all of these, and committed ones too.
-        Head::Found { size, modified_ms, .. }
-            if modified_ms >= assigned_ms && size > body.len() as u64 =>
-        {
-            tracing::warn!(object = name, "keeping a longer object that another task has written");
-            Ok(())
-        }
+        head if is_superseded(name, &head, body.len() as u64, assigned_ms) => Ok(()),
         Head::Found { e_tag: e_tag @ Some(_), .. } => {
             tracing::info!(object = name, "overwriting an object of uncommitted records");
             put(PutMode::Update(UpdateVersion { e_tag, version: None })).await
@@ -181,6 +194,22 @@ async fn put(
         Head::Unknown if failure.status == 0 => put(PutMode::Overwrite).await,
         _ => Err(failure),
     }
+}
+
+/// Completes an upload over an existing object, unless that supersedes it.
+async fn replace(
+    store: &Bucket,
+    name: &str,
+    upload: &Upload,
+    assigned_ms: i64,
+) -> Result<(), Failure> {
+    if !is_superseded(name, &store.head(name).await?, upload.bytes, assigned_ms) {
+        return complete(store, name, upload).await;
+    }
+    if let Err(Failure { message: error, .. }) = store.abort(name, &upload.id).await {
+        tracing::warn!(object = name, error, "{NOT_ABORTED}");
+    }
+    Ok(())
 }
 
 async fn complete(store: &Bucket, name: &str, upload: &Upload) -> Result<(), Failure> {

@@ -25,7 +25,7 @@ type OptionalSchema = Option<Arc<Schema>>;
 
 #[derive(Default)]
 pub(crate) struct Partition {
-    /// When the task took its first record of the partition.
+    /// When the task got the partition.
     assigned_ms: i64,
     /// The offset after the last record that was taken.
     pub(crate) next: i64,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use connector::{Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
+use connector::{Assigned, Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
 use env::Env;
 use object_storage::cloud::Bucket;
 
@@ -74,6 +74,14 @@ fn group(config: &Config, record: &SinkRecord, now: i64) -> Result<Option<Group>
 
 #[async_trait]
 impl SinkTask for Task {
+    async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {
+        let now = self.env.clock().wall_ms();
+        for location in partitions.keys() {
+            self.partitions.entry(location.clone()).or_insert_with(|| Partition::new(now));
+        }
+        Ok(())
+    }
+
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
         let now = self.env.clock().wall_ms();
         for partition in self.partitions.values_mut() {

@@ -140,7 +140,10 @@ fn errors_are_judged_by_their_code_and_blame_no_record() {
 #[test]
 fn a_task_that_was_replaced_does_not_shorten_the_object_of_its_successor() {
     let (before, after) = ("Mon, 01 Jan 1990 00:00:00 GMT", "Fri, 01 Jan 2100 00:00:00 GMT");
-    for (modified, size, overwrites) in [(after, 99, false), (after, 1, true), (before, 99, true)] {
+    let cases = [(after, 2 * PART, false), (after, 1, true), (before, 2 * PART, true)];
+    for ((modified, size, overwrites), length) in
+        cases.into_iter().flat_map(|it| [(it, 5), (it, PART)])
+    {
         let found = format!("last-modified: {modified}\r\ncontent-length: {size}\r\n");
         let server = Server::new(move |request| {
             if request.line.starts_with("HEAD") {
@@ -152,10 +155,12 @@ fn a_task_that_was_replaced_does_not_shorten_the_object_of_its_successor() {
             }
         });
         server.run(async |env| {
-            start(&env, &[BYTES]).await.0.put(&[text(0, "value")]).await.unwrap();
+            start(&env, &[BYTES]).await.0.put(&[text(0, &"x".repeat(length))]).await.unwrap();
         });
-        let has_overwritten = server.seen().iter().any(|it| it.headers.contains_key("if-match"));
-        assert_eq!(has_overwritten, overwrites, "{modified} {size}");
+        let last = server.seen().pop().unwrap();
+        let has_overwritten =
+            last.headers.contains_key("if-match") || last.line.starts_with("POST");
+        assert_eq!(has_overwritten, overwrites, "{modified} {size} {length}");
     }
 }
 
