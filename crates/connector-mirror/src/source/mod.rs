@@ -1,5 +1,6 @@
 //! `MirrorSourceConnector`: copies records, topics, their settings and their ACLs.
 
+mod acls;
 mod offset_syncs;
 mod task;
 mod topics;

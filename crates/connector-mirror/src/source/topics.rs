@@ -13,6 +13,7 @@ use connector::{Error, SettingError, Settings};
 use env::Env;
 use wire::Uuid;
 
+use super::acls::{self, ALLOW, LITERAL};
 use crate::background::{Results, Timer};
 use crate::flow::{self, Filter, Patterns, Share, Side, failure};
 use crate::policy::Policy;
@@ -21,17 +22,10 @@ use crate::settings::{
     SYNC_ACLS, SYNC_CONFIGS, TOPICS, TOPICS_EXCLUDE,
 };
 
-const ALL_TOPICS: &str = "*";
-
-// Codes of DescribeConfigs and DescribeAcls.
+// Codes of DescribeConfigs.
 const TOPIC_CONFIG: i8 = 1;
 const STATIC_BROKER_CONFIG: i8 = 4;
 const DEFAULT_CONFIG: i8 = 5;
-const LITERAL: i8 = 3;
-const ALLOW: i8 = 3;
-const ALL: i8 = 2;
-const READ: i8 = 3;
-const WRITE: i8 = 4;
 const TOPICS_PER_REQUEST: usize = 200;
 
 /// The partitions to consume, with their topic IDs.
@@ -222,38 +216,20 @@ impl Topics {
         Ok(())
     }
 
-    /// Copies the ACLs of literal topic names, without the permission to write. None is removed.
+    /// Creates ACLs on the target. None is removed.
     async fn copy_acls(&self) -> Result<(), Error> {
         let acls = match self.source.describe_acls(None).await {
             Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => return Ok(()),
             acls => acls.map_err(|error| failure("read the source's ACLs", &error))?,
         };
-        let mut rules = BTreeMap::<ResourcePattern, Vec<AclRule>>::new();
-        for (pattern, rule) in acls {
-            // Every task copies these, since its grants depend on them.
-            let is_denial_for_all = pattern.name == *ALL_TOPICS && rule.permission != ALLOW;
-            if (pattern.resource_type, pattern.pattern_type) != (TOPIC_RESOURCE, LITERAL)
-                || (rule.permission, rule.operation) == (ALLOW, WRITE)
-                || !(is_denial_for_all || self.share.has(&pattern.name, Some(0)))
-                || !self.is_replicated(&pattern.name)?
-            {
+        for (topic, rules) in acls::by_topic(&acls) {
+            if !self.share.has(&topic, Some(0)) || !self.is_replicated(&topic)? {
                 continue;
             }
-            let is_all = (rule.permission, rule.operation) == (ALLOW, ALL);
-            let operation = if is_all { READ } else { rule.operation };
-            let name = self.policy.remote_name(&pattern.name).into();
-            let remote = ResourcePattern { name, ..pattern };
-            rules.entry(remote).or_default().push(AclRule { operation, ..rule });
-        }
-        // The wildcard sorts before every topic name.
-        for (pattern, rules) in rules {
-            let denies_all =
-                pattern.name == *ALL_TOPICS && rules.iter().any(|rule| rule.permission != ALLOW);
+            let name = self.policy.remote_name(&topic).into();
+            let pattern =
+                ResourcePattern { resource_type: TOPIC_RESOURCE, name, pattern_type: LITERAL };
             match self.create_acls(&pattern, rules).await {
-                Err(error) if denies_all && !error.may_pass() => {
-                    tracing::warn!("copying no ACLs, since a DENY for all topics fails: {error}");
-                    break;
-                }
                 Err(error) if !error.may_pass() => {
                     tracing::warn!("cannot create ACLs of topic {}: {error}", pattern.name);
                 }
