@@ -185,11 +185,16 @@ impl Shard {
         if state.snapshot.batches.len() + request.batches.len() > BATCHES_MAX {
             return Err(Error::TooManyBatches);
         }
+        // A leader's writes may overtake each other, so progress never goes back.
+        let (start_offset, delivery_complete_count) = std::cmp::max(
+            (request.start_offset, request.delivery_complete_count),
+            (state.snapshot.start_offset, state.snapshot.delivery_complete_count),
+        );
         let changed = Changed {
             // Only reads set the leader epoch that fences others.
             leader_epoch: state.snapshot.leader_epoch,
-            start_offset: request.start_offset,
-            delivery_complete_count: request.delivery_complete_count,
+            start_offset,
+            delivery_complete_count,
             batches: request.batches,
         };
         Ok((vec![self.changed(&request.key, state, changed, now_ms)], ()))
@@ -215,8 +220,6 @@ impl Shard {
             };
             return Record { key: key.clone(), stored: Stored::Update(update) };
         }
-        let start_offset =
-            if start_offset == NO_OFFSET { before.start_offset } else { start_offset };
         let batches = before.batches.iter().copied().chain(batches);
         let snapshot = Snapshot {
             snapshot_epoch: before.snapshot_epoch.wrapping_add(1),
