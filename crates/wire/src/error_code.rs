@@ -447,7 +447,7 @@ error_codes! {
         "The share session epoch is invalid.",
         "Clients open a new session automatically.";
     124, FencedStateEpoch, "FENCED_STATE_EPOCH", Fatal,
-        "The share coordinator rejected the request because the share-group state epoch did not match.",
+        "The coordinator rejected the request because the state epoch did not match.",
         "No action is needed: the new leader of the share partition takes over.";
     125, InvalidVoterKey, "INVALID_VOTER_KEY", Fatal,
         "The voter key doesn't match the receiving replica's key.",

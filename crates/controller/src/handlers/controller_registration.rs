@@ -2,6 +2,7 @@
 
 use metadata::controller::{Error, RegisterController};
 use requests::error_map;
+use wire::Str;
 use wire::messages::{ControllerRegistrationRequest, ControllerRegistrationResponse};
 
 use super::endpoints;
@@ -22,7 +23,8 @@ impl Handle {
         let (error_code, error_message) = error_map::result_to_wire(&registered);
         ControllerRegistrationResponse {
             error_code,
-            error_message,
+            // As in Kafka, a success has the field's default.
+            error_message: error_message.or_else(|| Some(Str::new())),
             ..ControllerRegistrationResponse::default()
         }
     }

@@ -363,8 +363,9 @@ pub(crate) fn refusal(request: &wire::Request, refused: Refused) -> Option<wire:
         wire::Request::Fetch(_) => {
             wire::Response::Fetch(messages::FetchResponse { error_code, ..Default::default() })
         }
-        wire::Request::FetchSnapshot(_) => {
-            let unknown = refused == Refused::Topic;
+        wire::Request::FetchSnapshot(request) => {
+            let names_one = matches!(&*request.topics, [topic] if topic.partitions.len() == 1);
+            let unknown = refused == Refused::Topic && names_one;
             let unknown = unknown.then_some(ErrorCode::UnknownTopicOrPartition.code());
             let error_code = unknown.unwrap_or(error_code);
             let response = messages::FetchSnapshotResponse { error_code, ..Default::default() };
