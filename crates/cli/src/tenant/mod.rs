@@ -143,9 +143,11 @@ async fn delete(context: &mut Context<'_>, name: &str, with_topics: bool) -> Res
             "tenant {name} has topics; to delete them with all their records, add --with-topics"
         )));
     }
-    let mut changes = state(DELETED);
-    changes.extend(tenant.settings.into_keys().map(|key| (key, None)));
-    alter(context, name, changes).await?;
+    alter(context, name, state(DELETED)).await?;
+    // An active tenant with topics cannot lose its encryption key, so this is a second request.
+    if !tenant.settings.is_empty() {
+        alter(context, name, tenant.settings.into_keys().map(|key| (key, None)).collect()).await?;
+    }
     Contents::read(context, name).await?.delete(context, name).await?;
     context.terminal.complain(format!("deleted tenant {name}"));
     Ok(())
