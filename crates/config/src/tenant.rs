@@ -24,9 +24,9 @@ const NAME_LEN_MAX: usize = 40;
 const NAMING_TOPICS: [&str; 3] =
     ["errors.deadletterqueue.topic.name", "push.topic", "queue.topics"];
 
-/// The beginnings of Ottla's own topic and group settings that tenants may change. All others are
+/// The beginnings of the unlisted topic and group settings that tenants may change. All others are
 /// closed to them, since a setting can make the node act with its own permissions.
-const OWN_AND_OPEN: [&str; 1] = ["queue."];
+const OWN_AND_OPEN: [&str; 2] = ["queue.", "streams."];
 
 /// The broker settings that tenants see, besides the defaults of topic and group settings.
 const SHOWN: [&str; 9] = [
