@@ -12,18 +12,19 @@ from harness.load import Loop
 from harness.waiting import expect, until
 from shop.access import Access, Tenant, TenantRegistry
 from shop.clicks import Copier, RestProxy, S3Sink, Streams
+from shop.ledger import WrongOutput
 from shop.messages import Amqp, PushQueue
 from shop.orders import Cdc, JdbcSink, SqlJoin, SqlWindow
 from shop.product import Product
 from shop.site import Site
-from shop.stored import Encrypted, Registry, Tiered
+from shop.stored import Encrypted, Offsets, Registry, Replicas, Tiered
 
 P = TypeVar("P", bound=Product)
 
 #: In the order in which they are deployed.
 PRODUCTS: list[type[Product]] = [
-    *(RestProxy, Registry, Tiered, Encrypted, PushQueue, Amqp, Streams, Copier, S3Sink),
-    *(Cdc, JdbcSink, SqlJoin, SqlWindow, Tenant, TenantRegistry, Access),
+    *(RestProxy, Registry, Tiered, Encrypted, Offsets, PushQueue, Amqp, Streams, Copier, S3Sink),
+    *(Cdc, JdbcSink, SqlJoin, SqlWindow, Tenant, TenantRegistry, Access, Replicas),
 ]
 #: How long a product may take to recover: well above a session timeout of 45 s, which it may have to wait for.
 RECOVERY_SECONDS = int(os.environ.get("SHOP_RECOVERY_SECONDS", "150"))
@@ -81,6 +82,8 @@ def repeat(step: str, products: list[Product], faulty: Collection[type[Product]]
             except Exception as error:
                 errors[type(product)] = f"{step}: {error!r}"
                 print(f"{time.strftime('%X')} {product.name}: {errors[type(product)][:400]}", file=log, flush=True)
+                if isinstance(error, WrongOutput):
+                    return
             if all(kind in faulty for kind in list(errors)):
                 deadline = min(deadline, time.monotonic() + FAULTY_SECONDS)
             if time.monotonic() > deadline:

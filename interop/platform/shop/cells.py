@@ -12,15 +12,16 @@ import pytest
 from shop import events
 from shop.access import Access
 from shop.business import PRODUCTS, Shop
-from shop.clicks import S3Sink
+from shop.clicks import S3Sink, Streams
 from shop.events import Event
-from shop.orders import SqlWindow
+from shop.orders import Cdc, JdbcSink, SqlJoin, SqlWindow
 from shop.product import Product
 from shop.site import Site
-from shop.stored import Tiered
+from shop.stored import Offsets, Replicas, Tiered
 
 EVENTS: list[Event] = [
-    *(events.kill, events.hang, events.lost_disk, events.backlog, events.growth, events.restore, events.failback),
+    *(events.kill, events.hang, events.lost_disk, events.backlog, events.growth),
+    *(events.restore, events.failback, events.failover),
     *(events.topic_recreated, events.user_recreated, events.tenant_recreated, events.key_rotated),
     *(events.registry_away, events.store_away),
 ]
@@ -33,18 +34,35 @@ class KnownFault:
     symptom: str
 
 
+NEW_TOPIC_IDS = "a restore changes the topic IDs that stream state names"
+REVOCATION_UNDONE = KnownFault("a failback undoes revocations", "intern sees the topics")
 #: Each of these cells has to fail, so the entry is removed together with the fault.
 KNOWN_FAULTS: dict[Event, dict[type[Product], KnownFault]] = {
     events.backlog: {
         SqlWindow: KnownFault("a window after a repartition drops most of a backlog as late", "orders are missing"),
     },
-    events.failback: {Access: KnownFault("a failback undoes revocations", "intern sees the topics")},
+    events.restore: {
+        Offsets: KnownFault("a topic is taken for Connect's by its name", "committed offsets .* are lost"),
+        Streams: KnownFault(NEW_TOPIC_IDS, "was deleted or renamed after the last commit"),
+        SqlJoin: KnownFault(NEW_TOPIC_IDS, "orders are missing"),
+        SqlWindow: KnownFault(NEW_TOPIC_IDS, "orders are missing"),
+        S3Sink: KnownFault("a restore gives offsets out again", "overwritten in the bucket"),
+    },
+    events.failback: {Access: REVOCATION_UNDONE},
+    events.failover: {
+        Access: REVOCATION_UNDONE,
+        Replicas: KnownFault("a failback creates a diverged topic again, with the standby's replicas", r"\['cards'\]"),
+    },
     events.topic_recreated: {
         S3Sink: KnownFault("the S3 sink overwrites the objects of a former topic", "overwritten in the bucket"),
     },
     events.key_rotated: {
         Tiered: KnownFault("tiered segments need a key version that the metric no longer shows", "cannot be read"),
     },
+    events.registry_away: dict.fromkeys(
+        (Cdc, JdbcSink, SqlJoin, SqlWindow),
+        KnownFault("errors.tolerance=all drops records while the registry is unreachable", "orders are missing"),
+    ),
 }
 
 Errors = dict[type[Product], str]

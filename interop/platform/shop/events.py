@@ -122,6 +122,8 @@ def restore(shop: Shop, _dice: random.Random) -> None:
     amqp = {"amqp.listeners": site.cluster.settings.pop("amqp.listeners")}
     site.form()
     site.ottla(f"backup restore {location} --exclude '{formation.TOPIC}' --execute")
+    # The restore warns that backups leave this secret out.
+    site.ottla("queue push secret reminders")
     site.cluster.settings |= amqp
     for host in site.cluster.hosts:
         site.cluster.wait_until_restart_is_safe(host)
@@ -134,7 +136,17 @@ def restore(shop: Shop, _dice: random.Random) -> None:
 
 
 def failback(shop: Shop, _dice: random.Random) -> None:
-    """A standby is promoted and takes clicks, and a permission is revoked there. Then the first cluster takes over."""
+    """A planned switch to a standby, and back."""
+    switch_and_return(shop, is_planned=True)
+
+
+def failover(shop: Shop, _dice: random.Random) -> None:
+    """The standby takes over although it lacks the last few cards, and then the first cluster returns."""
+    switch_and_return(shop, is_planned=False)
+
+
+def switch_and_return(shop: Shop, *, is_planned: bool) -> None:
+    """While the standby is active, it takes clicks, and a permission is revoked there."""
     site, cluster, standby = shop.site, shop.site.cluster, shop.site.cluster.spare
     store = f"--override encryption.key.file={site.key_file}"
     standby.start(f"ottla start --secure {store}")
@@ -148,7 +160,12 @@ def failback(shop: Shop, _dice: random.Random) -> None:
     source = f"--from {cluster.bootstrap} --from-config {site.admin_properties}"
     cluster.client.shell(f"ottla mirror create {link} {source} {topics} --schemas=false {at_standby}")
     succeed(lambda: cluster.client.shell(f"ottla mirror verify {link} {source} {at_standby}"))
-    cluster.client.shell(f"ottla mirror promote {link} --execute {at_standby}")
+    if not is_planned:
+        cluster.client.shell(f"ottla mirror pause {link} {at_standby}")
+        with site.ledger.writing("cards", 3) as values:
+            site.kafka().write("cards", values)
+        site.ledger.give_up("cards", values)
+    cluster.client.shell(f"ottla mirror {'promote' if is_planned else 'failover'} {link} --execute {at_standby}")
     with site.ledger.writing(CLICKS, 6) as values:
         Client.of_file(f"{standby.name}:{cluster.port}", there).write(CLICKS, values)
     cluster.client.shell(f"ottla role revoke DeveloperRead --from User:intern --topic {CLICKS} {at_standby}")

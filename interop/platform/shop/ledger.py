@@ -6,7 +6,11 @@ import itertools
 import time
 from collections.abc import Iterable, Iterator
 
-from harness.waiting import expect
+from harness.waiting import Failure, expect
+
+
+class WrongOutput(Failure):
+    """An output has what it must never have, so waiting cannot put it right."""
 
 
 class Ledger:
@@ -39,8 +43,9 @@ class Ledger:
         counts = collections.Counter(found)
         expected = self.acknowledged[name]
         expect(expected, f"no write to {name} was acknowledged")
-        missing, invented = sorted(expected - counts.keys()), sorted(counts.keys() - self.sent[name].keys())
+        if invented := sorted(counts.keys() - self.sent[name].keys()):
+            raise WrongOutput(f"{len(invented)} values were never written to {name}, such as {invented[:3]}")
+        if repeated := sorted(value for value, count in counts.items() if count > 1 and once):
+            raise WrongOutput(f"{len(repeated)} values of {name} are repeated, such as {repeated[:3]}")
+        missing = sorted(expected - counts.keys())
         expect(not missing, f"{len(missing)} of {len(expected)} values of {name} are missing, such as {missing[:3]}")
-        expect(not invented, f"{len(invented)} values were never written to {name}, such as {invented[:3]}")
-        repeated = sorted(value for value, count in counts.items() if count > 1 and once)
-        expect(not repeated, f"{len(repeated)} values of {name} are repeated, such as {repeated[:3]}")

@@ -101,6 +101,7 @@ class JdbcSink(Product):
             "pk.mode": "record_value",
             "pk.fields": "id",
             "auto.create": "true",
+            "auto.evolve": "true",
         }
         succeed(lambda: site.http(CONNECT, "PUT", "/connectors/reports/config", config))
 

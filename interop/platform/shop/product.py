@@ -17,7 +17,7 @@ class Product:
         """Writes a few more values to the product's input, if it has one of its own."""
 
     def check(self) -> None:
-        """Compares the product's outputs with the ledger. It is repeated until it passes or its time is up."""
+        """Compares the product's outputs with the ledger. It is repeated while values are missing."""
         raise NotImplementedError
 
     def start_application(self) -> None:

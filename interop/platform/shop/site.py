@@ -14,6 +14,7 @@ from harness.cluster import JSON, Cluster, Node
 from harness.formation import Formation
 from harness.hosts import RUNNER, Host, run
 from harness.servers import Minio, Postgres
+from harness.waiting import succeed
 from shop.kafka import Client, Login
 from shop.ledger import Ledger
 
@@ -66,6 +67,8 @@ class Site:
         """Starts a new cluster on empty disks, with a prefix of its own in the object store."""
         self.cluster.settings["remote.log.storage.url"] = f"s3://tiers/cluster-{next(self.serial)}"
         self.cluster.form()
+        # The first node has created the services' topics alone.
+        succeed(lambda: self.ottla("cluster grow --all --execute"))
         self.logins["admin"] = Login.read(self.admin_properties)
 
     def wipe(self, host: Host) -> None:

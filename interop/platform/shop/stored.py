@@ -1,8 +1,12 @@
-"""What is only stored: a tiered topic, an encrypted topic, and schemas."""
+"""What is only stored: a tiered topic, an encrypted topic, committed offsets, replicas and schemas."""
 
+import contextlib
 import json
 
+from confluent_kafka import Consumer, Producer, TopicPartition
+
 from harness.waiting import expect
+from shop.kafka import REQUEST_SECONDS
 from shop.product import Product
 from shop.site import KEY, PARTITIONS, REGISTRY, Site
 
@@ -48,6 +52,41 @@ class Encrypted(Topic):
         super().check()
         stored = self.on_disks()
         expect(stored and b"value_" not in stored, "the disks have records in clear, or none")
+
+
+class Offsets(Topic):
+    """A group commits the end of its topic at each check. The topic's name resembles one of Connect's."""
+
+    name, topic = "Committed offsets", "connected-car-config"
+    settings = ()
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        self.committed: list[TopicPartition] = []
+
+    def check(self) -> None:
+        super().check()
+        with contextlib.closing(Consumer(self.site.kafka().settings | {"group.id": "cars"})) as consumer:
+            partitions = [TopicPartition(self.topic, index) for index in range(PARTITIONS)]
+            found = {it.partition: it.offset for it in consumer.committed(partitions, REQUEST_SECONDS)}
+            lost = [it.partition for it in self.committed if found[it.partition] < it.offset]
+            expect(not lost, f"the committed offsets of partitions {lost} are lost")
+            for partition in partitions:
+                partition.offset = consumer.get_watermark_offsets(partition, REQUEST_SECONDS)[1]
+            results = consumer.commit(offsets=partitions, asynchronous=False)
+            expect(not any(it.error for it in results), f"cannot commit: {results}")
+            self.committed = partitions
+
+
+class Replicas(Product):
+    """Every topic has three replicas, also those that the services create for themselves."""
+
+    name = "Replication factor"
+
+    def check(self) -> None:
+        topics = Producer(self.site.kafka().settings).list_topics(timeout=REQUEST_SECONDS).topics
+        few = [name for name, it in topics.items() if any(len(each.replicas) < 3 for each in it.partitions.values())]
+        expect(topics and not few, f"these topics have fewer than three replicas: {sorted(few)}")
 
 
 def schema(name: str) -> dict[str, str]:
