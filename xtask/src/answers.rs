@@ -1,7 +1,7 @@
 //! `answers --apache HOST:PORT --ottla HOST:PORT [--part NAME] [--only API,API]`: sends every API
 //! its borderline values in every version to both brokers and shows where the answers differ.
 //!
-//! `cargo xtask interop --answers` starts the brokers for it. What is sent stands in
+//! `cargo xtask interop broker/test_answers.py` starts the brokers for it. What is sent stands in
 //! `interop/answers/requests.txt`, what may differ in `interop/answers/deliberate.txt`.
 
 mod codec;

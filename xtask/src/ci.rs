@@ -31,7 +31,7 @@ use self::process::Ending;
 use self::results::Results;
 use self::selection::{Change, Shard};
 use self::source::Source;
-use self::steps::{Action, PREVIOUS_KAFKA, STEPS, Step, Tier};
+use self::steps::{Action, STEPS, Step, Tier};
 use crate::{Outcome, workspace};
 
 /// The numbers of tests and steps that passed and failed.
@@ -118,8 +118,8 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     if options.list {
         for step in steps {
             let reason = step.obstacle().map(|reason| format!("  (cannot run: {reason})"));
-            let Step { name, minutes, action, .. } = step;
-            println!("{name:<22} {minutes:>2} min  {action}{}", reason.unwrap_or_default());
+            let Step { name, minutes, .. } = step;
+            println!("{name:<22} {minutes:>2} min  {step}{}", reason.unwrap_or_default());
         }
         return Ok(());
     }
@@ -199,7 +199,7 @@ fn attempt(step: &Step, xtask: &Path) -> Result<Result<Count, String>, Box<dyn E
     if let Some(reason) = step.obstacle() {
         return Ok(Err(reason));
     }
-    Ok(match process::run(command(&step.action, xtask), step.limit())? {
+    Ok(match process::run(command(step, xtask), step.limit())? {
         Ending::Counted(count) => Ok(count),
         Ending::Incomplete => Err("the host lacks what the skipped tests need".to_owned()),
         Ending::TimedOut => {
@@ -209,22 +209,13 @@ fn attempt(step: &Step, xtask: &Path) -> Result<Result<Count, String>, Box<dyn E
     })
 }
 
-fn command(action: &Action, xtask: &Path) -> Command {
-    let (mut command, arguments) = match action {
-        Action::Cargo(arguments) => (workspace::cargo(), arguments),
-        Action::Pytest(arguments) => {
-            let mut command = Command::new(xtask);
-            command.arg("interop");
-            (command, arguments)
-        }
-        Action::Xtask(arguments) | Action::XtaskWithPreviousKafka(arguments) => {
-            (Command::new(xtask), arguments)
-        }
+fn command(step: &Step, xtask: &Path) -> Command {
+    let mut command = match step.action {
+        Action::Cargo(_) => workspace::cargo(),
+        Action::Xtask(_) | Action::Pytest(_) => Command::new(xtask),
     };
-    if matches!(action, Action::XtaskWithPreviousKafka(_)) {
-        command.env("KAFKA_VERSION", PREVIOUS_KAFKA);
-    }
-    command.args(arguments.split(' ')).current_dir(workspace::root());
+    command.envs(step.kafka.map(|version| ("KAFKA_VERSION", version)));
+    command.args(step.action.arguments()).current_dir(workspace::root());
     command
 }
 
@@ -243,8 +234,8 @@ mod tests {
     #[test]
     fn options_select_steps() {
         let has = |arguments, name| selected(arguments).contains(&name);
-        assert!(has("--quick", "tests") && !has("--quick", "postgres"));
-        assert!(has("", "postgres") && !has("", "cdc"));
+        assert!(has("--quick", "tests") && !has("--quick", "shop"));
+        assert!(has("", "shop") && !has("", "cdc"));
         assert_eq!(selected("--full").len(), STEPS.len());
         assert_eq!(selected("--only cdc,tidy"), ["tidy", "cdc"]);
         assert_eq!(selected("--only cdc,tidy --shard 2/2"), ["tidy"]);

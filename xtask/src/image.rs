@@ -108,7 +108,7 @@ fn broker_config() -> Value {
 }
 
 /// Builds the operator and returns its path.
-pub(crate) fn build_operator() -> Result<PathBuf, Box<dyn Error>> {
+fn build_operator() -> Result<PathBuf, Box<dyn Error>> {
     let mut cargo = workspace::cargo();
     cargo.args(["build", "--quiet", "--package", "ottla-operator", "--features", "kubernetes"]);
     if !cargo.arg("--release").status()?.success() {

@@ -61,7 +61,7 @@ const TASKS: &[Task] = &[
     },
     Task {
         name: "interop",
-        about: "test third-party clients against Ottla and Apache Kafka [--quick] [--only NAME]",
+        about: "run interoperability tests DIRECTORY[/test_NAME.py] [PYTEST ARGUMENTS]",
         run: interop::run,
     },
     Task {

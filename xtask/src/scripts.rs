@@ -36,6 +36,8 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
         for file in python.iter().filter(|file| !is_test(file)) {
             let mut mypy = Command::new(tools.join("mypy"));
             mypy.args(["--config-file", ".ci/lint/mypy.ini", file]);
+            // As when it runs, a module finds those of its subsystem, such as `interop/cdc`.
+            mypy.env("MYPYPATH", subsystem(file));
             failed.extend((!succeeds(&mut mypy)?).then_some("mypy"));
         }
     }
@@ -69,6 +71,10 @@ fn select<'a>(files: &BTreeSet<&'a str>, exempt: &str) -> Result<Scripts<'a>, St
         }
     }
     Ok(scripts)
+}
+
+fn subsystem(file: &str) -> PathBuf {
+    Path::new(file).parent().into_iter().flatten().take(2).collect()
 }
 
 fn is_test(file: &str) -> bool {

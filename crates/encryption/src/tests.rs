@@ -1,4 +1,4 @@
-//! Encrypted files, the key file and the keyring. `interop/encryption.py` tests against Vault.
+//! Encrypted files, the key file and the keyring. `interop/storage/test_encryption.py` tests against Vault.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;

@@ -1,4 +1,4 @@
-//! What is asked of a directory, and what is made of its answers. `interop/identity` has slapd.
+//! What is asked of a directory, and what is made of its answers. `interop/security` has slapd.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

@@ -1,5 +1,5 @@
 //! Answers to requests that no good client sends, as Apache Kafka gives them. `cargo xtask interop
-//! --answers` finds where they differ; what it found stays found here.
+//! broker/test_answers.py` finds where they differ, and these are its regression tests.
 
 use std::time::Duration;
 

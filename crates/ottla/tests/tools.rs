@@ -1,5 +1,5 @@
 //! The command line tools against a node of their own: the command lines of `tests/tools`, whose
-//! outputs are what Apache Kafka's tools print there. `interop/tools.py --record` writes them.
+//! outputs are what Apache Kafka's tools print there. `interop/broker/test_tools.py` records them.
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};

@@ -45,7 +45,10 @@ pub(super) fn run(mut command: Command, limit: Duration) -> Result<Ending, Box<d
             }
             Err(error) => match child.try_wait()? {
                 Some(status) => break status,
-                None if error == RecvTimeoutError::Disconnected => std::thread::sleep(POLL / 10),
+                // The step has closed its output, so it is about to exit.
+                None if error == RecvTimeoutError::Disconnected => {
+                    std::thread::park_timeout(POLL / 10)
+                }
                 None => {}
             },
         }

@@ -76,9 +76,10 @@ impl Change {
     /// any suite.
     pub(super) fn touches(&self, step: &Step, all: &[Step]) -> bool {
         let is_used = |file: &String| {
+            let directory = |path: &str| path.split('/').next().map(str::to_owned);
             let owns =
-                |step: &Step| step.directory().is_some_and(|it| file.split('/').next() == Some(it));
-            owns(step) || (step.is_interop() && !all.iter().any(owns))
+                |step: &Step| step.suite().is_some_and(|it| directory(it) == directory(file));
+            owns(step) || (step.suite().is_some() && !all.iter().any(owns))
         };
         self.is_global
             || step.crates.split(' ').any(|name| self.crates.contains(name))
@@ -133,7 +134,7 @@ mod tests {
         let crates = workspace::crates().unwrap();
         let amqp = touched("crates/amqp-codec/src/lib.rs", &crates);
         assert!(amqp.contains(&"amqp") && amqp.contains(&"platform") && !amqp.contains(&"cdc"));
-        assert!(touched("crates/log/src/lib.rs", &crates).contains(&"crash"));
+        assert!(touched("crates/log/src/lib.rs", &crates).contains(&"kills"));
         assert_eq!(touched("docs/guide/sql.md", &crates), [""; 0]);
         let suite = touched("interop/platform/shop/events.py", &crates);
         assert!(suite.contains(&"platform") && !suite.contains(&"amqp"));

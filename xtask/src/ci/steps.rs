@@ -3,9 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::requirements::Requirement::{
-    self, Chromium, Commands, File, NetworkNamespaces, Postgres, Root,
-};
+use super::requirements;
 
 /// Each tier includes the steps of those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,23 +26,35 @@ pub(super) enum Action {
     Xtask(&'static str),
     /// A path below `interop/`, and further arguments of pytest. The tests know what they need.
     Pytest(&'static str),
-    /// An interop suite against [`PREVIOUS_KAFKA`].
-    XtaskWithPreviousKafka(&'static str),
 }
 
 /// The release of Apache Kafka before the one that the interop suites use by default.
-pub(super) const PREVIOUS_KAFKA: &str = "4.3.1";
+const PREVIOUS_KAFKA: &str = "4.3.1";
 
-impl fmt::Display for Action {
+impl Action {
+    /// Returns the arguments of `cargo` or `cargo xtask`. All that follows `-k` is one argument.
+    pub(super) fn arguments(&self) -> Vec<&'static str> {
+        let (Self::Cargo(text) | Self::Xtask(text) | Self::Pytest(text)) = *self;
+        let (words, tests) = text.split_once(" -k ").map_or((text, None), |(a, b)| (a, Some(b)));
+        let task = matches!(self, Self::Pytest(_)).then_some("interop");
+        let tests = tests.into_iter().flat_map(|tests| ["-k", tests]);
+        task.into_iter().chain(words.split(' ')).chain(tests).collect()
+    }
+}
+
+/// Shows the command as a shell takes it.
+impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Cargo(arguments) => write!(f, "cargo {arguments}"),
-            Self::Xtask(arguments) => write!(f, "cargo xtask {arguments}"),
-            Self::Pytest(arguments) => write!(f, "cargo xtask interop {arguments}"),
-            Self::XtaskWithPreviousKafka(arguments) => {
-                write!(f, "KAFKA_VERSION={PREVIOUS_KAFKA} cargo xtask {arguments}")
-            }
+        if let Some(version) = self.kafka {
+            write!(f, "KAFKA_VERSION={version} ")?;
         }
+        f.write_str(if matches!(self.action, Action::Cargo(_)) { "cargo" } else { "cargo xtask" })?;
+        self.action.arguments().iter().try_for_each(|argument| {
+            match argument.contains([' ', '[']) {
+                true => write!(f, " '{argument}'"),
+                false => write!(f, " {argument}"),
+            }
+        })
     }
 }
 
@@ -57,13 +67,16 @@ pub(super) struct Step {
     pub(super) minutes: u64,
     /// The crates that it tests, separated by spaces. Their dependencies count too.
     pub(super) crates: &'static str,
-    requirements: &'static [Requirement],
+    /// The release of Apache Kafka, if it is not the default.
+    pub(super) kafka: Option<&'static str>,
+    /// The commands that it needs, separated by spaces.
+    commands: &'static str,
 }
 
 impl Step {
     /// Returns why this host cannot run the step, if it cannot.
     pub(super) fn obstacle(&self) -> Option<String> {
-        let missing: Vec<_> = self.requirements.iter().filter_map(Requirement::missing).collect();
+        let missing = requirements::missing(self.commands);
         (!missing.is_empty()).then(|| format!("needs {}", missing.join(", ")))
     }
 
@@ -72,14 +85,10 @@ impl Step {
         Duration::from_secs(60 * (30 + 3 * self.minutes))
     }
 
-    pub(super) fn is_interop(&self) -> bool {
-        self.action.to_string().contains("xtask interop")
-    }
-
-    /// Returns the directory of its tests below `interop/`, if it has one.
-    pub(super) fn directory(&self) -> Option<&'static str> {
+    /// Returns the path of its tests below `interop/`, if it is an interop suite.
+    pub(super) fn suite(&self) -> Option<&'static str> {
         match self.action {
-            Action::Pytest(arguments) => arguments.split(['/', ' ']).next(),
+            Action::Pytest(arguments) => arguments.split([' ', ':']).next(),
             _ => None,
         }
     }
@@ -92,60 +101,38 @@ impl Step {
         Self { crates, ..self }
     }
 
-    const fn needs(self, requirements: &'static [Requirement]) -> Self {
-        Self { requirements, ..self }
+    const fn needs(self, commands: &'static str) -> Self {
+        Self { commands, ..self }
     }
+
+    const fn with_previous_kafka(self) -> Self {
+        Self { kafka: Some(PREVIOUS_KAFKA), ..self }
+    }
+}
+
+const fn step(tier: Tier, name: &'static str, action: Action) -> Step {
+    Step { name, tier, action, minutes: 1, crates: "", kafka: None, commands: "" }
 }
 
 const fn cargo(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
-    Step { name, tier, action: Action::Cargo(arguments), minutes: 1, crates: "", requirements: &[] }
+    step(tier, name, Action::Cargo(arguments))
 }
 
 const fn xtask(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
-    Step { name, tier, action: Action::Xtask(arguments), minutes: 1, crates: "", requirements: &[] }
+    step(tier, name, Action::Xtask(arguments))
 }
 
-const fn pytest(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
-    Step { action: Action::Pytest(arguments), ..xtask(tier, name, "").needs(&[PYTHON]) }
+/// A short interop suite of the default CI.
+const fn short(name: &'static str, arguments: &'static str) -> Step {
+    step(Tier::Default, name, Action::Pytest(arguments)).needs("python3")
 }
 
-/// An interop suite of `ci --full` that is a script of its own.
-const fn suite(name: &'static str, arguments: &'static str, needs: &'static [Requirement]) -> Step {
-    xtask(Tier::Full, name, arguments).needs(needs)
+/// An interop suite of `ci --full`, which tests these crates.
+const fn suite(name: &'static str, arguments: &'static str, crates: &'static str) -> Step {
+    Step { tier: Tier::Full, ..short(name, arguments).tests(crates) }
 }
 
-const fn with_previous_kafka(step: Step) -> Step {
-    match step.action {
-        Action::Xtask(arguments) => {
-            Step { action: Action::XtaskWithPreviousKafka(arguments), ..step }
-        }
-        _ => step,
-    }
-}
-
-const PYTHON: Requirement = Commands("python3");
-const NODE: Requirement = Commands("node npm");
-/// Apache Kafka comes from Maven Central.
-const KAFKA: Requirement = Commands("python3 java javac mvn");
-const KCAT: Requirement = Commands("kcat");
-const GO: Requirement = Commands("go");
-const MARIADB: Requirement = Commands("mariadbd mariadb mariadb-install-db");
-/// MinIO, MongoDB, MySQL, RabbitMQ and Redis come from conda-forge.
-const CONDA: Requirement = Commands("micromamba");
-const OPENSSL: Requirement = Commands("openssl");
-const ZOOKEEPER: Requirement = File { path: "/usr/share/java/zookeeper.jar", package: "zookeeper" };
-const CLICKHOUSE: Requirement =
-    File { path: "/usr/sbin/clickhouse-server", package: "clickhouse-server" };
-const KERBEROS: &[Requirement] = &[
-    KAFKA,
-    Commands("krb5kdc kdb5_util kadmin.local kinit"),
-    File { path: "/usr/include/gssapi/gssapi.h", package: "libkrb5-dev" },
-];
-const KUBERNETES: &[Requirement] =
-    &[PYTHON, CONDA, OPENSSL, Commands("busybox ip nft nsenter setpriv"), NetworkNamespaces, Root];
-const SINKS: &[Requirement] =
-    &[KAFKA, Postgres, MARIADB, CONDA, CLICKHOUSE, ZOOKEEPER, KCAT, OPENSSL, Commands("zstd")];
-
+#[rustfmt::skip]
 pub(super) const STEPS: &[Step] = &[
     cargo(Tier::Check, "format", "fmt --all --check"),
     cargo(Tier::Check, "format-fuzz", "fmt --manifest-path fuzz/Cargo.toml --check"),
@@ -155,8 +142,8 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Check, "codegen", "codegen --check"),
     xtask(Tier::Check, "reference-tables", "docs --check --no-build"),
     xtask(Tier::Quick, "licenses", "check-licenses"),
-    xtask(Tier::Default, "scripts", "lint-scripts").needs(&[PYTHON, NODE]).takes(2),
-    xtask(Tier::Default, "workflows", "lint-workflows").needs(&[CONDA]),
+    xtask(Tier::Default, "scripts", "lint-scripts").needs("python3 node npm").takes(2),
+    xtask(Tier::Default, "workflows", "lint-workflows").needs("micromamba"),
     // The feature adds the operator's binary, which is outside the default build.
     cargo(
         Tier::Quick,
@@ -171,16 +158,22 @@ pub(super) const STEPS: &[Step] = &[
     cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast").takes(22),
     // From here on, steps use the binary that the tests built.
     xtask(Tier::Quick, "reference", "docs --check"),
-    xtask(Tier::Default, "postgres", "interop --round-trip postgres").needs(&[PYTHON, Postgres]),
-    xtask(Tier::Default, "mariadb", "interop --round-trip mariadb").needs(&[PYTHON, MARIADB]),
-    xtask(Tier::Default, "generated", "interop --differential --ci")
-        .needs(&[PYTHON, Postgres, MARIADB]).takes(2),
-    xtask(Tier::Default, "s3", "interop --round-trip s3").needs(&[PYTHON, CONDA]),
-    xtask(Tier::Default, "secure-cluster", "interop --round-trip secure-cluster").needs(&[PYTHON]),
-    xtask(Tier::Default, "clients", "interop --quick").needs(&[KAFKA, NODE, KCAT]).takes(5),
-    pytest(Tier::Default, "shop", "platform/test_sequence.py -k killed").takes(3),
-    xtask(Tier::Default, "web", "web --check").needs(&[NODE]),
-    xtask(Tier::Default, "console", "interop --console ottla").needs(&[PYTHON, NODE, Chromium]).takes(3),
+    xtask(Tier::Default, "web", "web --check").needs("node npm"),
+    // Each product meets a real peer.
+    short("clients", "broker/test_clients.py -k recorded").takes(4),
+    short("cdc-round-trip", "cdc/test_round_trip.py"),
+    short("generated", "cdc/differential -k short"),
+    short("s3", "connect/test_s3.py"),
+    short("secure-cluster", "security/test_secure_round_trip.py"),
+    short("ldap", "security/identity/test_ldap.py -k roles"),
+    short("tenant", "security/test_tenants.py -k kcat"),
+    short("sql-clients", "sql/test_postgres.py -k clients"),
+    short("share-consumer", "queues/test_share_queues.py -k features"),
+    short("restore", "storage/test_backup.py -k services"),
+    short("vault", "storage/test_encryption.py -k vault"),
+    short("link", "storage/test_mirror.py -k secure"),
+    short("console", "console/test_console.py -k ottla").takes(2),
+    short("shop", "platform/test_sequence.py -k killed").takes(3),
     xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1").takes(30).tests("wire records schema sql-syntax amqp-codec"),
     xtask(Tier::Full, "sim", "sim").takes(20).tests("sim"),
     xtask(Tier::Full, "sim-cluster", "sim --cluster").takes(25).tests("sim"),
@@ -190,103 +183,73 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Full, "sim-encrypted", "sim --encrypted --seeds 300").takes(20).tests("sim"),
     xtask(Tier::Full, "sim-mirror", "sim --mirror --seeds 200").takes(20).tests("mirror"),
     xtask(Tier::Full, "sim-canaries", "sim --canaries").takes(45).tests("sim"),
-    suite("clients-live", "interop", &[KAFKA, NODE, KCAT]).takes(12).tests("node"),
-    with_previous_kafka(suite("clients-4.3", "interop", &[KAFKA, NODE, KCAT])).takes(12).tests("node"),
-    suite("guide", "interop --guide", &[KAFKA, NODE, GO]).takes(3).tests("node"),
-    suite("tools", "interop --tools", &[KAFKA]).takes(11).tests("kafka-tools"),
-    with_previous_kafka(suite("tools-4.3", "interop --tools --only storage_files", &[KAFKA])).tests("kafka-tools"),
-    suite("answers", "interop --answers", &[KAFKA]).takes(7).tests("node"),
-    suite("compaction", "interop --compaction", &[KAFKA]).takes(5).tests("log"),
-    suite("old-formats", "interop --old-formats", &[KAFKA]).takes(3).tests("log"),
-    suite("directories", "interop --directories", &[KAFKA]).takes(5).tests("node"),
-    with_previous_kafka(suite("directories-4.3", "interop --directories", &[KAFKA])).takes(5).tests("node"),
-    suite("crash", "interop --crash", &[KAFKA]).takes(5).tests("node"),
-    suite("copier", "interop --copier", &[KAFKA]).takes(5).tests("node"),
-    suite("streams", "interop --streams", &[KAFKA]).takes(8).tests("streams-core"),
-    suite("rust-client", "interop --rust-client", &[KAFKA, OPENSSL]).takes(6).tests("client"),
-    suite("rust-streams", "interop --rust-streams", &[KAFKA]).takes(10).tests("streams"),
-    suite("streams-runtime", "interop --streams-runtime", &[KAFKA, NetworkNamespaces]).takes(20).tests("streams"),
-    suite(
-        "streams-runtime-apache",
-        "interop --streams-runtime --apache faults takeover reset outputs",
-        &[KAFKA],
-    ).takes(12).tests("streams"),
-    suite("streams-smoke", "interop --streams-smoke", &[KAFKA]).takes(8).tests("node"),
-    suite("cluster", "interop --cluster", &[KAFKA, Commands("ip"), NetworkNamespaces]).takes(20).tests("node"),
-    with_previous_kafka(suite(
-        "cluster-4.3",
-        "interop --cluster",
-        &[KAFKA, Commands("ip"), NetworkNamespaces],
-    )).takes(20).tests("node"),
-    pytest(Tier::Full, "platform", "platform/test_events.py").takes(25).tests("ottla"),
-    pytest(Tier::Full, "platform-sequence", "platform/test_sequence.py -k random").takes(8).tests("ottla"),
-    pytest(Tier::Full, "platform-upgrade", "platform/test_upgrade.py").takes(20).tests("ottla"),
-    pytest(Tier::Full, "silent-host", "platform/test_silent_host.py").takes(6).tests("node client-core"),
-    pytest(Tier::Full, "overloaded-host", "platform/test_overloaded_host.py").takes(11).tests("quorum-node"),
-    suite("runbooks", "interop --runbooks", &[PYTHON, Commands("ip ss"), NetworkNamespaces]).takes(5).tests("node"),
-    suite(
-        "secure-running",
-        "interop --secure-running",
-        &[PYTHON, Commands("ip ss"), OPENSSL, NetworkNamespaces],
-    ).takes(3).tests("node"),
-    suite("security", "interop --security", &[KAFKA, NODE, GO, OPENSSL]).takes(12).tests("node authentication tls"),
-    suite(
-        "secure-runbook",
-        "interop --security runbook",
-        &[PYTHON, Commands("ip"), NetworkNamespaces],
-    ).takes(3).tests("node"),
-    suite("kerberos", "interop --security kerberos", KERBEROS).takes(12).tests("kerberos"),
-    suite(
-        "identity",
-        "interop --identity",
-        &[PYTHON, NODE, OPENSSL, Chromium, Commands("apt-get dpkg-deb")],
-    ).takes(8).tests("node ldap"),
-    suite("amqp", "interop --amqp", &[KAFKA, NODE, GO, CONDA, OPENSSL]).takes(15).tests("amqp-server"),
-    suite(
-        "amqp-cluster",
-        "interop --amqp --nodes 3 go pika amqplib spring celery generated definitions",
-        &[KAFKA, NODE, GO, CONDA],
-    ).takes(10).tests("amqp-server"),
-    suite("schemas", "interop --schemas", &[KAFKA, NODE]).takes(8).tests("registry rest"),
-    suite("connect", "interop --connect", &[KAFKA, Postgres, Root]).takes(10).tests("connect"),
-    suite("cdc", "interop --cdc", &[KAFKA, Postgres, MARIADB, CONDA, Root]).takes(12).tests("connector-cdc"),
-    suite("tenants", "interop --tenants", &[KAFKA, NODE, KCAT]).takes(12).tests("node"),
-    suite("tenant-services", "interop --tenant-services", &[PYTHON, Postgres, Root]).takes(4).tests("connect sql-server"),
-    suite("cdc-postgres", "interop --cdc-postgres --debezium", &[KAFKA, Postgres, OPENSSL, Root]).takes(12).tests("connector-cdc"),
-    suite("cdc-signals", "interop --cdc --signals", &[KAFKA, Postgres, MARIADB, CONDA, Root]).takes(6).tests("connector-cdc"),
-    suite("binlog-mariadb", "interop --binlog mariadb", &[PYTHON, MARIADB, Commands("kcat"), Root]).takes(5).tests("connector-cdc"),
-    suite("binlog-mysql", "interop --binlog mysql", &[PYTHON, CONDA, Commands("kcat"), Root]).takes(6).tests("connector-cdc"),
-    suite(
-        "differential",
-        "interop --differential",
-        &[KAFKA, Postgres, MARIADB, CONDA, CLICKHOUSE, Root],
-    ).takes(30).tests("connector-cdc connector-jdbc connector-mongodb connector-clickhouse"),
-    suite("samples", "interop --samples", &[PYTHON, Postgres, MARIADB, CONDA, Root]).takes(2).tests("connector-cdc connector-jdbc"),
-    suite("sinks", "interop --sinks", SINKS).takes(25).tests("connectors"),
-    suite("stores", "interop --stores", &[KAFKA, NODE, CONDA, OPENSSL]).takes(12).tests("connector-s3 connector-redis connector-cassandra"),
-    suite("backup", "interop --backup", &[KAFKA, NODE, CONDA]).takes(8).tests("backup"),
-    suite("mirror", "interop --mirror", &[KAFKA]).takes(12).tests("mirror connector-mirror"),
-    suite("push", "interop --push", &[PYTHON, OPENSSL]).tests("push"),
-    suite("encryption", "interop --encryption", &[KAFKA, CONDA]).takes(5).tests("encryption tier backup"),
-    suite("tiered", "interop --tiered", &[KAFKA, NODE, CONDA]).takes(12).tests("replication"),
-    suite("queues", "interop --queues", &[KAFKA]).takes(12).tests("share"),
-    suite("dead-letters", "interop --dead-letters", &[KAFKA]).takes(2).tests("share"),
-    suite("pipeline", "interop --pipeline", &[KAFKA, Postgres, CONDA]).takes(3).tests("connector-cdc connector-s3 connector-clickhouse"),
-    suite("sql", "interop --sql", &[KAFKA, Postgres, OPENSSL]).takes(15).tests("sql-server sql-shell"),
-    suite("kubernetes", "interop --kubernetes", KUBERNETES).takes(45).tests("operator"),
-    suite("syslog", "interop --syslog", &[PYTHON, Commands("logger"), OPENSSL, Root]).takes(2).tests("connector-syslog"),
-    suite("prometheus", "interop --prometheus", &[PYTHON, Commands("prometheus")]).takes(2).tests("metrics"),
-    suite("console-apache", "interop --console apache", &[KAFKA, NODE, Chromium]).takes(5).tests("console"),
-    suite("librdkafka", "interop --suite librdkafka", &[KAFKA, NODE, Commands("make gcc g++")]).takes(30).tests("node"),
-    suite("kafka-python", "interop --suite kafka-python", &[KAFKA]).takes(10).tests("node"),
+    suite("clients-live", "broker/test_clients.py -k live", "node").takes(12),
+    suite("clients-4.3", "broker/test_clients.py -k live", "node").takes(12).with_previous_kafka(),
+    suite("guide", "broker/test_guide.py", "node").takes(3),
+    suite("tools", "broker/test_tools.py", "kafka-tools").takes(11),
+    suite("tools-4.3", "broker/test_tools.py -k storage_files", "kafka-tools").with_previous_kafka(),
+    suite("answers", "broker/test_answers.py", "node").takes(8),
+    suite("compaction", "broker/test_compaction.py", "log").takes(5),
+    suite("old-formats", "broker/test_old_formats.py", "log").takes(3),
+    suite("directories", "broker/test_directories.py", "node").takes(5),
+    suite("directories-4.3", "broker/test_directories.py", "node").takes(5).with_previous_kafka(),
+    suite("kills", "broker/test_kills.py", "node").takes(18),
+    suite("librdkafka", "broker/test_client_suites.py -k librdkafka", "node").takes(30),
+    suite("kafka-python", "broker/test_client_suites.py -k kafka_python", "node").takes(10),
+    suite("mixed", "cluster/test_mixed.py", "node").takes(10),
+    suite("mixed-4.3", "cluster/test_mixed.py", "node").takes(10).with_previous_kafka(),
+    suite("faults", "cluster/test_faults.py", "node").takes(10),
+    suite("operations", "cluster/test_operations.py", "node").takes(8),
+    suite("runbooks", "cluster/test_runbooks.py", "node").takes(5),
+    suite("platform", "platform/test_events.py", "ottla").takes(35),
+    suite("platform-sequence", "platform/test_sequence.py -k random", "ottla").takes(10),
+    suite("platform-upgrade", "platform/test_upgrade.py", "ottla").takes(12),
+    suite("silent-host", "platform/test_silent_host.py", "node client-core").takes(6),
+    suite("overloaded-host", "platform/test_overloaded_host.py", "quorum-node").takes(11),
+    suite("logins", "security/test_logins.py", "node authentication tls").takes(6),
+    suite("users", "security/test_users.py", "node cli").takes(2),
+    suite("secure-clusters", "security/test_secure_clusters.py", "node authentication tls").takes(5),
+    suite("secure-running", "security/test_secure_running.py", "node").takes(3),
+    suite("kerberos", "security/test_kerberos.py", "kerberos").takes(12),
+    suite("identity", "security/identity", "node ldap").takes(8),
+    suite("tenants", "security/test_tenants.py", "node").takes(12),
+    suite("schemas", "connect/schemas", "registry rest").takes(4),
+    suite("connect", "connect/test_workers.py", "connect").takes(7),
+    suite("tenant-services", "connect/test_tenant_services.py", "connect sql-server").takes(4),
+    suite("samples", "connect/test_samples.py", "connector-cdc connector-jdbc"),
+    suite("sinks", "connect/sinks", "connectors").takes(25),
+    suite("stores", "connect/stores", "connector-s3 connector-redis connector-cassandra").takes(12),
+    suite("pipeline", "connect/test_pipeline.py", "connector-cdc connector-s3 connector-clickhouse"),
+    suite("syslog", "connect/test_syslog.py", "connector-syslog").takes(2),
+    suite("cdc", "cdc/test_debezium.py", "connector-cdc").takes(18),
+    suite("cdc-postgres", "cdc/test_postgres.py", "connector-cdc").takes(12),
+    suite("binlog", "cdc/test_binlog.py", "connector-cdc").takes(11),
+    suite("differential", "cdc/differential -k seeds", "connector-cdc connector-jdbc connector-mongodb connector-clickhouse").takes(30),
+    suite("rust-client", "client", "client").takes(6),
+    suite("streams", "streams/test_oracle.py", "streams-core").takes(2),
+    suite("streams-examples", "streams/test_examples.py", "streams").takes(10),
+    suite("streams-runtime", "streams/test_runtime.py", "streams").takes(20),
+    suite("streams-runtime-apache", "streams/test_runtime.py --apache -k faults or takeover or reset or outputs", "streams").takes(12),
+    suite("sql", "sql", "sql-server sql-shell").takes(8),
+    suite("amqp", "queues/test_amqp.py", "amqp-server").takes(18),
+    suite("queues", "queues/test_share_queues.py", "share").takes(3),
+    suite("dead-letters", "queues/test_dead_letters.py", "share").takes(2),
+    suite("push", "queues/test_push.py", "push"),
+    suite("tiered", "storage/test_tiered.py", "replication").takes(5),
+    suite("backup", "storage/test_backup.py", "backup").takes(2),
+    suite("encryption", "storage/test_encryption.py", "encryption tier backup"),
+    suite("mirror", "storage/test_mirror.py", "mirror connector-mirror").takes(8),
+    suite("console-apache", "console/test_console.py -k apache or demo", "console").takes(5),
+    suite("prometheus", "console/test_prometheus.py", "metrics").takes(2),
+    suite("kubernetes", "kubernetes", "operator").takes(45),
 ];
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::path::{Path, PathBuf};
 
     use super::*;
-    use crate::interop::SCRIPTS;
 
     #[test]
     fn names_are_unique() {
@@ -294,23 +257,32 @@ mod tests {
         assert_eq!(names.len(), STEPS.len());
     }
 
-    #[test]
-    fn every_test_file_has_a_step() {
-        let root = crate::workspace::root().join("interop");
-        let directories = std::fs::read_dir(&root).unwrap().map(|it| it.unwrap().path());
-        for file in directories.filter_map(|it| std::fs::read_dir(it).ok()).flatten() {
-            let path = file.unwrap().path();
-            let path = path.strip_prefix(&root).unwrap().to_string_lossy().into_owned();
-            let runs_it = |step: &Step| step.action.to_string().contains(&path);
-            assert!(!path.contains("/test_") || STEPS.iter().any(runs_it), "no step runs {path}");
-        }
+    fn test_files(path: &Path) -> Vec<PathBuf> {
+        let Ok(entries) = std::fs::read_dir(path) else {
+            let name = path.file_name().unwrap().to_string_lossy();
+            let is_test = name.starts_with("test_") && name.ends_with(".py") && path.exists();
+            return Vec::from_iter(is_test.then(|| path.to_owned()));
+        };
+        entries.flat_map(|entry| test_files(&entry.unwrap().path())).collect()
     }
 
     #[test]
-    fn every_interop_script_has_a_step() {
-        for (flag, _) in SCRIPTS {
-            let runs_it = |step: &Step| step.action.to_string().split(' ').any(|it| it == *flag);
-            assert!(STEPS.iter().any(runs_it), "no step runs interop {flag}");
+    fn every_test_file_has_a_step_and_every_suite_has_tests() {
+        let root = crate::workspace::root().join("interop");
+        let mut left = BTreeSet::from_iter(test_files(&root));
+        for suite in STEPS.iter().filter_map(Step::suite) {
+            let files = test_files(&root.join(suite));
+            assert!(!files.is_empty(), "{suite} has no tests");
+            left.retain(|file| !files.contains(file));
         }
+        assert!(left.is_empty(), "no step runs {left:?}");
+    }
+
+    #[test]
+    fn a_selection_of_tests_is_one_argument() {
+        let step = short("a", "sql --apache -k b or c").with_previous_kafka();
+        assert_eq!(step.action.arguments(), ["interop", "sql", "--apache", "-k", "b or c"]);
+        let shown = "KAFKA_VERSION=4.3.1 cargo xtask interop sql --apache -k 'b or c'";
+        assert_eq!(step.to_string(), shown);
     }
 }

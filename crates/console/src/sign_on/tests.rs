@@ -1,4 +1,4 @@
-//! Sign-ins against a provider that can be made to lie. `interop/identity` has a real one.
+//! Sign-ins against a provider that can be made to lie. `interop/security` has a real one.
 
 use std::sync::Mutex;
 

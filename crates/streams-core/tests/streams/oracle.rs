@@ -1,6 +1,6 @@
 //! Replays scripts with the results that Kafka Streams gave for them.
 //!
-//! `cargo xtask interop --streams` generates such transcripts, and with `--record` rewrites the one
+//! `interop/streams/test_oracle.py` generates such transcripts; `STREAMS_RECORD=1` rewrites the one
 //! beside this file. Results start with "> "; "! invalid" stands for a rejected topology.
 
 use std::collections::BTreeMap;

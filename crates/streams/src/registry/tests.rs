@@ -1,4 +1,4 @@
-//! The serdes with a registry in memory. `interop/rust_streams.py` runs them beside Confluent's.
+//! The serdes with a registry in memory. `interop/streams` runs them beside Confluent's.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The applications of `interop/streams/runtime.py`: `interop mixed|count|many NAME=VALUE...`.
+//! The applications of `interop/streams/test_runtime.py`: `interop mixed|count|many NAME=VALUE...`.
 //!
 //! They read `<application.id>-input`, print their states, and close on SIGTERM.
 
