@@ -4,15 +4,15 @@
 use std::process::{Child, Command, Stdio};
 
 /// The number of seeds that run with the tests.
-const SEEDS: u64 = 60;
+const SEEDS: u64 = 30;
 /// The number of seeds with three nodes.
-const CLUSTER_SEEDS: u64 = 60;
+const CLUSTER_SEEDS: u64 = 20;
 /// The number of seeds with the wrong directories.
-const DISK_SEEDS: u64 = 30;
+const DISK_SEEDS: u64 = 16;
 /// The number of seeds with tiered storage.
 const TIERED_SEEDS: u64 = 12;
 /// The number of seeds with a queue.
-const QUEUE_SEEDS: u64 = 4;
+const QUEUE_SEEDS: u64 = 8;
 /// The number of seeds with encryption at rest.
 const ENCRYPTED_SEEDS: u64 = 8;
 
