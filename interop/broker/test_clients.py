@@ -22,7 +22,7 @@ def test_recorded(name: str, directory: Path) -> None:
 @each_scenario
 @pytest.mark.requires("Apache Kafka")
 def test_live(name: str, directory: Path, pytestconfig: pytest.Config) -> None:
-    apache = nodes.apache(max(nodes.KAFKA, "4.4.0")) if name in scenarios.OF_GROUP_COORDINATOR else nodes.Apache
+    apache = nodes.apache(max(nodes.KAFKA, "4.4.0")) if name in scenarios.ON_KAFKA_4_4 else nodes.Apache
     expected = scenarios.run(name, apache, directory / "apache")
     assert expected and not expected[-1].startswith("exit: "), "the scenario fails on Apache Kafka"
     if pytestconfig.getoption("record"):

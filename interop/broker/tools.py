@@ -8,6 +8,7 @@ Kafka's tools and once with Ottla's, each time from the beginning against a fres
 import difflib
 import re
 import shlex
+import shutil
 import struct
 import subprocess
 
@@ -229,6 +230,10 @@ def play(steps, tools, node_class, folder):
     printed = []
     try:
         node.wait_ready()
+        if node_class is nodes.Apache and nodes.KAFKA >= "4.4":
+            # Its own copy is in the metadata log, where its kafka-metadata-shell needs the running broker's lock.
+            data = node.folder / "data"
+            shutil.copy(data / "__cluster_metadata-0" / f"{0:020}-{0:010}.checkpoint", data / "bootstrap.checkpoint")
         for head, command, _, _ in steps:
             stdin = ""
             for line in head:
@@ -250,8 +255,6 @@ def play(steps, tools, node_class, folder):
 def fill(text, node, folder):
     text = text.replace("{b}", f"--bootstrap-server {node.bootstrap}")
     text = text.replace("{bootstrap}", node.bootstrap).replace("{controller}", f"127.0.0.1:{node.controller_port}")
-    if isinstance(node, nodes.Apache) and nodes.KAFKA >= "4.4":
-        text = text.replace("node/data/bootstrap.checkpoint", f"node/data/__cluster_metadata-0/{0:020}-{0:010}.checkpoint")
     return text.replace("{dir}", str(folder))
 
 

@@ -49,8 +49,8 @@ SCENARIOS = {
 }
 if nodes.KAFKA >= "4.4":
     SCENARIOS["group_versions"] = java_scenario("GroupVersions")
-#: Ottla's group coordinator behaves like that of Kafka 4.4, so older clients are compared on that broker too.
-OF_GROUP_COORDINATOR = ("consumer_groups", "consumer_group_requests", "share_groups", "streams")
+#: Ottla has the settings and the group coordinator of Kafka 4.4, so older clients are compared on that broker too.
+ON_KAFKA_4_4 = ("confluent", "java", "consumer_groups", "consumer_group_requests", "share_groups", "streams")
 
 
 #: Assignments at once, not a second after the last, so that answers do not depend on when requests come; and short
