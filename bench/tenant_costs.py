@@ -24,8 +24,8 @@ from harness import nodes
 import page
 from harness.local_cluster import ottla, running
 from harness.nodes import CACHE, Ottla
+from harness.tenant_proxy import AUTHORIZER, PLAIN, log_in
 from requests_by_hand import checksum, read_answers
-from security.tenant_proxy import AUTHORIZER, PLAIN, log_in
 
 ROUNDS = 25
 FLOOD_RATE = 5_000_000

@@ -13,11 +13,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
-from tenant_proxy import AUTHORIZER, PLAIN, TENANTS, Proxy
 
 from harness import nodes, scenarios
 from harness.local_cluster import running, start
 from harness.nodes import Apache, Node, Ottla
+from harness.tenant_proxy import AUTHORIZER, PLAIN, TENANTS, Proxy
 from harness.waiting import expect
 
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
