@@ -74,6 +74,9 @@ def changes(run, expect):
         one.wait(lambda: all(len(read(run.broker, topic)) >= len(values) for topic in topics))
     orders.insert_one({"_id": "new", "a": {"b": 1}})
     orders.update_one({"_id": "new"}, {"$set": {"a.b": 2}, "$unset": {"v": 1}})
+    # The connectors look up the document of an update when they read the event, so it must not change before that.
+    for one in workers:
+        one.wait(lambda: all(len(read(run.broker, topic)) >= len(values) + 2 for topic in topics))
     orders.replace_one({"_id": "new"}, {"c": 3})
     orders.delete_one({"_id": "new"})
     for one in workers:
