@@ -8,10 +8,9 @@ from pathlib import Path
 from secure_cluster import Easy
 
 from harness.eventually import eventually
-from harness.nodes import free_port
+from harness.nodes import NO_HTTP, free_port
 from harness.servers import output
 from harness.waiting import TIMEOUT_SECONDS, Failure
-from harness.worker import NO_HTTP
 
 
 def free_port_pair() -> int:
