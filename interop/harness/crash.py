@@ -20,8 +20,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 # librdkafka tells of every lost connection, and here they are meant to be lost.
 QUIET = logging.getLogger("librdkafka")
-QUIET.addHandler(logging.NullHandler())
-QUIET.propagate = False
+QUIET.disabled = True
 TOPIC, GROUP, PARTITIONS = "crash", "crash-group", 3
 COMPACTED, KEYS = "crash-compacted", 40
 
