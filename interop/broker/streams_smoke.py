@@ -9,7 +9,7 @@ import time
 
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from harness import nodes
+from harness import jars, nodes
 
 MAIN = "org.apache.kafka.streams.tests.StreamsSmokeTest"
 TOPICS = ("data", "echo", "max", "min", "min-suppressed", "min-raw", "dif", "sum", "sws-raw", "sws-suppressed", "cnt",
@@ -23,8 +23,13 @@ def start(node, role, name, protocol):
         f"bootstrap.servers={node.bootstrap}\nprocessing.guarantee=exactly_once_v2\nstate.dir={node.folder / name}\n"
         f"num.stream.threads=3\ngroup.protocol={protocol}\n")
     log = (node.folder / f"{name}.log").open("wb")
-    return subprocess.Popen(nodes.java(MAIN, str(properties), role, heap="-Xmx512m"), stdin=subprocess.DEVNULL,
-                            stdout=log, stderr=subprocess.STDOUT)
+    command = nodes.java(MAIN, str(properties), role, heap="-Xmx512m")
+    # Since 4.4, the driver and its helpers are in jars of their own.
+    if tuple(map(int, nodes.KAFKA.split(".")[:2])) >= (4, 4):
+        for name in ("kafka-streams", "kafka-clients"):
+            fixtures = jars.single(f"org.apache.kafka:{name}:{nodes.KAFKA}:jar:test-fixtures")
+            command[command.index("-cp") + 1] += f":{fixtures}/*"
+    return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
 
 
 def run(node_class, folder, protocol, kills, randomness):

@@ -39,3 +39,13 @@ def plugin(artifact: str) -> Path:
 
 def debezium(database: str) -> Path:
     return plugin(f"io.debezium:debezium-connector-{database}:{DEBEZIUM}")
+
+
+def single(artifact: str) -> Path:
+    """Returns a directory with one jar, given as `GROUP:ARTIFACT:VERSION:jar:CLASSIFIER`."""
+
+    def install(directory: Path) -> None:
+        goal = ("dependency:copy", f"-Dartifact={artifact}", f"-DoutputDirectory={directory}")
+        subprocess.run(["mvn", "-q", "-B", *goal], check=True, stdout=sys.stderr)
+
+    return installed("-".join(artifact.split(":")[1:]), install)
