@@ -48,6 +48,11 @@ impl Client {
         }
     }
 
+    fn check_exclusivity(&self, queue: &Queue, exclusive: bool) -> Result<()> {
+        self.check_owner(queue)?;
+        if queue.topic().is_none() == exclusive { Ok(()) } else { Err(locked(queue)) }
+    }
+
     /// Returns a queue that this connection may use, as far as this node knows.
     pub(crate) fn known_queue(&self, name: &str) -> Result<Local> {
         let missing = || not_found("queue", &self.vhost, name);
@@ -79,17 +84,15 @@ impl Client {
         let _lock = node.lock_name(&name).await;
         node.catalog.sync().await?;
         let existing = node.catalog.read().queue(&self.vhost, &name).cloned();
-        // RabbitMQ reports another connection's exclusive queue before invalid arguments.
-        existing.as_ref().map_or(Ok(()), |queue| self.check_owner(queue))?;
+        // RabbitMQ reports a conflict over exclusivity before invalid arguments.
+        existing.as_ref().map_or(Ok(()), |queue| self.check_exclusivity(queue, exclusive))?;
         let declared = Queue::new(declaration.clone(), id, home, Table::default())?;
         let is_new = existing.is_none();
         if is_new {
             Box::pin(self.create(declared)).await?;
         }
         let local = self.known_queue(&name)?;
-        if local.queue().topic().is_some() == exclusive {
-            return Err(locked(local.queue()));
-        }
+        self.check_exclusivity(local.queue(), exclusive)?;
         local.queue().check_same(&declaration)?;
         Ok((local, is_new))
     }

@@ -17,7 +17,8 @@ fn errors_have_rabbitmqs_codes() {
         assert_eq!(peer.declare("amq.q", false, Table::default()).await, Err(403));
         assert_eq!(peer.consume("own", 0).await, Err(405));
         let invalid = Table::from([("x-message-ttl", Value::I8(-1))]);
-        assert_eq!(peer.declare("own", false, invalid).await, Err(405));
+        assert_eq!(peer.declare("own", false, invalid.clone()).await, Err(405));
+        assert_eq!(other.declare("own", false, invalid).await, Err(405));
         other.bind("own", "amq.direct", "bound").await.unwrap();
         for (routing_key, error) in [("bound", Some(405)), ("unbound", None)] {
             let (queue, exchange, arguments) = ("own", "amq.direct", Table::default());
