@@ -10,6 +10,6 @@ def eventually(what: str, read: Callable[[], object], expected: object, seconds:
 
     def check() -> None:
         found = read()
-        expect(found == expected, f"{what}: expected {expected!r}, found {found!r}")
+        expect(found == expected, f"{what}: expected {expected!r:.1000}, found {found!r:.1000}")
 
     succeed(check, seconds)

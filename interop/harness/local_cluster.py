@@ -9,7 +9,7 @@ from typing import Generic, Self, TypeVar
 
 from harness.nodes import NO_HTTP, Node, Ottla
 from harness.servers import output
-from harness.waiting import TIMEOUT_SECONDS, Failure, expect, succeed
+from harness.waiting import TIMEOUT_SECONDS, Failure, expect
 
 N = TypeVar("N", bound=Node)
 T = TypeVar("T")
@@ -28,16 +28,6 @@ def error_of(command: Callable[[], object]) -> str:
     except Failure as failure:
         return str(failure).split(": ", 1)[1]
     raise AssertionError(f"the command succeeded: {printed}")
-
-
-def eventually(what: str, read: Callable[[], object], expected: object, seconds: float = TIMEOUT_SECONDS) -> None:
-    """Polls until `read` returns the expected value. A `Failure` or an `OSError` counts as another value."""
-
-    def compare() -> None:
-        found = read()
-        expect(found == expected, f"{what}: expected {expected!r:.1000}, found {found!r:.1000}")
-
-    succeed(compare, seconds)
 
 
 def retry(what: str, holds: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:

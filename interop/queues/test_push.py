@@ -17,12 +17,12 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 from google.events.cloud.pubsub import MessagePublishedData
-from standardwebhooks import Webhook, WebhookVerificationError
-
 from harness import certificates, nodes
-from harness.local_cluster import LocalCluster, Settings, error_of, eventually, ottla, start
+from harness.eventually import eventually
+from harness.local_cluster import LocalCluster, Settings, error_of, ottla, start
 from harness.nodes import HTTP, NO_HTTP
 from harness.waiting import TIMEOUT_SECONDS
+from standardwebhooks import Webhook, WebhookVerificationError
 
 
 @dataclasses.dataclass

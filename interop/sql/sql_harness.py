@@ -6,9 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 import httpx
-
-from harness import local_cluster, nodes
+from harness import nodes
 from harness.certificates import Authority
+from harness.eventually import eventually as wait_for_value
 from harness.waiting import Failure
 
 LOGINS = (
@@ -92,7 +92,7 @@ def eventually(read: Callable[[], object], wanted: object, seconds: float = 60) 
         except httpx.TransportError as error:
             return error
 
-    local_cluster.eventually("the SQL server's response", reachable, wanted, seconds)
+    wait_for_value("the SQL server's response", reachable, wanted, seconds)
 
 
 def refusal(request: Callable[[], object]) -> int:

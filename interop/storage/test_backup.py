@@ -18,9 +18,9 @@ from typing import Any
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-
 from harness import install, nodes
-from harness.local_cluster import LocalCluster, error_of, eventually, ottla, start
+from harness.eventually import eventually
+from harness.local_cluster import LocalCluster, error_of, ottla, start
 from harness.nodes import HTTP
 from harness.servers import Minio, Server, output
 from harness.waiting import TIMEOUT_SECONDS

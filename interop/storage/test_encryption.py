@@ -12,12 +12,12 @@ import urllib.request
 from typing import Any
 
 import pytest
-from tiered import FAST, TIERED, create_topic, offset
-
 from harness import install, nodes
-from harness.local_cluster import Settings, error_of, eventually, ottla, start
+from harness.eventually import eventually
+from harness.local_cluster import Settings, error_of, ottla, start
 from harness.nodes import HTTP, NO_HTTP
 from harness.servers import Minio, Server, output
+from tiered import FAST, TIERED, create_topic, offset
 
 VAULT = "vault=2.0.1"
 MARKER = "marker-of-a-secret"

@@ -13,9 +13,9 @@ from typing import Any
 import mirror_peers
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-
 from harness import nodes
-from harness.local_cluster import eventually, ottla, start
+from harness.eventually import eventually
+from harness.local_cluster import ottla, start
 from harness.nodes import HTTP, NO_HTTP
 from harness.servers import output
 from harness.waiting import TIMEOUT_SECONDS, Failure

@@ -13,6 +13,11 @@ from typing import Any
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from harness import nodes
+from harness.eventually import eventually
+from harness.local_cluster import LocalCluster, Settings, error_of, ottla, start
+from harness.nodes import NO_HTTP
+from harness.servers import Minio
 from tiered import (
     FAST,
     TIERED,
@@ -26,11 +31,6 @@ from tiered import (
     placement,
     start_reassignment,
 )
-
-from harness import nodes
-from harness.local_cluster import LocalCluster, Settings, error_of, eventually, ottla, start
-from harness.nodes import NO_HTTP
-from harness.servers import Minio
 
 
 class History:
