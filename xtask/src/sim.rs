@@ -8,25 +8,18 @@
 //!
 //! `sim --size NODES,PARTITIONS,REPLICAS`: prints what a cluster of that size costs.
 //!
-//! `sim --canaries`: proves that the simulation can find bugs. Each patch in `crates/sim/canaries`
-//! adds a bug to a copy of the source tree, and seeds run until one fails. Those whose names begin
-//! with `cluster-`, `disks-`, `queues-` or `tiered-` are for runs with that flag,
-//! as are those with `mirror-`.
+//! `sim --canaries`: proves that the simulation can find bugs.
 
-use std::fs;
+mod canaries;
+
 use std::io::{BufRead, BufReader};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use crate::{Outcome, workspace};
 
-/// The number of seeds within which a planted bug must be found.
-const CANARY_SEEDS: u64 = 400;
-const MIRROR_CANARY_SEEDS: u64 = 4;
 const SEEDS: u64 = 1_000;
-
-/// The folders that are not copied.
-const LEFT_OUT: &[&str] = &["target", ".git", "node_modules", "corpus", "artifacts"];
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Arguments {
@@ -70,17 +63,16 @@ impl Arguments {
 pub(crate) fn run(arguments: &[String]) -> Outcome {
     let arguments = Arguments::parse(arguments)?;
     let root = workspace::root();
+    let build = Build { target: target_dir(&root), root, is_dev: arguments.dev, wrapper: None };
     if arguments.canaries {
-        return canaries(&root, arguments.dev);
+        return canaries::run(&build);
     }
     if arguments.mirror {
-        let seeds = (arguments.from, arguments.seeds);
-        return match mirror_tests(&root, &target_dir(&root), arguments.dev, seeds)? {
-            None => Ok(()),
-            Some(output) => Err(output.into()),
-        };
+        let seeds = arguments.from..arguments.from + arguments.seeds;
+        let status = build.mirror_tests(seeds).status()?;
+        return if status.success() { Ok(()) } else { Err("the simulation failed".into()) };
     }
-    let program = build(&root, &target_dir(&root), arguments.dev)?;
+    let program = build.program()?;
     if let Some(size) = arguments.size {
         let status = Command::new(program).args(["--size", &size]).status()?;
         return if status.success() { Ok(()) } else { Err("the simulation failed".into()) };
@@ -169,137 +161,45 @@ fn target_dir(root: &Path) -> PathBuf {
     target.unwrap_or_else(|| root.join("target"))
 }
 
-/// Builds the program and returns its path.
-fn build(root: &Path, target: &Path, dev: bool) -> Result<PathBuf, Box<dyn std::error::Error>> {
-    let profile = if dev { "dev" } else { "sim" };
-    let status = workspace::cargo()
-        .args(["build", "--quiet", "--package", "ottla-sim", "--profile", profile])
-        .env("CARGO_TARGET_DIR", target)
-        .current_dir(root)
-        .status()?;
-    if !status.success() {
-        return Err("the simulation does not build".into());
-    }
-    Ok(target.join(if dev { "debug" } else { "sim" }).join("sim"))
+/// A source tree, and where and how it is compiled.
+struct Build {
+    root: PathBuf,
+    target: PathBuf,
+    is_dev: bool,
+    /// For a copy of the tree, which shares the original's compiled dependencies. Cargo would confuse
+    /// the two trees' own crates, but keeps those of each `RUSTC_WORKSPACE_WRAPPER` apart.
+    wrapper: Option<PathBuf>,
 }
 
-/// Returns the output of the tests, if one has failed.
-fn mirror_tests(
-    root: &Path,
-    target: &Path,
-    dev: bool,
-    (from, seeds): (u64, u64),
-) -> Result<Option<String>, Box<dyn std::error::Error>> {
-    let test = || {
+impl Build {
+    /// With the workspace's features, the program and the tests of mirror links share their crates.
+    fn cargo(&self, subcommand: &str, package: &str) -> Command {
         let mut cargo = workspace::cargo();
-        cargo.args(["test", "--quiet", "--package", "ottla-mirror", "--test", "clusters"]);
-        cargo.args(["--profile", if dev { "dev" } else { "sim" }]).current_dir(root);
+        cargo.args([subcommand, "--quiet", "--package", package]);
+        cargo.args(["--package", workspace::FEATURES_PACKAGE]);
+        cargo.args(["--profile", if self.is_dev { "dev" } else { "sim" }]);
+        cargo.env("CARGO_TARGET_DIR", &self.target).current_dir(&self.root);
+        if let Some(wrapper) = &self.wrapper {
+            cargo.env("RUSTC_WORKSPACE_WRAPPER", wrapper);
+            cargo.env("CARGO_BUILD_BUILD_DIR", target_dir(&workspace::root()));
+        }
         cargo
-            .env("CARGO_TARGET_DIR", target)
-            .env("FROM", from.to_string())
-            .env("SEEDS", seeds.to_string());
+    }
+
+    /// Builds the program and returns its path.
+    fn program(&self) -> Result<PathBuf, Box<dyn std::error::Error>> {
+        if !self.cargo("build", "ottla-sim").status()?.success() {
+            return Err("the simulation does not build".into());
+        }
+        Ok(self.target.join(if self.is_dev { "debug" } else { "sim" }).join("sim"))
+    }
+
+    fn mirror_tests(&self, seeds: Range<u64>) -> Command {
+        let mut cargo = self.cargo("test", "ottla-mirror");
+        cargo.args(["--test", "clusters"]).env("FROM", seeds.start.to_string());
+        cargo.env("SEEDS", (seeds.end - seeds.start).to_string());
         cargo
-    };
-    if !test().arg("--no-run").status()?.success() {
-        return Err("the tests of mirror links do not build".into());
     }
-    let output = test().output()?;
-    Ok((!output.status.success()).then(|| String::from_utf8_lossy(&output.stdout).into_owned()))
-}
-
-fn canaries(root: &Path, dev: bool) -> Outcome {
-    // The copy needs its own target directory. Cargo identifies crates by their path within the
-    // workspace, so in a shared directory it would confuse the crates of the two trees.
-    let canaries = target_dir(root).join("canaries");
-    let (tree, target) = (canaries.join("tree"), canaries.join("target"));
-    let patches = patches(root)?;
-    let mut missed = Vec::new();
-    for patch in &patches {
-        let name = patch.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        copy(root, &tree)?;
-        let applied = Command::new("patch")
-            .args(["--strip=1", "--silent", "--no-backup-if-mismatch", "--input"])
-            .arg(patch)
-            .current_dir(&tree)
-            .status()?;
-        if !applied.success() {
-            return Err(format!("{name} no longer applies; update the patch").into());
-        }
-        let found = match name.starts_with("mirror-") {
-            true => mirror_tests(&tree, &target, dev, (0, MIRROR_CANARY_SEEDS))?
-                .map(|_| "found".to_owned()),
-            false => find(&build(&tree, &target, dev)?, &name)?
-                .map(|seed| format!("found by seed {seed}")),
-        };
-        println!("canary {name}: {}", found.as_deref().unwrap_or("not found"));
-        if found.is_none() {
-            missed.push(name);
-        }
-    }
-    if patches.is_empty() || !missed.is_empty() {
-        let missed = missed.join(", ");
-        return Err(format!("of {} planted bugs not found: {missed}", patches.len()).into());
-    }
-    println!("canaries: {} of {} found", patches.len(), patches.len());
-    Ok(())
-}
-
-/// Returns the patches with the planted bugs, sorted by name.
-fn patches(root: &Path) -> std::io::Result<Vec<PathBuf>> {
-    let mut patches: Vec<PathBuf> = fs::read_dir(root.join("crates/sim/canaries"))?
-        .map(|entry| entry.map(|entry| entry.path()))
-        .collect::<Result<_, _>>()?;
-    patches.retain(|path| path.extension().is_some_and(|extension| extension == "patch"));
-    patches.sort();
-    Ok(patches)
-}
-
-/// Returns the first seed that fails, if there is one among the first [`CANARY_SEEDS`].
-fn find(program: &Path, canary: &str) -> Result<Option<u64>, Box<dyn std::error::Error>> {
-    let seeds = CANARY_SEEDS.to_string();
-    let output = Command::new(program)
-        .args(["--seeds", &seeds, "--until-failed"])
-        .args(
-            ["--cluster", "--disks", "--encrypted", "--queues", "--tiered"]
-                .iter()
-                .filter(|flag| canary.starts_with(&flag[2..])),
-        )
-        .stderr(Stdio::inherit())
-        .output()?;
-    let mut total = Total::default();
-    for line in String::from_utf8_lossy(&output.stdout).lines() {
-        total.add(line);
-    }
-    Ok(total.failed.first().copied())
-}
-
-/// Makes the content of `to` equal to `from`. Does not touch files that are equal already, so that
-/// only changed files are built again.
-fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(to)? {
-        let entry = entry?;
-        if !from.join(entry.file_name()).exists() {
-            match entry.file_type()?.is_dir() {
-                true => fs::remove_dir_all(entry.path())?,
-                false => fs::remove_file(entry.path())?,
-            }
-        }
-    }
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let name = entry.file_name();
-        let (source, target) = (entry.path(), to.join(&name));
-        if LEFT_OUT.iter().any(|left_out| name == *left_out) {
-            continue;
-        }
-        if entry.file_type()?.is_dir() {
-            copy(&source, &target)?;
-        } else if fs::read(&target).ok() != Some(fs::read(&source)?) {
-            fs::copy(&source, &target)?;
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -314,28 +214,6 @@ mod tests {
         assert!(!total.add("sim: 100 of 200 seeds"));
         let failed = vec![2, 7];
         assert_eq!(total, Total { seeds: 5, records: 41, events: 501, failed });
-    }
-
-    /// If this fails, a change has touched the code that a planted bug patches: adapt the patch.
-    #[test]
-    fn planted_bugs_fit_the_tree() {
-        let root = workspace::root();
-        let patches = patches(&root).unwrap();
-        assert!(!patches.is_empty());
-        for patch in patches {
-            let text = fs::read_to_string(&patch).unwrap();
-            for part in text.split("--- a/").skip(1) {
-                let (file, _) = part.split_once('\n').unwrap();
-                let source = fs::read_to_string(root.join(file)).unwrap();
-                for hunk in part.split("\n@@").skip(1) {
-                    let lines = hunk.lines().skip(1).filter(|line| !line.starts_with('+'));
-                    let before: String = lines
-                        .map(|line| format!("{}\n", line.get(1..).unwrap_or_default()))
-                        .collect();
-                    assert!(source.contains(&before), "{} does not fit {file}", patch.display());
-                }
-            }
-        }
     }
 
     #[test]
