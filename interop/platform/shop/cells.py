@@ -22,8 +22,8 @@ from shop.stored import Offsets, Replicas, Tiered
 EVENTS: list[Event] = [
     *(events.kill, events.hang, events.lost_disk, events.backlog, events.growth),
     *(events.restore, events.failback, events.failover),
-    *(events.topic_recreated, events.user_recreated, events.tenant_recreated, events.key_rotated),
-    *(events.registry_away, events.store_away),
+    *(events.topic_recreated, events.user_recreated, events.user_recreated_in_console, events.tenant_recreated),
+    *(events.key_rotated, events.registry_away, events.store_away),
 ]
 
 
@@ -55,6 +55,9 @@ KNOWN_FAULTS: dict[Event, dict[type[Product], KnownFault]] = {
     },
     events.topic_recreated: {
         S3Sink: KnownFault("the S3 sink overwrites the objects of a former topic", "overwritten in the bucket"),
+    },
+    events.user_recreated_in_console: {
+        Access: KnownFault("the console deletes a user's password, but not its permissions", "intern sees the topics"),
     },
     events.key_rotated: {
         Tiered: KnownFault("tiered segments need a key version that the metric no longer shows", "cannot be read"),

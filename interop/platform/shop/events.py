@@ -15,7 +15,7 @@ from shop.business import Shop
 from shop.clicks import CLICKS, RestProxy, S3Sink
 from shop.kafka import Client
 from shop.orders import Cdc
-from shop.site import CONNECT, KEY
+from shop.site import CONNECT, CONSOLE, KEY
 
 Event = Callable[[Shop, random.Random], None]
 #: How long a node or a server stays away. Nothing signals that every product has noticed.
@@ -188,13 +188,20 @@ def topic_recreated(shop: Shop, _dice: random.Random) -> None:
 
 
 def user_recreated(shop: Shop, _dice: random.Random) -> None:
+    replace_intern(shop, lambda: shop.site.ottla("user delete intern"))
+
+
+def user_recreated_in_console(shop: Shop, _dice: random.Random) -> None:
+    replace_intern(shop, lambda: shop.site.http(CONSOLE, "DELETE", "/api/access/users/intern"))
+
+
+def replace_intern(shop: Shop, delete: Callable[[], object]) -> None:
     """The new intern has the name of the old one, and none of its permissions."""
-    site = shop.site
     with shop.busy():
-        shop[Access].former.append(site.logins["intern"])
-        site.ottla("user delete intern")
+        shop[Access].former.append(shop.site.logins["intern"])
+        delete()
         shop[Access].readers.discard("intern")
-        site.create_login("user create intern --prefix intern.")
+        succeed(lambda: shop.site.create_login("user create intern --prefix intern."))
 
 
 def tenant_recreated(shop: Shop, _dice: random.Random) -> None:

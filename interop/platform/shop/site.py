@@ -18,7 +18,7 @@ from harness.waiting import succeed
 from shop.kafka import Client, Login
 from shop.ledger import Ledger
 
-REGISTRY, REST, CONNECT, SQL, AMQP = 8081, 8082, 8083, 8088, 5672
+CONSOLE, REGISTRY, REST, CONNECT, SQL, AMQP = 8080, 8081, 8082, 8083, 8088, 5672
 PARTITIONS = 3
 KEY = "cards"
 VALUE = re.compile(r"value_\d+")
