@@ -3,6 +3,7 @@
 import time
 
 from harness import nodes
+from harness.local_cluster import LocalCluster
 from harness.nodes import CACHE
 
 from confluent_kafka.admin import AdminClient, NewTopic
@@ -11,32 +12,18 @@ SETTINGS = {"default.replication.factor": 3, "min.insync.replicas": 2, "offsets.
             "transaction.state.log.replication.factor": 3, "transaction.state.log.min.isr": 2}
 
 
-class Cluster:
+class Cluster(LocalCluster):
     """Three nodes that are brokers and controllers."""
 
     def __init__(self, node_class):
-        folder = nodes.fresh(CACHE / "bench" / f"{node_class.__name__}-cluster")
-        self.nodes = [node_class(folder / str(number)) for number in (1, 2, 3)]
-        voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}" for number, node in enumerate(self.nodes, 1))
-        for number, node in enumerate(self.nodes, 1):
-            node.settings = {**SETTINGS, "node.id": number, "controller.quorum.voters": voters}
-        self.folder = folder
-
-    @property
-    def bootstrap(self):
-        return ",".join(node.bootstrap for node in self.nodes)
+        self.folder = nodes.fresh(CACHE / "bench" / f"{node_class.__name__}-cluster")
+        super().__init__(node_class, self.folder, 3, dict.fromkeys(nodes.NO_HTTP, "") | SETTINGS)
 
     def start(self):
-        for node in self.nodes:
-            node.start()
-        for node in self.nodes:
-            node.wait_ready(120)
-        return self
+        return self.__enter__()
 
     def stop(self):
-        # The last of them would wait for a quorum.
-        for node in self.nodes:
-            node.stop(kill=True)
+        self.stack.close()
         nodes.fresh(self.folder)
 
     def cpu_seconds(self):

@@ -77,7 +77,15 @@ class LocalCluster(Generic[N]):
         for number, node in enumerate(self.nodes, 1):
             node.id = number
             node.settings = {**NO_HTTP, **node.settings, "node.id": number, "controller.quorum.voters": voters}
-        self.stack = contextlib.ExitStack()
+        self.directory, self.stack = directory, contextlib.ExitStack()
+
+    def add_broker(self, kind: Callable[[Path, Settings], N], settings: Mapping[str, object]) -> N:
+        """Adds a node that is no controller, with the next ID and otherwise the first node's settings."""
+        number = len(self.nodes) + 1
+        own = {**self.nodes[0].settings, "node.id": number, "process.roles": "broker", **settings}
+        self.nodes.append(kind(self.directory / f"node{number}", own))
+        self.nodes[-1].id = number
+        return self.nodes[-1]
 
     def __enter__(self) -> Self:
         self.stack.enter_context(running(*self.nodes))

@@ -18,6 +18,7 @@ import time
 from harness import nodes
 from harness.certificates import Authority
 from harness.eventually import eventually
+from harness.local_cluster import LocalCluster
 from harness.nodes import CLUSTER_ID, Apache, Ottla
 from harness.waiting import Failure, succeed
 
@@ -103,18 +104,17 @@ class Easy(Ottla):
         return ["env", "-u", "XDG_DATA_HOME", f"HOME={self.folder / 'home'}", self.binary(), "start", "--listen", self.bootstrap, *self.words]
 
 
-class Cluster:
+class Cluster(LocalCluster):
     def __init__(self, folder, security, kinds):
         self.folder, self.security = folder, security
         self.authority = Authority(self.folder / "certificates")
         self.settings, client = SECURITY[security]
         admin = self.authority.sign("admin") if security == "ssl" else None
         self.client = properties(self.folder / "client.properties", {**tls(admin, self.authority, client=True), **client})
-        self.nodes = [kind(self.folder / f"node-{number}") for number, kind in enumerate(kinds, 1)]
-        voters = ",".join(f"{n}@127.0.0.1:{node.controller_port}" for n, node in enumerate(self.nodes, 1))
-        for number, node in enumerate(self.nodes, 1):
-            node.id = number
-            node.settings = {"node.id": number, "controller.quorum.voters": voters, **self.of_node(node, number)}
+        kind = iter(kinds)
+        super().__init__(lambda *how: next(kind)(*how), folder, len(kinds), dict.fromkeys(nodes.NO_HTTP, ""))
+        for node in self.nodes:
+            node.settings |= self.of_node(node, node.id)
 
     def of_node(self, node, number):
         """The settings of a node, apart from who votes."""
@@ -133,17 +133,12 @@ class Cluster:
             users = [f"SCRAM-SHA-512=[name={name},password={password}]" for name, password in (("node", f'"{PASSWORD}"'), ("admin", "of admin"))]
             add = [word for user in users for word in ("--add-scram", user)] if self.security == "scram" else []
             run("kafka-storage", "format", "-t", CLUSTER_ID, "-c", node.folder / "server.properties", *add, apache=isinstance(node, Apache))
-        for node in self.nodes:
-            node.start()
-        for node in self.nodes:
-            node.wait_ready(300)
+        self.__enter__()
 
     def join(self):
         """Adds a fourth node, which is only a broker."""
-        node = Ottla(self.folder / "node-4")
-        node.settings = {**self.nodes[0].settings, **self.of_node(node, 4), "node.id": 4, "process.roles": "broker",
-                         "listeners": f"NODES://127.0.0.1:{node.port}"}
-        self.nodes.append(node)
+        node = self.add_broker(Ottla, {})
+        node.settings |= {**self.of_node(node, node.id), "listeners": f"NODES://127.0.0.1:{node.port}"}
         return node.start().wait_ready(300)
 
     def stop(self):

@@ -16,7 +16,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from slapd import SEARCHER, SIZE_LIMIT, SUFFIX, Slapd
 
 from harness.certificates import Authority, openssl
-from harness.local_cluster import ottla, running
+from harness.local_cluster import LocalCluster, ottla
 from harness.nodes import HTTP, Ottla, free_port
 from harness.waiting import expect
 
@@ -29,36 +29,29 @@ def check(what: str, found: object, expected: object) -> None:
     expect(found == expected, f"{what}: expected {expected!r}, found {found!r}")
 
 
-class Cluster:
+class Cluster(LocalCluster[Ottla]):
     """Clients log in at the listener CLIENTS. The nodes and the administrator are anonymous super users at INTERNAL."""
 
     def __init__(self, directory: pathlib.Path, of_brokers: list[Settings]) -> None:
-        self.directory = directory
         self.internal = [free_port() for _ in of_brokers]
         self.ports = [{service: free_port() for service in (*SERVICES, "metrics")} for _ in of_brokers]
-        self.controller = Ottla(directory / "controller")
         shared = {
-            "controller.quorum.voters": f"9@127.0.0.1:{self.controller.controller_port}",
             "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
             "inter.broker.listener.name": "INTERNAL",
             "super.users": "User:ANONYMOUS;Group:admins",
             "audit.log.topic": "audit",
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         }
-        self.controller.settings = {
-            **shared,
-            "node.id": 9,
+        super().__init__(Ottla, directory, 1, shared)
+        self.controller = self.nodes[0]
+        self.controller.settings |= {
             "process.roles": "controller",
-            "metrics.listeners": " ",
             "listeners": f"CONTROLLER://127.0.0.1:{self.controller.controller_port}",
         }
         self.brokers = [
-            Ottla(
-                directory / f"broker{at + 1}",
+            self.add_broker(
+                Ottla,
                 {
-                    **shared,
-                    "node.id": at + 1,
-                    "process.roles": "broker",
                     "listeners": f"CLIENTS://127.0.0.1:{{port}},INTERNAL://127.0.0.1:{self.internal[at]}",
                     **{
                         f"{service}.listeners": f"http://127.0.0.1:{port}" if at == 0 or service == "metrics" else " "
@@ -71,10 +64,9 @@ class Cluster:
         ]
 
     def start(self, stack: contextlib.ExitStack) -> Self:
-        stack.enter_context(running(self.controller, *self.brokers))
-        return self
+        return stack.enter_context(self)
 
-    def ottla(self, *words: str, user: str | None = None) -> str:
+    def ottla(self, *words: object, stdin: str = "", user: str | None = None) -> str:
         """Runs a command as the administrator, or as an LDAP user."""
         server = ["--server", f"127.0.0.1:{self.internal[0]}"]
         if user:
@@ -85,7 +77,8 @@ class Cluster:
                 f'sasl.jaas.config={module} required username="{user}" password="of {user}";\n'
             )
             server = ["--server", self.brokers[0].bootstrap, "--config", str(properties)]
-        done = subprocess.run([Ottla.binary(), *words, *server], capture_output=True, text=True, check=False)
+        command = [Ottla.binary(), *map(str, words), *server]
+        done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
         return done.stdout + done.stderr
 
     def configure(self, settings: str) -> None:

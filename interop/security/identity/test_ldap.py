@@ -132,7 +132,7 @@ def test_roles_of_groups(cluster: Cluster) -> None:
     eventually(
         "the controller's audit event has the user as LDAP spells it, the role and the group",
         lambda: cluster.has_event(
-            node=9,
+            node=cluster.controller.id,
             principal="User:Ann",
             resource="Topic:LITERAL:billing.a",
             allowed=True,
