@@ -43,6 +43,18 @@ jobs:
           git config --global --add safe.directory "$PWD"
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven
+      - name: Fetch Strimzi's examples and CRDs
+        run: |
+          cd "$RUNNER_TEMP"
+          for release in 1.2.0 0.51.0 0.48.0; do
+            git clone -q --depth 1 --branch "$release" https://github.com/strimzi/strimzi-kafka-operator "$release"
+          done
+          mkdir -p strimzi/examples strimzi/crds/v1 strimzi/crds/v1beta2-and-v1
+          cp -r 1.2.0/examples strimzi/examples/v1
+          cp -r 0.48.0/examples strimzi/examples/v1beta2
+          cp 1.2.0/install/cluster-operator/*-Crd-* strimzi/crds/v1
+          cp 0.51.0/install/cluster-operator/*-Crd-* strimzi/crds/v1beta2-and-v1
+          echo "STRIMZI=$PWD/strimzi" >> "$GITHUB_ENV"
       - name: Run the shard
         run: .ci/run --full --strict --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4

@@ -1,21 +1,19 @@
 """Cases in which the MySQL and MariaDB sources must deliver the right rows, or stop with the reason."""
 
 import base64
-import os
 from collections.abc import Iterator
 from contextlib import ExitStack
 
 import pytest
 from binlog_rig import Rig, Run
 
-from harness import nodes
+from harness import builds, nodes
 from harness.databases import REQUIREMENTS
 from harness.plugin import kept_after_failure
 
 pytestmark = pytest.mark.requires("kcat")
 
 #: An earlier build of Ottla, whose offsets and schema histories this one must resume from.
-PREVIOUS = os.environ.get("OTTLA_PREVIOUS", "")
 T = "CREATE TABLE t (id int PRIMARY KEY, a varchar(20), b varchar(20));"
 SKIP_EVENTS = {"event.deserialization.failure.handling.mode": "warn"}
 lower_case_names = pytest.mark.usefixtures("with_lower_case_names")
@@ -375,11 +373,11 @@ def test_settings(run: Run) -> None:
     run.has("t", "r id=1 a=*****", "c id=2 a=*****", "r id=1 a=*****", "r id=2 a=*****")
 
 
-@pytest.mark.skipif(not PREVIOUS, reason="needs the variable OTTLA_PREVIOUS")
+@pytest.mark.timeout(3600)
 def test_upgrade(run: Run) -> None:
     """The previous build stores tables without character sets, and in MySQL position 0 for compressed rows."""
     run.sql(f"{T} ALTER DATABASE `upgrade` CHARACTER SET utf8mb4")
-    run.rig.restart_worker(PREVIOUS)
+    run.rig.restart_worker(str(builds.previous_release()))
     try:
         run.start()
         run.sql("""CREATE TABLE u (id int PRIMARY KEY, a text, e enum('it''s', 'b\\\\c'), d bit(3) DEFAULT b'101',

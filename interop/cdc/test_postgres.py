@@ -4,7 +4,6 @@ Each test has a database of its own. Some also need Debezium, or an earlier rele
 """
 
 import functools
-import os
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -15,7 +14,7 @@ import compare
 import pytest
 from postgres_rig import Case, Server, Settings
 
-from harness import certificates, install, jars
+from harness import builds, certificates, install, jars
 from harness.eventually import eventually
 from harness.plugin import kept_after_failure
 from harness.servers import started
@@ -24,7 +23,6 @@ from harness.worker import Worker, start_broker
 pytestmark = pytest.mark.requires("PostgreSQL", "kcat", "openssl", "localedef", "/usr/share/i18n/locales/ja_JP")
 
 #: An earlier build of Ottla.
-PREVIOUS = os.environ.get("OTTLA_PREVIOUS", "")
 FILTERED = {"publication.autocreate.mode": "filtered", "table.include.list": "public.t"}
 OWN = {"publication.autocreate.mode": "disabled", "publication.name": "own"}
 PARTITIONED = """CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id);
@@ -56,7 +54,7 @@ def worker(shared: tuple[Path, ExitStack], server: Server) -> Callable[[str], Wo
         kind = {"kind": "apache", "plugins": [jars.debezium("postgres")]} if name == "debezium" else {}
         worker = Worker(directory / name, bootstrap, {"offset.flush.interval.ms": 300}, **kind)
         if name == "previous":
-            worker.binary = PREVIOUS
+            worker.binary = str(builds.previous_release())
         return started(stack, worker)
 
     return start
@@ -332,7 +330,7 @@ def take_over(it: Case, worker: str) -> None:
             connector.wait_confirmed()
 
 
-@pytest.mark.skipif(not PREVIOUS, reason="needs the variable OTTLA_PREVIOUS")
+@pytest.mark.timeout(3600)
 def test_offsets_of_the_previous_release(it: Case) -> None:
     take_over(it, "previous")
 

@@ -1,18 +1,48 @@
 """Programs that a suite needs besides the binary under test. Cargo builds each, unless a variable names a build."""
 
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
-from harness.nodes import ROOT
+from harness import install
+from harness.nodes import CACHE, ROOT
+
+#: The release that upgrades start from.
+PREVIOUS = "4bb95915"
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+
+
+def build(source: Path, output: Path, *options: str, **variables: str) -> None:
+    """Builds into `output`, so the binary under test stays as it is, with the crates that `cargo test` has compiled."""
+    command = ["cargo", "build", "--quiet", "--package", "ottla-workspace-features", "--target-dir", str(output)]
+    env = {**os.environ, "CARGO_BUILD_BUILD_DIR": str(TARGET), **variables}
+    subprocess.run([*command, *options], cwd=source, env=env, check=True)
 
 
 def built(variable: str, path: str, *options: str) -> Path:
-    """Returns the path in the variable, or else `path` below the target directory after `cargo build OPTIONS`."""
+    """Returns the path in the variable, or else `path` below a target directory after `cargo build OPTIONS`."""
     if variable in os.environ:
         return (ROOT / os.environ[variable]).resolve()
-    subprocess.run(["cargo", "build", "--quiet", *options], cwd=ROOT, check=True)
-    return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / path
+    build(ROOT, CACHE / "builds", *options)
+    return CACHE / "builds" / path
+
+
+def previous_release() -> Path:
+    """The binary of `PREVIOUS`: the variable OTTLA_PREVIOUS, or a development build from the repository's history."""
+
+    def from_history(directory: Path) -> None:
+        source = directory / "source"
+        source.mkdir(parents=True)
+        archive = subprocess.run(["git", "archive", PREVIOUS], cwd=ROOT, capture_output=True, check=True).stdout
+        subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
+        # Cargo would confuse the two trees' own crates, but keeps those of each wrapper apart.
+        wrapper = install.script(directory / "wrapper", 'exec "$@"')
+        build(source, directory, "--package", "ottla", RUSTC_WORKSPACE_WRAPPER=str(wrapper))
+        shutil.rmtree(source)
+
+    given = os.environ.get("OTTLA_PREVIOUS")
+    return Path(given) if given else install.installed(f"release-{PREVIOUS}", from_history) / "debug" / "ottla"
 
 
 def test_command(variable: str, package: str, test: str) -> list[str]:

@@ -42,3 +42,11 @@ def conda(*packages: str) -> Path:
         subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", *packages], check=True)
 
     return installed("+".join(packages).replace("=", "-"), install)
+
+
+def script(path: Path, command: str) -> Path:
+    """Writes an executable shell script."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{command}\n")
+    path.chmod(0o755)
+    return path

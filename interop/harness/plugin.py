@@ -29,6 +29,8 @@ PROBES: dict[str, Callable[[], object]] = {
 def is_met(requirement: str) -> bool:
     if requirement in PROBES:
         return bool(PROBES[requirement]())
+    if requirement.startswith("$"):
+        return requirement[1:] in os.environ
     return Path(requirement).exists() if requirement.startswith("/") else shutil.which(requirement) is not None
 
 

@@ -8,6 +8,8 @@ they need.
 """
 
 import os
+import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -34,6 +36,15 @@ def uses_namespaces(target: Path) -> bool:
     return any("mark.namespaces" in file.read_text() for file in files)
 
 
+def quick_java(java: str) -> Path:
+    """Returns a directory with a `java` that leaves out the C2 compiler, which costs a test more CPU than it saves.
+
+    JAVA_TOOL_OPTIONS would add a line to the output of every tool.
+    """
+    command = f'exec {shlex.quote(java)} -XX:TieredStopAtLevel=1 "$@"'
+    return install.installed(f"quick{java.replace('/', '-')}", lambda it: install.script(it / "java", command))
+
+
 def main(arguments: list[str]) -> int:
     target = HERE / (arguments[0].partition("::")[0] if arguments else "")
     if target == HERE or not target.exists():
@@ -44,6 +55,8 @@ def main(arguments: list[str]) -> int:
     # Programs that the tests start find the harness and the subsystem's modules too. The cloud libraries get static
     # keys, and must not look for others.
     env = {**os.environ, "PYTHONPATH": f"{HERE}:{subsystem}", "AWS_EC2_METADATA_DISABLED": "true"}
+    if java := shutil.which("java"):
+        env["PATH"] = f"{quick_java(java)}:{env['PATH']}"
     pytest = [str(python), "-m", "pytest", *arguments]
     codes = [subprocess.run(pytest, cwd=HERE, env=env, check=False).returncode]
     if uses_namespaces(target) and can_isolate():

@@ -28,7 +28,6 @@ TIMEOUT_SECONDS = 3600
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     add = parser.getgroup("kubernetes").addoption
-    add("--strimzi", type=Path, help="a directory with Strimzi's `examples` and `crds`")
     add("--bed", type=Path, help="use the running test bed with this state directory")
     add("--keep", action="store_true", help="with --bed: keep the namespaces of failed tests")
 
@@ -62,8 +61,8 @@ def start_testbed(stack: ExitStack, session: pytest.Session) -> Path:
 @pytest.fixture(scope="session")
 def bed(request: pytest.FixtureRequest, binary: Path) -> Iterator[Bed]:
     options, tag = request.config.option, f"run{os.getpid()}"
-    build = ("--release", "--package", "ottla-operator", "--features", "kubernetes")
-    operator = builds.built("OTTLA_OPERATOR", "release/ottla-operator", *build)
+    build = ("--package", "ottla-operator", "--features", "kubernetes")
+    operator = builds.built("OTTLA_OPERATOR", "debug/ottla-operator", *build)
     # Nothing can be installed from inside the test bed's network.
     Minio.program()
     with ExitStack() as stack:

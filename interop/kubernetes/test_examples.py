@@ -1,10 +1,12 @@
 """Strimzi's examples become Ready or name what they lack, over the chart's CRDs and over Strimzi's own.
 
-`--strimzi=DIRECTORY` has `examples/VERSION/**/*.yaml`, and for each set of CRDs a directory in `crds`.
+The directory in the variable STRIMZI has the files of `examples.txt` in each `examples/VERSION`, and a directory in
+`crds` for each set of CRDs.
 """
 
 import contextlib
 import json
+import os
 import re
 import time
 from pathlib import Path
@@ -16,6 +18,7 @@ from applications import read, write
 from kube_api import Object
 from namespace import CLUSTER, Bed, Namespace, condition, delete_crds, kafka, pool
 
+from harness.nodes import ROOT
 from harness.servers import output
 from harness.waiting import Failure, expect, until
 
@@ -33,8 +36,7 @@ Examples = dict[Path, list[Object]]
 
 
 def read_examples(directory: Path) -> Examples:
-    files = sorted(directory.rglob("*.yaml"))
-    expect(files, f"{directory} has no examples")
+    files = sorted(directory / name for name in Path(__file__).with_name("examples.txt").read_text().split())
     return {file: [it for it in yaml.load_all(file.read_text(), yaml.CSafeLoader) if it] for file in files}
 
 
@@ -140,20 +142,22 @@ def run_examples(space: Namespace, directory: Path) -> None:
 
 
 @pytest.fixture(scope="session")
-def strimzi(pytestconfig: pytest.Config) -> Path:
-    return pytestconfig.getoption("strimzi") or pytest.skip("needs --strimzi=DIRECTORY")
+def strimzi() -> Path:
+    return ROOT / os.environ["STRIMZI"]
 
 
 def directories(parent: Path) -> list[Path]:
     return sorted(path for path in parent.iterdir() if path.is_dir())
 
 
+@pytest.mark.requires("$STRIMZI")
 def test_examples(strimzi: Path, bed: Bed) -> None:
     for directory in directories(strimzi / "examples"):
         with bed.namespace("examples") as space:
             run_examples(space, directory)
 
 
+@pytest.mark.requires("$STRIMZI")
 def test_strimzi_crds(strimzi: Path, bed: Bed) -> None:
     """The chart leaves Strimzi's CRDs alone, and the operator the resources that are not labelled for it."""
     bed.require_exclusive()

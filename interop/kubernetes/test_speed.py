@@ -1,6 +1,6 @@
 """Measures the time to Ready, the idle operator and 5,000 topics, and reports them beside the goals.
 
-A missed goal fails no test. For figures to publish, the variable OTTLA must name a release build.
+A missed goal fails no test. For figures to publish, OTTLA and OTTLA_OPERATOR must name release builds.
 """
 
 import statistics

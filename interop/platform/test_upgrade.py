@@ -2,12 +2,12 @@
 
 import random
 
-import prepare
 import pytest
 from shop.business import PRODUCTS
 from shop.cells import opened, undergo
 from shop.events import rolling_upgrade
 
+from harness import builds
 from harness.plugin import kept_after_failure
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip", "curl", "micromamba", "PostgreSQL", "root")]
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip", "curl", "microm
 @pytest.fixture(scope="module")
 def errors(request, network):
     with kept_after_failure(request.session) as root:
-        with opened(root, str(prepare.previous_release())) as shop:
+        with opened(root, str(builds.previous_release())) as shop:
             found = undergo(shop, rolling_upgrade, random.Random(1))
         yield found
 

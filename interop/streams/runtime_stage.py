@@ -33,8 +33,8 @@ BROKER_SETTINGS = {
 
 @functools.cache
 def rust_program() -> str:
-    options = ("--release", "--package", "ottla-streams", "--example", "interop")
-    return str(builds.built("STREAMS_PROGRAM", "release/examples/interop", *options))
+    options = ("--profile", "sim", "--package", "ottla-streams", "--example", "interop")
+    return str(builds.built("STREAMS_PROGRAM", "sim/examples/interop", *options))
 
 
 class Instance:

@@ -20,7 +20,7 @@ from runtime_stage import ByKey, Instance, Record, Stage
 from harness import builds, nodes
 from harness.waiting import expect
 
-#: The first test waits for a release build.
+#: The first test waits for an optimized build.
 pytestmark = pytest.mark.timeout(3600)
 each_protocol = pytest.mark.parametrize("protocol", ["classic", "streams"])
 
