@@ -68,6 +68,8 @@ fn no_seed_with_encryption_breaks_an_invariant() {
 
 #[test]
 fn no_seed_that_once_failed_breaks_an_invariant() {
+    // A producer sent a batch in a new sequence, although the broker had stored it before a restart.
+    succeeds(sim(&["--seed", "498"]));
     // Small chunks kept a large one out of the cache.
     succeeds(sim(&["--tiered", "--seed", "149"]));
     // A follower that was rebuilt before its first flush lost its topic ID in a power loss.

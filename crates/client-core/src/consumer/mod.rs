@@ -329,6 +329,12 @@ impl Consumer {
         Box::pin(async move { self.poll_until(timeout, Until::Rebalance, Self::take_ready).await })
     }
 
+    /// Returns the ID of a topic by the last metadata, or `None` while the topic is unknown. It is zero
+    /// if the brokers have no topic IDs.
+    pub fn topic_id(&self, topic: &Str) -> Option<wire::Uuid> {
+        self.topics.get(topic).map(|topic| topic.id)
+    }
+
     /// Stops or continues reading. A paused member stays in its group as long as it is polled.
     pub fn set_paused(&mut self, is_paused: bool) {
         self.is_paused = is_paused;

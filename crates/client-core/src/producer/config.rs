@@ -68,6 +68,8 @@ pub struct ProducerConfig {
     pub metadata_age_max: Duration,
     /// Whether a broker with `auto.create.topics.enable` may create a missing topic.
     pub may_create_topics: bool,
+    /// Whether a batch that is rejected for one record's content is split, so that only that one fails.
+    pub isolates_invalid_records: bool,
 }
 
 impl Default for ProducerConfig {
@@ -89,6 +91,7 @@ impl Default for ProducerConfig {
             transaction_timeout: Duration::from_secs(60),
             metadata_age_max: Duration::from_secs(300),
             may_create_topics: true,
+            isolates_invalid_records: false,
         }
     }
 }

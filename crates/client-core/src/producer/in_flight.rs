@@ -199,7 +199,7 @@ impl FailedBatches<'_> {
             match &result {
                 Ok(_) => sequence.acknowledged(in_flight.stamp),
                 Err(error) => {
-                    if has_code(error, ErrorCode::MessageTooLarge)
+                    if is_split_after(error, shared)
                         && in_flight.count > 1
                         && let Some(halves) = in_flight.halves(queue, shared)
                     {
@@ -217,6 +217,13 @@ impl FailedBatches<'_> {
     }
 }
 
+fn is_split_after(error: &Error, shared: &Shared) -> bool {
+    let is_invalid =
+        has_code(error, ErrorCode::InvalidRecord) || has_code(error, ErrorCode::InvalidTimestamp);
+    has_code(error, ErrorCode::MessageTooLarge)
+        || is_invalid && shared.config.isolates_invalid_records
+}
+
 fn has_code(error: &Error, expected: ErrorCode) -> bool {
     matches!(error, Error::Refused { code, .. } if *code == expected)
 }
@@ -232,10 +239,13 @@ impl InFlightBatch {
     ) -> Result<i64, Error> {
         let (config, env) = (&shared.config, shared.cluster.env());
         let deadline = self.since + config.delivery_timeout;
-        let (mut tries, mut log) = (0, RetryLog::default());
+        let (mut tries, mut log, mut may_be_stored) = (0, RetryLog::default(), false);
         loop {
-            // The previous batch was missing, so the broker refused this one.
-            let may_overtake = is_behind && config.idempotent;
+            may_be_stored |= failure.as_ref().is_some_and(Error::may_pass);
+            // The previous batch was missing, so the broker refused this one. But a restarted broker also
+            // refuses a stored batch (kafka-semantics 35), which a new sequence would duplicate.
+            let may_overtake =
+                is_behind && config.idempotent && !(may_be_stored && sequence.has_left(self.stamp));
             let has_overtaken = |error: &Error| {
                 may_overtake && has_code(error, ErrorCode::OutOfOrderSequenceNumber)
             };
