@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use client::{ConsumedRecord, Consumer, ConsumerConfig, OffsetReset, TopicPartition};
+use client::{ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition};
 use env::Instant;
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::{Anchored, Input};
@@ -17,7 +17,7 @@ use crate::proxy::Proxy;
 
 /// What a request asks of a new consumer. Numbers and flags may come as text.
 #[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
+
 pub(super) struct NewInstance {
     #[serde(default, alias = "id")]
     pub(super) name: Option<String>,
@@ -31,6 +31,11 @@ pub(super) struct NewInstance {
     fetch_min_bytes: Option<serde_json::Value>,
     #[serde(default, rename = "consumer.request.timeout.ms", alias = "requestWaitMs")]
     request_timeout_ms: Option<serde_json::Value>,
+    #[serde(default, rename = "isolation.level")]
+    isolation_level: Option<String>,
+    /// Programs that were written for Karapace pass on any consumer setting.
+    #[serde(flatten)]
+    others: BTreeMap<String, serde::de::IgnoredAny>,
 }
 
 pub(super) struct Instance {
@@ -88,7 +93,24 @@ impl Instance {
         let timeout = "consumer.request.timeout.ms";
         let patience = number(timeout, new.request_timeout_ms.as_ref(), 1_000)?.max(0);
         let min_bytes = number("fetch.min.bytes", new.fetch_min_bytes.as_ref(), 1)?.max(1);
+        let isolation = match new.isolation_level.as_deref() {
+            None | Some("read_uncommitted") => Isolation::ReadUncommitted,
+            Some("read_committed") => Isolation::ReadCommitted,
+            Some(other) => {
+                let what = format!(
+                    "invalid isolation.level '{other}'; expected read_committed or read_uncommitted"
+                );
+                return Err(Error::new(42204, what));
+            }
+        };
+        if !new.others.is_empty() {
+            let names: Vec<_> = new.others.keys().take(20).collect();
+            tracing::warn!(
+                "a consumer of group {group:?} has settings without an effect: {names:?}"
+            );
+        }
         let config = ConsumerConfig {
+            isolation,
             group_id: Some(Str::copy_from(group)),
             offset_reset,
             // Only what was given out counts, and the consumer does not know of it.

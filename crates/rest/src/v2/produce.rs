@@ -99,9 +99,7 @@ pub(super) async fn to_partition(call: Call) -> Result<Response, Error> {
 async fn produce(mut call: Call, partition: Option<i32>) -> Result<Response, Error> {
     let format = media::of_request(&call.content_type)?;
     let list: List = call.json().await?;
-    if list.records.is_empty() {
-        return Err(Error::payload("records must not be empty"));
-    }
+
     let has_keys = list.records.iter().any(|record| record.key.is_some());
     let has_values = list.records.iter().any(|record| record.value.is_some());
     let keys = (list.key_schema, list.key_schema_id);
