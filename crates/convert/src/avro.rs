@@ -2,6 +2,7 @@
 //! the schema in four bytes, and the data.
 
 mod binary;
+mod latest;
 mod payload;
 mod read_schema;
 mod write_schema;
@@ -13,12 +14,13 @@ use bytes::Bytes;
 use connector::{Data, Kind, Setting, SettingError, Settings, Value};
 
 use crate::registered::{
-    Compiled, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head, remember,
+    Compiled, IGNORE_DEFAULTS, LATEST, NORMALIZE, REGISTER, Registered, STRICT, URL, head, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
 use crate::{
     Converter, ConverterPlugin, Error, Payload, SchemaRequest, SchemaResponse, SchemaType, Side,
 };
+use latest::Latest;
 pub(crate) use payload::payload;
 use read_schema::Node;
 
@@ -28,6 +30,8 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
         URL,
         REGISTER,
         NORMALIZE,
+        LATEST,
+        STRICT,
         KEY_STRATEGY,
         VALUE_STRATEGY,
         META_DATA,
@@ -70,10 +74,14 @@ struct AvroConverter {
     texts: Compiled<Arc<str>>,
     /// Schemas of the registry by their ids.
     known: HashMap<SchemaRequest, Arc<Node>>,
+    latest: Option<Latest>,
 }
 
 fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
+    let uses_latest = settings.boolean(&LATEST)? && !settings.boolean(&REGISTER)?;
+    let is_strict = settings.boolean(&STRICT)?;
     Ok(Box::new(AvroConverter {
+        latest: uses_latest.then(|| Latest::new(is_strict)),
         registered: Registered::new(settings, side, SchemaType::Avro)?,
         options: Options {
             meta_data: settings.boolean(&META_DATA)?,
@@ -101,6 +109,10 @@ impl Converter for AvroConverter {
         }
         let text = self.texts.get(schema, || Ok(write_schema::write(schema, options)?.into()))?;
         let name = schema.name.as_deref().map(|name| write_schema::full_name(name, options));
+        if let Some(latest) = &mut self.latest {
+            let (subject, _) = self.registered.find(topic, name.as_deref(), &text)?;
+            return latest.write((subject, text), schema, &data.value, options).map(Some);
+        }
         let id = self.registered.id(topic, name.as_deref(), &text)?;
         let mut out = head(id);
         let value = schema.default.as_ref().filter(|_| data.value.is_null());
@@ -134,6 +146,10 @@ impl Converter for AvroConverter {
             return Ok(());
         }
         self.registered.check(&response)?;
+        if let (SchemaRequest::Latest { .. }, Some(latest)) = (&response.request, &mut self.latest)
+        {
+            return latest.learn(&response);
+        }
         let node =
             read_schema::read(&response.schema, &response.references, self.options.enhanced)?;
         remember(&mut self.known, response.request, Arc::new(node));

@@ -109,7 +109,8 @@ impl JsonCodec {
         JsonCodec(JsonConverter {
             has_schemas,
             buffer: String::new(),
-            options: Options { numeric_decimals: true, replace_null: true },
+            // The connector's converter replaces nulls, if that is wanted.
+            options: Options { numeric_decimals: true, replace_null: false },
             kept_max: 1000,
             fixed: None,
             written: HashMap::new(),

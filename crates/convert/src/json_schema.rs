@@ -18,7 +18,8 @@ use connector::{Data, Schema, Setting, SettingError, Settings};
 
 use crate::json::DECIMALS;
 use crate::registered::{
-    Compiled, GENERALIZED, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head, remember,
+    Compiled, GENERALIZED, IGNORE_DEFAULTS, LATEST, NORMALIZE, REGISTER, Registered, STRICT, URL,
+    head, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
 use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
@@ -46,18 +47,6 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     make,
 };
 
-const LATEST: Setting = Setting::boolean(
-    "use.latest.version",
-    "Whether to write records with the ID of the subject's latest schema when \
-     auto.register.schemas is false.",
-)
-.default("false");
-const STRICT: Setting = Setting::boolean(
-    "latest.compatibility.strict",
-    "Whether the latest schema must be backward compatible with the record's schema, for \
-     use.latest.version.",
-)
-.default("true");
 const OTHERS_ALLOWED: Setting = Setting::boolean(
     "object.additional.properties",
     "Whether generated object schemas allow additional properties.",

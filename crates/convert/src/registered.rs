@@ -25,6 +25,18 @@ pub(crate) const NORMALIZE: Setting = Setting::boolean(
     "Whether to normalize schemas when they are registered or looked up.",
 )
 .default("false");
+pub(crate) const LATEST: Setting = Setting::boolean(
+    "use.latest.version",
+    "Whether to write records with the subject's latest schema when \
+     auto.register.schemas is false.",
+)
+.default("false");
+pub(crate) const STRICT: Setting = Setting::boolean(
+    "latest.compatibility.strict",
+    "Whether the latest schema must be backward compatible with the record's schema, for \
+     use.latest.version.",
+)
+.default("true");
 pub(crate) const IGNORE_DEFAULTS: Setting = Setting::boolean(
     "ignore.default.for.nullables",
     "Whether a null field stays null even if its schema has a default value.",

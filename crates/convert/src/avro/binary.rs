@@ -4,8 +4,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 use connector::{Kind, Schema, Value};
 
 use super::Options;
-use super::read_schema::{Form, Node};
-use super::write_schema::symbols;
+use super::read_schema::{Form, Node, UNION};
+use super::write_schema::{fixed_size, is_map_key, symbols};
 use crate::Error;
 
 /// Items that one block may announce without having bytes for them, such as nulls.
@@ -22,6 +22,9 @@ pub(super) fn write(
         (Some(default), Value::Null) if options.replace_null || !schema.optional => default,
         _ => value,
     };
+    if schema.is(UNION) {
+        return write_union(out, schema, value, options);
+    }
     if schema.optional {
         // The null comes first, unless a default makes it the second.
         let null_at = i64::from(schema.default.is_some());
@@ -31,11 +34,67 @@ pub(super) fn write(
         }
         number(out, 1 - null_at);
     }
+    write_present(out, schema, value, options)
+}
+
+/// Appends the one member of a union's struct that has a value.
+fn write_union(
+    out: &mut BytesMut,
+    schema: &Schema,
+    value: &Value,
+    options: Options,
+) -> Result<(), Error> {
+    let values = if let Value::Struct(values) = value { values.as_slice() } else { &[] };
+    let members = (i64::from(schema.optional)..).zip(schema.fields().iter().zip(values));
+    let mut present = members.filter(|(_, (_, value))| !value.is_null());
+    let (index, (member, value)) = match (present.next(), present.next()) {
+        (Some(only), None) => only,
+        (None, _) if schema.optional => {
+            number(out, 0);
+            return Ok(());
+        }
+        _ => return Err(Error::data("a union needs a value for exactly one member")),
+    };
+    number(out, index);
+    match (value, fixed_size(&member.schema)) {
+        (Value::Bytes(content), Some(size)) => write_fixed(out, &member.schema, content, size),
+        (Value::String(_), _) => {
+            write_present(out, &member.schema, value, Options { enhanced: true, ..options })
+        }
+        _ => write_present(out, &member.schema, value, options),
+    }
+}
+
+/// Appends a value of a fixed type. A shorter decimal is sign-extended.
+pub(super) fn write_fixed(
+    out: &mut BytesMut,
+    schema: &Schema,
+    content: &[u8],
+    size: usize,
+) -> Result<(), Error> {
+    let padding = size.checked_sub(content.len());
+    let Some(padding) = padding.filter(|it| *it == 0 || schema.is(connector::logical::DECIMAL))
+    else {
+        return Err(Error::data("the value does not match the Avro schema"));
+    };
+    let is_negative = content.first().is_some_and(|first| *first >= 0x80);
+    out.put_bytes(if is_negative { 0xff } else { 0 }, padding);
+    out.put_slice(content);
+    Ok(())
+}
+
+/// Appends a value as if its schema were not optional.
+fn write_present(
+    out: &mut BytesMut,
+    schema: &Schema,
+    value: &Value,
+    options: Options,
+) -> Result<(), Error> {
     match (&schema.kind, value) {
         (Kind::Boolean, Value::Boolean(value)) => out.put_u8(u8::from(*value)),
         (Kind::Float32, Value::Float32(value)) => out.put_f32_le(*value),
         (Kind::Float64, Value::Float64(value)) => out.put_f64_le(*value),
-        (Kind::String, Value::String(text)) => match symbols(schema, options) {
+        (Kind::String, Value::String(text)) => match symbols(schema).filter(|_| options.enhanced) {
             Some(symbols) => {
                 let found = (0..).zip(symbols).find(|(_, symbol)| *symbol == &**text);
                 let unknown = || Error::Data(format!("{text:?} is not a symbol of its enum"));
@@ -48,8 +107,10 @@ pub(super) fn write(
             block(out, values, |out, value| write(out, element, value, options))?;
         }
         (Kind::Map(key, element), Value::Map(pairs)) => {
+            // The key of an Avro map is a string, also if it was an enum.
+            let of_keys = Options { enhanced: options.enhanced && !is_map_key(key), ..options };
             block(out, pairs, |out, (name, value)| {
-                write(out, key, name, options)?;
+                write(out, key, name, of_keys)?;
                 write(out, element, value, options)
             })?;
         }

@@ -56,15 +56,8 @@ fn write(out: &mut BytesMut, node: &Node, value: &Value) -> Result<(), Error> {
         (Form::Double, Value::Float64(value)) => out.put_f64_le(*value),
         (Form::String, Value::String(text)) => bytes(out, text.as_bytes()),
         (Form::Bytes, Value::Bytes(content)) => bytes(out, content),
-        (Form::Fixed(size), Value::Bytes(content)) if content.len() == *size => {
-            out.put_slice(content)
-        }
-        (Form::Fixed(size), Value::Bytes(content))
-            if content.len() < *size && node.schema.is(connector::logical::DECIMAL) =>
-        {
-            let is_negative = content.first().is_some_and(|first| *first >= 0x80);
-            out.put_bytes(if is_negative { 0xff } else { 0 }, size - content.len());
-            out.put_slice(content);
+        (Form::Fixed(size), Value::Bytes(content)) => {
+            binary::write_fixed(out, &node.schema, content, *size)?
         }
         (Form::Enum(symbols), Value::String(text)) => {
             let index = symbols.iter().position(|symbol| symbol == text);

@@ -1,6 +1,6 @@
 //! Avro's schemas as those of Kafka Connect, as Confluent's converter reads them.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use connector::{Field, Kind, Schema, Value, logical};
@@ -10,7 +10,8 @@ use crate::Error;
 
 const DEFAULT_NAME: &str = "io.confluent.connect.avro.ConnectDefault";
 pub(super) const ENUM: &str = "io.confluent.connect.avro.Enum";
-const UNION: &str = "io.confluent.connect.avro.Union";
+pub(super) const UNION: &str = "io.confluent.connect.avro.Union";
+pub(super) const FIXED_SIZE: &str = "connect.fixed.size";
 const MAP_ENTRY: &str = "io.confluent.connect.avro.MapEntry";
 
 /// A schema of both kinds: what the data means, and how it is read.
@@ -200,7 +201,7 @@ impl Names {
         let size = json.get("size").and_then(Json::as_number).and_then(|size| size.as_i64());
         let size = size.and_then(|size| usize::try_from(size).ok());
         let size = size.ok_or_else(|| wrong("a fixed type has no size"))?;
-        let schema = Schema::new(Kind::Bytes).parameter("connect.fixed.size", size.to_string());
+        let schema = Schema::new(Kind::Bytes).parameter(FIXED_SIZE, size.to_string());
         self.end(name, Node { schema: schema.into(), form: Form::Fixed(size) }, json)
     }
 
@@ -229,13 +230,20 @@ impl Names {
             let schema = Schema::clone(&other.schema).optional();
             return Ok(Node { schema: schema.into(), form: Form::Optional(nodes) });
         }
-        let fields = others.into_iter().map(|node| {
-            let name = match (&node.schema.name, &node.form) {
+        let mut taken = HashSet::new();
+        let fields = others.into_iter().enumerate().map(|(index, node)| {
+            let name: Arc<str> = match (&node.schema.name, &node.form) {
                 (Some(name), Form::Record(_) | Form::Enum(_) | Form::Fixed(_)) => {
                     let simple = name.rsplit('.').next().unwrap_or_default();
                     if self.full_names { &**name } else { simple }.into()
                 }
                 (_, form) => branch_name(form).into(),
+            };
+            // Members in two namespaces can have one simple name.
+            let name = if taken.insert(Arc::clone(&name)) {
+                name
+            } else {
+                format!("{name}_{index}").into()
             };
             Field { name, schema: Arc::new(Schema::clone(&node.schema).optional()) }
         });

@@ -2,14 +2,14 @@
 //! the registry finds the schema that is there already.
 
 use std::borrow::Cow;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 
 use connector::{Kind, Schema, Value, logical};
 use schema::json::{write_f64, write_text};
 
 use super::Options;
-use super::read_schema::ENUM;
+use super::read_schema::{ENUM, FIXED_SIZE, UNION};
 use crate::Error;
 use crate::text::plain;
 
@@ -23,17 +23,45 @@ const LEVELS_MAX: usize = 100;
 
 /// Returns the text of the schema. With `meta_data` it can be turned back without a loss.
 pub(super) fn write(schema: &Schema, options: Options) -> Result<String, Error> {
-    let mut writer = Writer { out: String::new(), options, names: HashSet::new(), unnamed: 0 };
+    let mut writer =
+        Writer { out: String::new(), options, names: HashMap::new(), unnamed: 0, map_entries: 0 };
     writer.schema(schema, "", 0)?;
     Ok(writer.out)
 }
 
-/// The symbols of a string schema that is written as an enum.
-pub(super) fn symbols(schema: &Schema, options: Options) -> Option<impl Iterator<Item = &str>> {
+/// The symbols of a string schema that was an enum.
+pub(super) fn symbols(schema: &Schema) -> Option<impl Iterator<Item = &str>> {
     let is_symbol = |name: &str| name.strip_prefix(ENUM).is_some_and(|it| it.starts_with('.'));
     let symbols = schema.parameters.iter().filter(move |(name, _)| is_symbol(name));
-    let is_enum = options.enhanced && schema.parameters.contains_key(ENUM);
+    let is_enum = schema.kind == Kind::String && schema.parameters.contains_key(ENUM);
     is_enum.then(|| symbols.map(|(_, symbol)| symbol.as_str()))
+}
+
+/// The size of a bytes schema that was a fixed type.
+pub(super) fn fixed_size(schema: &Schema) -> Option<usize> {
+    schema.parameters.get(FIXED_SIZE).filter(|_| schema.kind == Kind::Bytes)?.parse().ok()
+}
+
+/// The type of a union's member, unless it has a name. A union has each such type at most once.
+fn unnamed_type(schema: &Schema) -> Option<&'static str> {
+    Some(match &schema.kind {
+        _ if symbols(schema).is_some() || fixed_size(schema).is_some() => return None,
+        Kind::Struct(_) => return None,
+        Kind::Boolean => "boolean",
+        Kind::Int8 | Kind::Int16 | Kind::Int32 => "int",
+        Kind::Int64 => "long",
+        Kind::Float32 => "float",
+        Kind::Float64 => "double",
+        Kind::String => "string",
+        Kind::Bytes => "bytes",
+        Kind::Map(key, _) if is_map_key(key) => "map",
+        Kind::Array(_) | Kind::Map(..) => "array",
+    })
+}
+
+/// Whether Avro's maps can have such keys. Other maps are arrays of entries.
+pub(super) fn is_map_key(key: &Schema) -> bool {
+    key.kind == Kind::String && !key.optional
 }
 
 /// The name of a record or an enum in Avro.
@@ -45,7 +73,7 @@ pub(super) fn full_name(name: &str, options: Options) -> Cow<'_, str> {
 }
 
 /// Confluent URL-encodes a name, and then replaces what is still invalid.
-fn scrubbed(name: &str) -> String {
+pub(super) fn scrubbed(name: &str) -> String {
     let mut out =
         String::from(if name.starts_with(|it: char| it.is_ascii_digit()) { "x" } else { "" });
     for byte in name.bytes() {
@@ -63,9 +91,10 @@ fn scrubbed(name: &str) -> String {
 struct Writer {
     out: String,
     options: Options,
-    /// Full names of records and enums that are written out.
-    names: HashSet<String>,
+    /// The named types that are defined, by their full names.
+    names: HashMap<String, Schema>,
     unnamed: usize,
+    map_entries: usize,
 }
 
 impl Writer {
@@ -76,6 +105,7 @@ impl Writer {
             )));
         }
         match (schema.optional, &schema.default) {
+            _ if schema.is(UNION) => self.union(schema, space, level),
             (false, _) => self.base(schema, space, level),
             (true, Some(_)) => {
                 self.out.push('[');
@@ -92,9 +122,66 @@ impl Writer {
         }
     }
 
+    /// Writes a struct with a field for each member as the union that it was. Enums and fixed types
+    /// stay what they were, since the union may also have a string or bytes.
+    fn union(&mut self, schema: &Schema, space: &str, level: usize) -> Result<(), Error> {
+        let mut types = HashSet::new();
+        self.out.push_str(if schema.optional { "[\"null\"" } else { "[" });
+        for (at, member) in schema.fields().iter().map(|field| &*field.schema).enumerate() {
+            if let Some(twice) = unnamed_type(member).filter(|name| !types.insert(*name)) {
+                return Err(Error::Data(format!("a union has two members of the type {twice}")));
+            }
+            self.out.push_str(if at > 0 || schema.optional { "," } else { "" });
+            match (symbols(member), fixed_size(member)) {
+                (Some(symbols), _) => self.enumeration(member, space, symbols)?,
+                (_, Some(size)) => self.fixed(member, space, size)?,
+                _ => self.base(member, space, level + 1)?,
+            }
+        }
+        self.out.push(']');
+        Ok(())
+    }
+
+    fn fixed(&mut self, schema: &Schema, space: &str, size: usize) -> Result<(), Error> {
+        let name =
+            self.name_or_default(schema.name.as_deref().filter(|_| !schema.is(logical::DECIMAL)));
+        if self.begin("fixed", &name, schema, space).is_none() {
+            return Ok(());
+        }
+        let _ = write!(self.out, ",\"size\":{size}");
+        self.end(schema, None)
+    }
+
+    fn map_entry(
+        &mut self,
+        key: &Schema,
+        value: &Schema,
+        space: &str,
+        level: usize,
+    ) -> Result<(), Error> {
+        self.map_entries += 1;
+        let number =
+            if self.map_entries > 1 { self.map_entries.to_string() } else { String::new() };
+        let _ = write!(self.out, "{{\"type\":\"record\",\"name\":\"MapEntry{number}\"");
+        if space != NAMESPACE {
+            let _ = write!(self.out, ",\"namespace\":\"{NAMESPACE}\"");
+        }
+        self.out.push_str(",\"fields\":[");
+        self.field("key", key, NAMESPACE, level + 1)?;
+        self.out.push(',');
+        self.field("value", value, NAMESPACE, level + 1)?;
+        // Under another name, readers know an entry by this property.
+        self.out.push_str(if number.is_empty() {
+            "]}"
+        } else {
+            "],\"connect.internal.type\":\"MapEntry\"}"
+        });
+        Ok(())
+    }
+
     /// The schema as if it were not optional.
     fn base(&mut self, schema: &Schema, space: &str, level: usize) -> Result<(), Error> {
-        if let (Kind::String, Some(symbols)) = (&schema.kind, symbols(schema, self.options)) {
+        if let Some(symbols) = symbols(schema).filter(|_| self.options.enhanced) {
             return self.enumeration(schema, space, symbols);
         }
         let (name, connect_type) = match &schema.kind {
@@ -112,23 +199,14 @@ impl Writer {
                 self.schema(element, space, level + 1)?;
                 return self.end(schema, None);
             }
-            Kind::Map(key, element) if key.kind == Kind::String && !key.optional => {
+            Kind::Map(key, element) if is_map_key(key) => {
                 self.out.push_str("{\"type\":\"map\",\"values\":");
                 self.schema(element, space, level + 1)?;
                 return self.end(schema, None);
             }
             Kind::Map(key, element) => {
-                self.out.push_str(
-                    "{\"type\":\"array\",\"items\":{\"type\":\"record\",\"name\":\"MapEntry\"",
-                );
-                if space != NAMESPACE {
-                    let _ = write!(self.out, ",\"namespace\":\"{NAMESPACE}\"");
-                }
-                self.out.push_str(",\"fields\":[");
-                self.field("key", key, NAMESPACE, level + 1)?;
-                self.out.push(',');
-                self.field("value", element, NAMESPACE, level + 1)?;
-                self.out.push_str("]}");
+                self.out.push_str("{\"type\":\"array\",\"items\":");
+                self.map_entry(key, element, space, level)?;
                 return self.end(schema, None);
             }
             Kind::Struct(_) => return self.record(schema, space, level),
@@ -145,10 +223,31 @@ impl Writer {
     }
 
     /// Begins a named type and returns its namespace, or only names one that is already defined.
-    fn begin<'a>(&mut self, kind: &str, full: &'a str, space: &str) -> Option<&'a str> {
-        let (own_space, name) = full.rsplit_once('.').unwrap_or(("", full));
-        if !self.names.insert(full.to_owned()) {
-            write_text(&mut self.out, if own_space == space { name } else { full });
+    /// Connect allows different types with one name, so a later one gets a number.
+    fn begin<'a>(
+        &mut self,
+        kind: &str,
+        wanted: &'a str,
+        schema: &Schema,
+        space: &str,
+    ) -> Option<&'a str> {
+        let own_space = wanted.rsplit_once('.').map_or("", |(own_space, _)| own_space);
+        // Within a namespace, there is no way to refer to a type without one.
+        let is_unreachable = own_space.is_empty() && !space.is_empty();
+        let differs = |other: &Schema| {
+            let is_record = matches!(schema.kind, Kind::Struct(_));
+            is_unreachable
+                || other.kind != schema.kind
+                || !is_record && other.parameters != schema.parameters
+        };
+        let (mut full, mut number) = (wanted.to_owned(), 1);
+        while self.names.get(&full).is_some_and(differs) {
+            number += 1;
+            full = format!("{wanted}_{number}");
+        }
+        let name = full.rsplit('.').next().unwrap_or_default();
+        if self.names.insert(full.clone(), schema.clone()).is_some() {
+            write_text(&mut self.out, if own_space == space { name } else { &full });
             return None;
         }
         let _ = write!(self.out, "{{\"type\":\"{kind}\",\"name\":");
@@ -167,7 +266,7 @@ impl Writer {
         symbols: impl Iterator<Item = &'a str>,
     ) -> Result<(), Error> {
         let name = full_name(schema.parameters.get(ENUM).map_or("", String::as_str), self.options);
-        if self.begin("enum", &name, space).is_none() {
+        if self.begin("enum", &name, schema, space).is_none() {
             return Ok(());
         }
         self.out.push_str(",\"symbols\":[");
@@ -179,8 +278,8 @@ impl Writer {
         self.end(schema, None)
     }
 
-    fn record(&mut self, schema: &Schema, space: &str, level: usize) -> Result<(), Error> {
-        let full = match &schema.name {
+    fn name_or_default(&mut self, name: Option<&str>) -> String {
+        match name {
             Some(name) => full_name(name, self.options).into_owned(),
             None => {
                 self.unnamed += 1;
@@ -188,8 +287,12 @@ impl Writer {
                     if self.unnamed > 1 { self.unnamed.to_string() } else { String::new() };
                 format!("{NAMESPACE}.{DEFAULT_NAME}{number}")
             }
-        };
-        let Some(own_space) = self.begin("record", &full, space) else { return Ok(()) };
+        }
+    }
+
+    fn record(&mut self, schema: &Schema, space: &str, level: usize) -> Result<(), Error> {
+        let full = self.name_or_default(schema.name.as_deref());
+        let Some(own_space) = self.begin("record", &full, schema, space) else { return Ok(()) };
         self.out.push_str(",\"fields\":[");
         for (at, field) in schema.fields().iter().enumerate() {
             self.out.push_str(if at > 0 { "," } else { "" });
@@ -216,7 +319,7 @@ impl Writer {
         match &schema.default {
             Some(default) => {
                 self.out.push_str(",\"default\":");
-                self.default(default)?;
+                self.default(schema, default)?;
             }
             None if schema.optional => self.out.push_str(",\"default\":null"),
             None => {}
@@ -259,7 +362,7 @@ impl Writer {
             }
             if let Some(default) = &schema.default {
                 self.out.push_str(",\"connect.default\":");
-                self.default(default)?;
+                self.default(schema, default)?;
             }
             if let Some(name) = &schema.name {
                 self.out.push_str(",\"connect.name\":");
@@ -283,8 +386,11 @@ impl Writer {
         Ok(())
     }
 
-    fn default(&mut self, value: &Value) -> Result<(), Error> {
+    fn default(&mut self, schema: &Schema, value: &Value) -> Result<(), Error> {
         match value {
+            Value::Map(pairs) if pairs.is_empty() && unnamed_type(schema) == Some("array") => {
+                self.out.push_str("[]")
+            }
             Value::String(text) => write_text(&mut self.out, text),
             // Avro's JSON has a character for each byte.
             Value::Bytes(bytes) => {
