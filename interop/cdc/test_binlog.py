@@ -10,10 +10,10 @@ from binlog_rig import Rig, Run
 from harness import builds, nodes
 from harness.databases import REQUIREMENTS
 from harness.plugin import kept_after_failure
+from harness.waiting import until
 
 pytestmark = pytest.mark.requires("kcat")
 
-#: An earlier build of Ottla, whose offsets and schema histories this one must resume from.
 T = "CREATE TABLE t (id int PRIMARY KEY, a varchar(20), b varchar(20));"
 SKIP_EVENTS = {"event.deserialization.failure.handling.mode": "warn"}
 lower_case_names = pytest.mark.usefixtures("with_lower_case_names")
@@ -395,3 +395,72 @@ def test_upgrade(run: Run) -> None:
     run.has("u", f"c id=1 a=北京 e=b\\c d={base64.b64encode(bytes([1])).decode()} s=1970-01-01T00:00:01Z")
     run.has("v", "c id=1 a=😀")
     assert [it["after"]["id"] for it in run.events("marks")] == list(range(1, run.marks + 1))
+
+
+def reset_binlog(run: Run) -> None:
+    """A binlog file's time of creation has whole seconds, so the new one is made in a later second."""
+    run.sql("DO SLEEP(1); RESET " + ("MASTER" if run.rig.name == "mariadb" else "BINARY LOGS AND GTIDS"))
+
+
+def test_reset_binlog(run: Run) -> None:
+    run.sql(T)
+    reset_binlog(run)
+    run.start()
+    run.stop()
+    reset_binlog(run)
+    run.sql("".join(f"INSERT INTO t (id) VALUES ({key});" for key in range(9)))
+    run.put()
+    run.fails("the binlog was reset")
+    run.start({"snapshot.mode": "when_needed"})
+    assert [it["after"]["id"] for it in run.events("t")] == list(range(9))
+
+
+def test_select_limit(run: Run) -> None:
+    run.sql(f"{T} INSERT INTO t (id) SELECT n FROM {BYTES} b; SET GLOBAL sql_select_limit = 200")
+    try:
+        run.start()
+        run.sync()
+    finally:
+        run.sql("SET GLOBAL sql_select_limit = DEFAULT")
+    assert len(run.events("t")) == 256
+
+
+def test_server_that_does_not_log_changes(rig: Rig) -> None:
+    run = Run(rig, "unlogged", ("--binlog-ignore-db=unlogged", "--log-slave-updates=0", "--server-id=77"))
+    run.put()
+    run.fails("keeps unlogged out of the binlog")
+    source = rig.server(())
+    if rig.name == "mariadb":
+        run.sql(f"CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT={source.port}, MASTER_USER='x'")
+    else:
+        run.sql(f"CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT={source.port}, SOURCE_USER='x'")
+    run.sql("START REPLICA SQL_THREAD")
+    run.put()
+    until("the replica is noticed", lambda: "log_slave_updates" in run.trace())
+    run.delete()
+
+
+def test_snapshot_resumes(run: Run) -> None:
+    """A row that is too large interrupts it. A row that it has written is then deleted."""
+    run.sql(f"""CREATE TABLE t (id int PRIMARY KEY, a longtext);
+        INSERT INTO t (id) SELECT 1 + a.n * 256 + b.n FROM {BYTES} a, {BYTES} b WHERE a.n < 44;
+        UPDATE t SET a = repeat('x', 2000000) WHERE id = 5000""")
+    run.put({"max.batch.size": "100"})
+    run.fails("producer.override.max.request.size")
+    before = len(run.events("t"))
+    run.sql("DELETE FROM t WHERE id = 1")
+    run.start({"producer.override.max.request.size": "4000000", "producer.override.compression.type": "lz4"})
+    later = [(it["op"], (it["after"] or it["before"])["id"]) for it in run.events("t")[before:]]
+    assert later == [*(("r", key) for key in range(4001, 44 * 256 + 1)), ("d", 1)]
+
+
+def test_incremental_snapshot_keys(run: Run) -> None:
+    run.sql("""CREATE TABLE s (id varchar(64) PRIMARY KEY, type text, data text);
+        CREATE TABLE f (id float PRIMARY KEY); INSERT INTO f VALUES (0.1), (0.7), (1.1);
+        CREATE TABLE u (id int); INSERT INTO u VALUES (2), (1)""")
+    run.start({"snapshot.include.collection.list": f"{run.name}.marks", "signal.data.collection": f"{run.name}.s",
+               "incremental.snapshot.chunk.size": "1", "message.key.columns": f"{run.name}.u:id"})
+    run.sql("""INSERT INTO s VALUES ('1', 'execute-snapshot', '{"data-collections": [".*[.]f", ".*[.]u"]}')""")
+    until("both tables are read", lambda: len(run.events("u")) >= 2, 60)
+    run.has("f", "r id=0.1", "r id=0.7", "r id=1.1")
+    run.has("u", "r id=1", "r id=2")

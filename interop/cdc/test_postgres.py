@@ -18,6 +18,7 @@ from harness import builds, certificates, install, jars
 from harness.eventually import eventually
 from harness.plugin import kept_after_failure
 from harness.servers import started
+from harness.waiting import until
 from harness.worker import Worker, start_broker
 
 pytestmark = pytest.mark.requires("PostgreSQL", "kcat", "openssl", "localedef", "/usr/share/i18n/locales/ja_JP")
@@ -398,3 +399,69 @@ def test_shutdown(it: Case) -> None:
     it.server.start()
     it.insert(2)
     connector.has("r1 c2")
+
+
+def test_migration_before_events_are_read(it: Case) -> None:
+    it.sql("CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE TYPE gone AS ENUM ('x'); CREATE DOMAIN age AS int;"
+           "CREATE TABLE m (id int PRIMARY KEY, m mood, g gone[], a age, n int, d date, s text)")
+    connector = it.connector().start()
+    connector.stop()
+    it.sql("INSERT INTO m VALUES (1, 'sad', '{x}', 7)")
+    it.sql("""UPDATE m SET m = 'ok', n = 1, d = '1970-01-02', s = 's';
+        ALTER TYPE mood RENAME TO former; CREATE TYPE mood AS ENUM ('ok');
+        ALTER TABLE m ALTER m TYPE mood USING m::text::mood, ALTER g TYPE text[], ALTER a TYPE int,
+            ALTER n SET NOT NULL, ALTER n SET DEFAULT 5, ALTER d SET NOT NULL, ALTER s SET NOT NULL;
+        DROP TYPE former, gone; DROP DOMAIN age""")
+    connector.resume().has("c1 u1", "m")
+    assert connector.changes("m")[0]["after"] == {"id": 1, "m": "sad", "g": ["x"], "a": 7, **dict.fromkeys("nds")}
+
+
+def test_added_enum_label(it: Case) -> None:
+    it.sql("CREATE TYPE mood AS ENUM ('sad'); ALTER TABLE t ADD m mood")
+    connector = it.connector().start()
+    it.insert(2)
+    connector.has("r1 c2")
+    it.sql("ALTER TYPE mood ADD VALUE 'ok' BEFORE 'sad'")
+    it.sql("INSERT INTO t (id, m) VALUES (3, 'ok')")
+    connector.has("r1 c2 c3")
+    assert "'allowed': 'ok,sad'" in str(connector.records("public.t")[-1])
+
+
+def test_statement_timeout(it: Case) -> None:
+    it.sql(f"ALTER DATABASE {it.name} SET statement_timeout = '3s'")
+    slow = {"snapshot.select.statement.overrides": "public.t",
+            "snapshot.select.statement.overrides.public.t": "SELECT t.* FROM t, pg_sleep(4)"}
+    it.connector(slow).create().has("r1")
+
+
+def test_incremental_snapshot_without_primary_key(it: Case) -> None:
+    it.sql("CREATE TABLE s (id text PRIMARY KEY, type text, data text); CREATE TABLE twice (id int);"
+           "CREATE TABLE u (id int); INSERT INTO u VALUES (3), (1), (2); INSERT INTO twice VALUES (1), (1), (1)")
+    settings = {"snapshot.mode": "no_data", "signal.data.collection": "public.s",
+                "incremental.snapshot.chunk.size": "2"}
+    connector = it.connector(settings).start()
+    request = '{"data-collections": ["public.twice", "public.u"], "surrogate-key": "id"}'
+    it.sql(f"INSERT INTO s VALUES ('1', 'execute-snapshot', '{request}')")
+    connector.has("r1 r2 r3", "u")
+    assert "snapshot of public.twice: it has no primary key" in connector.worker.log.read_text()
+
+
+@pytest.mark.parametrize("meanwhile", ["VACUUM", "VACUUM FULL"], ids=["in_place", "rewritten"])
+def test_snapshot_resumes(server: Server, worker: Callable[[str], Worker], meanwhile: str) -> None:
+    """A value that cannot be represented interrupts it. Then an unread row moves into the part that was read."""
+    it = Case(f"resumes_{len(meanwhile)}", server, worker)
+    it.sql("CREATE TABLE u (id int PRIMARY KEY, n numeric(5));"
+           "INSERT INTO u SELECT id, CASE id WHEN 3000 THEN 'NaN' ELSE 1.0 END FROM generate_series(1, 4000) id")
+    connector = it.connector({"max.batch.size": "100"}).create()
+    connector.fails_with("NaN")
+    connector.stop()
+    before = len(connector.changes("u"))
+    it.sql(f"DELETE FROM u WHERE id <= 500; {meanwhile} u; UPDATE u SET n = 2 WHERE id = 3000")
+    connector.resume()
+    until("the update", lambda: connector.changes("u")[-1]["op"] == "u")
+    later = connector.changes("u")[before:]
+    first = 2001 if meanwhile == "VACUUM" else 501
+    assert sorted(event["after"]["id"] for event in later if event["op"] == "r") == list(range(first, 4001))
+    assert sum(event["op"] == "d" for event in later) == 500
+    connector.has("r1")
+    it.close()

@@ -112,6 +112,7 @@ pub(crate) struct Feed<P> {
     limits: Limits,
     running: Option<Running<P>>,
     is_done: bool,
+    is_at_checkpoint: bool,
     /// Retries since the last records.
     retries: u32,
     position: Option<P>,
@@ -159,6 +160,7 @@ impl<P: SourcePosition> Feed<P> {
             limits,
             running: None,
             is_done: false,
+            is_at_checkpoint: false,
             retries: 0,
             position,
             partition: Arc::new(partition),
@@ -203,6 +205,7 @@ impl<P: SourcePosition> Feed<P> {
     /// record costs more than to read a few records again.
     fn hand_over(&mut self, chunk: Chunk<P>) -> Vec<SourceRecord> {
         self.retries = 0;
+        self.is_at_checkpoint = chunk.last().is_some_and(|event| event.record.is_none());
         let last = chunk.iter().rposition(|event| event.position.is_some());
         let mut records = Vec::with_capacity(chunk.len());
         for (at, event) in chunk.into_iter().enumerate() {
@@ -223,6 +226,11 @@ impl<P: SourcePosition> Feed<P> {
             });
         }
         records
+    }
+
+    /// Whether the last records ended with a checkpoint.
+    pub(crate) fn is_at_checkpoint(&self) -> bool {
+        self.is_at_checkpoint
     }
 
     /// Ends the reader.

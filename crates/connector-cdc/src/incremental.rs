@@ -23,6 +23,9 @@ use crate::table::Table;
 /// The key of offsets with what is still to read, in our own form: Debezium's holds Java objects.
 pub(crate) const OFFSET: &str = "incremental_snapshot";
 
+pub(crate) const NO_KEY: &str = "it has no primary key; name a column that is unique and never null \
+    in the signal's surrogate-key or in message.key.columns, or use a blocking snapshot";
+
 /// Tables that have to be read, and how far the first one is. `M` is a table as its database
 /// describes it.
 #[derive(Debug)]
@@ -44,6 +47,8 @@ pub(crate) struct PendingTable {
     pub(crate) path: [String; 2],
     /// What its rows have to fulfil, in SQL; for a blocking snapshot the statement that reads them.
     pub(crate) condition: Option<String>,
+    /// The column by which a table without a primary key is read.
+    pub(crate) surrogate_key: Option<String>,
     /// The key of the last row that was read.
     pub(crate) after: Vec<String>,
     rows: u64,
@@ -67,6 +72,8 @@ pub(crate) struct Window<M> {
     is_open: bool,
     mapped: Arc<M>,
     rows: Vec<Option<RowValues>>,
+    /// The column that tells rows apart, instead of the table's own key.
+    pub(crate) surrogate_key: Option<String>,
     /// The places of rows by their keys.
     places: HashMap<String, usize>,
     /// The key of the last row.
@@ -88,6 +95,22 @@ impl PendingTable {
     pub(crate) fn new(signal: &str, path: [String; 2]) -> Self {
         PendingTable { signal: signal.to_owned(), path, ..PendingTable::default() }
     }
+
+    /// Returns the columns by which a table without a primary key is read. Nothing ensures that they
+    /// are unique.
+    pub(crate) fn substitute_key(&self, table: &Table) -> Vec<String> {
+        self.surrogate_key.clone().map_or_else(|| table.identity_names(), |name| vec![name])
+    }
+
+    /// Returns a query that has a row if chunks by these quoted columns would skip rows.
+    pub(crate) fn ambiguous_keys(&self, table: &str, key: &[String]) -> String {
+        let (condition, list) = (self.condition.as_deref().unwrap_or("true"), key.join(", "));
+        let nulls = key.join(" IS NULL OR ");
+        format!(
+            "SELECT 1 FROM {table} WHERE ({condition}) GROUP BY {list} \
+             HAVING count(*) > 1 OR {nulls} IS NULL LIMIT 1"
+        )
+    }
 }
 
 impl<M: AsRef<Table>> Window<M> {
@@ -101,6 +124,7 @@ impl<M: AsRef<Table>> Window<M> {
             mapped: Arc::new(mapped),
             rows: Vec::new(),
             places: HashMap::new(),
+            surrogate_key: None,
             last: Vec::new(),
             has_more: false,
             refusal: None,
@@ -122,8 +146,18 @@ impl<M: AsRef<Table>> Window<M> {
     }
 
     pub(crate) fn add(&mut self, row: RowValues) {
-        self.places.insert(key_text((*self.mapped).as_ref(), &row), self.rows.len());
+        let key = self.key_text((*self.mapped).as_ref(), &row);
+        self.places.extend(key.map(|key| (key, self.rows.len())));
         self.rows.push(Some(row));
+    }
+
+    /// Returns a text that is the same for equal keys, if the row has its key.
+    fn key_text(&self, table: &Table, row: &RowValues) -> Option<String> {
+        let key: Vec<&Value> = match &self.surrogate_key {
+            Some(name) => vec![&row[table.place(name)?]],
+            None => table.identity.iter().map(|place| &row[*place]).collect(),
+        };
+        (!key.is_empty()).then(|| format!("{key:?}"))
     }
 }
 
@@ -138,6 +172,7 @@ impl<M: AsRef<Table>> Incremental<M> {
                 signal: text(&json["signal"]).unwrap_or_default(),
                 path: [text(&json["schema"])?, text(&json["table"])?],
                 condition: text(&json["condition"]),
+                surrogate_key: text(&json["surrogate_key"]),
                 after: json["after"].as_array()?.iter().filter_map(text).collect(),
                 rows: json["rows"].as_u64().unwrap_or_default(),
                 is_refused: false,
@@ -160,6 +195,9 @@ impl<M: AsRef<Table>> Incremental<M> {
             let PendingTable { signal, path: [schema, table], condition, after, rows, .. } = job;
             let mut json = json!({"signal": signal, "schema": schema, "table": table,
                 "condition": condition, "after": after, "rows": rows});
+            if let Some(name) = &job.surrogate_key {
+                json["surrogate_key"] = name.as_str().into();
+            }
             if is_blocking {
                 json["blocking"] = true.into();
             }
@@ -268,7 +306,9 @@ impl<M: AsRef<Table>> Incremental<M> {
         let had_jobs = !self.jobs.is_empty();
         let request = signal.snapshot_request(captured)?;
         for (path, condition) in request.tables {
-            let job = PendingTable { condition, ..PendingTable::new(&signal.id, path) };
+            let surrogate_key = request.surrogate_key.clone();
+            let job =
+                PendingTable { condition, surrogate_key, ..PendingTable::new(&signal.id, path) };
             if request.is_blocking {
                 self.block(job);
             } else if !self.jobs.iter().any(|known| known.path == job.path) {
@@ -312,10 +352,18 @@ impl<M: AsRef<Table>> Incremental<M> {
             self.refused(&reason);
             return None;
         }
+        if window.has_more && self.jobs.front().is_some_and(|job| job.after == window.last) {
+            self.give_up(
+                Outcome::SqlException,
+                "a chunk does not get past the key of the one before",
+            );
+            return None;
+        }
+        let count = window.rows.len() as u64;
         let rows: Vec<RowValues> = window.rows.into_iter().flatten().collect();
         let tables = self.tables();
         let job = self.jobs.front_mut()?;
-        (job.rows, job.is_refused) = (job.rows + window.places.len() as u64, false);
+        (job.rows, job.is_refused) = (job.rows + count, false);
         if !window.last.is_empty() {
             job.after = window.last;
             let data = vec![
@@ -347,7 +395,7 @@ impl<M: AsRef<Table>> Incremental<M> {
         let Some(window) = self.window.as_mut().filter(|window| window.is_open) else { return };
         let is_same = (*window.mapped).as_ref().path == table.path;
         let Some(row) = row.as_ref().filter(|_| is_same) else { return };
-        if let Some(place) = window.places.get(&key_text(table, row)) {
+        if let Some(place) = window.key_text(table, row).and_then(|key| window.places.get(&key)) {
             window.rows[*place] = None;
         }
     }
@@ -363,12 +411,6 @@ impl Outcome {
             Outcome::SqlException => "SQL_EXCEPTION",
         }
     }
-}
-
-/// A text that is the same for equal keys.
-fn key_text(table: &Table, row: &RowValues) -> String {
-    let key: Vec<&Value> = table.identity.iter().map(|place| &row[*place]).collect();
-    format!("{key:?}")
 }
 
 #[cfg(test)]

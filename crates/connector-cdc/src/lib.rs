@@ -20,6 +20,7 @@ mod names;
 mod notifications;
 mod options;
 pub mod postgres;
+mod progress;
 mod records;
 mod settings;
 mod signal;

@@ -44,6 +44,7 @@ impl SnapshotMode {
 /// What the records of a connector have in common.
 #[derive(Clone, Debug)]
 pub(crate) struct Options {
+    pub(crate) settings_fingerprint: String,
     pub(crate) prefix: Arc<str>,
     pub(crate) delimiter: String,
     /// Whether topic names have the schema or database of the table.
@@ -105,6 +106,7 @@ impl Options {
             false => Vec::new(),
         };
         Ok(Options {
+            settings_fingerprint: crate::progress::settings_fingerprint(settings),
             tables: IncludeExclude::read(settings, &s::TABLE_INCLUDE, &s::TABLE_EXCLUDE)?,
             columns: ColumnRules::read(settings)?,
             placeholder: placeholder(settings)?,

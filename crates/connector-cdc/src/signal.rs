@@ -21,6 +21,7 @@ pub(crate) struct Signal {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotRequest {
     pub(crate) is_blocking: bool,
+    pub(crate) surrogate_key: Option<String>,
     /// Tables with their filters.
     pub(crate) tables: Vec<([String; 2], Option<String>)>,
 }
@@ -61,7 +62,9 @@ impl Signal {
                 tables.push((path.clone(), condition(&data, path)?));
             }
         }
-        Ok(SnapshotRequest { is_blocking: kind == "blocking", tables })
+        let key = data["surrogate-key"].as_str().map(|name| name.trim().replace(['"', '`'], ""));
+        let surrogate_key = key.filter(|name| !name.is_empty());
+        Ok(SnapshotRequest { is_blocking: kind == "blocking", surrogate_key, tables })
     }
 
     /// Reads `stop-snapshot`: the tables that it names, or all if it names none.

@@ -49,6 +49,11 @@ async fn steps(
     }
     report.good("login", format!("connected to {version}"));
     server::check_log(&mut connection).await.map_err(plain)?;
+    match super::continuity::check_complete(&config, &mut connection).await {
+        // The next step names the missing privilege.
+        Err(error) if error.is_refusal() => {}
+        checked => checked.map_err(plain)?,
+    }
     report.good("binary log", "the binlog has full row images");
     rights(&mut connection, report).await.map_err(plain)?;
     let own = one(&mut connection, "SELECT @@server_id").await.map_err(plain)?;

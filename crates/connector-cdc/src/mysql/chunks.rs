@@ -9,7 +9,7 @@ use super::connection::{MySqlError, expect_one_statement, name, text};
 use super::definition::{Column, Definition};
 use super::mapped::Mapped;
 use super::types::Type;
-use crate::incremental::{COLUMNS, Incremental, Outcome, PendingTable, Window};
+use crate::incremental::{COLUMNS, Incremental, NO_KEY, Outcome, PendingTable, Window};
 use crate::modes::hex;
 
 /// Reads the next chunk, between two rows in the signal table.
@@ -22,19 +22,30 @@ pub(crate) async fn read(
     let (Some(job), Some(signals)) = (incremental.due(), &config.options.signals) else {
         return Ok(());
     };
-    let key: Option<Vec<&Column>> = definition
-        .key()
-        .iter()
-        .map(|name| definition.columns.get(definition.column(name)?))
-        .collect();
+    let is_declared = !definition.key().is_empty();
+    let names =
+        if is_declared { definition.key().to_vec() } else { job.substitute_key(&mapped.table) };
+    let key: Option<Vec<&Column>> =
+        names.iter().map(|name| definition.columns.get(definition.column(name)?)).collect();
     let Some(key) = key.filter(|key| !key.is_empty()) else {
-        let reason = "the table has no primary key, so it cannot be read in chunks";
-        incremental.give_up(Outcome::NoPrimaryKey, reason);
+        incremental.give_up(Outcome::NoPrimaryKey, NO_KEY);
         return Ok(());
     };
-    let window = Window::new(env, mapped);
-    match fill(window, (config, signals), connection, (job, &key)).await {
-        Ok(window) => incremental.expect(window),
+    let mut window = Window::new(env, mapped);
+    window.surrogate_key = job.surrogate_key.clone().filter(|_| !is_declared);
+    let filled = async {
+        if !is_declared && job.after.is_empty() {
+            let table = format!("{}.{}", name(&job.path[0]), name(&job.path[1]));
+            let quoted: Vec<String> = names.iter().map(|it| name(it)).collect();
+            if !rows(connection, &job.ambiguous_keys(&table, &quoted), job).await?.is_empty() {
+                return Ok(None);
+            }
+        }
+        fill(window, (config, signals), connection, (job, &key)).await.map(Some)
+    };
+    match filled.await {
+        Ok(Some(window)) => incremental.expect(window),
+        Ok(None) => incremental.give_up(Outcome::NoPrimaryKey, NO_KEY),
         // Without rows in the signal table nobody knows when a chunk was read.
         Err(error) if error.is_refusal() => {
             incremental.give_up(Outcome::SqlException, &error.to_string());
@@ -52,7 +63,7 @@ async fn fill(
 ) -> Result<Window<Mapped>, MySqlError> {
     mark(connection, signals, window.opening()).await?;
     let chunk = config.options.chunk;
-    let query = select(job, window.mapped(), key, chunk);
+    let query = format!("{} LIMIT {chunk}", select(job, window.mapped(), key));
     let rows = match rows(connection, &query, job).await {
         Err(error) if error.is_refusal() => {
             window.refusal = Some(error.to_string());
@@ -96,6 +107,10 @@ fn comparable(column: &Column) -> (String, &'static str, &'static str) {
         Some(Type::Enum | Type::Set | Type::Bit) => {
             (format!("CAST({quoted} + 0 AS CHAR)"), "CAST(", " AS UNSIGNED)")
         }
+        // The server prints a FLOAT with six digits, but compares it as a DOUBLE.
+        Some(Type::Float | Type::Double) => {
+            (format!("CAST({quoted} * 1e0 AS CHAR)"), "(", " * 1e0)")
+        }
         Some(Type::Decimal) => (format!("CAST({quoted} AS CHAR)"), "CAST(", " AS DECIMAL(65, 30))"),
         Some(Type::Integer(_)) => {
             let end = if column.is_unsigned() { " AS UNSIGNED)" } else { " AS SIGNED)" };
@@ -110,8 +125,8 @@ fn literal(text: &str) -> String {
     format!("_utf8mb4 x'{}'", hex(text.as_bytes()))
 }
 
-/// Makes the query for a chunk; after the row's columns come those of the key as text.
-fn select(job: &PendingTable, mapped: &Mapped, key: &[&Column], chunk: usize) -> String {
+/// Makes the query for the remaining rows in key order; after the row's columns come those of the key as text.
+pub(super) fn select(job: &PendingTable, mapped: &Mapped, key: &[&Column]) -> String {
     let texts = key.iter().enumerate().map(|(at, column)| {
         let (text, ..) = comparable(column);
         format!("{text} AS `key {at}`")
@@ -141,7 +156,7 @@ fn select(job: &PendingTable, mapped: &Mapped, key: &[&Column], chunk: usize) ->
     };
     let [database, table] = &job.path;
     format!(
-        "SELECT {} FROM {}.{}{conditions} ORDER BY {} LIMIT {chunk}",
+        "SELECT {} FROM {}.{}{conditions} ORDER BY {}",
         names.join(", "),
         name(database),
         name(table),

@@ -10,8 +10,14 @@ use super::settings as s;
 use crate::settings as common;
 
 /// How values look and what is understood, whatever the server's settings are.
-const SESSION: [&str; 3] =
-    ["SET NAMES utf8mb4", "SET SESSION time_zone = '+00:00'", "SET SESSION sql_mode = ''"];
+const SESSION: [&str; 2] = [
+    "SET NAMES utf8mb4",
+    "SET SESSION time_zone = '+00:00', sql_mode = '', sql_select_limit = 18446744073709551615",
+];
+/// Lifts the limits that would end a long snapshot; `database.initial.statements` may set them again.
+/// MySQL runs the first comment, and MariaDB the second.
+const NO_LIMITS: &str = "SET SESSION sql_big_selects = 1, net_write_timeout = 3600 \
+    /*!50708 , max_execution_time = 0 */ /*M!100101 , max_statement_time = 0 */";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Too many connections, shutting down, lock wait timeout, deadlock, table altered during a snapshot,
 /// killed, idle for too long.
@@ -121,7 +127,13 @@ impl Address {
             .pass(settings.text(&common::PASSWORD)?)
             .prefer_socket(false)
             .tcp_keepalive(Some(Duration::from_secs(60)))
-            .setup(initial.into_iter().chain(SESSION.map(str::to_owned)).collect())
+            .setup(
+                [NO_LIMITS.to_owned()]
+                    .into_iter()
+                    .chain(initial)
+                    .chain(SESSION.map(str::to_owned))
+                    .collect(),
+            )
             .ssl_opts(encryption);
         Ok(Address { options, host, port, plain_will_do: mode == "preferred" })
     }

@@ -7,6 +7,7 @@ mod check;
 mod chunks;
 mod config;
 mod connection;
+mod continuity;
 mod ddl;
 mod decoder;
 mod definition;
@@ -182,6 +183,11 @@ struct Task(Feed<BinlogPosition>);
 impl SourceTask for Task {
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         self.0.poll().await
+    }
+
+    /// A snapshot's position has to be stored before its first row is written.
+    fn wants_commit(&self) -> bool {
+        self.0.is_at_checkpoint()
     }
 
     async fn stop(&mut self) {

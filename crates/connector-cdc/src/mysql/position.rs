@@ -8,12 +8,14 @@ use connector::JsonObject;
 use serde_json::Value as Json;
 
 use crate::feed::SourcePosition;
-use crate::incremental;
+use crate::{incremental, progress};
 
 /// A place in the log: a transaction, and how much of it was handed over.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct BinlogPosition {
     pub(crate) file: String,
+    /// Offsets of Debezium and of earlier releases have none.
+    pub(crate) file_origin: Option<FileOrigin>,
     /// Where the transaction begins.
     pub(crate) position: u64,
     /// How many of its events were handled.
@@ -27,9 +29,23 @@ pub(crate) struct BinlogPosition {
     pub(crate) at: i64,
     /// Whether it is of a snapshot, and whether that is complete.
     pub(crate) snapshot: Option<bool>,
+    /// The last mark of an initial snapshot that is running.
+    pub(crate) progress: Option<Arc<str>>,
     /// What a snapshot by signal still has to read.
     pub(crate) incremental: Option<Arc<str>>,
 }
+
+/// Tells a binlog file from others with its name, on other servers and after a reset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FileOrigin {
+    pub(crate) server_id: u32,
+    /// In seconds since 1970.
+    pub(crate) created: u32,
+}
+
+/// Debezium neither writes nor minds these keys.
+const FILE_SERVER_ID: &str = "file_server_id";
+const FILE_CREATED: &str = "file_ts_sec";
 
 /// The number of a binlog file and a position in it, which order the events of one server.
 pub(crate) type Coordinates = (u64, u64);
@@ -73,7 +89,10 @@ impl BinlogPosition {
         let gtids = offset.get("gtids").and_then(Json::as_str);
         let in_snapshot =
             matches!(offset.get("snapshot"), Some(Json::String(_) | Json::Bool(true)));
+        let unsigned = |name: &str| u32::try_from(offset.get(name)?.as_u64()?).ok();
+        let origin = unsigned(FILE_SERVER_ID).zip(unsigned(FILE_CREATED));
         Some(BinlogPosition {
+            file_origin: origin.map(|(server_id, created)| FileOrigin { server_id, created }),
             file: offset.get("file")?.as_str()?.to_owned(),
             position: number("pos").unsigned_abs(),
             events: number("event").unsigned_abs(),
@@ -82,6 +101,7 @@ impl BinlogPosition {
             server_id: u32::try_from(number("server_id")).unwrap_or_default(),
             at: number("ts_sec"),
             snapshot: in_snapshot.then(|| is("snapshot_completed")),
+            progress: offset.get(progress::OFFSET).and_then(Json::as_str).map(Arc::from),
             incremental: offset.get(incremental::OFFSET).and_then(Json::as_str).map(Arc::from),
         })
     }
@@ -94,6 +114,10 @@ impl SourcePosition for BinlogPosition {
         put("ts_sec", self.at.into());
         put("file", self.file.as_str().into());
         put("pos", self.position.into());
+        if let Some(origin) = self.file_origin {
+            put(FILE_SERVER_ID, origin.server_id.into());
+            put(FILE_CREATED, origin.created.into());
+        }
         if let Some(gtids) = &self.gtids {
             put("gtids", gtids.as_str().into());
         }
@@ -110,6 +134,9 @@ impl SourcePosition for BinlogPosition {
             put(incremental::OFFSET, (**state).into());
         }
         if let Some(complete) = self.snapshot {
+            if let Some(mark) = self.progress.as_deref().filter(|_| !complete) {
+                put(progress::OFFSET, mark.into());
+            }
             put("snapshot", "INITIAL".into());
             put("snapshot_completed", complete.into());
         }

@@ -7,20 +7,21 @@ use env::Env;
 use mysql_async::Conn;
 use mysql_async::prelude::Queryable;
 
-use super::Flavor;
 use super::catalog::{At, Catalog};
 use super::config::Config;
 use super::connection::MySqlError;
+use super::continuity::{check_complete, discontinuity};
 use super::history::History;
 use super::output::Output;
 use super::position::BinlogPosition;
 use super::rows::Rows;
-use super::server::{self, Current, Server, binlog_files, check_log, has_gtids};
+use super::server::{self, Current, Server, check_log};
 use super::snapshot::Snapshot;
 use super::stream::Stream;
 use crate::feed::Outbox;
 use crate::incremental::Incremental;
 use crate::options::SnapshotMode;
+use crate::progress::Progress;
 use crate::records::Recorder;
 
 /// Reads until something fails, or there is nothing more to do.
@@ -46,32 +47,49 @@ async fn run(
 ) -> Result<(), MySqlError> {
     let mut queries = config.address.connect().await?;
     check_log(&mut queries).await?;
+    check_complete(config, &mut queries).await?;
     let server = Server::read(config, &mut queries).await?;
     super::check::masks(&mut queries, config).await?;
     history.create().await?;
     let mode = config.options.snapshot;
-    let position = match position.filter(|position| position.snapshot != Some(false)) {
-        Some(_) if mode == SnapshotMode::InitialOnly => return Ok(()),
-        Some(position) if is_available(config, &mut queries, &position).await? => Some(position),
-        Some(position) if mode != SnapshotMode::WhenNeeded => return Err(purged(&position)),
-        _ => None,
+    let is_interrupted = position.as_ref().is_some_and(|it| it.snapshot == Some(false));
+    let position = match position {
+        // Other writers of offsets may not have completed the schema history.
+        Some(position) if is_interrupted && position.file_origin.is_none() => None,
+        Some(_) if mode == SnapshotMode::InitialOnly && !is_interrupted => return Ok(()),
+        Some(position) => match discontinuity(config, &mut queries, &position).await? {
+            None => Some(position),
+            Some(reason) if is_interrupted || mode == SnapshotMode::WhenNeeded => {
+                tracing::warn!(
+                    "{reason}; taking a new snapshot, which has no events for deleted rows"
+                );
+                None
+            }
+            Some(reason) => return Err(changes_missing(reason, &position)),
+        },
+        None => None,
     };
     let is_resumed = position.is_some();
+    let has_rows = mode != SnapshotMode::Never && mode != SnapshotMode::Recovery;
+    let connection = &mut queries;
+    let mut snapshot =
+        Snapshot { env, config, history, server: &server, connection, recorder, out };
     let (position, schemas) = match position {
         Some(position) => match history.recover(&position, server.session("")).await? {
+            None if is_interrupted => snapshot.read(has_rows).await?,
+            Some(schemas) if is_interrupted => {
+                snapshot.resume(&position, has_rows).await?;
+                (position, schemas)
+            }
             None if mode != SnapshotMode::Recovery => return Err(empty_history()),
             schemas => (position, schemas.unwrap_or_default()),
         },
-        None => {
-            let (server, connection) = (&server, &mut queries);
-            let mut snapshot = Snapshot { env, config, history, server, connection, recorder, out };
-            snapshot.read(mode != SnapshotMode::Never && mode != SnapshotMode::Recovery).await?
-        }
+        None => snapshot.read(has_rows).await?,
     };
     if mode == SnapshotMode::InitialOnly {
         return Ok(());
     }
-    let position = BinlogPosition { snapshot: None, ..position };
+    let position = BinlogPosition { snapshot: None, progress: None, ..position };
     let mut catalog = Catalog::new((env, config, history), server, schemas);
     catalog.forget_uncaptured(&position).await?;
     if is_resumed && mode == SnapshotMode::Recovery {
@@ -117,6 +135,8 @@ async fn blocking_snapshot(output: &mut Output<'_>, queries: &mut Conn) -> Resul
         complete: output.position.clone(),
         signal: jobs.first().map(|job| job.signal.clone()),
         statements: &statements,
+        progress: Progress::default(),
+        schemas: None,
     };
     match rows.read(&tables).await {
         Err(error) if error.is_refusal() => {
@@ -129,26 +149,9 @@ async fn blocking_snapshot(output: &mut Output<'_>, queries: &mut Conn) -> Resul
     Ok(queries.query_drop("ROLLBACK").await?)
 }
 
-/// Returns whether the server still has the binlog after a position.
-async fn is_available(
-    config: &Config,
-    queries: &mut Conn,
-    position: &BinlogPosition,
-) -> Result<bool, MySqlError> {
-    let by_gtids =
-        config.uses_gtids && position.has_full_gtids() && has_gtids(queries, config.flavor).await?;
-    match (config.flavor, &position.gtids) {
-        (Flavor::MySql, Some(gtids)) if by_gtids => {
-            let query = "SELECT GTID_SUBSET(@@GLOBAL.gtid_purged, ?)";
-            Ok(queries.exec_first::<i64, _, _>(query, (gtids,)).await? != Some(0))
-        }
-        _ => Ok(binlog_files(queries).await?.contains(&position.file)),
-    }
-}
-
-fn purged(position: &BinlogPosition) -> MySqlError {
+fn changes_missing(reason: &str, position: &BinlogPosition) -> MySqlError {
     MySqlError::Wrong(format!(
-        "the server has purged its binlog at {}:{}, so changes are missing. To take a new \
+        "{reason} at {}:{}, so changes are missing. To take a new \
          snapshot, set snapshot.mode to when_needed; to resume without the missing changes, \
          delete the connector's offsets and set snapshot.mode to no_data",
         position.file, position.position

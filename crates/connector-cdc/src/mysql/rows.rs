@@ -1,17 +1,26 @@
 //! Reads all rows of tables as they are at one moment.
 
+use std::sync::Arc;
+
 use connector::Record;
 use mysql_async::Conn;
 use mysql_async::prelude::Queryable;
 
+use super::chunks;
 use super::config::Config;
-use super::connection::{MySqlError, expect_one_statement, name};
+use super::connection::{MySqlError, expect_one_statement, name, one, text};
+use super::ddl::Schemas;
 use super::mapped::Mapped;
 use super::position::BinlogPosition;
 use super::source::Origin;
 use crate::feed::Outbox;
+use crate::incremental::PendingTable;
 use crate::notifications::{INITIAL, Notice};
+use crate::progress::Progress;
 use crate::records::{Operation, Recorder, RowValues};
+
+/// A table with no more rows is read in the server's own order, and again after a restart.
+const SMALL_TABLE_ROWS: u32 = 10_000;
 
 pub(crate) struct Rows<'a> {
     pub(crate) config: &'a Config,
@@ -28,6 +37,9 @@ pub(crate) struct Rows<'a> {
     pub(crate) signal: Option<String>,
     /// Tables as `database.table`, with the statements that read their rows.
     pub(crate) statements: &'a [(String, String)],
+    pub(crate) progress: Progress,
+    /// The definitions of the tables, for a snapshot that can resume.
+    pub(crate) schemas: Option<&'a Schemas>,
 }
 
 /// A row that is written when it is known whether another follows.
@@ -35,6 +47,7 @@ struct PendingRow {
     table: usize,
     row: RowValues,
     is_first: bool,
+    mark: Option<Arc<str>>,
 }
 
 impl Rows<'_> {
@@ -43,12 +56,12 @@ impl Rows<'_> {
         let all: Vec<String> = tables.iter().map(|mapped| mapped.table.name()).collect();
         let all = ("data_collections", all.join(","));
         let mut waiting: Option<PendingRow> = None;
-        let mut is_first = true;
-        for (at, mapped) in tables.iter().enumerate() {
+        let mut is_first = self.progress.table == 0 && self.progress.after.is_empty();
+        for (at, mapped) in tables.iter().enumerate().skip(self.progress.table) {
             let name = mapped.table.name();
             let data = vec![all.clone(), ("current_collection_in_progress", name.clone())];
             self.tell("IN_PROGRESS", data).await;
-            let query = query(self.statements, mapped);
+            let query = self.remaining_rows(at, mapped).await?;
             if !self.statements.is_empty() {
                 expect_one_statement(self.connection, &query).await?;
             }
@@ -56,8 +69,10 @@ impl Rows<'_> {
             let mut result = self.connection.query_iter(query).await?;
             let mut of_table = 0u64;
             while let Some(row) = result.next().await? {
+                let key = (mapped.names.len()..row.len()).filter_map(|at| text(&row, at));
+                let mark = self.progress.mark(|| key.collect());
                 let row = mapped.selected(&self.config.forms, &row.unwrap())?;
-                let next = PendingRow { table: at, row, is_first: of_table == 0 };
+                let next = PendingRow { table: at, row, is_first: of_table == 0, mark };
                 of_table += 1;
                 if let Some(last) = waiting.replace(next) {
                     let marker = match (is_first, last.table != at, last.is_first) {
@@ -67,6 +82,7 @@ impl Rows<'_> {
                         _ => "true",
                     };
                     is_first = false;
+                    self.running.progress = last.mark.or_else(|| self.running.progress.take());
                     let mapped = &tables[last.table];
                     let last = (mapped, last.row);
                     let records = records(self.config, self.recorder, &self.at, last, marker);
@@ -93,6 +109,46 @@ impl Rows<'_> {
         self.tell("COMPLETED", Vec::new()).await;
         self.out.flush().await;
         Ok(())
+    }
+
+    /// Returns the query for the rows that are still to be read. A large table is read in the order of
+    /// its primary key, whose columns follow the row's as text.
+    async fn remaining_rows(
+        &mut self,
+        index: usize,
+        mapped: &Mapped,
+    ) -> Result<String, MySqlError> {
+        let path = mapped.table.path.each_ref().map(|part| part.to_string());
+        let has_statement = self.statements.iter().any(|(table, _)| *table == mapped.table.name());
+        let definition = self
+            .schemas
+            .filter(|_| !has_statement)
+            .and_then(|it| it.tables.get(&path.clone().into()));
+        let key: Option<Vec<_>> = definition
+            .and_then(|it| it.key().iter().map(|name| it.columns.get(it.column(name)?)).collect());
+        let is_large = format!(
+            "SELECT 1 FROM {}.{} LIMIT {SMALL_TABLE_ROWS}, 1",
+            name(&path[0]),
+            name(&path[1])
+        );
+        let key = match key.filter(|key| !key.is_empty()) {
+            Some(key) if one(self.connection, &is_large).await?.is_some() => key,
+            _ => {
+                self.progress.begin(index, None);
+                return Ok(query(self.statements, mapped));
+            }
+        };
+        let order = "SELECT GROUP_CONCAT(CONCAT_WS(' ', column_name, column_type, collation_name) \
+            ORDER BY ordinal_position) FROM information_schema.columns \
+            WHERE table_schema = ? AND table_name = ? AND column_key = 'PRI'";
+        let types: Option<Option<String>> =
+            self.connection.exec_first(order, (&path[0], &path[1])).await?;
+        let names: Vec<&str> = key.iter().map(|column| column.name.as_str()).collect();
+        self.progress
+            .begin(index, types.flatten().map(|types| format!("{}: {types}", names.join(","))));
+        let mut rest = PendingTable::new("", path);
+        rest.after.clone_from(&self.progress.after);
+        Ok(chunks::select(&rest, mapped, &key))
     }
 
     /// Says how far the snapshot is.

@@ -207,18 +207,23 @@ pub(crate) async fn check_log(queries: &mut Conn) -> Result<(), MySqlError> {
     Err(MySqlError::Wrong(hint.to_owned()))
 }
 
+/// Returns the file and position of the binlog's end, its database filters, and in MySQL its GTIDs.
+pub(crate) async fn log_status(queries: &mut Conn) -> Result<Row, MySqlError> {
+    // The newer words come first; MariaDB and MySQL before 8.2 have only the older.
+    let row: Option<Row> = match queries.query_first("SHOW BINARY LOG STATUS").await {
+        Ok(row) => row,
+        Err(_) => queries.query_first("SHOW MASTER STATUS").await?,
+    };
+    row.ok_or_else(|| MySqlError::Wrong("the binlog is disabled".to_owned()))
+}
+
 /// Returns the current end of the binlog.
 pub(crate) async fn end_of_log(
     queries: &mut Conn,
     flavor: Flavor,
     now: i64,
 ) -> Result<BinlogPosition, MySqlError> {
-    // The newer words come first; MariaDB and MySQL before 8.2 have only the older.
-    let row: Option<Row> = match queries.query_first("SHOW BINARY LOG STATUS").await {
-        Ok(row) => row,
-        Err(_) => queries.query_first("SHOW MASTER STATUS").await?,
-    };
-    let row = row.ok_or_else(|| MySqlError::Wrong("the binlog is disabled".to_owned()))?;
+    let row = log_status(queries).await?;
     let gtids = match flavor {
         // A server that once had GTIDs still lists them.
         Flavor::MySql if !has_gtids(queries, flavor).await? => None,

@@ -6,6 +6,7 @@ use mysql_async::prelude::Queryable;
 
 use super::config::{Config, Locking};
 use super::connection::MySqlError;
+use super::continuity::file_origin;
 use super::ddl::{Change, Schemas};
 use super::history::{Entry, History};
 use super::mapped::Mapped;
@@ -14,6 +15,8 @@ use super::rows::Rows;
 use super::server::{self, Current, Server, end_of_log};
 use super::source::Origin;
 use crate::feed::Outbox;
+use crate::options::SnapshotMode;
+use crate::progress::Progress;
 use crate::records::Recorder;
 
 /// Lock wait timeout.
@@ -40,8 +43,7 @@ impl Snapshot<'_> {
         // Without a lock the position comes first: what changes in between is read twice.
         let before = end_of_log(self.connection, flavor, now).await?;
         let locked = locking != Locking::None && self.lock().await?;
-        self.connection.query_drop("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
-        self.connection.query_drop("START TRANSACTION WITH CONSISTENT SNAPSHOT").await?;
+        self.begin().await?;
         let mut place =
             if locked { end_of_log(self.connection, flavor, now).await? } else { before };
         place.snapshot = Some(false);
@@ -50,13 +52,47 @@ impl Snapshot<'_> {
             self.connection.query_drop("UNLOCK TABLES").await?;
         }
         let schemas = self.store(definitions, &place).await?;
-        self.rows(&schemas, &place, rows).await?;
+        // With its origin, the position also says that the history is complete. A connector that never
+        // streams may lack the privilege to read it.
+        if self.config.options.snapshot != SnapshotMode::InitialOnly {
+            place.file_origin = Some(file_origin(self.config, &place.file).await?);
+            self.out.checkpoint(place.clone()).await;
+        }
+        self.finish(&schemas, &place, rows).await?;
+        Ok((place, schemas))
+    }
+
+    /// Reads the remaining rows after an interruption, as they are now. Streaming still starts at the first
+    /// position, so a row that was written then and deleted since gets its event.
+    pub(crate) async fn resume(
+        &mut self,
+        place: &BinlogPosition,
+        rows: bool,
+    ) -> Result<(), MySqlError> {
+        self.begin().await?;
+        let (databases, tables) = self.definitions().await?;
+        let mut schemas = Schemas::default();
+        databases.iter().chain(tables.iter().map(|(_, it)| it)).for_each(|it| schemas.replay(it));
+        self.finish(&schemas, place, rows).await
+    }
+
+    async fn begin(&mut self) -> Result<(), MySqlError> {
+        self.connection.query_drop("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
+        Ok(self.connection.query_drop("START TRANSACTION WITH CONSISTENT SNAPSHOT").await?)
+    }
+
+    async fn finish(
+        &mut self,
+        schemas: &Schemas,
+        place: &BinlogPosition,
+        rows: bool,
+    ) -> Result<(), MySqlError> {
+        self.rows(schemas, place, rows).await?;
         self.connection.query_drop("COMMIT").await?;
         self.connection.query_drop("UNLOCK TABLES").await?;
-        // Without this offset a restart would take a new snapshot, and miss what happened since.
+        // Without this offset a restart would read the rows again.
         self.out.checkpoint(BinlogPosition { snapshot: Some(true), ..place.clone() }).await;
-        place.snapshot = None;
-        Ok((place, schemas))
+        Ok(())
     }
 
     /// Blocks all writes; returns whether the server allowed it.
@@ -151,7 +187,14 @@ impl Snapshot<'_> {
             }
         }
         tables.sort_by_key(|mapped| options.tables.order(&mapped.table.name()));
+        let names = tables.iter().map(|mapped| mapped.table.name()).collect();
         let mut rows = Rows {
+            progress: Progress::resume(
+                place.progress.as_deref(),
+                &options.settings_fingerprint,
+                names,
+            ),
+            schemas: Some(schemas),
             config: self.config,
             connection: self.connection,
             recorder: self.recorder,

@@ -27,12 +27,22 @@ pub(crate) struct Stream<'a> {
     announced: Option<(Option<String>, u64)>,
     /// Of the current event.
     span: Span,
+    /// The stream has moved to a later file, whose first event is still to come.
+    has_rotated: bool,
 }
 
 impl<'a> Stream<'a> {
     pub(crate) fn new(catalog: Catalog<'a>, output: Output<'a>) -> Self {
         let (prepared, span) = (PreparedTransactions::default(), Span::default());
-        Stream { catalog, output, transaction: None, prepared, announced: None, span }
+        Stream {
+            catalog,
+            output,
+            transaction: None,
+            prepared,
+            announced: None,
+            span,
+            has_rotated: false,
+        }
     }
 
     /// Follows the binlog until something fails, or a signal asks for a blocking snapshot.
@@ -90,12 +100,16 @@ impl<'a> Stream<'a> {
         match logged {
             Logged::Heartbeat | Logged::Payload => return Ok(()),
             Logged::Rotate if position.file != file => {
-                let is_later = coordinates(file, 0) > position.coordinates();
+                position.file_origin = None;
+                self.has_rotated = coordinates(file, 0) > position.coordinates();
                 (position.file, position.position) = (file.to_owned(), self.span.start);
                 (position.events, position.rows) = (0, 0);
+            }
+            Logged::FormatDescription(origin) => {
+                position.file_origin = Some(origin);
                 // Keeps the offset of a connector with quiet tables ahead of purges. A connection by
                 // GTIDs may also begin in an earlier file.
-                if is_later {
+                if std::mem::take(&mut self.has_rotated) {
                     self.output.out.checkpoint(self.output.position.clone()).await;
                 }
             }

@@ -36,6 +36,11 @@ const TYPE: &str = "SELECT t.typname, t.typtype, t.typbasetype, t.typtypmod, \
     CASE WHEN t.typcategory = 'A' THEN t.typelem ELSE 0 END, \
     (SELECT string_agg(e.enumlabel, E'\\x1f' ORDER BY e.enumsortorder) FROM pg_enum e \
     WHERE e.enumtypid = t.oid) FROM pg_type t WHERE t.oid = $1::oid";
+/// The stream has an empty name for the system's own schema.
+const TYPE_BY_NAME: &str = "SELECT t.oid FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace \
+    WHERE n.nspname = coalesce(nullif($1::text, ''), 'pg_catalog') AND t.typname = $2::text \
+    AND t.typtype <> 'd'";
+
 /// `spatial_ref_sys` belongs to PostGIS, and Debezium leaves it out, too.
 const TABLES: &str = "SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', n.oid, \
     (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid AND c.relispartition), \
@@ -58,6 +63,8 @@ pub(crate) struct CatalogColumn {
     pub(crate) default: Option<String>,
     /// `s` for a stored generated column, `v` for a virtual one.
     pub(crate) generated: Option<char>,
+    /// Values in the stream that the column's enum did not have when it was looked up.
+    pub(crate) other_labels: Vec<String>,
 }
 
 /// A table of the database.
@@ -178,7 +185,11 @@ pub(crate) struct CatalogKey {
 
 /// Types that were looked up.
 #[derive(Debug, Default)]
-pub(crate) struct Types(HashMap<u32, CatalogType>);
+pub(crate) struct Types {
+    known: HashMap<u32, CatalogType>,
+    /// The schema and name of each type, as the replication stream has last sent them.
+    pub(crate) streamed_names: HashMap<u32, [String; 2]>,
+}
 
 /// Returns a field as text.
 pub(crate) fn text(row: &Row, at: usize) -> Option<String> {
@@ -219,6 +230,7 @@ pub(crate) async fn columns(
             required: is_true(&row, 3),
             default: text(&row, 4),
             generated: text(&row, 5).and_then(|kind| kind.chars().next()),
+            other_labels: Vec::new(),
         })
     };
     rows.into_iter().map(column).collect()
@@ -235,10 +247,34 @@ pub(crate) async fn key(connection: &mut Connection, table: u32) -> Result<Catal
 impl Types {
     /// Forgets the types that people may have changed.
     pub(crate) fn refresh(&mut self) {
-        self.0.retain(|oid, _| *oid < FIRST_OWN_TYPE);
+        self.known.retain(|oid, _| *oid < FIRST_OWN_TYPE);
     }
 
-    /// Finds a type, with the types it is made of.
+    /// Finds the type of a streamed column. One that was dropped since is read like today's type of its
+    /// name, or else as an enum: a migration usually replaces an enum, and every value comes as text.
+    pub(crate) async fn streamed(
+        &mut self,
+        connection: &mut Connection,
+        oid: u32,
+    ) -> Result<CatalogType, PgError> {
+        let found = self.get(connection, oid).await?;
+        let Some([schema, name]) =
+            self.streamed_names.get(&oid).filter(|_| found.name.is_empty()).cloned()
+        else {
+            return Ok(found);
+        };
+        if let Some(row) = connection.query(TYPE_BY_NAME, &[&schema, &name]).await?.first() {
+            return self.get(connection, number(row, 0)?).await;
+        }
+        let labelled =
+            |name: &str| CatalogType { name: name.to_owned(), kind: CatalogKind::Enum(Vec::new()) };
+        Ok(match name.strip_prefix('_').map(labelled) {
+            Some(element) => CatalogType { name, kind: CatalogKind::Array(Box::new(element)) },
+            None => labelled(&name),
+        })
+    }
+
+    /// Finds a type, with the types it is made of. One that does not exist has an empty name.
     pub(crate) async fn get(
         &mut self,
         connection: &mut Connection,
@@ -247,7 +283,7 @@ impl Types {
         // Each type is made of at most one other: first the way down, then up again.
         let (mut below, mut way) = (oid, Vec::new());
         let mut found = loop {
-            if let Some(known) = self.0.get(&below) {
+            if let Some(known) = self.known.get(&below) {
                 break known.clone();
             }
             let rows = connection.query(TYPE, &[&below.to_string()]).await?;
@@ -262,7 +298,7 @@ impl Types {
                     let labels = text(row, 5).unwrap_or_default();
                     let labels = labels.split('\x1f').map(str::to_owned).collect();
                     let found = CatalogType { name, kind: CatalogKind::Enum(labels) };
-                    self.0.insert(below, found.clone());
+                    self.known.insert(below, found.clone());
                     break found;
                 }
                 "d" => {
@@ -281,7 +317,7 @@ impl Types {
                     below = element;
                 }
                 _ => {
-                    self.0.insert(below, plain(name.clone()));
+                    self.known.insert(below, plain(name.clone()));
                     break plain(name);
                 }
             }
@@ -292,7 +328,7 @@ impl Types {
                 None => CatalogKind::Array(Box::new(found)),
             };
             found = CatalogType { name, kind };
-            self.0.insert(oid, found.clone());
+            self.known.insert(oid, found.clone());
         }
         Ok(found)
     }

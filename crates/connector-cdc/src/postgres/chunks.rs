@@ -3,13 +3,13 @@
 use env::Env;
 
 use super::capture::CapturedTable;
-use super::catalog::{self, CatalogTable};
+use super::catalog::{self, CatalogKey, CatalogTable};
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
 use super::quote;
 use super::relation::{Describer, Mapped};
-use crate::incremental::{COLUMNS, Incremental, Outcome, PendingTable, Window};
+use crate::incremental::{COLUMNS, Incremental, NO_KEY, Outcome, PendingTable, Window};
 
 /// Reads the next chunk, between two rows in the table `signals`.
 pub(crate) async fn read(
@@ -23,17 +23,26 @@ pub(crate) async fn read(
         incremental.give_up(Outcome::UnknownSchema, "the table is not captured");
         return Ok(());
     };
-    let key = catalog::key(describer.connection, captured.table.oid).await?.columns;
-    if key.is_empty() {
-        let reason = "the table has no primary key, so it cannot be read in chunks";
-        incremental.give_up(Outcome::NoPrimaryKey, reason);
-        return Ok(());
-    }
+    let CatalogKey { columns, is_declared } =
+        catalog::key(describer.connection, captured.table.oid).await?;
     let mapped = describer.current(captured).await?;
-    let window = Window::new(env, mapped);
-    match fill(window, (config, signals), describer.connection, (job, &captured.table, &key)).await
-    {
-        Ok(window) => incremental.expect(window),
+    let substitute =
+        Some(job.substitute_key(&mapped.table)).filter(|it| !is_declared && !it.is_empty());
+    let key = substitute.unwrap_or(columns);
+    let (mut window, connection) = (Window::new(env, mapped), &mut *describer.connection);
+    window.surrogate_key = job.surrogate_key.clone().filter(|_| !is_declared);
+    let filled = async {
+        let quoted: Vec<String> = key.iter().map(|name| quote::name(name)).collect();
+        let ambiguous = job.ambiguous_keys(&captured.table.rows(), &quoted);
+        let is_unchecked = !is_declared && job.after.is_empty();
+        if key.is_empty() || is_unchecked && !connection.query(&ambiguous, &[]).await?.is_empty() {
+            return Ok(None);
+        }
+        fill(window, (config, signals), connection, (job, &captured.table, &key)).await.map(Some)
+    };
+    match filled.await {
+        Ok(Some(window)) => incremental.expect(window),
+        Ok(None) => incremental.give_up(Outcome::NoPrimaryKey, NO_KEY),
         // Without rows in the signal table nobody knows when a chunk was read.
         Err(error) if error.is_refusal() => {
             incremental.give_up(Outcome::SqlException, &error.to_string());

@@ -48,7 +48,13 @@ pub(crate) enum Change {
         prefix: Bytes,
         content: Bytes,
     },
-    /// A message of no use here, such as the name of a type.
+    /// The name that a type had at this time. For a domain, it is that of the base type.
+    Type {
+        oid: u32,
+        schema: String,
+        name: String,
+    },
+    /// A message of no use here.
     Other,
 }
 
@@ -117,6 +123,7 @@ impl Reader {
                 (self.u8()? == b'N').then_some(())?;
                 Change::Insert { relation, new: self.cells()? }
             }
+            b'Y' => Change::Type { oid: self.u32()?, schema: self.text()?, name: self.text()? },
             b'U' => self.update()?,
             b'D' => {
                 let relation = self.u32()?;

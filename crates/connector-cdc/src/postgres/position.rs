@@ -6,7 +6,7 @@ use connector::JsonObject;
 use serde_json::Value as Json;
 
 use crate::feed::SourcePosition;
-use crate::incremental;
+use crate::{incremental, progress};
 
 /// How many changes of the last position were handed over, if it has several: a multi-row insert
 /// logs its rows at one place. Debezium neither writes nor minds this key.
@@ -29,6 +29,8 @@ pub(crate) struct PgPosition {
     /// How many changes of this place have been handed over; `None` if that is not known.
     pub(crate) changes_at_lsn: Option<u32>,
     pub(crate) snapshot: Option<SnapshotPosition>,
+    /// The last mark of an initial snapshot that is running.
+    pub(crate) progress: Option<Arc<str>>,
     /// What a snapshot by signal still has to read.
     pub(crate) incremental: Option<Arc<str>>,
     /// The slot is at most here or at [`start`](Self::start), whichever is later. Offsets of
@@ -43,7 +45,7 @@ pub(crate) struct PgPosition {
 /// A record of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SnapshotPosition {
-    /// More follow; after an interruption it begins again.
+    /// More follow.
     Running,
     Complete,
 }
@@ -74,6 +76,7 @@ impl PgPosition {
             message: MESSAGES.iter().copied().find(|known| message == Some(*known)),
             changes_at_lsn: number(CHANGES_AT_LSN).and_then(|count| u32::try_from(count).ok()),
             snapshot,
+            progress: offset.get(progress::OFFSET).and_then(Json::as_str).map(Arc::from),
             incremental: offset.get(incremental::OFFSET).and_then(Json::as_str).map(Arc::from),
             slot_limit: number(SLOT_LIMIT).map(i64::cast_unsigned),
             table_filter: number(TABLE_FILTER).and_then(|hash| u32::try_from(hash).ok()),
@@ -125,6 +128,9 @@ impl SourcePosition for PgPosition {
         }
         if let Some(snapshot) = self.snapshot {
             let complete = snapshot == SnapshotPosition::Complete;
+            if let Some(mark) = self.progress.as_deref().filter(|_| !complete) {
+                put(progress::OFFSET, mark.into());
+            }
             put("snapshot", "INITIAL".into());
             put("last_snapshot_record", complete.into());
             put("snapshot_completed", complete.into());
@@ -185,6 +191,7 @@ mod tests {
     fn an_offset_survives_being_stored() {
         let position = PgPosition {
             lsn: 200,
+            progress: None,
             commit: Some(100),
             xid: Some(7),
             at: 5,

@@ -22,6 +22,7 @@ use super::stream::{self, Confirmed, NEW_TABLE, Stream};
 use crate::feed::Outbox;
 use crate::incremental::{Incremental, PendingTable};
 use crate::options::SnapshotMode;
+use crate::progress::Progress;
 use crate::records::Recorder;
 
 /// Where reading begins.
@@ -46,6 +47,12 @@ pub(crate) async fn read(
     let mut recorder = Recorder::new(&env, Arc::clone(&config.options));
     let reader = Reader { env: &env, config: &config, confirmed: &confirmed };
     Ok(reader.run(position, &mut out, &mut recorder).await?)
+}
+
+struct SnapshotStart<'a> {
+    /// From where the slot has all changes, if there is a slot.
+    lsn: Option<u64>,
+    stored: Option<&'a PgPosition>,
 }
 
 struct Reader<'a> {
@@ -96,6 +103,7 @@ impl Reader<'_> {
                     capture = setup::capture(&mut queries, self.config).await?;
                 }
                 let tables = &capture.tables;
+                let start = SnapshotStart { lsn: start, stored: position.as_ref() };
                 let position =
                     self.snapshot(&mut queries, start, tables, &mut types, recorder, out);
                 let position = position.await?;
@@ -252,6 +260,7 @@ impl Reader<'_> {
             complete: PgPosition { number: number + 2, ..complete.clone() },
             signal: jobs.first().map(|job| job.signal.clone()),
             statements: &statements,
+            progress: Progress::default(),
         };
         match snapshot.read(&tables).await {
             // Nobody asked for the snapshot of a new table, so nobody would miss it.
@@ -335,7 +344,7 @@ impl Reader<'_> {
     async fn snapshot(
         &self,
         queries: &mut Connection,
-        start: Option<u64>,
+        SnapshotStart { lsn: start, stored }: SnapshotStart<'_>,
         tables: &[CapturedTable],
         types: &mut Types,
         recorder: &mut Recorder,
@@ -357,13 +366,22 @@ impl Reader<'_> {
                 wanted.push(captured);
             }
         }
+        // A snapshot resumes only if the slot has kept the changes since its first attempt.
+        let is_interrupted = |it: &&PgPosition| {
+            it.snapshot == Some(SnapshotPosition::Running) && Some(it.lsn) == start
+        };
+        let mark = stored.filter(is_interrupted).and_then(|it| it.progress.clone());
+        let names = wanted.iter().map(|it| it.table.name()).collect();
+        let oids: Vec<u32> = wanted.iter().map(|it| it.table.oid).collect();
+        let identity = format!("{} {oids:?}", options.settings_fingerprint);
         let mut snapshot = Snapshot {
             config: self.config,
             connection: queries,
+            progress: Progress::resume(mark.as_deref(), &identity, names),
             types,
             recorder,
             out,
-            running: at.clone(),
+            running: PgPosition { progress: mark, ..at.clone() },
             complete: complete.clone(),
             at,
             signal: None,

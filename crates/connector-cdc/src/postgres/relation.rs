@@ -8,12 +8,15 @@ use super::catalog::{self, CatalogColumn, CatalogKey, Types};
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
-use super::form::{ColumnFormat, ColumnFormats};
+use super::form::{CatalogKind, ColumnFormat, ColumnFormats};
 use super::pgoutput::{Cell, OldRow, Relation};
 use super::{defaults, source_type};
 use crate::modes::NANOSECONDS_RANGE;
 use crate::records::RowValues;
 use crate::table::{Column, Table};
+
+/// A dropped type that is read as an enum may have any number of values.
+const OTHER_LABELS_MAX: usize = 100;
 
 /// A table, and how its values are read.
 #[derive(Debug)]
@@ -25,6 +28,11 @@ pub(crate) struct Mapped {
     pub(crate) names: Vec<String>,
     /// The selected columns that are left out because their type has no mapping.
     pub(crate) unmapped: Vec<String>,
+    /// What it was made from, for each column that the server sends.
+    declared: Vec<CatalogColumn>,
+    key: Vec<String>,
+    /// The labels of each enum column, by its index in `declared`.
+    labels: Vec<(usize, Vec<String>)>,
 }
 
 /// What it takes to describe tables.
@@ -68,6 +76,28 @@ impl Describer<'_> {
         self.map([&relation.schema, &relation.table], columns, &key, false).await
     }
 
+    /// Describes a table again for a row that [`Mapped::misfits`] has found.
+    pub(crate) async fn amended(
+        &mut self,
+        mapped: &Mapped,
+        cells: &[Cell],
+    ) -> Result<Mapped, PgError> {
+        self.types.refresh();
+        let mut columns = mapped.declared.clone();
+        for at in mapped.misfits(cells) {
+            let column = &mut columns[at];
+            match &cells[at] {
+                Cell::Text(label) => {
+                    column.other_labels.push(String::from_utf8_lossy(label).into());
+                }
+                // A converter would replace the null with the default.
+                _ => (column.required, column.default) = (false, None),
+            }
+        }
+        let [schema, table] = &mapped.table.path;
+        self.map([schema, table], columns, &mapped.key, false).await
+    }
+
     async fn map(
         &mut self,
         path: [&str; 2],
@@ -80,12 +110,21 @@ impl Describer<'_> {
         options.log.definition(&options.columns, &path.join("."), all);
         let (mut mapped, mut described) = (Vec::new(), Vec::new());
         let (mut names, mut unmapped) = (Vec::new(), Vec::new());
+        let (declared, mut labels) = (columns.clone(), Vec::new());
         for column in columns {
             if !options.columns.is_read(path, &column.name, key)? {
                 mapped.push(None);
                 continue;
             }
-            let of = self.types.get(self.connection, column.type_oid).await?;
+            let mut of = self.types.streamed(self.connection, column.type_oid).await?;
+            if let CatalogKind::Enum(known) = &mut of.kind
+                && column.other_labels.len() < OTHER_LABELS_MAX
+            {
+                let others: Vec<_> =
+                    column.other_labels.iter().filter(|it| !known.contains(it)).collect();
+                known.extend(others.into_iter().cloned());
+                labels.push((mapped.len(), known.clone()));
+            }
             let Some((form, mut schema)) = forms.of(&of, column.type_modifier) else {
                 mapped.push(None);
                 unmapped.push(column.name);
@@ -107,7 +146,7 @@ impl Describer<'_> {
             described.push(Column { name: column.name, schema, source });
         }
         let table = Table::new(options, &source.schema, path, described, key)?;
-        Ok(Mapped { table, columns: mapped, names, unmapped })
+        Ok(Mapped { table, columns: mapped, names, unmapped, declared, key: key.to_vec(), labels })
     }
 }
 
@@ -153,6 +192,17 @@ impl AsRef<Table> for Mapped {
 }
 
 impl Mapped {
+    /// Returns the columns in which a complete row contradicts the description, which is from the
+    /// catalog of another time: a null in a required column, or a label that the enum lacks.
+    pub(crate) fn misfits<'a>(&'a self, cells: &'a [Cell]) -> impl Iterator<Item = usize> + 'a {
+        let nulls = self.declared.iter().zip(cells).enumerate();
+        let nulls = nulls.filter(|(_, (column, cell))| column.required && **cell == Cell::Null);
+        let labels = self.labels.iter().filter(|(at, known)| {
+matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != label))
+});
+        nulls.map(|(at, _)| at).chain(labels.map(|(at, _)| *at))
+    }
+
     /// Reads the rows of a query that selects [`names`](Self::names) in this order.
     pub(crate) fn selected(
         &self,
@@ -191,7 +241,15 @@ impl Mapped {
                 _ => cell,
             };
             row.push(match cell {
-                Cell::Null => self.table.missing(*place),
+                Cell::Null => match self.table.missing(*place) {
+                    // Unlike other decimals, an amount that was not logged is a zero in Debezium's strings.
+                    Value::String(text)
+                        if text.is_empty() && matches!(form, ColumnFormat::Money(..)) =>
+                    {
+                        self.value(forms, *place, form, &Bytes::from_static(b"0"))?
+                    }
+                    missing => missing,
+                },
                 Cell::Text(text) => self.value(forms, *place, form, text)?,
                 Cell::Unchanged => forms.unchanged(form, self.table.column(*place)),
             });

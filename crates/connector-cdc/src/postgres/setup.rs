@@ -140,7 +140,15 @@ pub(crate) async fn watch(
                     gap.message
                 )));
             }
-            Some(_) if is_filtered => {}
+            Some(oid) if is_filtered => {
+                let name = now.table(oid).map(|it| it.table.name()).unwrap_or_default();
+                if known.tables.iter().any(|it| it.table.oid != oid && it.table.name() == name) {
+                    tracing::warn!(
+                        "{name} is now another table, which gets a snapshot; rows that only the \
+                         former one had, or that were deleted meanwhile, get no delete event"
+                    );
+                }
+            }
             // A migration may be about to add its new table.
             Some(oid) if gap.is_fatal && catalog::is_empty(connection, oid).await? => {}
             _ if gap.is_fatal => return Err(PgError::Value(gap.message.clone())),

@@ -1,5 +1,7 @@
 //! Reads the rows that were there before changes are followed.
 
+use std::sync::Arc;
+
 use connector::Record;
 
 use super::capture::CapturedTable;
@@ -13,7 +15,14 @@ use super::relation::{Describer, Mapped};
 use super::source::Origin;
 use crate::feed::Outbox;
 use crate::notifications::{INITIAL, Notice};
+use crate::progress::Progress;
 use crate::records::{Operation, Recorder, RowValues};
+
+/// The file of a table that can only be scanned sequentially, which a rewrite changes, and the oldest
+/// transaction that the snapshot does not see.
+const HEAP: &str = "SELECT c.relfilenode, txid_snapshot_xmin(txid_current_snapshot()) % 4294967296 \
+    FROM pg_class c JOIN pg_am a ON a.oid = c.relam WHERE c.oid = $1::oid AND c.relkind = 'r' \
+    AND a.amname = 'heap' AND NOT c.relrowsecurity AND has_table_privilege(c.oid, 'SELECT')";
 
 /// Reads tables as they were at one moment.
 pub(crate) struct Snapshot<'a> {
@@ -32,6 +41,8 @@ pub(crate) struct Snapshot<'a> {
     pub(crate) signal: Option<String>,
     /// Tables as `schema.table`, with the statements that read their rows.
     pub(crate) statements: &'a [(String, String)],
+    /// The default, which has no tables, for a snapshot that cannot resume.
+    pub(crate) progress: Progress,
 }
 
 /// A row that is written when it is known whether another follows.
@@ -40,6 +51,7 @@ struct PendingRow {
     row: RowValues,
     is_first: bool,
     bytes: usize,
+    mark: Option<Arc<str>>,
 }
 
 /// Begins a transaction that sees one moment: that of an exported snapshot, or now.
@@ -52,7 +64,10 @@ pub(crate) async fn begin(
         let command = format!("SET TRANSACTION SNAPSHOT {}", quote::text(snapshot));
         connection.simple(&command).await?;
     }
-    Ok(())
+    // As in pg_dump, a timeout of the role or the database must not end a long snapshot.
+    let timeouts = "SELECT set_config(name, '0', true) FROM pg_settings WHERE source <> 'session' AND \
+        name IN ('statement_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout')";
+    connection.query(timeouts, &[]).await.map(drop)
 }
 
 /// Tells the moment that a transaction sees.
@@ -85,15 +100,15 @@ impl Snapshot<'_> {
         let all = ("data_collections", all.join(","));
         let mut described: Vec<Mapped> = Vec::with_capacity(tables.len());
         let mut waiting: Option<PendingRow> = None;
-        let mut is_first = true;
-        for captured in tables {
+        let mut is_first = self.progress.table == 0 && self.progress.after.is_empty();
+        for (index, captured) in tables.iter().enumerate().skip(self.progress.table) {
             let table = &captured.table;
             let (connection, types) = (&mut *self.connection, &mut *self.types);
             described.push(
                 Describer { connection, types, config: self.config }.current(captured).await?,
             );
             let at = described.len() - 1;
-            let query = query(self.connection, self.statements, table, &described[at]).await?;
+            let (query, xmin) = self.remaining_rows(index, table, &described[at]).await?;
             self.connection.begin_query(&query, &[]).await?;
             let name = table.name();
             let data = vec![all.clone(), ("current_collection_in_progress", name.clone())];
@@ -101,8 +116,10 @@ impl Snapshot<'_> {
             let mut of_table = 0u64;
             while let Some(row) = self.connection.next_row().await? {
                 let bytes = row.iter().flatten().map(|value| value.len() + 16).sum();
+                let ctid = || catalog::text(&row, described[at].names.len());
+                let mark = self.progress.mark(|| ctid().into_iter().chain(xmin.clone()).collect());
                 let row = described[at].selected(&self.config.forms, &row)?;
-                let next = PendingRow { table: at, row, is_first: of_table == 0, bytes };
+                let next = PendingRow { table: at, row, is_first: of_table == 0, bytes, mark };
                 if let Some(last) = waiting.replace(next) {
                     let marker = marker(is_first, last.is_first, last.table != at);
                     is_first = false;
@@ -128,6 +145,35 @@ impl Snapshot<'_> {
         Ok(())
     }
 
+    /// Returns the query for the rows that are still to be read. A plain table is read in its physical
+    /// order, with `ctid` as a last column; the oldest transaction that may have moved a row since the
+    /// first attempt is then returned too.
+    async fn remaining_rows(
+        &mut self,
+        index: usize,
+        table: &CatalogTable,
+        mapped: &Mapped,
+    ) -> Result<(String, Option<String>), PgError> {
+        let heap = self.connection.query(HEAP, &[&table.oid.to_string()]).await?;
+        let heap = heap.first().filter(|_| statement_for(self.statements, table).is_none());
+        self.progress.begin(index, heap.and_then(|row| catalog::text(row, 0)));
+        let Some(heap) = heap else {
+            return Ok((query(self.connection, self.statements, table, mapped).await?, None));
+        };
+        self.connection.simple("SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0").await?;
+        let names: String = mapped.names.iter().map(|name| quote::name(name) + ", ").collect();
+        let all = format!("SELECT {names}ctid FROM {}", table.rows());
+        let [ctid, xmin] = &self.progress.after[..] else {
+            return Ok((all, catalog::text(heap, 1)));
+        };
+        // An update can move an unread row backwards, and its event lacks unchanged TOAST values.
+        let (after, since) = (quote::text(ctid), quote::text(xmin));
+        Ok((
+            format!("{all} WHERE ctid > {after} OR age(xmin) <= age({since}::xid)"),
+            Some(xmin.clone()),
+        ))
+    }
+
     /// Says how far the snapshot is.
     pub(crate) async fn tell(&mut self, event: &'static str, data: Vec<(&'static str, String)>) {
         let notice = Notice { signal: self.signal.clone(), of: INITIAL, event, data };
@@ -148,6 +194,9 @@ impl Snapshot<'_> {
     }
 
     async fn write(&mut self, mapped: &Mapped, waiting: PendingRow, marker: &'static str) {
+        if waiting.mark.is_some() {
+            self.running.progress = waiting.mark;
+        }
         let records = records(self.config, self.recorder, &self.at, (mapped, waiting.row), marker);
         self.out.push(records, self.running.clone(), self.at.at / 1000, waiting.bytes).await;
     }

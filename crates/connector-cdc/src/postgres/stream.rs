@@ -285,6 +285,9 @@ impl Stream<'_> {
             Change::Message { transactional, prefix, content } => {
                 self.message(lsn, transactional, &prefix, content).await?;
             }
+            Change::Type { oid, schema, name } => {
+                _ = self.types.streamed_names.insert(oid, [schema, name])
+            }
             Change::Other => {}
         }
         Ok(())
@@ -321,7 +324,16 @@ impl Stream<'_> {
         (old, new): (Option<OldRow>, Option<Vec<Cell>>),
         size: usize,
     ) -> Result<(), PgError> {
-        let Some(mapped) = self.mapped(relation)? else { return Ok(()) };
+        let Some(mut mapped) = self.mapped(relation)? else { return Ok(()) };
+        let complete = old.as_ref().filter(|old| old.complete).map(|old| &old.cells);
+        for cells in [complete, new.as_ref()].into_iter().flatten() {
+            if mapped.misfits(cells).next().is_some() {
+                let mut describer =
+                    Describer { connection: self.queries, types: self.types, config: self.config };
+                mapped = Arc::new(describer.amended(&mapped, cells).await?);
+                self.relations.insert(relation, Some(Arc::clone(&mapped)));
+            }
+        }
         let forms = &self.config.forms;
         let after = new.map(|cells| mapped.row(forms, &cells, old.as_ref())).transpose()?;
         let before = old.map(|old| mapped.row(forms, &old.cells, None)).transpose()?;

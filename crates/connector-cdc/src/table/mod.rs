@@ -113,6 +113,16 @@ impl Table {
         format!("{}.{}", self.path[0], self.path[1])
     }
 
+    /// The names of the columns that tell rows apart.
+    pub(crate) fn identity_names(&self) -> Vec<String> {
+        self.identity.iter().map(|place| self.columns[*place].name.clone()).collect()
+    }
+
+    /// The place of a column in the row, if it is read.
+    pub(crate) fn place(&self, name: &str) -> Option<usize> {
+        self.columns.iter().position(|column| column.name.eq_ignore_ascii_case(name))
+    }
+
     /// The schema of the column at a place in the row.
     pub(crate) fn column(&self, place: usize) -> &Schema {
         &self.columns[place].schema

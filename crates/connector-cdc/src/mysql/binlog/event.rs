@@ -10,6 +10,7 @@ use mysql_async::binlog::events::{
 use super::{Input, bit, inflate};
 use crate::modes::hex;
 use crate::mysql::connection::MySqlError;
+use crate::mysql::position::FileOrigin;
 use crate::records::Operation;
 
 /// Flags in the header of an event.
@@ -20,6 +21,8 @@ const IGNORABLE: u16 = 0x80;
 #[derive(Debug)]
 pub(crate) enum Logged<'a> {
     Rotate,
+    /// The first event of a file, which the server also sends when it starts within the file.
+    FormatDescription(FileOrigin),
     /// MySQL's announcement of a transaction. The time is in microseconds, or 0.
     Gtid {
         id: Option<String>,
@@ -99,6 +102,10 @@ impl<'a> Logged<'a> {
                 })
             }
             4 => Some(Logged::Rotate),
+            15 => Some(Logged::FormatDescription(FileOrigin {
+                server_id: event.header().server_id(),
+                created: event.header().timestamp(),
+            })),
             16 => Some(Logged::Control(Control::Commit)),
             18 => {
                 let load = event.read_event::<ExecuteLoadQueryEvent<'_>>()?;
@@ -117,7 +124,7 @@ impl<'a> Logged<'a> {
             40 => Some(Logged::Payload),
             162 => maria_gtid(data, event.header().server_id()),
             // Markers in a file, and the context of statements.
-            3 | 5 | 9 | 11 | 13..=15 | 17 | 28 | 35..=37 | 160..=164 => Some(Logged::Other),
+            3 | 5 | 9 | 11 | 13 | 14 | 17 | 28 | 35..=37 | 160..=164 => Some(Logged::Other),
             _ => (event.header().flags_raw() & IGNORABLE != 0).then_some(Logged::Other),
         };
         logged
