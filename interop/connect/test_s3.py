@@ -14,16 +14,13 @@ from harness.worker import JSON, start_built_in
 @pytest.mark.requires("micromamba", "curl")
 def test_round_trip(directory: Path, stack: ExitStack, binary: Path) -> None:
     server = started(stack, Minio(directory / "minio"))
-    eventually("the bucket is created", lambda: server.request("PUT", "lake"), "")
     connect = start_built_in(stack, directory)
     records = [{"id": number, "city": "Köln"} for number in range(6)]
     topic = ("--bootstrap-server", connect.bootstrap, "--topic", "events")
     output(binary, "kafka-topics", *topic, "--create", "--partitions", 1)
     output(binary, "kafka-console-producer", *topic, stdin="".join(json.dumps(record) + "\n" for record in records))
     connect.create("sink", {
-        "connector.class": "io.confluent.connect.s3.S3SinkConnector", "topics": "events", "flush.size": "3",
-        "store.url": server.url, "s3.bucket.name": "lake", "s3.region": "us-east-1",
-        "aws.access.key.id": server.KEY, "aws.secret.access.key": server.SECRET,
+        **server.sink("lake"), "topics": "events", "flush.size": "3",
         "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
         "value.converter": JSON, "value.converter.schemas.enable": "false",
     })

@@ -201,6 +201,13 @@ class Minio(Server):
         trust = ("--cacert", self.trusted) if self.trusted else ()
         return output("curl", *options, *trust, *signature, *digest, f"{self.url}/{path}")
 
+    def sink(self, bucket: str) -> dict[str, object]:
+        """Creates a bucket, and returns the config of an S3 sink for it."""
+        succeed(lambda: self.request("PUT", bucket))
+        return {"connector.class": "io.confluent.connect.s3.S3SinkConnector", "store.url": self.url,
+                "s3.bucket.name": bucket, "s3.region": "us-east-1",
+                "aws.access.key.id": self.KEY, "aws.secret.access.key": self.SECRET}
+
     def read(self, bucket: str, key: str) -> str:
         return self.request("GET", f"{bucket}/{urllib.parse.quote(key)}")
 

@@ -16,13 +16,24 @@ struct Inner {
     connectors: Vec<Plugin>,
     /// Those of Apache Kafka, and others.
     transforms: Vec<&'static TransformPlugin>,
+    /// Beside those of Apache Kafka.
+    predicates: &'static [PredicatePlugin],
 }
 
 impl Catalogue {
     /// A catalogue of these connectors, the transforms of Apache Kafka, and others.
     pub fn new(connectors: Vec<Plugin>, transforms: &'static [TransformPlugin]) -> Self {
+        Self::with_predicates(connectors, transforms, &[])
+    }
+
+    /// As [`Catalogue::new`], with further predicates.
+    pub fn with_predicates(
+        connectors: Vec<Plugin>,
+        transforms: &'static [TransformPlugin],
+        predicates: &'static [PredicatePlugin],
+    ) -> Self {
         let transforms = TRANSFORMS.iter().chain(transforms).collect();
-        Catalogue(Arc::new(Inner { connectors, transforms }))
+        Catalogue(Arc::new(Inner { connectors, transforms, predicates }))
     }
 
     pub fn connectors(&self) -> &[Plugin] {
@@ -46,8 +57,12 @@ impl Catalogue {
         self.transforms().find_map(|plugin| Some((plugin, plugin.part_of(class)?)))
     }
 
+    pub(crate) fn predicates(&self) -> impl Iterator<Item = &'static PredicatePlugin> {
+        PREDICATES.iter().chain(self.0.predicates)
+    }
+
     pub(crate) fn predicate(&self, class: &str) -> Option<&'static PredicatePlugin> {
-        PREDICATES.iter().find(|plugin| plugin.is(class))
+        self.predicates().find(|plugin| plugin.is(class))
     }
 
     pub(crate) fn converter(&self, class: &str) -> Option<&'static ConverterPlugin> {

@@ -40,6 +40,18 @@ fn claim(
         Some(settings.text(setting).ok()??.trim().to_lowercase())
     };
     EXCLUSIVE.into_iter().find_map(|(name, harm)| {
-        Some((name, harm, [value("database.hostname")?, value("database.port")?, value(name)?]))
+        Some((
+            name,
+            harm,
+            [canonical(value("database.hostname")?), value("database.port")?, value(name)?],
+        ))
     })
+}
+
+/// Gives the spellings of one host one form.
+fn canonical(host: String) -> String {
+    match host.trim_matches(['[', ']']).trim_end_matches('.') {
+        "127.0.0.1" | "::1" => "localhost".to_owned(),
+        other => other.to_owned(),
+    }
 }

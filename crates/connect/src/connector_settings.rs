@@ -90,7 +90,8 @@ const RELOAD: Setting = Setting::string(
 .display_name("Reload Action");
 pub(crate) const RETRY_TIMEOUT: Setting = Setting::long(
     "errors.retry.timeout",
-    "How long a failed operation is retried, in milliseconds; -1 retries forever.",
+    "How long a task waits for an unavailable Schema Registry before it fails, in milliseconds; 0 \
+     and -1 wait forever.",
 )
 .default("0")
 .group(ERRORS)

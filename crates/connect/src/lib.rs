@@ -20,6 +20,7 @@ mod java_order;
 mod json_config;
 mod loggers;
 mod metrics_page;
+mod original_defaults;
 mod providers;
 mod registry;
 mod rest_address;

@@ -84,6 +84,12 @@ const TOPIC_CREATION: Setting = Setting::boolean(
     "Whether source connectors may configure how their topics are created.",
 )
 .default("true");
+const CONNECTOR_DEFAULTS: Setting = Setting::string(
+    "connector.defaults",
+    "Whose defaults apply where Ottla's differ from the original connector's.",
+)
+.default("ottla")
+.one_of(&["ottla", "original"]);
 const TOPIC_TRACKING: Setting = Setting::boolean(
     "topic.tracking.enable",
     "Whether the active topics of each connector are tracked.",
@@ -160,6 +166,7 @@ pub struct WorkerSettings {
     pub(crate) shutdown_timeout: Duration,
     pub(crate) creates_topics: bool,
     pub(crate) tracks_topics: bool,
+    pub(crate) has_original_defaults: bool,
     pub(crate) may_reset_topics: bool,
     /// Whether sources write each record exactly once; only workers of groups can.
     pub(crate) exactly_once: bool,
@@ -229,6 +236,9 @@ impl WorkerSettings {
             shutdown_timeout: ms(&SHUTDOWN_TIMEOUT)?,
             creates_topics: all.boolean(&TOPIC_CREATION)?,
             tracks_topics: all.boolean(&TOPIC_TRACKING)?,
+            has_original_defaults: all
+                .required(&CONNECTOR_DEFAULTS)?
+                .eq_ignore_ascii_case("original"),
             may_reset_topics: all.boolean(&TRACKING_RESET)?,
             schema_registry: None,
             tenancy: None,

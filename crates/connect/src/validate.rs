@@ -12,6 +12,7 @@ use crate::connector_settings::{
     TOPICS_REGEX, TRANSFORMS,
 };
 use crate::error::ApiError;
+use crate::original_defaults;
 use crate::review::review;
 use crate::task::{NewTopics, Pipeline, Transactions, topics_regex};
 use crate::worker::Worker;
@@ -27,9 +28,12 @@ pub(crate) struct Validation {
     pub(crate) error_count: usize,
     pub(crate) groups: Vec<String>,
     pub(crate) configs: Vec<Checked>,
-    /// Settings that have no effect. Kafka Connect has no such field, so it is left out if empty.
+    /// Kafka Connect has no such field, so it is left out if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<String>,
+    /// The original connector's defaults for the unset settings in which this worker differs.
+    #[serde(skip_serializing_if = "Properties::is_empty")]
+    original_defaults: Properties,
 }
 
 /// A setting, its value, and what is wrong with it.
@@ -72,6 +76,33 @@ pub(crate) enum Depth {
 }
 
 impl Validation {
+    fn new(
+        class: &str,
+        configs: Vec<Checked>,
+        unknown: &[SettingError],
+        original_defaults: Properties,
+    ) -> Self {
+        let mut groups: Vec<String> = Vec::new();
+        for group in configs.iter().filter_map(|checked| checked.definition.group.clone()) {
+            if !groups.contains(&group) {
+                groups.push(group);
+            }
+        }
+        let error_count = configs.iter().map(|checked| checked.value.errors.len()).sum();
+        let differences = original_defaults.iter().map(|(name, value)| {
+format!("{name}: is not set, and the default differs from the original connector's ({value})")
+});
+        let warnings = unknown.iter().map(ToString::to_string).chain(differences).collect();
+        Validation {
+            name: class.to_owned(),
+            error_count,
+            groups,
+            configs,
+            warnings,
+            original_defaults,
+        }
+    }
+
     /// Every error, with the name of its setting.
     pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
         self.configs.iter().flat_map(|Checked { value, .. }| {
@@ -156,7 +187,7 @@ pub(crate) async fn validate(
             };
             let mut definition = definition(&setting, &name, group.as_deref(), order);
             let mut value = shown(&setting, given.get(&name)).filter(|_| is_readable);
-            if let Some(default) = converter_of_worker(worker, &name) {
+            if let Some(default) = default_of_worker(worker, (plugin, given), &name) {
                 value = value.or_else(|| Some(default.clone()));
                 definition.default_value = Some(default);
             }
@@ -172,16 +203,13 @@ pub(crate) async fn validate(
             });
         }
     }
-    let mut groups: Vec<String> = Vec::new();
-    for group in configs.iter().filter_map(|checked| checked.definition.group.clone()) {
-        if !groups.contains(&group) {
-            groups.push(group);
-        }
-    }
-    let error_count = configs.iter().map(|checked| checked.value.errors.len()).sum();
     let review = review(worker.catalogue(), plugin, (&worker.settings().all, &resolved));
-    let warnings = review.unknown.iter().map(ToString::to_string).collect();
-    let mut found = Validation { name: class.to_owned(), error_count, groups, configs, warnings };
+    let mut found = Validation::new(
+        class,
+        configs,
+        &review.unknown,
+        original_defaults::unset(plugin, &resolved),
+    );
     problems(worker, plugin, &resolved).iter().chain(&review.rejected).for_each(|e| found.add(e));
     if found.error_count == 0 && depth == Depth::Connect {
         connection_errors(plugin, &resolved).await.iter().for_each(|error| found.add(error));
@@ -197,12 +225,19 @@ async fn connection_errors(plugin: &Plugin, settings: &Settings) -> Vec<SettingE
     })
 }
 
-/// The converter that connectors have if they name none.
-fn converter_of_worker(worker: &Worker, name: &str) -> Option<String> {
+/// The default of a connector's setting, if it depends on the worker.
+fn default_of_worker(
+    worker: &Worker,
+    (plugin, config): (&Plugin, &Properties),
+    name: &str,
+) -> Option<String> {
     let given = worker.settings().all.given(name).map(str::to_owned);
     match name {
         "key.converter" | "value.converter" => given,
         "header.converter" => Some(given.unwrap_or_else(|| SIMPLE_HEADERS.to_owned())),
+        _ if worker.settings().has_original_defaults => {
+            original_defaults::unset(plugin, &Settings::from_iter(config)).shift_remove(name)
+        }
         _ => None,
     }
 }

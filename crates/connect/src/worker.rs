@@ -14,6 +14,7 @@ use crate::catalogue::Catalogue;
 use crate::client_settings::{ClientSettings, Purpose};
 use crate::error::ApiError;
 use crate::loggers::Loggers;
+use crate::original_defaults;
 use crate::providers::Providers;
 use crate::settings::{Mode, WorkerSettings};
 use crate::store::{ConfigStore, Log, OffsetStore, Producers, StatusStore};
@@ -142,11 +143,17 @@ impl Worker {
         given: &Properties,
         plugin: &Plugin,
     ) -> Result<Settings, SettingError> {
-        let Some(tenancy) = &self.settings().tenancy else {
-            return self.providers().resolve(given, Some(plugin));
+        let settings = match &self.settings().tenancy {
+            None => self.providers().resolve(given, Some(plugin))?,
+            Some(tenancy) => {
+                let settings = Settings::from_iter(given);
+                tenancy.check(self.catalogue(), plugin, &settings).map(|()| settings)?
+            }
         };
-        let settings = Settings::from_iter(given);
-        tenancy.check(self.catalogue(), plugin, &settings).map(|()| settings)
+        if !self.settings().has_original_defaults {
+            return Ok(settings);
+        }
+        Ok(settings.values().iter().chain(&original_defaults::unset(plugin, &settings)).collect())
     }
 
     /// A client that acts as the owner of a tenant's connector; `None` on other workers.

@@ -51,7 +51,7 @@ mod tests {
                 headers: Vec::new(),
                 timestamp: Some(timestamp),
             };
-            let origin = TopicPartition { topic: "t".into(), partition };
+            let origin = TopicPartition { topic: "t".into(), partition, topic_id: None };
             times
                 .next(&SinkRecord { record, origin, offset: 0, original: Original::default() }, 100)
         };

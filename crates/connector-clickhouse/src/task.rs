@@ -31,13 +31,16 @@ struct Partition {
     /// Where reading began, as the state says. An earlier record is from a topic that was deleted
     /// and created again.
     begin: i64,
+    /// Whether the state has the topic's ID, and so the token of its insert too. Those of ClickHouse's
+    /// own connector have none.
+    has_topic_id: bool,
 }
 
 impl Partition {
     /// Goes on behind what is known to be in the table.
     fn after(state: Option<State>) -> Self {
         let begin = state.map_or(0, |state| if state.done { state.last + 1 } else { state.first });
-        Partition { state, waiting: VecDeque::new(), next: begin, begin }
+        Partition { state, waiting: VecDeque::new(), next: begin, begin, has_topic_id: false }
     }
 }
 
@@ -70,19 +73,27 @@ impl Task {
         Ok(())
     }
 
-    async fn read_state(&mut self, place: &TopicPartition) -> Result<Option<State>, RemoteError> {
+    /// Reads the state of a partition. That of a former topic with this name does not count.
+    async fn read_state(&mut self, place: &TopicPartition) -> Result<Partition, RemoteError> {
+        let keys = [key(place), topic_id_key(place)];
         let query = format!(
-            "SELECT toString(minOffset) AS first, toString(maxOffset) AS last, state FROM {} \
-             WHERE `key` = {}",
+            "SELECT `key`, toString(minOffset) AS first, toString(maxOffset) AS last, state FROM {} \
+             WHERE `key` IN ({}, {})",
             self.config.keeper_table.quoted(),
-            literal(&key(place))
+            literal(&keys[0]),
+            literal(&keys[1])
         );
         let rows = self.writer.server.rows(&query).await?;
-        let Some(row) = rows.first() else { return Ok(None) };
-        let number = |name: &str| row.get(name)?.as_str()?.parse().ok();
-        let done = row.get("state").and_then(|state| state.as_str()) == Some("AFTER_PROCESSING");
-        let state = number("first").zip(number("last"));
-        Ok(state.map(|(first, last)| State { first, last, done }))
+        let text = |key: &str, name: &str| {
+            rows.iter().find(|row| row.get("key").is_some_and(|it| it == key))?.get(name)?.as_str()
+        };
+        let ids = place.topic_id.zip(text(&keys[1], "state"));
+        let is_own = ids.is_none_or(|(id, stored)| id.to_string() == stored);
+        let number = |name: &str| text(&keys[0], name)?.parse().ok();
+        let done = text(&keys[0], "state") == Some("AFTER_PROCESSING");
+        let range = number("first").zip(number("last")).filter(|_| is_own);
+        let state = range.map(|(first, last)| State { first, last, done });
+        Ok(Partition { has_topic_id: ids.is_some(), ..Partition::after(state) })
     }
 
     async fn write_state(
@@ -98,12 +109,16 @@ impl Task {
             "maxOffset": state.last,
             "state": if state.done { "AFTER_PROCESSING" } else { "BEFORE_PROCESSING" },
         });
+        let id = place
+            .topic_id
+            .map(|id| serde_json::json!({"key": topic_id_key(place), "state": id.to_string()}));
+        let rows: Vec<String> = [row].iter().chain(&id).map(ToString::to_string).collect();
         self.writer
             .server
-            .run(&statement, &[("async_insert", "0")], row.to_string().into())
+            .run(&statement, &[("async_insert", "0")], rows.join("\n").into())
             .await?;
         if let Some(partition) = self.partitions.get_mut(place) {
-            partition.state = Some(state);
+            (partition.state, partition.has_topic_id) = (Some(state), true);
         }
         Ok(())
     }
@@ -128,10 +143,13 @@ impl Task {
             // They stay until the insert is known to be done.
             let count = partition.waiting.iter().take_while(|r| r.offset <= range.last).count();
             let records: Vec<SinkRecord> = partition.waiting.iter().take(count).cloned().collect();
-            if partition.state != Some(range) {
+            let is_new = partition.state != Some(range);
+            let id = place.topic_id.filter(|_| is_new || partition.has_topic_id);
+            if is_new {
                 self.write_state(place, range).await?;
             }
-            let token = format!("{}-{}-{}", key(place), range.first, range.last);
+            let id = id.map(|id| format!("-{id}")).unwrap_or_default();
+            let token = format!("{}-{}-{}{id}", key(place), range.first, range.last);
             self.writer.insert(&records, Some(token)).await?;
             self.write_state(place, State { done: true, ..range }).await?;
             if let Some(partition) = self.partitions.get_mut(place) {
@@ -145,8 +163,8 @@ impl Task {
         let mut places: Vec<TopicPartition> = Vec::new();
         for record in records {
             if !self.partitions.contains_key(&record.origin) {
-                let state = self.read_state(&record.origin).await?;
-                self.partitions.insert(record.origin.clone(), Partition::after(state));
+                let partition = self.read_state(&record.origin).await?;
+                self.partitions.insert(record.origin.clone(), partition);
             }
             let Some(partition) = self.partitions.get_mut(&record.origin) else { continue };
             if record.offset < partition.begin {
@@ -173,6 +191,11 @@ fn key(place: &TopicPartition) -> String {
     format!("{}-{}", place.topic, place.partition)
 }
 
+/// The key of the row whose `state` is the ID of the topic. No topic has such a name.
+fn topic_id_key(place: &TopicPartition) -> String {
+    format!("{}:topic-id", key(place))
+}
+
 #[async_trait]
 impl SinkTask for Task {
     async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {
@@ -181,10 +204,9 @@ impl SinkTask for Task {
         }
         self.prepare_states().await?;
         for (place, offset) in partitions {
-            let state = self.read_state(place).await?;
-            let partition = Partition::after(state);
+            let partition = self.read_state(place).await?;
             // Committed offsets may be older than the last insert.
-            *offset = state.map(|_| partition.begin);
+            *offset = partition.state.map(|_| partition.begin);
             self.partitions.insert(place.clone(), partition);
         }
         Ok(())

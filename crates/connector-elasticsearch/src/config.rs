@@ -75,6 +75,13 @@ pub(crate) struct Stream {
 }
 
 impl Config {
+    /// Whether a version conflict is examined, and the version overridden if it is another partition's.
+    pub(crate) fn overrides_versions(&self) -> bool {
+        let has_offsets =
+            self.ids == Ids::Key && self.version_header.is_none() && self.stream.is_none();
+        has_offsets && self.conflicts == Handling::Ignore
+    }
+
     /// Returns the name of a topic's index or data stream, as the server allows names.
     pub(crate) fn index(&self, topic: &str) -> String {
         if let Some((_, index)) = self.indices.iter().find(|(known, _)| known == topic) {

@@ -9,12 +9,14 @@ use serde_json::{Value as Json, json};
 
 use super::config::{Config, Ids, Nulls, Stream};
 
-/// Appends the lines for a record. Returns false if there is nothing to write.
+/// Appends the lines for a record. Returns false if there is nothing to write. With `overridden`,
+/// they replace the document of that version.
 pub(crate) fn append(
     out: &mut Vec<u8>,
     config: &Config,
     index: &str,
     record: &SinkRecord,
+    overridden: Option<i64>,
     writer: &mut JsonCodec,
 ) -> Result<bool, Refused> {
     let data = &record.record.value;
@@ -47,8 +49,8 @@ pub(crate) fn append(
     };
     // Updates count versions themselves, so a delete with an offset as its version could lose.
     if ids == Ids::Key && !config.upsert && config.stream.is_none() {
-        target["version"] = version(config, record)?.into();
-        target["version_type"] = "external".into();
+        target["version"] = overridden.map_or_else(|| version(config, record), Ok)?.into();
+        target["version_type"] = overridden.map_or("external", |_| "external_gte").into();
     }
     if action == "update" {
         target["retry_on_conflict"] = 5.into();
@@ -72,7 +74,7 @@ pub(crate) fn append(
     Ok(true)
 }
 
-fn id(key: &Data) -> Result<String, Refused> {
+pub(crate) fn id(key: &Data) -> Result<String, Refused> {
     let id = match &key.value {
         Value::Null => return Err(Refused(
             "the record has no key to use as the document ID; set key.ignore=true to generate IDs"

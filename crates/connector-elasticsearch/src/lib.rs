@@ -3,6 +3,7 @@
 
 mod compat;
 mod config;
+mod conflicts;
 mod document;
 mod mapping;
 mod server;

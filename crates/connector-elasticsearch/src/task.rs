@@ -1,17 +1,19 @@
 //! A task: bulk requests, of which each document has an outcome of its own.
 
 use std::collections::{BTreeMap, HashSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use connector::{Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
+use connector::{Assigned, Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
 use connector_io::{Error as RemoteError, Method, Retries, encode};
 use convert::JsonCodec;
 use env::Env;
 use serde_json::json;
 
 use super::config::{Config, Handling};
+use super::conflicts::{Conflicts, DocumentId, stored_version};
 use super::document;
 use super::mapping::mapping;
 use super::server::{Outcome, Server};
@@ -26,6 +28,7 @@ pub(crate) struct Task {
     known: HashSet<String>,
     /// Records of the current batch that need nothing more if it is repeated.
     done: HashSet<(TopicPartition, i64)>,
+    conflicts: Conflicts,
 }
 
 /// Lines for some records.
@@ -57,6 +60,7 @@ impl Task {
             retries: Retries::new(env, config.retries),
             known: HashSet::new(),
             done: HashSet::new(),
+            conflicts: Conflicts::default(),
             config: Arc::new(config),
         })
     }
@@ -103,6 +107,30 @@ impl Task {
     /// Notes that a record needs nothing more.
     fn finish(&mut self, record: &SinkRecord) {
         self.done.insert((record.origin.clone(), record.offset));
+        if !self.conflicts.is_empty()
+            && let Some(id) = self.document_id(record)
+        {
+            self.conflicts.release(&id, record);
+        }
+    }
+
+    fn document_id(&self, record: &SinkRecord) -> Option<DocumentId> {
+        Some((self.config.index(&record.record.topic), document::id(&record.record.key).ok()?))
+    }
+
+    /// Handles a version conflict. One about an offset is ignored only once it proves to be a replay.
+    async fn conflict(&mut self, record: &SinkRecord, reason: String) -> Result<(), Failed> {
+        let mut handling = self.config.conflicts;
+        if self.config.overrides_versions()
+            && let Some((id, version)) = self.document_id(record).zip(stored_version(&reason))
+        {
+            if self.conflicts.hold(id, record, version) {
+                self.done.insert((record.origin.clone(), record.offset));
+                return Ok(());
+            }
+            handling = Handling::Warn;
+        }
+        self.refuse(record, handling, reason).await
     }
 
     async fn refuse(
@@ -111,7 +139,7 @@ impl Task {
         handling: Handling,
         reason: String,
     ) -> Result<(), Failed> {
-        let TopicPartition { topic, partition } = &record.origin;
+        let TopicPartition { topic, partition, .. } = &record.origin;
         match handling {
             Handling::Ignore => {}
             Handling::Warn => {
@@ -129,13 +157,27 @@ impl Task {
     async fn write(&mut self, records: &[SinkRecord]) -> Result<(), Failed> {
         let config = Arc::clone(&self.config);
         let mut bulk = Bulk::default();
-        for record in records {
+        let lost = self.conflicts.lost_updates();
+        if let count @ 1.. = lost.iter().filter(|it| it.version != it.record.offset).count() {
+            tracing::warn!(
+                "replacing {count} documents whose versions are offsets of another partition"
+            );
+        }
+        let lost = lost.iter().map(|it| (&it.record, Some(it.version)));
+        for (record, overridden) in lost.chain(records.iter().map(|record| (record, None))) {
             if self.done.contains(&(record.origin.clone(), record.offset)) {
                 continue;
             }
             let index = config.index(&record.record.topic);
             let mut lines = Vec::new();
-            match document::append(&mut lines, &config, &index, record, &mut self.writer) {
+            match document::append(
+                &mut lines,
+                &config,
+                &index,
+                record,
+                overridden,
+                &mut self.writer,
+            ) {
                 Ok(true) => {}
                 Ok(false) => continue,
                 Err(Refused(reason)) => {
@@ -195,14 +237,14 @@ impl Task {
         let mut later = None;
         for (record, outcome) in records.iter().zip(outcomes) {
             match outcome {
-                // Updates have no version: one that is retried would undo later ones, unless they
-                // are repeated after it.
-                Outcome::Done if later.is_some() && self.config.upsert => {}
+                // A record that is retried could undo later ones, unless they are repeated after it: an update
+                // has no version, and a conflict may be overridden.
+                Outcome::Done
+                    if later.is_some()
+                        && (self.config.upsert || self.config.overrides_versions()) => {}
                 Outcome::Done => self.finish(record),
                 Outcome::Later(reason) => later = Some(reason),
-                Outcome::Conflict(reason) => {
-                    self.refuse(record, self.config.conflicts, reason).await?
-                }
+                Outcome::Conflict(reason) => self.conflict(record, reason).await?,
                 Outcome::Malformed(reason) => {
                     self.refuse(record, self.config.malformed, reason).await?
                 }
@@ -215,8 +257,14 @@ impl Task {
 
 #[async_trait]
 impl SinkTask for Task {
+    async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {
+        // A batch that was retried meanwhile may have had records of them, which are now read again.
+        self.close(&partitions.keys().cloned().collect::<Vec<_>>()).await;
+        Ok(())
+    }
+
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
-        if records.is_empty() {
+        if records.is_empty() && self.conflicts.is_empty() {
             return Ok(());
         }
         self.retries.wait().await;
@@ -240,7 +288,21 @@ impl SinkTask for Task {
         &mut self,
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
-        Ok(read.clone())
+        let safe = |at, read: i64| self.conflicts.first_offset(at).map_or(read, |it| it.min(read));
+        Ok(read.iter().map(|(at, read)| (at.clone(), safe(at, *read))).collect())
+    }
+
+    fn watched_partitions(&self) -> Vec<TopicPartition> {
+        self.conflicts.partitions()
+    }
+
+    fn unread(&mut self, partition: &TopicPartition, offsets: Range<i64>) {
+        self.conflicts.set_unread(partition, &offsets);
+    }
+
+    async fn close(&mut self, partitions: &[TopicPartition]) {
+        partitions.iter().for_each(|partition| self.conflicts.close(partition));
+        self.done.retain(|(partition, _)| !partitions.contains(partition));
     }
 }
 

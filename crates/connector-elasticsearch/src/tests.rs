@@ -160,7 +160,7 @@ fn maps_become_objects_or_lists() {
         let config = elasticsearch(&settings(&[URL, ("compact.map.entries", compact)]));
         let mut out = Vec::new();
         let written =
-            document::append(&mut out, &config.expect("a plan"), "i", &record, &mut writer);
+            document::append(&mut out, &config.expect("a plan"), "i", &record, None, &mut writer);
         assert!(written.expect("written"));
         let text = String::from_utf8(out).expect("text");
         let expected = format!(r#"{{"texts":{texts},"numbers":[{{"key":5,"value":1}}]}}"#);
@@ -239,4 +239,46 @@ fn settings_route_topics_and_demand_tls() {
     let config = opensearch(&settings(&[URL, ("topic.index.map", "a:b")])).expect("a plan");
     let names = ["a", "_X", "..", "T"].map(|topic| config.index(topic));
     assert_eq!(names, ["b", "x", "dotdot", "t"]);
+}
+
+#[test]
+fn a_version_is_overridden_only_if_no_record_of_the_partition_has_written_it() {
+    let server = Mock::new(|seen| match &seen.body {
+        _ if seen.line != "POST /_bulk" => (200, r#"{"orders": {"mappings": {}}}"#.to_owned()),
+        body if body.contains("external_gte") => items(&[(200, "")]),
+        _ => items(&[(409, "[k]: version conflict, current version [5] is higher or equal")]),
+    });
+    server.run(async |env| {
+        let config = elasticsearch(&settings(&[URL])).expect("valid");
+        let mut task = Task::new(&env, config, Arc::<Reported>::default()).expect("a task");
+        let partition = number(1).origin;
+        let read = BTreeMap::from([(partition.clone(), 2)]);
+        task.put(&[number(1)]).await.expect("it waits");
+        server.seen();
+        for (unread, requests, committed) in [(2..9, 0, 1), (6..9, 1, 2)] {
+            task.unread(&partition, unread);
+            task.put(&[]).await.expect("no error");
+            assert_eq!(server.seen().len(), requests);
+            assert_eq!(task.flush(&read).await.expect("offsets")[&partition], committed);
+        }
+    });
+}
+
+#[test]
+fn a_replayed_record_does_not_undo_a_later_one_in_a_retry() {
+    let conflict = (409, "[k]: version conflict, current version [1] is higher or equal");
+    let mut first = Some(items(&[conflict, (200, ""), (429, "full")]));
+    let server = Mock::new(move |seen| match &*seen.line {
+        "POST /_bulk" => first.take().unwrap_or_else(|| items(&[(201, "")])),
+        _ => (200, r#"{"orders": {"mappings": {}}}"#.to_owned()),
+    });
+    server.run(async |env| {
+        let config = elasticsearch(&settings(&[URL])).expect("valid");
+        let mut task = Task::new(&env, config, Arc::<Reported>::default()).expect("a task");
+        let mut records = [1, 2, 3].map(number);
+        records[2].record.key = Data::plain(Value::text("other"));
+        task.put(&records).await.expect_err("one is left");
+        task.put(&records).await.expect("only that one is sent again");
+        assert_eq!(task.watched_partitions(), []);
+    });
 }

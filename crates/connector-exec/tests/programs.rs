@@ -73,7 +73,7 @@ impl Errors for Letters {
 }
 
 fn record(offset: i64, value: Data) -> SinkRecord {
-    let origin = TopicPartition { topic: "t".into(), partition: 0 };
+    let origin = TopicPartition { topic: "t".into(), partition: 0, topic_id: None };
     let (topic, partition, headers) = ("t".into(), Some(0), Vec::new());
     let record = Record { topic, partition, key: Data::NULL, value, headers, timestamp: Some(1) };
     SinkRecord { record, origin, offset, original: Original::default() }
@@ -115,7 +115,10 @@ fn the_sink_in_node_writes_and_refuses() {
         let mut task = sink.start(given, errors).await.expect("it starts");
         let value = Data::plain(Value::Map(vec![(Value::text("a"), Value::Int64(1))]));
         task.put(&[record(7, value), record(8, Data::NULL)]).await.expect("they are taken");
-        let read = BTreeMap::from([(TopicPartition { topic: "t".into(), partition: 0 }, 9)]);
+        let read = BTreeMap::from([(
+            TopicPartition { topic: "t".into(), partition: 0, topic_id: None },
+            9,
+        )]);
         assert_eq!(task.flush(&read).await.expect("it is safe"), read);
         task.stop().await;
     });
@@ -243,7 +246,10 @@ fn what_a_sink_kept_back_is_given_to_the_next_one() {
         let errors: Arc<dyn Errors> = Arc::new(Letters::default());
         let mut task = sink.start(settings(&[]), errors).await.expect("it starts");
         task.put(&[record(7, Data::NULL)]).await.expect("it is taken");
-        let read = BTreeMap::from([(TopicPartition { topic: "t".into(), partition: 0 }, 8)]);
+        let read = BTreeMap::from([(
+            TopicPartition { topic: "t".into(), partition: 0, topic_id: None },
+            8,
+        )]);
         assert!(matches!(task.flush(&read).await, Err(Error::Retry(_))));
         assert_eq!(task.flush(&read).await.expect("it is safe"), read);
         task.stop().await;

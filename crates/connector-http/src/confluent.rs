@@ -122,11 +122,14 @@ const SEPARATOR: Setting =
         .default(",")
         .importance(Importance::High)
         .group("Batching");
-const ARRAY: Setting =
-    Setting::boolean("batch.json.as.array", "Whether to send a batch of JSON records as an array.")
-        .default("false")
-        .importance(Importance::High)
-        .group("Batching");
+const ARRAY: Setting = Setting::boolean(
+    "batch.json.as.array",
+    "Whether to send a batch of JSON records as an array. If it is not set, they are an array when \
+     batch.max.size is above 1 and no prefix, separator or suffix is set.",
+)
+.default("false")
+.importance(Importance::High)
+.group("Batching");
 const RETRIES: Setting = Setting::int(
     "max.retries",
     "Maximum number of retries before the task fails. Unlimited if not set.",
@@ -285,7 +288,11 @@ fn batch(settings: &Settings, is_json: bool) -> Result<Batch, SettingError> {
     }
     let text = |setting| settings.required(setting).map(str::to_owned);
     let size = usize::try_from(settings.integer(&SIZE)?).unwrap_or(1);
-    Ok(match is_array {
+    // Values with only commas between them are not JSON.
+    let is_bare =
+        text(&PREFIX)?.is_empty() && text(&SUFFIX)?.is_empty() && text(&SEPARATOR)? == ",";
+    let needs_array = is_json && size > 1 && is_bare && settings.given(ARRAY.name).is_none();
+    Ok(match is_array || needs_array {
         true => Batch { size, prefix: "[".into(), separator: ",".into(), suffix: "]".into() },
         false => Batch {
             size,

@@ -67,7 +67,7 @@ impl Task {
             return match self.config.nulls {
                 Nulls::Ignore => Ok(Action::Nothing),
                 Nulls::Log => {
-                    let TopicPartition { topic, partition } = &record.origin;
+                    let TopicPartition { topic, partition, .. } = &record.origin;
                     let offset = record.offset;
                     tracing::info!(%topic, partition, offset, "skipping a tombstone");
                     Ok(Action::Nothing)
@@ -149,7 +149,8 @@ impl Task {
         match self.config.refusals {
             OnRejection::Ignore => {}
             OnRejection::Log => {
-                let (TopicPartition { topic, partition }, offset) = (&record.origin, record.offset);
+                let (TopicPartition { topic, partition, .. }, offset) =
+                    (&record.origin, record.offset);
                 tracing::warn!(%topic, partition, offset, "skipping a rejected record: {reason}");
             }
             OnRejection::Report => self.errors.report(record, Refused(reason)).await?,

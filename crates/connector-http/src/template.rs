@@ -54,6 +54,7 @@ impl UrlTemplate {
     /// The record does not have what a placeholder asks for.
     pub(crate) fn target(&self, record: &SinkRecord) -> Result<String, Refused> {
         let mut target = String::new();
+        let mut starts = Vec::new();
         for piece in &self.target {
             let value = match piece {
                 Segment::Text(text) => {
@@ -78,14 +79,22 @@ impl UrlTemplate {
                     })?
                 }
             };
-            // Servers resolve these, even when they are encoded, to another resource.
-            if target.ends_with('/')
-                && !target.contains('?')
-                && [".", ".."].contains(&value.as_str())
-            {
-                return Err(Refused(format!("{value:?} cannot be a segment of the URL's path")));
+            if value.is_empty() && record.record.value.value.is_null() {
+                return Err(Refused(
+                    "an empty value cannot name the resource to delete".to_owned(),
+                ));
             }
+            starts.push(target.len());
             target.push_str(&encode(&value, b""));
+        }
+        let path = target.split('?').next().unwrap_or_default();
+        for (before, _) in starts.into_iter().filter_map(|at| path.split_at_checked(at)) {
+            let start = before.rfind('/').map_or(0, |slash| slash + 1);
+            let segment = path[start..].split('/').next().unwrap_or_default();
+            // Servers resolve these, even when they are encoded, to another resource.
+            if ["", ".", ".."].contains(&segment) {
+                return Err(Refused(format!("{segment:?} cannot be a segment of the URL's path")));
+            }
         }
         Ok(target)
     }
@@ -151,5 +160,24 @@ mod tests {
             let error = UrlTemplate::read(&URL, text, true).expect_err(text);
             assert_eq!(error.reason, reason);
         }
+    }
+
+    #[test]
+    fn a_value_never_names_another_resource() {
+        let target = |url: &str, key: &str| {
+            let mut record = connector_testkit::record("t", 0, "{}");
+            record.record.key = Data::plain(connector::Value::text(key));
+            UrlTemplate::read(&Setting::string("url", ""), url, true)
+                .unwrap()
+                .0
+                .target(&record)
+                .ok()
+        };
+        for (url, key) in
+            [("http://h/u/${key}", ""), ("http://h/${key}/x?a", ""), ("http://h/u/.${key}", ".")]
+        {
+            assert_eq!(target(url, key), None, "{url}");
+        }
+        assert_eq!(target("http://h/u?q=${key}", "").unwrap(), "/u?q=");
     }
 }

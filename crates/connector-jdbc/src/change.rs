@@ -418,7 +418,8 @@ mod tests {
     use super::*;
 
     fn read(config: Config, value: Data) -> (Reader, Result<Option<Change>, Refused>) {
-        let origin = connector::TopicPartition { topic: "orders".into(), partition: 0 };
+        let origin =
+            connector::TopicPartition { topic: "orders".into(), partition: 0, topic_id: None };
         let record = connector::Record {
             topic: "orders".into(),
             partition: None,

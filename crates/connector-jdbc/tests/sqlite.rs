@@ -77,7 +77,7 @@ fn record(offset: i64, key: Data, value: Data) -> SinkRecord {
             headers: Vec::new(),
             timestamp: None,
         },
-        origin: TopicPartition { topic: "orders".into(), partition: 0 },
+        origin: TopicPartition { topic: "orders".into(), partition: 0, topic_id: None },
         offset,
         original: Original::default(),
     }

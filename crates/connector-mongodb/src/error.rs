@@ -33,6 +33,12 @@ impl Error {
             40_573 => {
                 Error::Server { code, message: format!("{message}. One member is sufficient") }
             }
+            // BSONObjectTooLarge
+            10_334 => {
+                let advice =
+                    "For a change event, Debezium's class has cursor.oversize.handling.mode=split";
+                Error::Server { code, message: format!("{message}. {advice}") }
+            }
             _ => Error::Server { code, message: message.to_owned() },
         }
     }

@@ -58,12 +58,21 @@ fn offset_key(at: &TopicPartition) -> String {
     format!("__kafka.offset.{}.{}", at.topic, at.partition)
 }
 
+/// The key that holds the ID of the topic that the offset is from. The Java connector has none.
+fn topic_id_key(at: &TopicPartition) -> String {
+    format!("{}.topic-id", offset_key(at))
+}
+
 fn offset_writes(offsets: &Offsets) -> Vec<Write> {
     let write = |(at, offset): (&TopicPartition, &i64)| {
         let state = json!({"topic": &*at.topic, "partition": at.partition, "offset": offset});
         Write { key: offset_key(at).into_bytes(), value: Some(state.to_string().into_bytes()) }
     };
-    offsets.iter().map(write).collect()
+    let identify = |at: &TopicPartition| {
+        let value = Some(at.topic_id?.to_string().into_bytes());
+        Some(Write { key: topic_id_key(at).into_bytes(), value })
+    };
+    offsets.iter().map(write).chain(offsets.keys().filter_map(identify)).collect()
 }
 
 async fn read_offsets(
@@ -74,11 +83,16 @@ async fn read_offsets(
     if partitions.is_empty() {
         return Ok(offsets);
     }
-    let keys: Vec<String> = partitions.iter().copied().map(offset_key).collect();
-    let values = connection.get(&keys).await?;
-    for (at, value) in partitions.into_iter().zip(values) {
-        let Some(value) = value else { continue };
-        let state = serde_json::from_slice::<serde_json::Value>(&value).unwrap_or_default();
+    let identified = partitions.iter().copied().filter(|at| at.topic_id.is_some());
+    let keys = partitions.iter().copied().map(offset_key).chain(identified.map(topic_id_key));
+    let values = connection.get(&keys.collect::<Vec<_>>()).await?;
+    let mut ids = values.iter().skip(partitions.len());
+    for (at, value) in partitions.into_iter().zip(&values) {
+        let is_of_former_topic = at.topic_id.is_some_and(
+            |id| matches!(ids.next(), Some(Some(stored)) if *stored != id.to_string().into_bytes()),
+        );
+        let Some(value) = value.as_ref().filter(|_| !is_of_former_topic) else { continue };
+        let state = serde_json::from_slice::<serde_json::Value>(value).unwrap_or_default();
         let offset = state["offset"].as_i64().filter(|offset| *offset >= 0).ok_or_else(|| {
             Error::Failed(format!("the key {} does not hold an offset; delete it", offset_key(at)))
         })?;

@@ -102,7 +102,7 @@ impl Errors for Reported {
 }
 
 fn place() -> TopicPartition {
-    TopicPartition { topic: "prices".into(), partition: 0 }
+    TopicPartition { topic: "prices".into(), partition: 0, topic_id: None }
 }
 
 fn record(offset: i64, key: Value, value: Value) -> SinkRecord {

@@ -9,6 +9,7 @@ mod evolution;
 mod format;
 mod names;
 mod object;
+mod origin;
 mod partition;
 mod settings;
 mod store;

@@ -197,6 +197,17 @@ impl Naming {
 
     /// Completes a name.
     pub(crate) fn name(&self, group: &Group, start: i64, extension: &str) -> String {
+        self.name_with_suffix(group, start, "", extension)
+    }
+
+    /// Completes a name, with a suffix after its offset.
+    pub(crate) fn name_with_suffix(
+        &self,
+        group: &Group,
+        start: i64,
+        suffix: &str,
+        extension: &str,
+    ) -> String {
         let offset = match self {
             Naming::Folders { width, .. } => format!("{start:0width$}"),
             Naming::Template(template) => {
@@ -204,7 +215,7 @@ impl Naming {
                 if padded { format!("{start:020}") } else { start.to_string() }
             }
         };
-        format!("{}{extension}", group.name.replace(OFFSET, &offset))
+        format!("{}{extension}", group.name.replace(OFFSET, &(offset + suffix)))
     }
 }
 

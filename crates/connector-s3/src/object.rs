@@ -1,13 +1,15 @@
 //! One object on its way into the bucket.
 
 use bytes::Bytes;
-use connector::Error;
+use connector::{Error, Refused, SinkRecord};
 use md5::{Digest, Md5};
 use object_storage::cloud::{Bucket, Failure, Head};
 use object_store::multipart::PartId;
 use object_store::{Attribute, Attributes, PutMode, UpdateVersion};
 
 use crate::format::Writer;
+use crate::names::Group;
+use crate::origin::Origin;
 use crate::settings::{Config, Output};
 use crate::store::explain;
 
@@ -17,6 +19,10 @@ const NOT_ABORTED: &str = "cannot abort an upload; its parts remain in the bucke
 /// server has them.
 pub(crate) struct Object {
     name: String,
+    /// `None` if names follow from keys, so that records replace each other on purpose.
+    origin: Option<Origin>,
+    /// The name that it takes if an object of another origin has the usual one.
+    other_name: Option<String>,
     attributes: Attributes,
     pub(crate) writer: Box<dyn Writer>,
     ended: bool,
@@ -36,17 +42,54 @@ struct Upload {
 
 impl Object {
     pub(crate) fn new(
-        name: String,
+        group: &Group,
+        first: &SinkRecord,
         writer: Box<dyn Writer>,
         output: &Output,
         config: &Config,
-    ) -> Self {
+    ) -> Result<Self, Refused> {
+        let (naming, extension) = (&config.naming, &output.extension);
+        let name = naming.name(group, first.offset, extension);
+        config.location.path(&name).map_err(Refused)?;
+        let origin = (!naming.keeps_last()).then(|| Origin::of(first));
+        let other_name = origin
+            .as_ref()
+            .map(|it| naming.name_with_suffix(group, first.offset, &it.suffix(), extension));
         let mut attributes = Attributes::new();
+        origin.iter().for_each(|origin| origin.add_to(&mut attributes));
         attributes.insert(Attribute::ContentType, output.format.content_type().into());
         if let Some(encoding) = &config.content_encoding {
             attributes.insert(Attribute::ContentEncoding, encoding.clone().into());
         }
-        Object { name, attributes, writer, ended: false, unsent: Bytes::new(), upload: None }
+        let unsent = Bytes::new();
+        Ok(Object {
+            name,
+            origin,
+            other_name,
+            attributes,
+            writer,
+            ended: false,
+            unsent,
+            upload: None,
+        })
+    }
+
+    /// Whether an object under the usual name has other records. Only this origin has the other name.
+    fn is_taken(&self, head: &Head) -> bool {
+        self.other_name.is_some() && self.origin.as_ref().is_some_and(|it| it.differs_from(head))
+    }
+
+    /// Takes the other name if the usual one is taken, and returns what the bucket has under its name.
+    async fn choose_name(&mut self, store: &Bucket) -> Result<Head, Failure> {
+        let head = store.head(&self.name).await?;
+        let is_taken = self.is_taken(&head);
+        let Some(other) = self.other_name.take_if(|_| is_taken) else { return Ok(head) };
+        tracing::warn!(
+            "{} has records of another topic, or of a former one; writing {other}",
+            self.name
+        );
+        self.name = other;
+        store.head(&self.name).await
     }
 
     /// The bytes that are ready and not yet sent.
@@ -78,15 +121,16 @@ impl Object {
         config: &Config,
         length: usize,
     ) -> Result<(), Failure> {
-        let upload = match &mut self.upload {
+        let upload = match self.upload.take() {
             Some(upload) => upload,
-            none => {
-                // Parts cannot be compared with an existing object, so that one is overwritten.
-                let was_free = config.conditional && store.head(&self.name).await? == Head::Missing;
+            None => {
+                let was_free =
+                    self.choose_name(store).await? == Head::Missing && config.conditional;
                 let id = store.begin(&self.name, &self.attributes).await?;
-                none.insert(Upload { id, parts: Vec::new(), bytes: 0, was_free })
+                Upload { id, parts: Vec::new(), bytes: 0, was_free }
             }
         };
+        let upload = self.upload.insert(upload);
         let body = self.unsent.slice(..length);
         upload.parts.push(store.part(&self.name, &upload.id, upload.parts.len(), body).await?);
         upload.bytes += length as u64;
@@ -113,25 +157,72 @@ impl Object {
             sent.map_err(|failure| explain(store, &self.name, &failure))?;
         }
         let result = match &self.upload {
-            Some(upload) if config.conditional && !upload.was_free => {
-                replace(store, &self.name, upload, assigned_ms).await
+            Some(upload) if !upload.was_free && self.origin.is_some() => {
+                let head = store.head(&self.name).await;
+                let head = head.map_err(|failure| explain(store, &self.name, &failure))?;
+                if self.is_taken(&head) {
+                    return Err(second_writer(&self.name));
+                }
+                replace(store, &self.name, upload, &head, assigned_ms).await
             }
             Some(upload) => complete(store, &self.name, upload).await,
-            None => {
-                put(store, &self.name, &self.attributes, &self.unsent, config, assigned_ms).await
-            }
+            None if config.conditional => self.put_conditionally(store, assigned_ms).await,
+            None => self.put_after_check(store, assigned_ms).await,
         };
         result.map_err(|failure| match &self.name {
-            name if failure.is_precondition() => Error::Failed(format!(
-                "another writer is also writing {name}; check whether a second connector uses \
-                 the same bucket and prefix"
-            )),
+            name if failure.is_precondition() => second_writer(name),
             name if failure.code == "NoSuchUpload" => Error::Failed(format!(
                 "the store has dropped the upload of {name}; restart the task to write its \
                  records again"
             )),
             name => explain(store, name, &failure),
         })
+    }
+
+    async fn put(&mut self, store: &Bucket, mode: PutMode) -> Result<(), Failure> {
+        store.put(&self.name, &self.attributes, self.unsent.clone(), mode).await
+    }
+
+    async fn put_after_check(&mut self, store: &Bucket, assigned_ms: i64) -> Result<(), Failure> {
+        if self.origin.is_some() {
+            let head = self.choose_name(store).await?;
+            if is_superseded(&self.name, &head, self.unsent.len() as u64, assigned_ms) {
+                return Ok(());
+            }
+        }
+        self.put(store, PutMode::Overwrite).await
+    }
+
+    async fn put_conditionally(&mut self, store: &Bucket, assigned_ms: i64) -> Result<(), Failure> {
+        let failure = match self.put(store, PutMode::Create).await {
+            // Some servers refuse before they have read the body, and then the response is lost.
+            Err(failure) if failure.is_precondition() || failure.is_transient() => failure,
+            result => return result,
+        };
+        // An object of the same origin is what a task wrote before it could commit its offsets. If its
+        // records differ, they are in this object or in a later one.
+        let head = self.choose_name(store).await?;
+        let (name, body) = (&self.name, &self.unsent);
+        let mode = match head {
+            Head::Found { e_tag: Some(tag), .. }
+                if tag.trim_matches('"') == hex(&Md5::digest(body)) =>
+            {
+                return Ok(());
+            }
+            head if is_superseded(name, &head, body.len() as u64, assigned_ms) => return Ok(()),
+            Head::Found { e_tag: e_tag @ Some(_), .. } => {
+                tracing::info!(object = name, "overwriting an object of uncommitted records");
+                PutMode::Update(UpdateVersion { e_tag, version: None })
+            }
+            Head::Missing if failure.is_precondition() => PutMode::Create,
+            Head::Unknown if failure.is_precondition() || failure.status == 0 => {
+                tracing::warn!(object = name, "overwriting an object whose origin cannot be read");
+                PutMode::Overwrite
+            }
+            _ if failure.is_precondition() => PutMode::Overwrite,
+            _ => return Err(failure),
+        };
+        self.put(store, mode).await
     }
 
     /// Aborts the upload, if there is one. Returns `false` if the store is unavailable.
@@ -159,41 +250,11 @@ fn is_superseded(name: &str, head: &Head, bytes: u64, assigned_ms: i64) -> bool 
     is_longer
 }
 
-async fn put(
-    store: &Bucket,
-    name: &str,
-    attributes: &Attributes,
-    body: &Bytes,
-    config: &Config,
-    assigned_ms: i64,
-) -> Result<(), Failure> {
-    let put = |mode| store.put(name, attributes, body.clone(), mode);
-    if !config.conditional {
-        return put(PutMode::Overwrite).await;
-    }
-    let failure = match put(PutMode::Create).await {
-        // Some servers refuse before they have read the body, and then the response is lost.
-        Err(failure) if failure.is_precondition() || failure.is_transient() => failure,
-        result => return result,
-    };
-    // Names follow from offsets, so an existing object is what a task wrote before it could commit
-    // them. If its records differ, they are in this object or in a later one.
-    match store.head(name).await? {
-        Head::Found { e_tag: Some(tag), .. }
-            if tag.trim_matches('"') == hex(&Md5::digest(body)) =>
-        {
-            Ok(())
-        }
-        head if is_superseded(name, &head, body.len() as u64, assigned_ms) => Ok(()),
-        Head::Found { e_tag: e_tag @ Some(_), .. } => {
-            tracing::info!(object = name, "overwriting an object of uncommitted records");
-            put(PutMode::Update(UpdateVersion { e_tag, version: None })).await
-        }
-        Head::Missing if failure.is_precondition() => put(PutMode::Create).await,
-        _ if failure.is_precondition() => put(PutMode::Overwrite).await,
-        Head::Unknown if failure.status == 0 => put(PutMode::Overwrite).await,
-        _ => Err(failure),
-    }
+fn second_writer(name: &str) -> Error {
+    Error::Failed(format!(
+        "another writer is also writing {name}; check whether a second connector uses the same \
+         bucket and prefix, or a transform gives two topics one name, and restart the task"
+    ))
 }
 
 /// Completes an upload over an existing object, unless that supersedes it.
@@ -201,9 +262,10 @@ async fn replace(
     store: &Bucket,
     name: &str,
     upload: &Upload,
+    head: &Head,
     assigned_ms: i64,
 ) -> Result<(), Failure> {
-    if !is_superseded(name, &store.head(name).await?, upload.bytes, assigned_ms) {
+    if !is_superseded(name, head, upload.bytes, assigned_ms) {
         return complete(store, name, upload).await;
     }
     if let Err(Failure { message: error, .. }) = store.abort(name, &upload.id).await {
@@ -225,7 +287,7 @@ async fn complete(store: &Bucket, name: &str, upload: &Upload) -> Result<(), Fai
     if is_ours { Ok(()) } else { Err(failure) }
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

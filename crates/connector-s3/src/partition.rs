@@ -125,11 +125,9 @@ impl Partition {
             match open.as_mut().and_then(|objects| objects.get_mut(at)) {
                 Some(object) => object.writer.stage(record, &data)?,
                 None => {
-                    let name = config.naming.name(group, record.offset, &output.extension);
-                    config.location.path(&name).map_err(Refused)?;
                     let mut writer = output.format.begin(&data)?;
                     writer.stage(record, &data)?;
-                    new.push(Object::new(name, writer, output, config));
+                    new.push(Object::new(group, record, writer, output, config)?);
                 }
             }
         }

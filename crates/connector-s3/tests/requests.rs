@@ -12,6 +12,7 @@ use env::Env;
 const S3: usize = 0;
 const AIVEN_GCS: usize = 3;
 const BYTES: (&str, &str) = ("format.class", "ByteArrayFormat");
+const OWN: &str = "x-amz-meta-kafkaorigin: t//0/0/1577836800000\r\n";
 const PART: usize = 5 << 20;
 
 fn sink(env: &Env, class: usize) -> Box<dyn Sink> {
@@ -144,7 +145,7 @@ fn a_task_that_was_replaced_does_not_shorten_the_object_of_its_successor() {
     for ((modified, size, overwrites), length) in
         cases.into_iter().flat_map(|it| [(it, 5), (it, PART)])
     {
-        let found = format!("last-modified: {modified}\r\ncontent-length: {size}\r\n");
+        let found = format!("last-modified: {modified}\r\ncontent-length: {size}\r\n{OWN}");
         let server = Server::new(move |request| {
             if request.line.starts_with("HEAD") {
                 (200, found.clone())
@@ -161,6 +162,33 @@ fn a_task_that_was_replaced_does_not_shorten_the_object_of_its_successor() {
         let has_overwritten =
             last.headers.contains_key("if-match") || last.line.starts_with("POST");
         assert_eq!(has_overwritten, overwrites, "{modified} {size} {length}");
+    }
+}
+
+#[test]
+fn an_object_of_another_origin_is_kept() {
+    let older_than_the_record = "last-modified: Mon, 01 Jan 1990 00:00:00 GMT\r\n".to_owned();
+    let other_topic =
+        format!("last-modified: Fri, 01 Jan 2100 00:00:00 GMT\r\n{}", OWN.replace(" t/", " u/"));
+    for found in [older_than_the_record, other_topic] {
+        for (length, conditional) in [(5, "true"), (5, "false"), (PART, "true"), (PART, "false")] {
+            let found = format!("{found}content-length: 1\r\n");
+            let server = Server::new(move |request| match &request.line {
+                line if !line.contains("0000000000.bin") => accept(request),
+                line if line.starts_with("HEAD") => (200, found.clone()),
+                _ if request.headers.contains_key("if-none-match") => {
+                    error(412, "PreconditionFailed")
+                }
+                _ => error(403, "TheObjectIsOverwritten"),
+            });
+            server.run(async |env| {
+                let (mut task, _) =
+                    start(&env, &[BYTES, ("enable.conditional.writes", conditional)]).await;
+                task.put(&[text(0, &"x".repeat(length))]).await.unwrap();
+            });
+            let last = server.seen().pop().unwrap().line;
+            assert!(last.starts_with('P') && last.contains("0000000000-"), "{last}");
+        }
     }
 }
 
@@ -302,7 +330,11 @@ fn a_role_is_assumed_again_before_it_expires() {
     let seen = server.seen();
     let signer =
         |seen: &Seen| seen.headers["authorization"].split(['=', '/']).nth(1).unwrap().to_owned();
-    assert_eq!(seen.iter().map(signer).collect::<Vec<_>>(), ["ID", "TEMP", "TEMP", "ID", "TEMP"]);
+    // Each object takes a HEAD and a PUT. The mock's credentials stay about to expire.
+    assert_eq!(
+        seen.iter().map(signer).collect::<Vec<_>>().join(" "),
+        "ID TEMP TEMP TEMP TEMP ID TEMP ID TEMP"
+    );
     assert!(seen[0].body.ends_with("&ExternalId=a%26b"), "{}", seen[0].body);
 }
 
@@ -323,7 +355,7 @@ fn gcs_gets_an_object_at_each_commit() {
         task.put(&[record]).await.unwrap();
         assert_eq!(task.flush(&read).await.unwrap(), read);
     });
-    let [seen] = &*server.seen() else { panic!("one request") };
+    let [_, seen] = &*server.seen() else { panic!("a HEAD and a PUT") };
     assert_eq!((&*seen.line, &*seen.body), ("PUT /lake/t%2D0%2D0", "{\"value\":\"a\"}\n"));
     assert_eq!(seen.headers["content-encoding"], "identity");
 }

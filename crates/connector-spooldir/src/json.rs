@@ -140,7 +140,12 @@ impl Json {
         }
         let text = std::str::from_utf8(&self.value).map_err(|error| error.to_string())?;
         let json = json::read_at_most(text, Dialect::Plain, RECORD_BYTES_MAX, "bytes of a value");
-        let json = json.map_err(|error| format!("in the value that starts there: {error}"))?;
+        let json = json.map_err(|error| match &error {
+            schema::Error::Invalid(problem) if let Some((1, column)) = problem.position => {
+                format!("character {column} of the value: {}", problem.what)
+            }
+            other => format!("counted from the start of that value, {other}"),
+        })?;
         if !self.is_read {
             return Ok(Some(Data::new(Arc::clone(&self.as_text), Value::text(text))));
         }

@@ -164,7 +164,7 @@ pub fn record(topic: &str, offset: i64, value: &str) -> SinkRecord {
             headers: Vec::new(),
             timestamp: Some(1_577_836_800_000),
         },
-        origin: TopicPartition { topic, partition: 0 },
+        origin: TopicPartition { topic, partition: 0, topic_id: None },
         offset,
         original: Original::default(),
     }

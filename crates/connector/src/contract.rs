@@ -1,6 +1,7 @@
 //! The contract between connectors and the runtime.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -210,6 +211,16 @@ pub trait SinkTask: Send {
         &mut self,
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error>;
+
+    /// Returns the partitions for which it wants [`SinkTask::unread`] after this [`SinkTask::put`].
+    fn watched_partitions(&self) -> Vec<TopicPartition> {
+        Vec::new()
+    }
+
+    /// Takes the offsets of a partition that exist by a new request to its leader, but were not put yet.
+    fn unread(&mut self, partition: &TopicPartition, offsets: Range<i64>) {
+        let _ = (partition, offsets);
+    }
 
     /// Hears that others have these partitions now; what was not flushed is read again by them.
     async fn close(&mut self, partitions: &[TopicPartition]) {

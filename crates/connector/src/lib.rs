@@ -29,7 +29,7 @@ pub use decimal::{Decimal, NotDecimal, Rounding};
 pub use error::Error;
 pub use progress::Progress;
 pub use record::{
-    Data, Header, JsonObject, Original, Record, SinkRecord, SourceRecord, TopicPartition,
+    Data, Header, JsonObject, Original, Record, SinkRecord, SourceRecord, TopicId, TopicPartition,
 };
 pub use schema::{Field, Kind, Schema, logical};
 pub use setting::{Allowed, Default, Importance, Setting, SettingType, Width};

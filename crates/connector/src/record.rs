@@ -48,11 +48,23 @@ pub struct SourceRecord {
     pub happened_at: Option<i64>,
 }
 
-/// A partition of a topic.
+/// A partition of a topic. Those of a topic that was deleted and created again are other ones.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
     pub topic: Arc<str>,
     pub partition: i32,
+    /// `None` if the brokers have no topic IDs. A sink stores it beside every offset.
+    pub topic_id: Option<TopicId>,
+}
+
+/// Kafka's topic ID. It is displayed in hexadecimal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TopicId(pub [u8; 16]);
+
+impl std::fmt::Display for TopicId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:032x}", u128::from_be_bytes(self.0))
+    }
 }
 
 /// A record that came out of a topic.

@@ -148,7 +148,7 @@ fn record(converter: &mut dyn Converter, line: &Value) -> Done<SinkRecord> {
             headers: Vec::new(),
             timestamp: line["timestamp"].as_i64(),
         },
-        origin: TopicPartition { topic, partition },
+        origin: TopicPartition { topic, partition, topic_id: None },
         offset: line["offset"].as_i64().ok_or("no offset")?,
         original: Original::default(),
     })

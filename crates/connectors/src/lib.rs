@@ -6,6 +6,7 @@ mod tenants;
 use connector::Plugin;
 use env::Env;
 
+pub use connector_sql::{PREDICATES, TRANSFORMS};
 pub use reference::reference_page;
 pub use tenants::{check_tenant_setting, is_open_to_tenants};
 
@@ -26,6 +27,7 @@ pub fn plugins(env: &Env) -> Vec<Plugin> {
         connector_syslog::plugins(env),
         connector_spooldir::plugins(env),
         connector_mirror::plugins(env),
+        connector_datagen::plugins(env),
     ];
     let mut plugins: Vec<_> = crates.into_iter().flatten().collect();
     plugins.sort_by_key(|plugin| matches!(plugin, Plugin::Sink(_)));

@@ -65,13 +65,13 @@ pub fn reference_page(connectors: &[Plugin]) -> String {
         rejected_list(&mut page, plugin.settings, plugin.compat);
     }
     page.push_str(TRANSFORMS_HEADING);
-    for plugin in TRANSFORMS {
+    for plugin in TRANSFORMS.iter().chain(crate::TRANSFORMS) {
         let suffixes: &[&str] = if plugin.has_parts { &["$Key", "$Value"] } else { &[""] };
         plugin_section(&mut page, plugin.class, suffixes, plugin.settings);
         rejected_list(&mut page, plugin.settings, plugin.compat);
     }
     page.push_str(PREDICATES_HEADING);
-    for plugin in PREDICATES {
+    for plugin in PREDICATES.iter().chain(crate::PREDICATES) {
         plugin_section(&mut page, plugin.class, &[""], plugin.settings);
     }
     page
@@ -81,7 +81,9 @@ fn connector_section(page: &mut String, connector: &dyn Connector) {
     let Description { class, aliases, title, summary, example, tested_with, .. } =
         connector.description();
     let _ = write!(page, "\n### {title}\n\n{summary}\n");
-    if !tested_with.is_empty() {
+    if tested_with.starts_with("not tested") {
+        let _ = writeln!(page, "It is {tested_with}.");
+    } else if !tested_with.is_empty() {
         let _ = writeln!(page, "Tested with {tested_with}.");
     }
     let _ = write!(page, "\n```properties\nconnector.class={class}\n");
@@ -180,8 +182,8 @@ mod tests {
         let plugins = crate::plugins(&Env::sim(1));
         let settings = (plugins.iter().map(|plugin| plugin.connector().settings()))
             .chain(CONVERTERS.iter().map(|plugin| plugin.settings))
-            .chain(TRANSFORMS.iter().map(|plugin| plugin.settings))
-            .chain(PREDICATES.iter().map(|plugin| plugin.settings));
+            .chain(TRANSFORMS.iter().chain(crate::TRANSFORMS).map(|plugin| plugin.settings))
+            .chain(PREDICATES.iter().chain(crate::PREDICATES).map(|plugin| plugin.settings));
         let page = reference_page(&plugins);
         let mut rows = page.lines().filter(|line| line.starts_with("| `"));
         for setting in settings.flatten() {

@@ -17,7 +17,7 @@ const OPEN_PLUGINS: &str = "\
     ByLogicalTableRouter Cast DropHeaders EventRouter ExtractField ExtractNewDocumentState \
     ExtractNewRecordState Filter Flatten HeaderFrom HoistField InsertField InsertHeader MaskField \
     RegexRouter ReplaceField SetSchemaMetadata TimestampConverter TimestampRouter ValueToKey \
-    HasHeaderKey RecordIsTombstone TopicNameMatches";
+    HasHeaderKey RecordIsTombstone TopicNameMatches SqlMatches SqlTransform";
 
 /// The settings of these plugins with free text. Numbers, booleans and enumerations are open.
 const OPEN_TEXTS: &[&str] = &[
@@ -70,7 +70,7 @@ const OPEN_TEXTS: &[&str] = &[
      static.value table.field.event.id table.field.event.key table.field.event.payload \
      table.field.event.schema.version table.field.event.timestamp \
      table.fields.additional.placement timestamp.field timestamp.format topic.field topic.format \
-     topic.regex topic.replacement value.literal",
+     topic.regex topic.replacement value.literal where topic",
 ];
 
 /// The open settings without a definition. Keys and certificates are open as PEM text.
@@ -78,7 +78,7 @@ const OPEN_FAMILIES: &str = "\
     *ssl.truststore.certificates *ssl.keystore.certificate.chain *ssl.keystore.key \
     *ssl.key.password *ssl.endpoint.identification.algorithm *.schemas.enable \
     column.mask.with.*.chars column.mask.hash.*.with.salt.* column.truncate.to.*.chars \
-    snapshot.select.statement.overrides.* sink.properties.* whitelist";
+    snapshot.select.statement.overrides.* sink.properties.* whitelist set.*";
 
 const FILES: &str = "it refers to a file on the node";
 /// The settings that are closed on purpose, each with the reason.
@@ -151,7 +151,7 @@ mod tests {
         MirrorHeartbeatConnector MirrorSourceConnector MongoDbConnector MongoSinkConnector \
         MongoSourceConnector MySqlConnector RedisSinkConnector S3SinkConnector \
         SpoolDirCsvSourceConnector SpoolDirJsonSourceConnector SpoolDirLineDelimitedSourceConnector \
-        SpoolDirSchemaLessJsonSourceConnector SyslogSourceConnector XmlFolderSource";
+        SpoolDirSchemaLessJsonSourceConnector SyslogSourceConnector XmlFolderSource DatagenConnector";
 
     fn plugins() -> Vec<(&'static str, &'static [Setting])> {
         let connectors = crate::plugins(&env::Env::sim(1));
@@ -159,8 +159,8 @@ mod tests {
         let mut all: Vec<_> =
             connectors.map(|it| (it.description().class, it.settings())).collect();
         all.extend(CONVERTERS.iter().map(|it| (it.class, it.settings)));
-        all.extend(TRANSFORMS.iter().map(|it| (it.class, it.settings)));
-        all.extend(PREDICATES.iter().map(|it| (it.class, it.settings)));
+        all.extend(TRANSFORMS.iter().chain(crate::TRANSFORMS).map(|it| (it.class, it.settings)));
+        all.extend(PREDICATES.iter().chain(crate::PREDICATES).map(|it| (it.class, it.settings)));
         all
     }
 

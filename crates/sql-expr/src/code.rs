@@ -20,11 +20,13 @@ pub(crate) struct Frame<'a> {
     pub(crate) locals: Vec<Value>,
     errors: &'a mut Vec<EvalError>,
     work_bytes: usize,
+    /// Whether a null operand is no error: arithmetic then gives null, and a condition is false.
+    pub(crate) allows_null: bool,
 }
 
 impl<'a> Frame<'a> {
     pub(crate) fn new(row: &'a [Value], errors: &'a mut Vec<EvalError>) -> Self {
-        Frame { row, locals: Vec::new(), errors, work_bytes: 0 }
+        Frame { row, locals: Vec::new(), errors, work_bytes: 0, allows_null: false }
     }
 
     pub(crate) fn charge(&mut self, bytes: usize) -> Result<(), EvalError> {

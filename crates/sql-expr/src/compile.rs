@@ -232,6 +232,7 @@ fn boolean(
 fn truth(code: &Code, frame: &mut Frame<'_>) -> Result<bool, EvalError> {
     match *code.get(frame)? {
         Value::Boolean(value) => Ok(value),
+        _ if frame.allows_null => Ok(false),
         _ => Err(EvalError::new("A condition is null")),
     }
 }

@@ -182,6 +182,14 @@ impl Compiled {
         self.node.code.eval_or_null(&mut Frame::new(row, errors))
     }
 
+    /// As [`Compiled::eval`], but arithmetic with a null gives null, and a null condition is false. In
+    /// ksqlDB both are errors.
+    pub fn eval_allowing_null(&self, row: &[Value], errors: &mut Vec<EvalError>) -> Value {
+        let mut frame = Frame::new(row, errors);
+        frame.allows_null = true;
+        self.node.code.eval_or_null(&mut frame)
+    }
+
     /// Returns whether a condition is true for a row.
     #[inline]
     pub fn test(&self, row: &[Value], errors: &mut Vec<EvalError>) -> bool {

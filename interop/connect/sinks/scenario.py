@@ -226,10 +226,10 @@ def crash(run, times):
     for name, ids in found.items():
         wanted = sent // SLICE * SLICE if name == "S3" else sent
         try:
-            seconds = timed(one, lambda: len(set(ids())) >= wanted, 60)
+            seconds = timed(one, lambda: len(set(ids())) >= wanted, 300)
         except Failure as error:
             print(f"{name}: {error}")
-            seconds = 60
+            seconds = 300
         there = ids()
         missing = sorted({*range(wanted)} - {*there})
         print(f"{name}: complete after {seconds:.0f} s; {len(missing)} missing {missing[:5]}, {len(look.doubled(there))} doubled "

@@ -12,9 +12,9 @@ import pytest
 from shop import events
 from shop.access import Access
 from shop.business import PRODUCTS, Shop
-from shop.clicks import S3Sink, Streams
+from shop.clicks import Streams
 from shop.events import Event
-from shop.orders import Cdc, JdbcSink, SqlJoin, SqlWindow
+from shop.orders import SqlJoin, SqlWindow
 from shop.product import Product
 from shop.site import Site
 from shop.stored import Offsets, Replicas, Tiered
@@ -46,15 +46,11 @@ KNOWN_FAULTS: dict[Event, dict[type[Product], KnownFault]] = {
         Streams: KnownFault(NEW_TOPIC_IDS, "was deleted or renamed after the last commit"),
         SqlJoin: KnownFault(NEW_TOPIC_IDS, "orders are missing"),
         SqlWindow: KnownFault(NEW_TOPIC_IDS, "orders are missing"),
-        S3Sink: KnownFault("a restore gives offsets out again", "overwritten in the bucket"),
     },
     events.failback: {Access: REVOCATION_UNDONE},
     events.failover: {
         Access: REVOCATION_UNDONE,
         Replicas: KnownFault("a failback creates a diverged topic again, with the standby's replicas", r"\['cards'\]"),
-    },
-    events.topic_recreated: {
-        S3Sink: KnownFault("the S3 sink overwrites the objects of a former topic", "overwritten in the bucket"),
     },
     events.user_recreated_in_console: {
         Access: KnownFault("the console deletes a user's password, but not its permissions", "intern sees the topics"),
@@ -62,10 +58,6 @@ KNOWN_FAULTS: dict[Event, dict[type[Product], KnownFault]] = {
     events.key_rotated: {
         Tiered: KnownFault("tiered segments need a key version that the metric no longer shows", "cannot be read"),
     },
-    events.registry_away: dict.fromkeys(
-        (Cdc, JdbcSink, SqlJoin, SqlWindow),
-        KnownFault("errors.tolerance=all drops records while the registry is unreachable", "orders are missing"),
-    ),
 }
 
 Errors = dict[type[Product], str]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use client::Cluster;
 use config::tenant::SERVICE_USER;
 use connector::{Data, Description, Outcome, Report, Setting, Settings};
-use convert::{CONVERTERS, PREDICATES};
+use convert::CONVERTERS;
 use serde::Serialize;
 use web::Response;
 
@@ -129,7 +129,7 @@ pub(super) async fn list(call: Call) -> Answer {
                     .map(|part| of_kafka(format!("{}{part}", transform.class), "transformation")),
             );
         }
-        plugins.extend(PREDICATES.iter().map(|p| of_kafka(p.class.to_owned(), "predicate")));
+        plugins.extend(catalogue.predicates().map(|p| of_kafka(p.class.to_owned(), "predicate")));
     }
     json(200, &plugins)
 }

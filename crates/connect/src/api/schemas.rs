@@ -59,6 +59,7 @@ pub(super) fn all() -> Value {
             "name": text, "error_count": integer, "groups": list(text.clone()),
             "configs": list(object(json!({"definition": any, "value": any}))),
             "warnings": list(text.clone()),
+            "original_defaults": map(text.clone()),
         })),
         "ConnectorTest": object(json!({
             "passed": {"type": "boolean"}, "steps": list(step),

@@ -9,9 +9,10 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use client::{Admin, Cluster, NewTopic, Producer, ProducerRecord, StateTopic};
 use connector::{
-    Error, Errors, Original, Refused, SettingError, Settings, SinkRecord, TopicPartition,
+    Error, Errors, JsonObject, Original, Refused, SettingError, Settings, SinkRecord,
+    TopicPartition,
 };
-use env::{Backoff, Random};
+use env::{Backoff, Instant};
 use wire::Str;
 
 use crate::connector_settings::{
@@ -19,6 +20,8 @@ use crate::connector_settings::{
     RETRY_DELAY_MAX, RETRY_TIMEOUT, TOLERANCE,
 };
 use crate::store::TaskId;
+
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(300);
 
 /// Where a record failed, in Kafka Connect's words.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,12 +56,42 @@ pub(crate) struct Failure {
     /// The exception that Kafka Connect would throw.
     pub(crate) exception: &'static str,
     pub(crate) message: String,
+    pub(crate) cause: Cause,
 }
 
-impl Failure {
-    /// Whether the same may work later.
-    pub(crate) fn may_pass(&self) -> bool {
-        self.exception.ends_with("RetriableException")
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The record itself. Only such a failure may be tolerated.
+    Record,
+    /// A server that is unavailable for now.
+    Unavailable,
+    /// Anything else, such as a missing permission.
+    Other,
+}
+
+/// A time in which conversions fail with [`Cause::Unavailable`].
+pub(crate) struct Outage {
+    began: Instant,
+    backoff: Backoff,
+}
+
+/// The record that has failed.
+pub(crate) enum Subject<'a> {
+    Consumed(FailedRecord<'a>),
+    /// A source's record, by its source offset.
+    Polled(&'a JsonObject),
+}
+
+impl std::fmt::Display for Subject<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Subject::Consumed(FailedRecord { origin, offset, .. }) => {
+                write!(f, "record {}-{} at offset {offset}", origin.topic, origin.partition)
+            }
+            Subject::Polled(offset) => {
+                write!(f, "record with source offset {}", serde_json::json!(offset))
+            }
+        }
     }
 }
 
@@ -86,7 +119,7 @@ pub(crate) struct ErrorCounts {
 pub(crate) struct ErrorPolicy {
     id: TaskId,
     class: &'static str,
-    tolerates: bool,
+    pub(super) tolerates: bool,
     logs: bool,
     logs_records: bool,
     /// `None` is for ever.
@@ -121,7 +154,7 @@ impl ErrorPolicy {
             tolerates: settings.required(&TOLERANCE)?.eq_ignore_ascii_case("all"),
             logs: settings.boolean(&LOG_ERRORS)?,
             logs_records: settings.boolean(&LOG_MESSAGES)?,
-            retry_for: ms(&RETRY_TIMEOUT)?,
+            retry_for: ms(&RETRY_TIMEOUT)?.filter(|limit| !limit.is_zero()),
             retry_pause_max: ms(&RETRY_DELAY_MAX)?.unwrap_or(Duration::MAX),
             dead_letters: None,
             counts,
@@ -168,33 +201,44 @@ impl ErrorPolicy {
         Ok(())
     }
 
-    /// How long to wait before the try after `tries` ones that took `spent` together; `None` if
-    /// there is to be none.
-    pub(crate) fn pause(&self, tries: u32, spent: Duration, random: &Random) -> Option<Duration> {
-        let pause = Backoff::delay(Duration::from_millis(300), self.retry_pause_max, tries, random);
-        let goes_on = self.retry_for.is_none_or(|limit| spent + pause <= limit);
-        goes_on.then(|| {
-            self.counts.retries.fetch_add(1, Ordering::Relaxed);
-            pause
-        })
+    /// Returns the back-off before a conversion is tried again.
+    ///
+    /// # Errors
+    /// The outage has lasted longer than `errors.retry.timeout`.
+    pub(crate) fn retry<'a>(
+        &self,
+        failure: &Failure,
+        outage: &'a mut Option<Outage>,
+        now: Instant,
+    ) -> Result<&'a mut Backoff, Error> {
+        let longest = self.retry_pause_max.clamp(RETRY_PAUSE_MIN, super::RETRY_PAUSE_MAX);
+        let outage = outage.get_or_insert_with(|| Outage {
+            began: now,
+            backoff: Backoff::new(RETRY_PAUSE_MIN, longest),
+        });
+        if self.retry_for.is_some_and(|limit| now.duration_since(outage.began) > limit) {
+            return Err(Error::Failed(format!(
+                "{} (errors.retry.timeout has passed)",
+                failure.message
+            )));
+        }
+        self.counts.retries.fetch_add(1, Ordering::Relaxed);
+        Ok(&mut outage.backoff)
     }
 
     /// Notes a record that is left out.
     ///
     /// # Errors
-    /// The connector tolerates no errors, or the record cannot be put among the dead letters.
-    pub(crate) async fn skip(
-        &self,
-        failure: &Failure,
-        letter: Option<FailedRecord<'_>>,
-    ) -> Result<(), Error> {
-        self.counts.record_errors.fetch_add(1, Ordering::Relaxed);
-        let Failure { stage, class, message, .. } = failure;
-        let place = letter.as_ref().map(|letter| {
-            let TopicPartition { topic, partition } = letter.origin;
-            format!(" (record {topic}-{partition} at offset {})", letter.offset)
-        });
-        let place = place.unwrap_or_default();
+    /// The failure is not the record's own, the connector tolerates no errors, or the dead letter
+    /// cannot be written.
+    pub(crate) async fn skip(&self, failure: &Failure, subject: Subject<'_>) -> Result<(), Error> {
+        let Failure { stage, class, message, cause, .. } = failure;
+        match cause {
+            Cause::Record => self.counts.record_errors.fetch_add(1, Ordering::Relaxed),
+            Cause::Unavailable => return Err(Error::Retry(message.clone())),
+            Cause::Other => return Err(Error::Failed(message.clone())),
+        };
+        let place = format!(" ({subject})");
         if self.logs {
             self.counts.errors_logged.fetch_add(1, Ordering::Relaxed);
             let place = if self.logs_records { place.as_str() } else { "" };
@@ -212,16 +256,23 @@ impl ErrorPolicy {
                 Stage::HeaderConverter => "header.converter",
                 _ => "the connector's config",
             };
-            return Err(Error::Failed(format!(
-                "{message}{place}. Check {setting}; if it is right, set errors.tolerance=all to \
-                 skip such records"
-            )));
+            // A source has no dead letter queue, so what it skips is lost.
+            let advice = match subject {
+                Subject::Consumed(_) => {
+                    "; if it is right, set errors.tolerance=all to skip such records"
+                }
+                Subject::Polled(_) => "",
+            };
+            return Err(Error::Failed(format!("{message}{place}. Check {setting}{advice}")));
         }
         self.counts.records_skipped.fetch_add(1, Ordering::Relaxed);
-        match (&self.dead_letters, letter) {
-            (Some(letters), Some(letter)) => self.send(letters, failure, letter).await,
-            _ => Ok(()),
+        if let (Some(letters), Subject::Consumed(letter)) = (&self.dead_letters, subject) {
+            return self.send(letters, failure, letter).await;
         }
+        if !self.logs {
+            tracing::warn!("task {}: skipping a record{place}: {message}", self.id);
+        }
+        Ok(())
     }
 
     async fn send(
@@ -288,6 +339,7 @@ impl Errors for ErrorPolicy {
             class: self.class.into(),
             exception: "org.apache.kafka.connect.errors.DataException",
             message: reason.0,
+            cause: Cause::Record,
         };
         let letter = FailedRecord {
             origin: &record.origin,
@@ -295,6 +347,6 @@ impl Errors for ErrorPolicy {
             timestamp: record.record.timestamp,
             original: &record.original,
         };
-        self.skip(&failure, Some(letter)).await
+        self.skip(&failure, Subject::Consumed(letter)).await
     }
 }

@@ -259,17 +259,8 @@ async fn run(
             if let (Some(_), Mode::Distributed(group)) = (&transactions, &worker.settings().mode) {
                 producer.transactional_id = Some(transactional_id(&group.id, &context.id));
             }
-            let topics = KnownTopics {
-                id: context.id.clone(),
-                cluster: cluster.clone(),
-                new: if worker.settings().creates_topics {
-                    NewTopics::new(&settings)?
-                } else {
-                    NewTopics::none()
-                },
-                statuses: worker.settings().tracks_topics.then(|| worker.statuses().clone()),
-                known: HashMap::new(),
-            };
+            producer.isolates_invalid_records = transactions.is_none() && errors.tolerates;
+            let topics = known_topics(context, &cluster, &settings)?;
             let run = SourceRun {
                 context,
                 commands,
@@ -292,12 +283,38 @@ async fn run(
             let consume = client(Purpose::Consume);
             let config = consume.cluster(&format!("connector-consumer-{}", context.id))?;
             let group = consume.consumer(&format!("connect-{}", context.id.connector))?;
-            let mut consumer = Consumer::new(&Cluster::new(&context.env, config), group);
+            let cluster = Cluster::new(&context.env, config);
+            let mut consumer = Consumer::new(&cluster, group);
             subscribe(&mut consumer, &settings)?;
-            let run = SinkRun::new(context, commands, (pipeline, Arc::new(errors)), consumer);
+            let run = SinkRun::new(
+                context,
+                commands,
+                (pipeline, Arc::new(errors)),
+                consumer,
+                cluster.separate(),
+            );
             run.run(sink.as_ref(), settings).await
         }
     }
+}
+
+fn known_topics(
+    context: &Context,
+    cluster: &Cluster,
+    settings: &Settings,
+) -> Result<KnownTopics, Error> {
+    let worker = &context.worker;
+    Ok(KnownTopics {
+        id: context.id.clone(),
+        cluster: cluster.clone(),
+        new: if worker.settings().creates_topics {
+            NewTopics::new(settings)?
+        } else {
+            NewTopics::none()
+        },
+        statuses: worker.settings().tracks_topics.then(|| worker.statuses().clone()),
+        known: HashMap::new(),
+    })
 }
 
 /// A stored config may be older than the rules of validation, or come from another worker.

@@ -7,7 +7,7 @@ use connector::{Data, Header, Original, Record, SettingError, Settings};
 use convert::{Converter, Error as ConvertError, Part, Predicate, Side, Transform};
 use schema_client::Part as SchemaPart;
 
-use super::errors::{Failure, Stage};
+use super::errors::{Cause, Failure, Stage};
 use crate::catalogue::Catalogue;
 use crate::connector_settings::{PREDICATES, TRANSFORMS};
 use crate::registry::Registry;
@@ -131,6 +131,7 @@ impl Pipeline {
                 class: step.class.clone().into(),
                 exception: "org.apache.kafka.connect.errors.DataException",
                 message: error.0,
+                cause: Cause::Record,
             };
             if let Some((predicate, negate)) = &mut step.predicate
                 && predicate.test(&record).map_err(failure)? == *negate
@@ -297,24 +298,41 @@ impl Conversion {
     }
 
     async fn ask(&mut self, request: convert::SchemaRequest) -> Result<(), Failure> {
-        let registry = self.registry.as_ref().map_err(|error| self.failure(error.clone()))?;
+        let invalid =
+            |error: &String| Failure { cause: Cause::Other, ..self.failure(error.clone()) };
+        let registry = self.registry.as_ref().map_err(invalid)?;
+        let is_latest = matches!(request, convert::SchemaRequest::Latest { .. });
         match registry.answer(request).await {
             Ok(answer) => {
                 self.converter.learn(answer).map_err(|error| self.failure(error.to_string()))
             }
             Err(error) => {
-                let mut failure = self.failure(format!("Schema Registry: {error}"));
-                if error.is_retriable() {
-                    failure.exception = "org.apache.kafka.connect.errors.RetriableException";
-                }
-                Err(failure)
+                let message = format!("Schema Registry: {error}");
+                let cause = match error.status() {
+                    _ if error.is_retriable() => Cause::Unavailable,
+                    Some(408 | 429) => Cause::Unavailable,
+                    // A proxy has responded, or the URL has a wrong path.
+                    Some(404) if message.contains("HTTP ") => Cause::Unavailable,
+                    // A subject in read-only or import mode has the status of an invalid schema.
+                    Some(422) if message.contains(" mode") => Cause::Other,
+                    // The record's schema is unknown, incompatible or invalid.
+                    Some(404 | 409 | 422) if !is_latest => Cause::Record,
+                    _ => Cause::Other,
+                };
+                Err(Failure { cause, ..self.failure(message) })
             }
         }
     }
 
     fn failure(&self, message: String) -> Failure {
         let exception = "org.apache.kafka.connect.errors.DataException";
-        Failure { stage: self.stage, class: self.class.into(), exception, message }
+        Failure {
+            stage: self.stage,
+            class: self.class.into(),
+            exception,
+            message,
+            cause: Cause::Record,
+        }
     }
 }
 

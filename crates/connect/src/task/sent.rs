@@ -35,12 +35,15 @@ impl Sent {
     }
 
     /// Notes which records are safe, and tells the task. Stops at one that was given up, and returns
-    /// why.
-    pub(super) fn collect(&mut self, task: &mut dyn SourceTask) -> Option<Arc<client::Error>> {
+    /// its error and its source offset.
+    pub(super) fn collect(
+        &mut self,
+        task: &mut dyn SourceTask,
+    ) -> Option<(Arc<client::Error>, Arc<JsonObject>)> {
         while let Some(first) = self.waiting.front() {
             match first.delivery.as_ref().map(Delivery::outcome) {
                 Some(None) => return None,
-                Some(Some(Err(error))) => return Some(error),
+                Some(Some(Err(error))) => return Some((error, Arc::clone(&first.offset))),
                 Some(Some(Ok(Delivered { offset: Some(offset), .. }))) => {
                     task.delivered(&first.partition, &first.offset, offset);
                 }

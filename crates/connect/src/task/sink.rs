@@ -1,15 +1,17 @@
 //! Runs a task of a sink: reads topics, converts, transforms, puts, and commits what is safe.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client::{ConsumedRecord, Consumer, Rebalance};
-use connector::{Assigned, Error, Original, Settings, Sink, SinkRecord, SinkTask, TopicPartition};
+use client::{Cluster, ConsumedRecord, Consumer, OffsetReset, Rebalance, StateTopic};
+use connector::{
+    Assigned, Error, Original, Settings, Sink, SinkRecord, SinkTask, TopicId, TopicPartition,
+};
 use env::Instant;
-use wire::Str;
+use wire::{Str, Uuid};
 
 use super::commands::{Command, Commands, stopped};
-use super::errors::{ErrorPolicy, FailedRecord, Failure};
+use super::errors::{Cause, ErrorPolicy, FailedRecord, Failure, Outage, Subject};
 use super::pipeline::Pipeline;
 use super::{BACKOFF, Context};
 use crate::store::State;
@@ -23,6 +25,8 @@ struct Batch {
     /// The offsets after all that was read, also after records that were left out. They count once
     /// the sink has the records before them.
     ends: BTreeMap<TopicPartition, i64>,
+    /// Why the rest of the poll has to be read again later.
+    interruption: Option<Failure>,
 }
 
 impl Batch {
@@ -42,8 +46,10 @@ pub(super) struct SinkRun<'a> {
     pub(super) consumer: Consumer,
     /// The offsets after the last records that the sink has.
     put: BTreeMap<TopicPartition, i64>,
-    /// Topic names of this task's records, which are shared by all of them.
-    names: BTreeMap<Str, Arc<str>>,
+    cluster: Cluster,
+    /// The partitions that the sink has opened, by the consumer's names for them.
+    opened: BTreeMap<client::TopicPartition, TopicPartition>,
+    outage: Option<Outage>,
 }
 
 impl<'a> SinkRun<'a> {
@@ -52,9 +58,20 @@ impl<'a> SinkRun<'a> {
         commands: Commands,
         (pipeline, errors): (Pipeline, Arc<ErrorPolicy>),
         consumer: Consumer,
+        cluster: Cluster,
     ) -> Self {
-        let (put, names) = (BTreeMap::new(), BTreeMap::new());
-        SinkRun { context, commands, pipeline, errors, consumer, put, names }
+        let (put, opened) = (BTreeMap::new(), BTreeMap::new());
+        SinkRun {
+            context,
+            commands,
+            pipeline,
+            errors,
+            consumer,
+            put,
+            cluster,
+            opened,
+            outage: None,
+        }
     }
 
     /// Runs until it is told to stop.
@@ -78,7 +95,7 @@ impl<'a> SinkRun<'a> {
         };
         let result = self.work(&mut *task).await;
         let last = if result.is_ok() { self.commit(&mut *task).await } else { Ok(()) };
-        let all: Vec<TopicPartition> = self.put.keys().cloned().collect();
+        let all: Vec<TopicPartition> = self.opened.values().cloned().collect();
         task.close(&all).await;
         task.stop().await;
         if let Err(error) = self.consumer.close().await {
@@ -109,11 +126,22 @@ impl<'a> SinkRun<'a> {
             let records = self.poll(task).await?;
             self.context.counts.polled(records.len());
             let began = env.now();
-            let batch = self.convert(records).await?;
+            let mut batch = self.convert(records).await?;
+            let interruption = batch.interruption.take();
+            if !batch.ends.is_empty() || self.opened.is_empty() {
+                self.outage = None;
+            }
             if !self.put(task, batch, &mut commit_due).await? {
                 return Ok(());
             }
+            self.report_unread(task).await;
             self.context.counts.busy(env.now().saturating_duration_since(began));
+            if let Some(failure) = interruption {
+                let backoff = self.errors.retry(&failure, &mut self.outage, env.now())?;
+                self.context.wait(&failure.message, &mut self.commands, backoff).await;
+            } else if self.outage.is_none() {
+                self.context.goes_on().await;
+            }
         }
     }
 
@@ -142,29 +170,63 @@ impl<'a> SinkRun<'a> {
             _ = commands.changed() => return Ok(Vec::new()),
             polled = self.consumer.poll_once(POLL_TIMEOUT) => polled,
         };
-        let records = polled.map_err(|error| Error::Failed(format!("cannot consume: {error}")))?;
+        let mut records =
+            polled.map_err(|error| Error::Failed(format!("cannot consume: {error}")))?;
+        let mut moved = self.recreated();
+        let mut gone = moved.clone();
         for (_, rebalance) in self.consumer.take_rebalances() {
-            match rebalance {
-                Rebalance::Revoked(partitions) | Rebalance::Lost(partitions) => {
-                    let gone: Vec<_> = partitions.iter().map(|at| self.partition(at)).collect();
-                    gone.iter().for_each(|partition| _ = self.put.remove(partition));
-                    task.close(&gone).await;
-                }
-                Rebalance::Assigned(partitions) => self.open(task, &partitions).await?,
+            if let Rebalance::Revoked(partitions) | Rebalance::Lost(partitions) = rebalance {
+                gone.extend(partitions);
             }
         }
-        let count = self.consumer.assignment().len() as u64;
+        let gone: Vec<_> = gone.iter().filter_map(|at| self.opened.remove(at)).collect();
+        if !gone.is_empty() {
+            gone.iter().for_each(|partition| _ = self.put.remove(partition));
+            task.close(&gone).await;
+        }
+        moved.extend(self.open(task).await?);
+        if !moved.is_empty() {
+            records.retain(|it| !moved.contains(&(it.topic.clone(), it.partition)));
+        }
+        let count = self.opened.len() as u64;
         self.context.counts.partitions.store(count, std::sync::atomic::Ordering::Relaxed);
         Ok(records)
     }
 
+    /// Returns the open partitions whose topic was deleted and created again, and rewinds them.
+    fn recreated(&mut self) -> Vec<client::TopicPartition> {
+        let mut found = Vec::new();
+        for (at, opened) in &self.opened {
+            let current = self.consumer.topic_id(&at.0).and_then(topic_id);
+            if current.zip(opened.topic_id).is_some_and(|(current, former)| current != former) {
+                tracing::warn!(
+                    "task {}: topic {} was deleted and created again; reading partition {} from its start",
+                    self.context.id,
+                    at.0,
+                    at.1
+                );
+                self.consumer.seek_partition_to(at, OffsetReset::Earliest);
+                found.push(at.clone());
+            }
+        }
+        found
+    }
+
+    /// Opens the new partitions whose topic is known. Returns those whose position the sink has moved.
     async fn open(
         &mut self,
         task: &mut dyn SinkTask,
-        partitions: &[client::TopicPartition],
-    ) -> Result<(), Error> {
-        let mut assigned: Assigned =
-            partitions.iter().map(|at| (self.partition(at), None)).collect();
+    ) -> Result<Vec<client::TopicPartition>, Error> {
+        let new = self.consumer.assignment().into_iter().filter(|at| !self.opened.contains_key(at));
+        let identified = |(topic, partition): client::TopicPartition| {
+            let topic_id = topic_id(self.consumer.topic_id(&topic)?);
+            Some((TopicPartition { topic: topic.as_str().into(), partition, topic_id }, None))
+        };
+        let (mut assigned, mut moved): (Assigned, _) =
+            (new.filter_map(identified).collect(), Vec::new());
+        if assigned.is_empty() {
+            return Ok(moved);
+        }
         let mut commands = self.commands.clone();
         let mut backoff = BACKOFF;
         loop {
@@ -172,55 +234,81 @@ impl<'a> SinkRun<'a> {
                 Err(Error::Retry(reason)) => {
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
                     if commands.next() == Command::Stop {
-                        return Ok(());
+                        return Ok(moved);
                     }
                 }
                 other => break other?,
             }
         }
         for (partition, offset) in assigned {
+            let at = by_name(&partition);
             if let Some(offset) = offset {
-                let at = (Str::copy_from(&partition.topic), partition.partition);
                 self.consumer.seek(&at, offset);
+                moved.push(at.clone());
+            }
+            self.opened.insert(at, partition);
+        }
+        Ok(moved)
+    }
+
+    async fn report_unread(&mut self, task: &mut dyn SinkTask) {
+        for partition in task.watched_partitions() {
+            let at = by_name(&partition);
+            let Some(position) = self.consumer.position(&at) else { continue };
+            let topic = StateTopic::new(&self.cluster, at.0);
+            match topic.end_offsets(vec![at.1], false).await {
+                Ok(ends) => {
+                    ends.into_values().for_each(|end| task.unread(&partition, position..end))
+                }
+                Err(error) => {
+                    tracing::warn!("task {}: cannot list offsets: {error}", self.context.id)
+                }
             }
         }
-        Ok(())
     }
 
-    fn partition(&mut self, (topic, partition): &client::TopicPartition) -> TopicPartition {
-        TopicPartition { topic: self.name(topic), partition: *partition }
-    }
-
-    fn name(&mut self, topic: &Str) -> Arc<str> {
-        if let Some(known) = self.names.get(topic) {
-            return Arc::clone(known);
+    /// Has the consumer return these records again.
+    fn rewind(&mut self, records: &[ConsumedRecord]) {
+        for record in records.iter().rev() {
+            self.consumer.seek(&(record.topic.clone(), record.partition), record.offset);
         }
-        let name: Arc<str> = topic.as_str().into();
-        self.names.insert(topic.detach(), Arc::clone(&name));
-        name
     }
 
-    async fn convert(&mut self, records: Vec<ConsumedRecord>) -> Result<Batch, Error> {
-        let mut batch = Batch { records: Vec::with_capacity(records.len()), ends: BTreeMap::new() };
+    async fn convert(&mut self, mut records: Vec<ConsumedRecord>) -> Result<Batch, Error> {
+        let converted = Vec::with_capacity(records.len());
+        let mut batch = Batch { records: converted, ends: BTreeMap::new(), interruption: None };
         let mut noted: Option<Arc<str>> = None;
-        for record in records {
-            let origin =
-                TopicPartition { topic: self.name(&record.topic), partition: record.partition };
+        for index in 0..records.len() {
+            let record = &mut records[index];
+            let Some(origin) = self.opened.get(&(record.topic.clone(), record.partition)).cloned()
+            else {
+                self.rewind(&records[index..]);
+                break;
+            };
             if noted.as_ref() != Some(&origin.topic) {
                 self.context.uses(&origin.topic).await;
                 noted = Some(Arc::clone(&origin.topic));
             }
             let headers = record
                 .headers
-                .into_iter()
+                .drain(..)
                 .map(|header| (String::from_utf8_lossy(&header.key).into(), header.value));
-            let original =
-                Original { key: record.key, value: record.value, headers: headers.collect() };
+            let original = Original {
+                key: record.key.take(),
+                value: record.value.take(),
+                headers: headers.collect(),
+            };
             let place = (record.partition, record.timestamp);
             let found = self
+                .pipeline
                 .read(&origin.topic, place, &original)
                 .await
                 .and_then(|read| self.pipeline.transform(read, Some(record.offset)));
+            if found.as_ref().is_err_and(|failure| failure.cause == Cause::Unavailable) {
+                batch.interruption = found.err();
+                self.rewind(&records[index..]);
+                break;
+            }
             batch.has_read(&origin, record.offset);
             match found {
                 Ok(Some(read)) => {
@@ -240,37 +328,11 @@ impl<'a> SinkRun<'a> {
                         timestamp,
                         original: &original,
                     };
-                    self.errors.skip(&failure, Some(letter)).await?;
+                    self.errors.skip(&failure, Subject::Consumed(letter)).await?;
                 }
             }
         }
         Ok(batch)
-    }
-
-    async fn read(
-        &mut self,
-        topic: &Arc<str>,
-        place: (i32, i64),
-        original: &Original,
-    ) -> Result<connector::Record, Failure> {
-        let began = self.context.env.now();
-        let mut tries = 0;
-        loop {
-            let failure = match self.pipeline.read(topic, place, original).await {
-                Ok(read) => return Ok(read),
-                Err(failure) => failure,
-            };
-            let spent = self.context.env.now().duration_since(began);
-            match self
-                .errors
-                .pause(tries, spent, self.context.env.random())
-                .filter(|_| failure.may_pass())
-            {
-                Some(pause) => self.context.env.sleep(pause).await,
-                None => return Err(failure),
-            }
-            tries += 1;
-        }
     }
 
     /// Puts records until the sink has taken them, or others have their partitions. Returns false
@@ -278,7 +340,7 @@ impl<'a> SinkRun<'a> {
     async fn put(
         &mut self,
         task: &mut dyn SinkTask,
-        Batch { records, ends }: Batch,
+        Batch { records, ends, .. }: Batch,
         commit_due: &mut Instant,
     ) -> Result<bool, Error> {
         let mut backoff = BACKOFF;
@@ -306,16 +368,12 @@ impl<'a> SinkRun<'a> {
                 Err(error) => return Err(error),
             }
         }
-        self.context.goes_on().await;
         let now = self.context.env.clock().wall_ms();
         for record in &records {
             self.context.counts.written(record.record.timestamp, || now);
         }
         // Others may have got a partition while the sink was away; they read it again.
-        let assigned = self.consumer.assignment();
-        let is_ours = |at: &TopicPartition| {
-            assigned.iter().any(|(topic, index)| *index == at.partition && **topic == *at.topic)
-        };
+        let is_ours = |at: &TopicPartition| self.opened.get(&by_name(at)) == Some(at);
         self.put.extend(ends.into_iter().filter(|(partition, _)| is_ours(partition)));
         Ok(true)
     }
@@ -335,14 +393,7 @@ impl<'a> SinkRun<'a> {
             }
             Err(error) => return Err(error),
         };
-        let offsets: BTreeMap<client::TopicPartition, i64> = safe
-            .into_iter()
-            .map(|(at, offset)| ((Str::copy_from(&at.topic), at.partition), offset))
-            .collect();
-        let committed = match offsets.is_empty() {
-            true => Ok(()),
-            false => self.consumer.commit_offsets(&offsets).await,
-        };
+        let committed = self.commit_offsets(safe).await;
         self.context.counts.committed(began, self.context.env.now(), committed.is_ok());
         if let Err(error) = committed {
             // Others have the partitions, or the next commit has these offsets, too.
@@ -350,4 +401,26 @@ impl<'a> SinkRun<'a> {
         }
         Ok(())
     }
+
+    /// Offsets are committed by topic name, so those of a deleted topic would skip its successor's records.
+    async fn commit_offsets(
+        &mut self,
+        safe: BTreeMap<TopicPartition, i64>,
+    ) -> Result<(), client::Error> {
+        let mut names: Vec<Str> = safe.keys().map(|at| Str::copy_from(&at.topic)).collect();
+        names.dedup();
+        let topics = self.cluster.metadata(Some(&names)).await?.topics;
+        let ids: BTreeSet<TopicId> = topics.iter().filter_map(|it| topic_id(it.topic_id)).collect();
+        let current = safe.iter().filter(|(at, _)| at.topic_id.is_none_or(|id| ids.contains(&id)));
+        let offsets: BTreeMap<_, _> = current.map(|(at, offset)| (by_name(at), *offset)).collect();
+        if offsets.is_empty() { Ok(()) } else { self.consumer.commit_offsets(&offsets).await }
+    }
+}
+
+fn topic_id(id: Uuid) -> Option<TopicId> {
+    (!id.is_zero()).then_some(TopicId(id.0))
+}
+
+fn by_name(partition: &TopicPartition) -> client::TopicPartition {
+    (Str::copy_from(&partition.topic), partition.partition)
 }

@@ -2,9 +2,10 @@
 
 use client::{Delivery, Producer, ProducerConfig, ProducerRecord};
 use connector::{Error, Record, Settings, Source, SourceOffsets, SourceRecord, SourceTask};
+use wire::ErrorCode;
 
 use super::commands::{Command, Commands, stopped};
-use super::errors::{ErrorPolicy, Failure, Stage};
+use super::errors::{Cause, ErrorPolicy, Failure, Stage, Subject};
 use super::pipeline::{Pipeline, Written};
 use super::sent::{Offsets, Sent};
 use super::topics::KnownTopics;
@@ -17,6 +18,7 @@ use crate::store::{OffsetStore, State};
 enum Sending {
     Sent(Delivery),
     LeftOut,
+    Failed(Failure),
     /// The task has to stop; what is not safe is read again.
     Stopped,
 }
@@ -194,6 +196,10 @@ impl SourceRun<'_> {
             let delivery = match self.write(record).await? {
                 Sending::Sent(delivery) => Some(delivery),
                 Sending::LeftOut => None,
+                Sending::Failed(failure) => {
+                    self.errors.skip(&failure, Subject::Polled(&source_offset)).await?;
+                    None
+                }
                 Sending::Stopped => return Ok(()),
             };
             let now = || self.context.env.clock().wall_ms();
@@ -208,38 +214,31 @@ impl SourceRun<'_> {
 
     /// Transforms, converts and sends a record.
     async fn write(&mut self, record: Record) -> Result<Sending, Error> {
-        let converted = match self.pipeline.transform(record, None) {
+        let record = match self.pipeline.transform(record, None) {
+            Ok(Some(record)) => record,
             Ok(None) => return Ok(Sending::LeftOut),
-            Ok(Some(record)) => self.convert(&record).await.map(|written| (record, written)),
-            Err(failure) => Err(failure),
+            Err(failure) => return Ok(Sending::Failed(failure)),
         };
-        match converted {
-            Ok((record, written)) => self.produce(&record, written).await,
-            Err(failure) => {
-                self.errors.skip(&failure, None).await?;
-                Ok(Sending::LeftOut)
+        let mut outage = None;
+        let converted = loop {
+            match self.pipeline.write(&record).await {
+                Err(failure) if failure.cause == Cause::Unavailable => {
+                    let backoff =
+                        self.errors.retry(&failure, &mut outage, self.context.env.now())?;
+                    self.context.wait(&failure.message, &mut self.commands, backoff).await;
+                    if self.commands.next() == Command::Stop {
+                        return Ok(Sending::Stopped);
+                    }
+                }
+                converted => break converted,
             }
+        };
+        if outage.is_some() {
+            self.context.goes_on().await;
         }
-    }
-
-    async fn convert(&mut self, record: &Record) -> Result<Written, Failure> {
-        let (mut tries, mut failed) = (0, None);
-        loop {
-            let failure = match self.pipeline.write(record).await {
-                Ok(written) => return Ok(written),
-                Err(failure) => failure,
-            };
-            let now = self.context.env.now();
-            let spent = now.duration_since(*failed.get_or_insert(now));
-            match self
-                .errors
-                .pause(tries, spent, self.context.env.random())
-                .filter(|_| failure.may_pass())
-            {
-                Some(pause) => self.context.env.sleep(pause).await,
-                None => return Err(failure),
-            }
-            tries += 1;
+        match converted {
+            Ok(written) => self.produce(&record, written).await,
+            Err(failure) => Ok(Sending::Failed(failure)),
         }
     }
 
@@ -276,23 +275,17 @@ impl SourceRun<'_> {
             sent = self.producer.send(record) => sent,
             () = stopped(&mut self.commands) => return Ok(Sending::Stopped),
         };
-        match sent {
-            Ok(delivery) => Ok(Sending::Sent(delivery)),
-            Err(error) => {
-                self.errors.skip(&produce_failure(&error), None).await?;
-                Ok(Sending::LeftOut)
-            }
-        }
+        Ok(sent.map_or_else(|error| Sending::Failed(produce_failure(&error)), Sending::Sent))
     }
 
     /// Notes which of the records that were sent are safe.
     async fn collect(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
-        while let Some(error) = self.sent.collect(task) {
+        while let Some((error, offset)) = self.sent.collect(task) {
             if self.transactions.is_some() {
                 // None of the transaction is written, so none can be left out alone.
                 return Err(failed(self.sent.failure().as_deref().unwrap_or(&error)));
             }
-            self.errors.skip(&produce_failure(&error), None).await?;
+            self.errors.skip(&produce_failure(&error), Subject::Polled(&offset)).await?;
             self.sent.pass();
         }
         Ok(())
@@ -404,10 +397,33 @@ impl SourceRun<'_> {
 }
 
 fn produce_failure(error: &client::Error) -> Failure {
+    use client::Error as E;
+    let (cause, advice) = match error {
+        E::RecordTooLarge { .. }
+        | E::Refused { code: ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge, .. } => (
+            Cause::Record,
+            " (the limits are producer.override.max.request.size and the topic's max.message.bytes)",
+        ),
+        E::NoSuchPartition { .. }
+        | E::Refused {
+            code:
+                ErrorCode::InvalidRecord
+                | ErrorCode::InvalidTimestamp
+                | ErrorCode::InvalidTopicException,
+            ..
+        } => (Cause::Record, ""),
+        E::Refused { code: ErrorCode::OutOfOrderSequenceNumber, .. }
+        | E::Expired { .. }
+        | E::NoRoom { .. }
+        | E::NotInMetadata { .. } => (Cause::Unavailable, ""),
+        _ if error.may_pass() => (Cause::Unavailable, ""),
+        _ => (Cause::Other, ""),
+    };
     Failure {
+        cause,
         stage: Stage::KafkaProduce,
         class: "org.apache.kafka.clients.producer.KafkaProducer".into(),
         exception: "org.apache.kafka.common.KafkaException",
-        message: format!("cannot produce the record: {error}"),
+        message: format!("cannot produce the record: {error}{advice}"),
     }
 }

@@ -87,7 +87,7 @@ impl Task {
         record: &SinkRecord,
         reason: Refused,
     ) -> Result<(), Error> {
-        let TopicPartition { topic, partition } = &record.origin;
+        let TopicPartition { topic, partition, .. } = &record.origin;
         let offset = record.offset;
         match config.on_error {
             OnError::Report => self.errors.report(record, reason).await?,

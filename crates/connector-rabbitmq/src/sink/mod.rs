@@ -153,7 +153,7 @@ mod tests {
         let (key, value, headers) = (Data::NULL, Data::plain(value), Vec::new());
         SinkRecord {
             record: Record { topic, partition: Some(0), key, value, headers, timestamp },
-            origin: TopicPartition { topic: "orders".into(), partition: 0 },
+            origin: TopicPartition { topic: "orders".into(), partition: 0, topic_id: None },
             offset,
             original: Original::default(),
         }

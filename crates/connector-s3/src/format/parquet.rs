@@ -159,6 +159,10 @@ fn build(
     let optional = schema.optional;
     let repetition = if optional { Repetition::OPTIONAL } else { Repetition::REQUIRED };
     let (node, made) = match &schema.kind {
+        // Parquet has no group without a column, so a boolean says that the struct is present.
+        Kind::Struct(parts) if parts.is_empty() => {
+            return leaf(name, &Schema { optional, ..Schema::new(Kind::Boolean) }, columns);
+        }
         Kind::Struct(parts) => {
             let (mut fields, mut types) = (Vec::new(), Vec::new());
             for part in parts {
@@ -180,7 +184,9 @@ fn build(
             (Node::List { optional, element }, group.with_repetition(repetition).build()?)
         }
         Kind::Map(key, value) => {
-            let (key, key_type) = build("key", key, columns)?;
+            // Parquet has no null keys, so a record with one is rejected.
+            let (key, key_type) =
+                build("key", &Schema { optional: false, ..Schema::clone(key) }, columns)?;
             let (value, value_type) = build("value", value, columns)?;
             let pairs = Type::group_type_builder("key_value").with_repetition(Repetition::REPEATED);
             let pairs = pairs.with_fields(vec![key_type, value_type]).build()?;
@@ -325,6 +331,9 @@ impl Values {
     fn push(&mut self, value: &Value) -> bool {
         match (self, value) {
             (Values::Boolean(values), Value::Boolean(value)) => values.push(*value),
+            (Values::Boolean(values), Value::Struct(fields)) if fields.is_empty() => {
+                values.push(true)
+            }
             (Values::Float32(values), Value::Float32(value)) => values.push(*value),
             (Values::Float64(values), Value::Float64(value)) => values.push(*value),
             (Values::Bytes(values), Value::Bytes(bytes)) => values.push(bytes.to_vec().into()),

@@ -31,6 +31,7 @@ pub enum Head {
         size: u64,
         /// By the store's clock, rounded down to a second.
         modified_ms: i64,
+        attributes: Attributes,
     },
 }
 
@@ -81,6 +82,7 @@ impl Bucket {
                 e_tag: found.meta.e_tag,
                 size: found.meta.size,
                 modified_ms: found.meta.last_modified.timestamp_millis(),
+                attributes: found.attributes,
             }),
             Err(failure) if failure.of_credentials => Err(failure),
             Err(Failure { status: 404, .. }) => Ok(Head::Missing),

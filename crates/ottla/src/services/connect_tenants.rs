@@ -109,5 +109,5 @@ impl TenantService for ConnectTenants {
 fn catalogue(env: &Env, hosts: &AllowedHosts) -> Catalogue {
     let mut plugins = connectors::plugins(&env.restricted(hosts.clone(), "tenant.connector.hosts"));
     plugins.retain(|it| connectors::is_open_to_tenants(it.connector().description().class));
-    Catalogue::new(plugins, &[])
+    Catalogue::with_predicates(plugins, connectors::TRANSFORMS, connectors::PREDICATES)
 }

@@ -192,5 +192,6 @@ async fn open(
 /// Returns every plugin that a worker can run: the built-in connectors and the external ones.
 pub(crate) fn catalogue(env: &Env, programs: &Programs) -> connect::Catalogue {
     let built_in = connect::file_connectors(env).into_iter().chain(connectors::plugins(env));
-    connect::Catalogue::new(built_in.chain(programs.plugins()).collect(), &[])
+    let plugins = built_in.chain(programs.plugins()).collect();
+    connect::Catalogue::with_predicates(plugins, connectors::TRANSFORMS, connectors::PREDICATES)
 }

@@ -30,7 +30,7 @@ impl Builder<'_> {
             Value::Bigint(number) => Ok(Value::Bigint(number.wrapping_neg())),
             Value::Double(number) => Ok(Value::Double(-number)),
             Value::Decimal(number) => Ok(Value::decimal(-&**number)),
-            _ => Err(null_operand()),
+            _ => null_operand(frame.allows_null),
         });
         Ok(Node { ty: node.ty, code })
     }
@@ -99,7 +99,7 @@ fn binary(
 ) -> Code {
     Code::new(move |frame| {
         let (a, b) = (left.get(frame)?, right.get(frame)?);
-        if a.is_null() || b.is_null() { Err(null_operand()) } else { run(&a, &b) }
+        if a.is_null() || b.is_null() { null_operand(frame.allows_null) } else { run(&a, &b) }
     })
 }
 
@@ -115,8 +115,12 @@ fn concatenation(left: Code, right: Code) -> Code {
     })
 }
 
-fn null_operand() -> EvalError {
-    EvalError::new("An operand of arithmetic is null")
+fn null_operand(is_allowed: bool) -> Outcome {
+    if is_allowed {
+        Ok(Value::Null)
+    } else {
+        Err(EvalError::new("An operand of arithmetic is null"))
+    }
 }
 
 fn division_by_zero() -> EvalError {

@@ -81,12 +81,13 @@ pub(super) async fn move_connector(
 ) -> Result<String, String> {
     let path = format!("/connectors/{}", encode(name));
     let (from, to) = (Side { worker: from, path: path.clone() }, Side { worker: to, path });
-    let config = from.ask(Method::GET, "/config", None).await?;
+    let mut config = from.ask(Method::GET, "/config", None).await?;
     let state = from.ask(Method::GET, "/status", None).await?["connector"]["state"].clone();
     if to.ask(Method::GET, "", None).await.is_ok() {
         return Err(format!("{} already has a connector named {name}", to.worker.at.url()));
     }
-    check(&to, &config).await?;
+    let validation = check(&to, &config).await?;
+    let defaults = keep_defaults(&from, &mut config, &validation).await?;
     from.ask(Method::PUT, "/stop", None).await?;
     let moved = async {
         from.until_stopped(env).await?;
@@ -106,7 +107,7 @@ pub(super) async fn move_connector(
     if state != "STOPPED" {
         to.insist(env, Method::PUT, resumption(&state), None).await?;
     }
-    let mut text = format!("moved {name} to {}\n", to.worker.at.url());
+    let mut text = format!("moved {name} to {}\n{defaults}", to.worker.at.url());
     let own = |setting: &&str| config.get(*setting).is_some();
     if !["key.converter", "value.converter"].iter().all(own) {
         text.push_str(
@@ -127,16 +128,12 @@ fn resumption(state: &Value) -> &'static str {
 }
 
 /// Has the new side look at the settings before the old one stops.
-async fn check(to: &Side<'_>, config: &Value) -> Result<(), String> {
-    let class =
-        config["connector.class"].as_str().ok_or("the connector config has no connector.class")?;
-    let path = format!("/connector-plugins/{}/config/validate", encode(class));
-    let found = to.worker.ask(Method::PUT, path, Some(config.to_string())).await;
-    let found = found.map_err(|error| format!("{}: {error}", to.worker.at.url()))?;
+async fn check(to: &Side<'_>, config: &Value) -> Result<Value, String> {
+    let found = validate(to, config).await?;
     let errors = array(&found["configs"]).iter().flat_map(|it| array(&it["value"]["errors"]));
     let errors: Vec<&str> = errors.filter_map(Value::as_str).collect();
     match errors.is_empty() {
-        true => Ok(()),
+        true => Ok(found),
         false => Err(format!(
             "{} rejected the connector config: {}",
             to.worker.at.url(),
@@ -173,4 +170,36 @@ async fn create(
         });
     }
     Ok(())
+}
+
+async fn validate(side: &Side<'_>, config: &Value) -> Result<Value, String> {
+    let class =
+        config["connector.class"].as_str().ok_or("the connector config has no connector.class")?;
+    let path = format!("/connector-plugins/{}/config/validate", encode(class));
+    let found = side.worker.ask(Method::PUT, path, Some(config.to_string())).await;
+    found.map_err(|error| format!("{}: {error}", side.worker.at.url()))
+}
+
+/// Writes the original connector's defaults into the config, where the source has them and the
+/// destination's `validation` says that it does not. Returns a line for each.
+async fn keep_defaults(
+    from: &Side<'_>,
+    config: &mut Value,
+    validation: &Value,
+) -> Result<String, String> {
+    let mut lines = String::new();
+    let Some(originals) = validation["original_defaults"].as_object() else { return Ok(lines) };
+    let source = validate(from, config).await?;
+    for (name, original) in originals {
+        let mut definitions = array(&source["configs"]).iter().map(|it| &it["definition"]);
+        // An older version of the original may have the behaviour without the setting.
+        if definitions
+            .find(|it| it["name"] == *name)
+            .is_none_or(|it| it["default_value"] == *original)
+        {
+            config[name] = original.clone();
+            lines.push_str(&format!("set {name} to {original}, its default at the source\n"));
+        }
+    }
+    Ok(lines)
 }

@@ -1,0 +1,73 @@
+//! Records as JSON through the transform.
+
+use connector_testkit::{record, settings};
+use convert::JsonCodec;
+
+use super::*;
+
+/// Returns `TOPIC VALUE`, `dropped`, or the error.
+fn apply(given: &[(&str, &str)], json: &str) -> String {
+    let mut record = record("t", 0, "{}").record;
+    record.value = JsonCodec::new(json.contains("payload")).read(&json.to_owned().into()).unwrap();
+    let made = make(&settings(given), Part::Whole).map_err(|it| TransformError(it.to_string()));
+    match made.and_then(|mut it| it.apply(record, None)) {
+        Ok(Some(it)) => format!(
+            "{} {}",
+            it.topic,
+            String::from_utf8_lossy(&JsonCodec::new(false).write(&it.value).unwrap())
+        ),
+        Ok(None) => "dropped".to_owned(),
+        Err(error) => error.0,
+    }
+}
+
+const ORDER: &str = r#"{"schema": {"type": "struct", "fields": [{"field": "n", "type": "int32", "optional": true},
+    {"field": "price", "type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}}]},
+    "payload": {"n": 3, "price": 1.25}}"#;
+
+#[test]
+fn a_condition_takes_json_of_any_shape_and_keeps_tombstones() {
+    let filter = [(
+        "where",
+        "op = 'd' OR after->total * 2 > 10 AND ARRAY_CONTAINS(after.tags, 'x') OR urgent",
+    )];
+    for (json, is_kept) in [
+        (r#"{"op":"d","after":null}"#, true),
+        (r#"{"after":{"total":6,"tags":["x"]}}"#, true),
+        (r#"{"after":{"total":5.5,"tags":["x"]}}"#, true),
+        (r#"{"after":{"total":6,"tags":[]}}"#, false),
+        (r#"{"urgent":true}"#, true),
+        (r#"{"after":{"total":6,"tags":[{"a":[1,2.5]},"x"]}}"#, true),
+        ("{}", false),
+        ("null", true),
+    ] {
+        assert_eq!(
+            apply(&filter, json),
+            if is_kept { format!("t {json}") } else { "dropped".to_owned() }
+        );
+    }
+    assert_eq!(apply(&[("where", "ROWVALUE IS NOT NULL")], "null"), "dropped");
+}
+
+#[test]
+fn fields_and_the_topic_are_computed_from_the_record_as_it_came() {
+    let given =
+        [("set.n", "NULL"), ("set.total", "n * price"), ("topic", "ROWTOPIC + '.' + ROWKEY")];
+    assert_eq!(apply(&given, ORDER), r#"t.k {"n":null,"price":1.25,"total":3.75}"#);
+    assert_eq!(apply(&[("set.Half", "n * 0.5")], r#"{"n":3}"#), r#"t {"n":3,"Half":1.5}"#);
+    assert_eq!(apply(&[("set.m", "n + 1")], "{}"), r#"t {"m":null}"#);
+}
+
+#[test]
+fn a_mistake_is_an_error_and_drops_nothing() {
+    for (condition, error) in [
+        ("m > 1", "no field M among n, price"),
+        ("n", "not a BOOLEAN"),
+        ("n / 0 > 1", "zero"),
+        ("nope(n)", "unknown function"),
+        ("RANDOM() > 0.5", "not deterministic"),
+    ] {
+        let found = apply(&[("where", condition)], ORDER);
+        assert!(found.contains(error), "{found}");
+    }
+}

@@ -1,0 +1,198 @@
+//! Converts between the values of Kafka Connect and those of SQL.
+
+use std::sync::Arc;
+
+use connector::{Data, Decimal, Kind, Schema, Value, logical};
+use sql_types::{Field, SqlType, Value as SqlValue};
+
+const PRECISION: &str = "connect.decimal.precision";
+
+/// A value with its type. A null or an empty array without a schema has none.
+pub(crate) type Typed = (Option<SqlType>, SqlValue);
+
+fn parameter(schema: &Schema, name: &str) -> Option<i32> {
+    schema.parameters.get(name)?.parse().ok()
+}
+
+fn type_of(schema: &Schema) -> SqlType {
+    match (&schema.kind, schema.name.as_deref().unwrap_or_default()) {
+        (Kind::Bytes, logical::DECIMAL) => {
+            let scale = parameter(schema, "scale").unwrap_or(0).clamp(0, 900).unsigned_abs();
+            SqlType::Decimal {
+                precision: parameter(schema, PRECISION).map_or(64, i32::unsigned_abs).max(scale),
+                scale,
+            }
+        }
+        (Kind::Int32, logical::DATE) => SqlType::Date,
+        (Kind::Int32, logical::TIME) => SqlType::Time,
+        (Kind::Int64, logical::TIMESTAMP) => SqlType::Timestamp,
+        (Kind::Boolean, _) => SqlType::Boolean,
+        (Kind::Int8 | Kind::Int16 | Kind::Int32, _) => SqlType::Integer,
+        (Kind::Int64, _) => SqlType::Bigint,
+        (Kind::Float32 | Kind::Float64, _) => SqlType::Double,
+        (Kind::String, _) => SqlType::String,
+        (Kind::Bytes, _) => SqlType::Bytes,
+        (Kind::Array(item), _) => SqlType::array(type_of(item)),
+        (Kind::Map(key, item), _) => SqlType::map(type_of(key), type_of(item)),
+        (Kind::Struct(fields), _) => SqlType::structure(
+            fields.iter().map(|it| Field::new(it.name.to_uppercase(), type_of(&it.schema))),
+        ),
+    }
+}
+
+/// The error is a noun phrase.
+pub(crate) fn to_sql(value: &Value, schema: Option<&Schema>) -> Result<Typed, String> {
+    let Some(schema) = schema else { return inferred(value) };
+    let inner = |value, schema: &Schema| Ok::<_, String>(to_sql(value, Some(schema))?.1);
+    let (ty, mismatch) = (type_of(schema), || "a value that does not match its schema".to_owned());
+    let long = || value.as_integer().ok_or_else(mismatch);
+    let int = || i32::try_from(long()?).map_err(|_| mismatch());
+    let converted = match (value, &schema.kind, &ty) {
+        (Value::Null, ..) => SqlValue::Null,
+        (_, _, SqlType::Integer) => SqlValue::Integer(int()?),
+        (_, _, SqlType::Date) => SqlValue::Date(int()?),
+        (_, _, SqlType::Time) => SqlValue::Time(int()?),
+        (_, _, SqlType::Timestamp) => SqlValue::Timestamp(long()?),
+        (Value::Bytes(bytes), _, SqlType::Decimal { scale, .. }) => {
+            let number = Decimal::from_bytes(bytes, parameter(schema, "scale").unwrap_or(0));
+            SqlValue::decimal(
+                number.and_then(|it| it.with_scale(scale.cast_signed())).ok_or_else(mismatch)?,
+            )
+        }
+        (Value::Array(values), Kind::Array(item), _) => {
+            SqlValue::Array(values.iter().map(|it| inner(it, item)).collect::<Result<_, _>>()?)
+        }
+        (Value::Map(pairs), Kind::Map(keys, items), _) => {
+            let pairs =
+                pairs.iter().map(|(key, item)| Ok((inner(key, keys)?, inner(item, items)?)));
+            SqlValue::Map(pairs.collect::<Result<_, String>>()?)
+        }
+        (Value::Struct(values), Kind::Struct(fields), _) => SqlValue::Struct(
+            values
+                .iter()
+                .zip(fields)
+                .map(|(value, it)| inner(value, &it.schema))
+                .collect::<Result<_, _>>()?,
+        ),
+        _ => Some(inferred(value)?).filter(|it| it.0.as_ref() == Some(&ty)).ok_or_else(mismatch)?.1,
+    };
+    Ok((Some(ty), converted))
+}
+
+/// Converts a value without a schema, as it comes from JSON.
+fn inferred(value: &Value) -> Result<Typed, String> {
+    let (ty, converted) = match value {
+        Value::Null => return Ok((None, SqlValue::Null)),
+        Value::Boolean(value) => (SqlType::Boolean, SqlValue::Boolean(*value)),
+        Value::Float32(value) => (SqlType::Double, SqlValue::Double((*value).into())),
+        Value::Float64(value) => (SqlType::Double, SqlValue::Double(*value)),
+        Value::String(text) => (SqlType::String, SqlValue::string(&**text)),
+        Value::Bytes(bytes) => (SqlType::Bytes, SqlValue::Bytes(bytes[..].into())),
+        Value::Array(values) => {
+            return inferred_array(values);
+        }
+        Value::Map(pairs) => {
+            let field = |(key, value): &(Value, Value)| {
+                let (name, (ty, value)) =
+                    (key.as_text().unwrap_or_default().to_uppercase(), inferred(value)?);
+                Ok((Field::new(name, ty.unwrap_or(SqlType::String)), value))
+            };
+            let (fields, values): (Vec<_>, Vec<_>) =
+                pairs.iter().map(field).collect::<Result<_, String>>()?;
+            (SqlType::structure(fields), SqlValue::Struct(values.into()))
+        }
+        other => (
+            SqlType::Bigint,
+            SqlValue::Bigint(other.as_integer().ok_or("a struct without a schema")?),
+        ),
+    };
+    Ok((Some(ty), converted))
+}
+
+/// Integers beside doubles become doubles, and items of other different types become their text.
+fn inferred_array(values: &[Value]) -> Result<Typed, String> {
+    let (types, items): (Vec<_>, Vec<_>) = values.iter().map(inferred).collect::<Result<_, _>>()?;
+    let mut types: Vec<SqlType> = types.into_iter().flatten().collect();
+    types.dedup();
+    if types.len() <= 1 {
+        return Ok((types.pop().map(SqlType::array), SqlValue::Array(items.into())));
+    }
+    let ty = if types.iter().all(SqlType::is_number) { SqlType::Double } else { SqlType::String };
+    let items = items.into_iter().zip(values).map(|(item, value)| match (item, &ty) {
+        (SqlValue::Bigint(number), SqlType::Double) => Ok(SqlValue::Double(number as f64)),
+        (item, SqlType::Double) | (item @ (SqlValue::Null | SqlValue::String(_)), _) => Ok(item),
+        _ => {
+            let json = convert::JsonCodec::new(false).write(&Data::plain(value.clone()))?;
+            Ok(SqlValue::string(String::from_utf8_lossy(&json)))
+        }
+    });
+    let items = items.collect::<Result<_, String>>()?;
+    Ok((Some(SqlType::array(ty)), SqlValue::Array(items)))
+}
+
+pub(crate) fn schema_of(ty: &SqlType) -> Result<Arc<Schema>, String> {
+    let named = |kind, name: &str| Schema::new(kind).named(name).version(1);
+    let schema = match ty {
+        SqlType::Boolean => Schema::new(Kind::Boolean),
+        SqlType::Integer => Schema::new(Kind::Int32),
+        SqlType::Bigint => Schema::new(Kind::Int64),
+        SqlType::Double => Schema::new(Kind::Float64),
+        SqlType::String => Schema::new(Kind::String),
+        SqlType::Bytes => Schema::new(Kind::Bytes),
+        SqlType::Date => named(Kind::Int32, logical::DATE),
+        SqlType::Time => named(Kind::Int32, logical::TIME),
+        SqlType::Timestamp => named(Kind::Int64, logical::TIMESTAMP),
+        SqlType::Decimal { precision, scale } => named(Kind::Bytes, logical::DECIMAL)
+            .parameter("scale", scale.to_string())
+            .parameter(PRECISION, precision.to_string()),
+        SqlType::Array(item) => Schema::new(Kind::Array(schema_of(item)?)),
+        SqlType::Map(key, item) => {
+            let key = Schema { optional: false, ..Arc::unwrap_or_clone(schema_of(key)?) };
+            Schema::new(Kind::Map(key.into(), schema_of(item)?))
+        }
+        // Its field names would be in upper case.
+        SqlType::Struct(_) => {
+            return Err("a STRUCT cannot be the result; set each field".to_owned());
+        }
+    };
+    Ok(schema.optional().into())
+}
+
+pub(crate) fn from_sql(value: &SqlValue) -> Value {
+    match value {
+        SqlValue::Null => Value::Null,
+        SqlValue::Boolean(value) => Value::Boolean(*value),
+        SqlValue::Integer(value) | SqlValue::Date(value) | SqlValue::Time(value) => {
+            Value::Int32(*value)
+        }
+        SqlValue::Bigint(value) | SqlValue::Timestamp(value) => Value::Int64(*value),
+        SqlValue::Double(value) => Value::Float64(*value),
+        SqlValue::Decimal(number) => Value::Bytes(number.to_bytes().into()),
+        SqlValue::String(text) => Value::text(text.as_str()),
+        SqlValue::Bytes(bytes) => Value::Bytes(bytes.to_vec().into()),
+        SqlValue::Array(items) => Value::Array(items.iter().map(from_sql).collect()),
+        SqlValue::Struct(items) => Value::Struct(items.iter().map(from_sql).collect()),
+        SqlValue::Map(pairs) => {
+            Value::Map(pairs.iter().map(|(key, item)| (from_sql(key), from_sql(item))).collect())
+        }
+    }
+}
+
+/// Returns a result for a record without a schema, where a decimal has to be a double.
+pub(crate) fn without_schema(Data { schema, value }: Data) -> Value {
+    let Some(schema) = schema else { return value };
+    let inner = |schema: &Arc<Schema>, value| without_schema(Data::new(Arc::clone(schema), value));
+    match (&schema.kind, value) {
+        (_, Value::Bytes(bytes)) if schema.is(logical::DECIMAL) => {
+            let number = Decimal::from_bytes(&bytes, parameter(&schema, "scale").unwrap_or(0));
+            number.map_or(Value::Null, |it| Value::Float64(it.to_f64()))
+        }
+        (Kind::Array(item), Value::Array(values)) => {
+            Value::Array(values.into_iter().map(|it| inner(item, it)).collect())
+        }
+        (Kind::Map(_, item), Value::Map(pairs)) => {
+            Value::Map(pairs.into_iter().map(|(key, it)| (key, inner(item, it))).collect())
+        }
+        (_, value) => value,
+    }
+}
