@@ -61,4 +61,7 @@ jobs:
         if: always()
         with:
           name: results-${{ matrix.shard }}
-          path: target/ci/results.tsv
+          path: |
+            target/ci/results.tsv
+            /tmp/ottla-*/**/server.log
+            /tmp/ottla-*/*.log

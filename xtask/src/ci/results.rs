@@ -10,13 +10,20 @@ use std::path::PathBuf;
 
 use super::Count;
 
+/// They name another binary or fewer tests, so a result holds only for the same values.
+const VARIABLES: [&str; 6] =
+    ["OTTLA", "KAFKA_VERSION", "ANSWERS_APIS", "CONSOLE_TASKS", "FORMAT_SEEDS", "STREAMS_SEEDS"];
+
 pub(super) struct Results {
     file: PathBuf,
     tree: String,
 }
 
 impl Results {
-    pub(super) fn new(tree: String) -> io::Result<Self> {
+    pub(super) fn new(mut tree: String) -> io::Result<Self> {
+        for (name, value) in VARIABLES.iter().filter_map(|it| Some((it, std::env::var_os(it)?))) {
+            tree.push_str(&format!(" {name}={value:?}"));
+        }
         Ok(Self { file: super::directory()?.join("results.tsv"), tree })
     }
 

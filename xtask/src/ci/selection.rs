@@ -50,6 +50,7 @@ pub(super) struct Change {
     crates: BTreeSet<String>,
     /// The changed paths below `interop/`.
     suites: Vec<String>,
+    files: Vec<String>,
     /// The versions of dependencies or of the compiler have changed.
     is_global: bool,
 }
@@ -68,7 +69,10 @@ impl Change {
         Self {
             crates,
             suites: below.filter(|file| *file != "README.md").map(str::to_owned).collect(),
-            is_global: files.iter().any(|it| it == "Cargo.lock" || it == "rust-toolchain.toml"),
+            files: files.to_vec(),
+            is_global: files.iter().any(|it| {
+                ["Cargo.lock", "Cargo.toml", "rust-toolchain.toml"].contains(&it.as_str())
+            }),
         }
     }
 
@@ -81,8 +85,13 @@ impl Change {
                 |step: &Step| step.suite().is_some_and(|it| directory(it) == directory(file));
             owns(step) || (step.suite().is_some() && !all.iter().any(owns))
         };
+        let is_changed_path =
+            |name: &str| name.contains('/') && self.files.iter().any(|it| it.starts_with(name));
         self.is_global
-            || step.crates.split(' ').any(|name| self.crates.contains(name))
+            || step
+                .crates
+                .split(' ')
+                .any(|name| self.crates.contains(name) || is_changed_path(name))
             || self.suites.iter().any(is_used)
     }
 }
@@ -135,7 +144,8 @@ mod tests {
         let amqp = touched("crates/amqp-codec/src/lib.rs", &crates);
         assert!(amqp.contains(&"amqp") && amqp.contains(&"platform") && !amqp.contains(&"cdc"));
         assert!(touched("crates/log/src/lib.rs", &crates).contains(&"kills"));
-        assert_eq!(touched("docs/guide/sql.md", &crates), [""; 0]);
+        assert_eq!(touched("docs/guide/sql.md", &crates), ["sql"]);
+        assert_eq!(touched("docs/guide/tls.md", &crates), [""; 0]);
         let suite = touched("interop/platform/shop/events.py", &crates);
         assert!(suite.contains(&"platform") && !suite.contains(&"amqp"));
         assert!(touched("interop/harness/nodes.py", &crates).contains(&"amqp"));
@@ -145,7 +155,8 @@ mod tests {
     fn steps_name_crates_that_exist() {
         let crates = workspace::crates().unwrap();
         for name in STEPS.iter().flat_map(|step| step.crates.split_whitespace()) {
-            assert!(crates.iter().any(|it| it.name == name), "{name}");
+            let is_path = name.contains('/') && workspace::root().join(name).exists();
+            assert!(is_path || crates.iter().any(|it| it.name == name), "{name}");
         }
     }
 }

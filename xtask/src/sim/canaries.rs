@@ -89,7 +89,8 @@ impl Planted {
             let path = entry?.path();
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
             let condition = format!(
-                "({{ static IS_ON: ::std::sync::OnceLock<bool> = ::std::sync::OnceLock::new(); \
+                "::std::convert::identity({{ \
+                 static IS_ON: ::std::sync::OnceLock<bool> = ::std::sync::OnceLock::new(); \
                  *IS_ON.get_or_init(|| ::std::env::var(\"CANARY\").is_ok_and(|it| it == {name:?})) }})"
             );
             let patch = fs::read_to_string(&path)?;
