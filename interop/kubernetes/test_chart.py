@@ -10,7 +10,7 @@ from namespace import CHART, CLUSTER, Bed, delete_crds, resource
 from workload import client, expect_highly_available, incarnations, under_load, wait_for_nodes
 
 from harness.servers import output
-from harness.waiting import expect, until
+from harness.waiting import expect, succeed, until
 
 
 def test_install(bed: Bed) -> None:
@@ -21,9 +21,9 @@ def test_install(bed: Bed) -> None:
         space.wait("kafkas", CLUSTER)
         space.apply(resource("KafkaTopic", "kept", {}))
         space.wait("kafkatopics", "kept")
-        output(
-            "curl", "--fail", "--silent", "--max-time", 30, f"{CLUSTER}-schema-registry.{space.name}.svc:8081/subjects"
-        )
+        # kube-proxy routes a Service to a pod some time after the pod has become ready.
+        registry = f"{CLUSTER}-schema-registry.{space.name}.svc:8081/subjects"
+        succeed(lambda: output("curl", "--fail", "--silent", "--show-error", "--max-time", 30, registry), 60)
         with under_load(client(space)):
             space.install({"cluster": {"plan": "ha"}})
             wait_for_nodes(space, 3)

@@ -1,7 +1,6 @@
 """The KDC and the steps of test_kerberos.py."""
 
 import os
-import shutil
 import subprocess
 import time
 
@@ -116,11 +115,11 @@ def play(kind, kdc, keys, directory, interpreter):
         seen.append("alice made a topic with two replicas, and wrote to it")
         python = subprocess.run([interpreter, "-c", KAFKA_PYTHON, f"localhost:{members[0].port}"], capture_output=True, text=True)
         seen.append(f"kafka-python: {(python.stdout or python.stderr[-300:]).strip()}")
-        if shutil.which("kcat"):
-            kcat = ["kcat", "-b", f"localhost:{members[0].port}", "-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=GSSAPI",
-                    "-X", "sasl.kerberos.keytab=" + str(keys["alice-of-test"]), "-X", f"sasl.kerberos.principal=alice-of-test@{REALM}"]
-            done = subprocess.run([*kcat, "-C", "-t", "first", "-e", "-q"], capture_output=True, text=True, timeout=60)
-            seen.append(f"librdkafka read: {done.stdout.split() or done.stderr[-300:]}")
+        kcat = ["kcat", "-b", f"localhost:{members[0].port}", "-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=GSSAPI",
+                "-X", "sasl.kerberos.keytab=" + str(keys["alice-of-test"]), "-X", f"sasl.kerberos.principal=alice-of-test@{REALM}"]
+        done = subprocess.run([*kcat, "-C", "-t", "first", "-e", "-q"], capture_output=True, text=True, timeout=60)
+        assert "Java" in done.stdout, done.stderr[-300:]
+        seen.append(f"librdkafka read: {done.stdout.split()}")
         read = run("kafka-console-consumer", *at, "--command-config", tickets, "--topic", "first", "--from-beginning", "--max-messages", 2,
                    "--timeout-ms", 60000)
         seen.append(f"Ottla's tool with a ticket: {read.split()}")
@@ -169,8 +168,7 @@ def refusals(kdc, keys, directory):
         short = ticket("short", "-l", "1s")
         time.sleep(2)
         look("a ticket that has expired", short, "Ticket expired")
-        if shutil.which("faketime"):
-            look("a clock that is 20 minutes ahead", ticket("skewed"), "Clock skew too great", "faketime", "-f", "+20m")
+        look("a clock that is 20 minutes ahead", ticket("skewed"), "Clock skew too great", "faketime", "-f", "+20m")
         # The node keeps the old key until somebody gives it the new file.
         kdc.call("kadmin.local", "-r", REALM, "cpw", "-randkey", "kafka/localhost")
         look("a node with keys from before they were changed", ticket("new"), "Cannot find key for kafka/localhost")

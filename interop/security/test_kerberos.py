@@ -1,7 +1,6 @@
 """Kerberos with MIT's KDC on loopback: for Kafka's tools and ours, kafka-python, librdkafka, and between nodes.
 
-Needs Debian's krb5-kdc, krb5-admin-server, krb5-user and libkrb5-dev. With kcat and libsasl2-modules-gssapi-mit,
-librdkafka authenticates too; with faketime, a client's clock is skewed.
+Needs Debian's krb5-kdc, krb5-admin-server, krb5-user, libkrb5-dev, libsasl2-modules-gssapi-mit, kcat and faketime.
 
 OTTLA_KERBEROS may name a build with `--features kerberos`.
 """
@@ -20,9 +19,12 @@ from harness.nodes import Apache, Ottla
 PYTHON_CLIENT = ("kafka-python==3.0.12", "gssapi==1.12.0")
 Keytabs = dict[str, Path]
 
-pytestmark = pytest.mark.requires(
-    "/usr/sbin/krb5kdc", "/usr/sbin/kdb5_util", "/usr/sbin/kadmin.local", "kinit", "/usr/include/gssapi/gssapi.h"
-)
+pytestmark = [
+    pytest.mark.requires("/usr/sbin/krb5kdc", "/usr/sbin/kdb5_util", "/usr/sbin/kadmin.local", "kinit"),
+    pytest.mark.requires("/usr/include/gssapi/gssapi.h", "kcat", "faketime"),
+    # The first test waits for a build.
+    pytest.mark.timeout(3600),
+]
 
 
 @pytest.fixture(scope="module")
