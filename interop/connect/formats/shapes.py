@@ -64,7 +64,8 @@ class Language:
             chosen = dice.choices(kinds, k=count)
             if kind == "union":
                 chosen += dice.sample(["boolean", "string"], 2 if len(set(chosen)) < 3 else 0)
-                chosen = list({next((it for it in self.exclusive if each in it), each): each for each in chosen}.values())
+                by_group = {next((it for it in self.exclusive if each in it), each): each for each in chosen}
+                chosen = list(by_group.values())
             parts = [shape(each, depth + 1) for each in chosen]
             for part in parts:
                 part.is_optional = self.is_optional(kind, part.kind, dice)
@@ -106,7 +107,8 @@ def is_same(shape: Shape, written: Any, read: Any, *, has_unions: bool) -> bool:
     if shape.kind == "array":
         return len(read) == len(written) and all(map(same, itertools.repeat(shape.parts[0]), written, read))
     if shape.kind == "map":
-        items = read if isinstance(read, dict) else dict(it.values() if isinstance(it, dict) else it for it in read)
+        pairs = [(it["key"], it["value"]) if isinstance(it, dict) else it for it in read]
+        items = read if isinstance(read, dict) else dict(pairs)
         return items.keys() == written.keys() and all(same(shape.parts[0], written[it], items[it]) for it in written)
     if isinstance(written, bytes) and isinstance(read, str):
         return written == base64.b64decode(read)

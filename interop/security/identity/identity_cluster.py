@@ -64,7 +64,8 @@ class Cluster(LocalCluster[Ottla]):
         ]
 
     def start(self, stack: contextlib.ExitStack) -> Self:
-        return stack.enter_context(self)
+        stack.enter_context(self)
+        return self
 
     def ottla(self, *words: object, stdin: str = "", user: str | None = None) -> str:
         """Runs a command as the administrator, or as an LDAP user."""
