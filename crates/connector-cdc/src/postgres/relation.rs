@@ -1,7 +1,7 @@
 //! A table of PostgreSQL: which column of a message goes where in a record.
 
 use bytes::Bytes;
-use connector::Value;
+use connector::{Decimal, Value};
 
 use super::capture::CapturedTable;
 use super::catalog::{self, CatalogColumn, CatalogKey, Types};
@@ -244,9 +244,10 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
                 Cell::Null => match self.table.missing(*place) {
                     // Unlike other decimals, an amount that was not logged is a zero in Debezium's strings.
                     Value::String(text)
-                        if text.is_empty() && matches!(form, ColumnFormat::Money(..)) =>
+                        if text.is_empty()
+                            && let ColumnFormat::Money(scale, _) = form =>
                     {
-                        self.value(forms, *place, form, &Bytes::from_static(b"0"))?
+                        Value::text(Decimal::new(0, *scale).plain())
                     }
                     missing => missing,
                 },
