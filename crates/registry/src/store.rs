@@ -26,7 +26,8 @@ pub(crate) use topic::prepare;
 /// The topic and what it says.
 pub(crate) struct Store {
     env: Env,
-    topic: Str,
+    topic: StateTopic,
+    replication_factor: i16,
     timeout: Duration,
     producer: Producer,
     state: Arc<Shared>,
@@ -95,6 +96,8 @@ impl Store {
                 delivery_timeout: settings.write_timeout,
                 // A retry needs a new lease.
                 retries_max: 0,
+                // The broker would create it with retention instead of compaction.
+                may_create_topics: false,
                 ..ProducerConfig::default()
             },
         );
@@ -104,11 +107,19 @@ impl Store {
             has_null_keys: Default::default(),
             recent: Recent::default(),
         });
-        let reader = Reader { topic: topic.clone(), state: Arc::clone(&state), applied: sender };
+        let reader = Reader { topic, state: Arc::clone(&state), applied: sender };
         let follower = reader.follow(&stored);
-        let timeout = settings.write_timeout;
-        let writer = Mutex::default();
-        let store = Self { env, topic, timeout, producer, state, applied, writer, follower };
+        let store = Self {
+            env,
+            topic: stored,
+            replication_factor: settings.replication_factor,
+            timeout: settings.write_timeout,
+            producer,
+            state,
+            applied,
+            writer: Mutex::default(),
+            follower,
+        };
         let mut writer = store.writer.lock().await;
         store.catch_up(&mut writer.last, FIRST_READING_MAX).await?;
         drop(writer);
@@ -213,6 +224,7 @@ impl Store {
                     *last = Some((end, began));
                 }
                 Ok(None) => {}
+                Err(_) if self.create_if_deleted().await => {}
                 Err(error) if error.may_pass() && self.env.now() < deadline => {
                     self.env.sleep(RETRY_BACKOFF).await;
                 }
@@ -220,6 +232,13 @@ impl Store {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether the topic was missing and is now created. A tenant's topic is deleted with
+    /// the tenant, whose name may be used again.
+    async fn create_if_deleted(&self) -> bool {
+        matches!(self.topic.exists().await, Ok(false))
+            && matches!(self.topic.ensure_compacted(self.replication_factor).await, Ok(true))
     }
 
     fn encode(&self, Record { key, value }: Record) -> Encoded {
@@ -233,7 +252,7 @@ impl Store {
         let mut deliveries = Vec::with_capacity(records.len());
         for (key, value) in records {
             let record = ProducerRecord {
-                topic: self.topic.clone(),
+                topic: self.topic.name().clone(),
                 partition: Some(0),
                 key: Some(key.clone()),
                 value: value.clone(),
@@ -270,7 +289,7 @@ impl Store {
         }
         Err(Error::TimedOut(format!(
             "topic {} was not read up to offset {offset} within {} ms",
-            self.topic,
+            self.topic.name(),
             limit.as_millis()
         )))
     }
