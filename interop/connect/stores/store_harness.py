@@ -108,7 +108,7 @@ class Harness:
                 self.end_headers()
                 self.wfile.write(text.encode())
 
-            do_GET = do_PUT = do_POST = handle_any
+            do_GET = do_HEAD = do_PUT = do_POST = handle_any
 
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         threading.Thread(target=server.serve_forever, daemon=True).start()

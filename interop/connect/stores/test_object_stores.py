@@ -269,6 +269,8 @@ def test_gcs(harness: Harness) -> None:
         signature = harness.directory / f"signature-{threading.get_ident()}"
         signature.write_bytes(base64.urlsafe_b64decode(encoded + "=="))
         output("openssl", "dgst", "-sha256", "-prverify", key, "-signature", signature, stdin=signed)
+        if method == "HEAD":
+            return 404, ""
         objects[f"{method} {urllib.parse.unquote(path)}"] = rows("", body)
         return 200, ""
 
