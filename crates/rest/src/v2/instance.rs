@@ -17,7 +17,6 @@ use crate::proxy::Proxy;
 
 /// What a request asks of a new consumer. Numbers and flags may come as text.
 #[derive(Debug, Default, Deserialize)]
-
 pub(super) struct NewInstance {
     #[serde(default, alias = "id")]
     pub(super) name: Option<String>,

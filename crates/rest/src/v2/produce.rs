@@ -27,7 +27,7 @@ struct List {
     #[serde(default)]
     value_schema_id: Option<i32>,
     #[serde(default)]
-    records: Vec<NewRecord>,
+    records: Option<Vec<NewRecord>>,
 }
 
 #[derive(Deserialize)]
@@ -99,15 +99,15 @@ pub(super) async fn to_partition(call: Call) -> Result<Response, Error> {
 async fn produce(mut call: Call, partition: Option<i32>) -> Result<Response, Error> {
     let format = media::of_request(&call.content_type)?;
     let list: List = call.json().await?;
-
-    let has_keys = list.records.iter().any(|record| record.key.is_some());
-    let has_values = list.records.iter().any(|record| record.value.is_some());
+    let entries = list.records.ok_or_else(|| Error::payload("records must not be empty"))?;
+    let has_keys = entries.iter().any(|record| record.key.is_some());
+    let has_values = entries.iter().any(|record| record.value.is_some());
     let keys = (list.key_schema, list.key_schema_id);
     let values = (list.value_schema, list.value_schema_id);
     let keys = Side::of(&call, Part::Key, format, keys, has_keys).await?;
     let values = Side::of(&call, Part::Value, format, values, has_values).await?;
     // All records have to be good before the first one is sent.
-    let records = list.records.into_iter().map(|record| {
+    let records = entries.into_iter().map(|record| {
         Ok(ProducerRecord {
             topic: Str::copy_from(call.argument(0)),
             partition: record.partition.or(partition),
