@@ -13,7 +13,6 @@ use super::moving::carry_out_while_led;
 use super::{PAUSE, Speed, cost_of, listed, patiently, quorum_of, say, size};
 
 const NEW_VOTER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
-const NEW_BROKER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// The options of `ottla cluster drain`.
 #[derive(Debug, Args)]
@@ -31,7 +30,7 @@ pub struct Drain {
 impl Drain {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Error> {
         let (node, Speed { execute, throttle }) = (self.node, self.speed);
-        let survey = self.survey_once_started(context).await?;
+        let survey = Survey::of(&context.admin).await?;
         if !survey.brokers.iter().any(|broker| broker.broker_id == node) {
             return Err(Error::Refused(format!(
                 "broker {node} does not exist; list the brokers with `ottla cluster`"
@@ -68,24 +67,6 @@ impl Drain {
         context.terminal.flush()?;
         cordon(&context.admin, node, context.terminal).await;
         self.empty(context).await
-    }
-
-    /// Waits for brokers that cannot take replicas yet, if the plan would lower a replication
-    /// factor without them. The node's replacement may have started only a moment ago.
-    async fn survey_once_started(&self, context: &Context<'_>) -> Result<Survey, Error> {
-        let deadline = context.env.now() + NEW_BROKER_TIMEOUT;
-        loop {
-            let survey = Survey::of(&context.admin).await?;
-            let may_be_starting = (survey.layout.brokers())
-                .any(|broker| broker.id != self.node && (!broker.is_up || broker.is_cordoned));
-            if !may_be_starting
-                || context.env.now() >= deadline
-                || reassignment::drain(&survey.layout, self.node).reduced.is_empty()
-            {
-                return Ok(survey);
-            }
-            context.env.sleep(PAUSE).await;
-        }
     }
 
     /// Moves partitions until the node has none and is down, then removes it. Each round begins with
