@@ -1,5 +1,5 @@
 import "./topology/topology.css";
-import { useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Button, count, EmptyState, Heading, Icon, plural, SearchInput, Segmented, setQuery, Title, Trouble, useAddress, useData, Waiting } from "../ui";
 import { Canvas } from "./topology/canvas";
 import { BrokerDetails, NodeDetails } from "./topology/details";
@@ -8,6 +8,18 @@ import { List } from "./topology/list";
 
 const VIEWS = [["graph", "Graph"], ["list", "List"]] as const;
 const IDLE_SHOWN = 6;
+const narrow = matchMedia("(max-width: 760px)");
+
+/** Whether the window is too narrow for the graph. This changes when a phone is turned. */
+function useIsNarrow(): boolean {
+  const [isNarrow, setNarrow] = useState(() => narrow.matches);
+  useLayoutEffect(() => {
+    const update = (): void => setNarrow(narrow.matches);
+    narrow.addEventListener("change", update);
+    return () => narrow.removeEventListener("change", update);
+  }, []);
+  return isNarrow;
+}
 
 function Folded({ idle, internal }: { idle: FlowNode[]; internal: number }) {
   const { query } = useAddress();
@@ -27,7 +39,8 @@ function Folded({ idle, internal }: { idle: FlowNode[]; internal: number }) {
 export function FlowPage() {
   const { query } = useAddress();
   const [search, selected, focus] = [query.get("q") ?? "", query.get("node"), query.get("focus")];
-  const view = query.get("view") ?? (innerWidth <= 760 ? "list" : "graph");
+  const isNarrow = useIsNarrow();
+  const view = query.get("view") ?? (isNarrow ? "list" : "graph");
   const parameters = new URLSearchParams({ ...(search && { search }), ...(query.get("internal") === "1" && { internal: "true" }) }).toString();
   const { data, error } = useData<Flow>(`flow${parameters && `?${parameters}`}`, 1500);
   // The graph stays while another search loads.
