@@ -5,6 +5,10 @@ use records::{BatchHeader, NO_PRODUCER_EPOCH, NO_SEQUENCE, NO_TIMESTAMP, decreme
 /// The number of batches kept per producer to recognise duplicates (kafka-semantics 27). Clients
 /// have at most this many requests in flight.
 const BATCHES_MAX: usize = 5;
+/// The last batches of three former leaders. The Java client limits its requests per connection: while
+/// five wait at a hung leader, it sends any number to the new one, and only then retries the five.
+const INHERITED_MAX: usize = 3 * BATCHES_MAX;
+const INHERITED_OFFSETS_MAX: i64 = 1 << 30;
 
 /// The position of an appended batch, kept to recognise duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -62,6 +66,10 @@ pub(super) struct Producer {
     /// The newest batches of `epoch`, oldest first. `batches()` returns the part in use.
     batches: [Appended; BATCHES_MAX],
     batch_count: u8,
+    /// The leader epoch of the newest batch; -1 if it is from a snapshot.
+    leader_epoch: i32,
+    /// The batches of `epoch` that were the newest when the leader changed, oldest first.
+    inherited: Box<[Appended]>,
 }
 
 impl Producer {
@@ -74,6 +82,8 @@ impl Producer {
             current_txn_first_offset: None,
             batches: Default::default(),
             batch_count: 0,
+            leader_epoch: -1,
+            inherited: Box::default(),
         }
     }
 
@@ -137,8 +147,13 @@ impl Producer {
             return None;
         }
         let (base, last) = (batch.base_sequence(), batch.last_sequence());
+        // Sequence numbers wrap, so an old batch must not be taken for a new one with the same numbers.
+        let newest = self.batches().last()?.last_offset;
+        let inherited =
+            self.inherited.iter().filter(|it| newest - it.last_offset < INHERITED_OFFSETS_MAX);
         self.batches()
             .iter()
+            .chain(inherited)
             .find(|known| known.last_sequence == last && known.base_sequence() == base)
     }
 
@@ -146,6 +161,7 @@ impl Producer {
     pub(super) fn append(&mut self, batch: &BatchHeader<'_>) {
         self.enter_epoch(batch.producer_epoch());
         self.last_timestamp = batch.max_timestamp();
+        self.enter_leader_epoch(batch.partition_leader_epoch());
         self.remember(Appended {
             last_sequence: batch.last_sequence(),
             offset_delta: batch.last_offset_delta(),
@@ -159,6 +175,15 @@ impl Producer {
         if self.epoch != epoch {
             self.epoch = epoch;
             self.batch_count = 0;
+            self.inherited = Box::default();
+        }
+    }
+
+    fn enter_leader_epoch(&mut self, leader_epoch: i32) {
+        if std::mem::replace(&mut self.leader_epoch, leader_epoch) != leader_epoch {
+            let mut all = self.inherited.to_vec();
+            all.extend(self.batches().iter().filter(|batch| !self.inherited.contains(batch)));
+            self.inherited = all[all.len().saturating_sub(INHERITED_MAX)..].into();
         }
     }
 

@@ -358,3 +358,23 @@ fn questions_that_nobody_answers_are_forgotten() {
     asking.verifications.clear();
     assert_eq!(asking.produce(transactional(0, 0, 1), Some(guard)), NOT_IN_TRANSACTION);
 }
+
+#[test]
+fn the_last_batches_of_a_former_leader_stay_known_until_sequences_could_wrap() {
+    let mut states = ProducerStates::new(0);
+    let append = |states: &mut ProducerStates, sequence, offset, leader_epoch| {
+        let bytes = batch(0, sequence, 1).bytes();
+        let mut batch = StampedBatch::new(&bytes).unwrap().unwrap();
+        batch.stamp(offset, leader_epoch);
+        states.append(&BatchView::first(&batch.to_bytes()).unwrap().unwrap());
+    };
+    for n in 0..30 {
+        append(&mut states, n, n.into(), n / 10);
+    }
+    for n in 0..30 {
+        let retried = produce(&mut states, batch(0, n, 1));
+        assert_eq!(retried.ok(), (n % 10 >= 5).then_some(n.into()), "batch {n}");
+    }
+    append(&mut states, 8, 1 << 31, 2);
+    assert_eq!(produce(&mut states, batch(0, 9, 1)), Ok((1 << 31) + 1));
+}
