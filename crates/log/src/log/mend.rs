@@ -26,13 +26,7 @@ impl Log {
         if !fits {
             return Ok(false);
         }
-        match segment.home.new_cipher() {
-            Some(cipher) => segment.rewrite_with(&cipher, rotten.position, batches)?,
-            None => {
-                segment.log().write_all_at(batches, rotten.position)?;
-                segment.log().begin_writeback(rotten.position, batches.len() as u64)?;
-            }
-        }
+        segment.patch(rotten.position, batches)?;
         segment.rot.remove(stretch);
         Ok(true)
     }

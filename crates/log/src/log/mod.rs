@@ -12,6 +12,7 @@ pub(crate) mod offset_for_time;
 pub mod producer_snapshot;
 pub(crate) mod read;
 pub(crate) mod recovery;
+mod reframe;
 pub(crate) mod repair;
 pub(crate) mod replay;
 mod resume;

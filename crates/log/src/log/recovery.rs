@@ -10,6 +10,7 @@ use crate::dir::home::Home;
 use crate::log::append::marker_of;
 use crate::log::listing;
 use crate::log::producer_snapshot;
+use crate::log::reframe::reframe;
 use crate::log::replay;
 use crate::log::resume::{Resume, end_offset, find_resume};
 use crate::log::roll::jitter_ms;
@@ -104,7 +105,11 @@ impl<'a> Recovery<'a> {
         segments: &mut Vec<Arc<Segment>>,
         last: &Arc<Segment>,
     ) -> Result<Option<End>, Error> {
-        match end_offset(last) {
+        let found = end_offset(last).or_else(|error| match error {
+            Error::Corrupt { .. } if reframe(last)? => end_offset(last),
+            error => Err(error),
+        });
+        match found {
             Ok(end_offset) => {
                 let jitter = self.known.new_active(last.base_offset).jitter_ms;
                 last.publish(end_offset, last.size());

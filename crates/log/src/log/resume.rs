@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::segment::Segment;
 use crate::segment::largest::Largest;
 use crate::segment::scan::{SCAN_CHUNK, Scanner};
-use crate::segment::txn_index;
+use crate::segment::{rot, txn_index};
 use crate::{Error, SegmentFile};
 
 /// Where going through a segment begins.
@@ -93,6 +93,14 @@ pub(super) fn end_offset(segment: &Arc<Segment>) -> Result<i64, Error> {
         if batch.base_offset() < end || !segment.can_hold(batch.last_offset()) {
             let reason = "batch offsets are out of order or outside the segment";
             return Err(Error::corrupt(segment.log().path(), position.into(), reason));
+        }
+        // A corrupt magic byte makes a batch look like one message of an old format.
+        if !batch.is_v2() && !rot::is_good(segment, position)? {
+            return Err(Error::corrupt(
+                segment.log().path(),
+                position.into(),
+                "the checksum does not match",
+            ));
         }
         end = batch.next_offset();
     }

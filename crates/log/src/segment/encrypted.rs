@@ -27,9 +27,18 @@ impl Segment {
         self.cipher.load().as_ref().is_none_or(|cipher| cipher.can_write_at(self.size().into()))
     }
 
+    /// Overwrites corrupt bytes.
+    pub(crate) fn patch(self: &Arc<Self>, position: u64, bytes: &[u8]) -> Result<(), Error> {
+        if let Some(cipher) = self.home.new_cipher() {
+            return self.rewrite_with(&cipher, position, bytes);
+        }
+        self.log().write_all_at(bytes, position)?;
+        self.log().begin_writeback(position, bytes.len() as u64)
+    }
+
     /// Replaces the file of a closed segment by one under a new key stream, with `patch` at
     /// `position`: nothing proves that these are the bytes that were there. Waits for the disk.
-    pub(crate) fn rewrite_with(
+    fn rewrite_with(
         self: &Arc<Self>,
         cipher: &Arc<FileCipher>,
         position: u64,

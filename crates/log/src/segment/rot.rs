@@ -127,7 +127,7 @@ fn whole_at(segment: &Arc<Segment>, position: u32) -> Result<Option<u32>, Error>
 }
 
 /// Whether a batch at a position is what was written.
-fn is_good(segment: &Arc<Segment>, position: u32) -> Result<bool, Error> {
+pub(crate) fn is_good(segment: &Arc<Segment>, position: u32) -> Result<bool, Error> {
     let mut scanner = Scanner::new(segment.log(), position, segment.size(), LOOKUP_CHUNK);
     match scanner.next_batch() {
         Ok(Some((_, batch))) => Ok(is_sound(segment, &batch)),
@@ -142,7 +142,7 @@ const SEARCH_MAX: u32 = 4 << 20;
 const CHECKED_MAX: usize = 64 << 20;
 
 /// Where the next good batch begins when the size of the one at `position` is not to be trusted.
-fn resume_after(segment: &Arc<Segment>, position: u32) -> Result<u32, Error> {
+pub(crate) fn resume_after(segment: &Arc<Segment>, position: u32) -> Result<u32, Error> {
     let indexed = indexed_after(segment, position)?;
     if indexed - position > SEARCH_MAX {
         return Ok(indexed);

@@ -382,3 +382,29 @@ fn a_log_that_starts_over_before_its_first_flush_keeps_its_topic_id_in_a_power_l
         assert_eq!(log.topic_id(), Some(TOPIC_ID), "seed {seed}");
     }
 }
+
+#[test]
+fn a_corrupt_length_or_magic_byte_after_a_clean_stop_loses_no_batch() {
+    let flips = [(8, 0x80), (10, 0x10), (11, 1), (11, 0x20), (16, 2), (16, 4)];
+    for (nth, (byte, bit)) in flips.into_iter().flat_map(|flip| [(1, flip), (2, flip)]) {
+        everywhere(|world| {
+            let settings = Arc::new(LogSettings { index_interval_bytes: 4096, ..small() });
+            let node = world.start();
+            let (dirs, mut log) = node.log(&settings);
+            for n in 0..3 {
+                append(&mut log, batch(2, 50, NOW + n), 0);
+            }
+            let all = read_all(&log);
+            close(&dirs, &mut log);
+            drop((dirs, log));
+            let mut bytes = node.read_file(node.path(FIRST));
+            let start = bytes.len() / 3 * nth;
+            bytes[start + byte] ^= bit;
+            node.write_file(node.path(FIRST), &bytes);
+
+            let (_dirs, mut log) = world.start().log(&settings);
+            assert_eq!(read_all(&log), all, "batch {nth}, byte {byte}");
+            assert_eq!(append(&mut log, batch(1, 1, NOW), 0).base_offset, 6);
+        });
+    }
+}
