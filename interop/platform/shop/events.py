@@ -87,7 +87,7 @@ def growth(shop: Shop, _dice: random.Random) -> None:
             lines.append(line)
             if "stop" in line.lower():
                 spare.stop()
-        expect(drain.wait() == 0, "".join(lines))
+        expect(drain.wait() == 0 and not any("could not" in line for line in lines), "".join(lines))
         shop.site.wipe(spare)
         wait_until_whole(shop)
 

@@ -35,7 +35,10 @@ pub(crate) async fn handle(
             ResourceType::BrokerLogger => alter_loggers(&request, resource, validate_only),
             ResourceType::Broker => {
                 broker_settings::check_sender(&request, &any_changes(resource))?;
-                check_broker(&config, resource)
+                match uncordons_fenced_broker(&request, resource) {
+                    true => Ok(()),
+                    false => check_broker(&config, resource),
+                }
             }
             ResourceType::ClientMetrics => check_subscription(resource),
             ResourceType::Group => {
@@ -72,6 +75,17 @@ pub(crate) async fn handle(
         responses: answers,
         ..IncrementalAlterConfigsResponse::default()
     })
+}
+
+/// A broker that is down cannot lift its own cordon, and clients may have no login at the controllers.
+fn uncordons_fenced_broker(request: &Request, resource: &AlterConfigsResource) -> bool {
+    let broker =
+        resource.resource_name.parse().ok().and_then(|id| request.image.cluster.broker(id));
+    broker.is_some_and(|broker| broker.fenced)
+        && matches!(
+            any_changes(resource)[..],
+            [Change { name: "cordoned.log.dirs", operation: Operation::Delete, .. }]
+        )
 }
 
 fn check_broker(config: &ServerConfig, resource: &AlterConfigsResource) -> Result<(), Refused> {

@@ -53,6 +53,11 @@ impl Drain {
                 context,
                 &format!("Too few brokers remain: {topics} will have a lower replication factor."),
             )?;
+            for broker in survey.layout.brokers().filter(|it| it.is_cordoned && it.id != node) {
+                let id = broker.id;
+                let command = format!("ottla config unset broker {id} cordoned.log.dirs");
+                say(context, &format!("Broker {id} is cordoned. To use it, run `{command}`."))?;
+            }
         }
         let lost = self.lost(&survey);
         if !lost.is_empty() {

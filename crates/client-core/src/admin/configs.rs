@@ -164,8 +164,8 @@ impl Admin {
         })
     }
 
-    /// Changes configurations of a broker that is down and cannot do it itself, at the active
-    /// controller. Clients may not reach that.
+    /// Changes configurations of a broker that is down and cannot do it itself. If another broker
+    /// does not forward the change, it goes to the active controller, which clients may not reach.
     ///
     /// # Errors
     /// The controller cannot be reached, or refuses the request.
@@ -175,6 +175,13 @@ impl Admin {
         changes: Vec<(Str, ConfigChange)>,
     ) -> CallFuture<'_, ()> {
         Box::pin(async move {
+            let name = Str::from(broker.to_string());
+            let forwarded = async {
+                alter(&self.cluster.control().await?, BROKER, &name, changes.clone()).await
+            };
+            if forwarded.await.is_ok() {
+                return Ok(());
+            }
             let quorum = self.describe_quorum().await?;
             let leader =
                 quorum.nodes.into_iter().find(|node| node.node_id == quorum.state.leader_id);
@@ -182,8 +189,7 @@ impl Admin {
             for listener in leader.into_iter().flat_map(|node| node.listeners) {
                 let altered = async {
                     let connection = self.cluster.to(&listener.host, listener.port).await?;
-                    alter(&connection, BROKER, &Str::from(broker.to_string()), changes.clone())
-                        .await
+                    alter(&connection, BROKER, &name, changes.clone()).await
                 };
                 result = altered.await;
                 if result.is_ok() {
