@@ -38,6 +38,7 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
         IGNORE_DEFAULTS,
         SCRUB,
         ENHANCED,
+        LOGICAL_TYPES,
     ],
     compat: crate::registry_compat::REGISTRY,
     make,
@@ -59,6 +60,13 @@ const ENHANCED: Setting = Setting::boolean(
 )
 .default("false");
 
+const LOGICAL_TYPES: Setting = Setting::boolean(
+    "logical.types",
+    "Whether a logical type that Kafka Connect lacks, such as timestamp-micros, is read as the \
+     name of its schema. A sink with logical.types=true needs that.",
+)
+.default("false");
+
 /// How schemas and data are written and read.
 #[derive(Clone, Copy, Debug)]
 struct Options {
@@ -75,6 +83,7 @@ struct AvroConverter {
     /// Schemas of the registry by their ids.
     known: HashMap<SchemaRequest, Arc<Node>>,
     latest: Option<Latest>,
+    has_logical_names: bool,
 }
 
 fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
@@ -91,6 +100,7 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
         },
         texts: Compiled::default(),
         known: HashMap::new(),
+        has_logical_names: settings.boolean(&LOGICAL_TYPES)?,
     }))
 }
 
@@ -150,8 +160,11 @@ impl Converter for AvroConverter {
         {
             return latest.learn(&response);
         }
-        let node =
-            read_schema::read(&response.schema, &response.references, self.options.enhanced)?;
+        let node = read_schema::read(
+            &response.schema,
+            &response.references,
+            read_schema::Naming { full: self.options.enhanced, logical: self.has_logical_names },
+        )?;
         remember(&mut self.known, response.request, Arc::new(node));
         Ok(())
     }

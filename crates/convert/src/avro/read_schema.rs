@@ -43,13 +43,21 @@ pub(super) enum Form {
     Union(Vec<Node>),
 }
 
+#[derive(Clone, Copy, Default)]
+pub(super) struct Naming {
+    /// Whether union members are named with their namespace.
+    pub(super) full: bool,
+    /// Whether a logical type that Connect lacks becomes the name of its schema.
+    pub(super) logical: bool,
+}
+
 /// Reads a schema, and before it those to which it refers.
 pub(super) fn read(
     text: &str,
     references: &[(String, String)],
-    full_names: bool,
+    naming: Naming,
 ) -> Result<Node, Error> {
-    Names { types: HashMap::new(), full_names, logical_names: false }.all(text, references)
+    Names { types: HashMap::new(), naming }.all(text, references)
 }
 
 /// As [`read`], but a logical type that Connect lacks becomes the name of its schema.
@@ -57,7 +65,7 @@ pub(super) fn read_with_logical_names(
     text: &str,
     references: &[(String, String)],
 ) -> Result<Node, Error> {
-    Names { types: HashMap::new(), full_names: false, logical_names: true }.all(text, references)
+    read(text, references, Naming { full: false, logical: true })
 }
 
 fn parse(text: &str) -> Result<Json, Error> {
@@ -67,9 +75,7 @@ fn parse(text: &str) -> Result<Json, Error> {
 struct Names {
     /// By their full names; `None` while a type is being read, which only contains itself then.
     types: HashMap<String, Option<Node>>,
-    /// Whether union members are named with their namespace.
-    full_names: bool,
-    logical_names: bool,
+    naming: Naming,
 }
 
 fn wrong(what: &str) -> Error {
@@ -108,7 +114,7 @@ impl Names {
                     _ => self.node(kind, space)?,
                 };
                 let mut node = with_details(node, json)?;
-                if self.logical_names && node.schema.name.is_none() {
+                if self.naming.logical && node.schema.name.is_none() {
                     let name = json.get("logicalType").and_then(Json::as_text);
                     Arc::make_mut(&mut node.schema).name = name.map(Into::into);
                 }
@@ -235,7 +241,7 @@ impl Names {
             let name: Arc<str> = match (&node.schema.name, &node.form) {
                 (Some(name), Form::Record(_) | Form::Enum(_) | Form::Fixed(_)) => {
                     let simple = name.rsplit('.').next().unwrap_or_default();
-                    if self.full_names { &**name } else { simple }.into()
+                    if self.naming.full { &**name } else { simple }.into()
                 }
                 (_, form) => branch_name(form).into(),
             };

@@ -87,14 +87,15 @@ fn unions_enums_and_references_are_read() {
     let text = r#"{"type":"record","name":"R","namespace":"a","fields":[
         {"name":"kind","type":"Kind"},{"name":"either","type":["null","int","string"]}]}"#;
     let references = [("Kind".to_owned(), place.to_owned())];
-    let node = read_schema::read(text, &references, false).expect("it is a schema");
+    let node = read_schema::read(text, &references, read_schema::Naming::default())
+        .expect("it is a schema");
     let value = binary::read(&mut Bytes::from_static(&[2, 4, 2, b'z']), &node);
     let either = Value::Struct(vec![Value::Null, Value::text("z")]);
     assert_eq!(value, Ok(Value::Struct(vec![Value::text("Y"), either])));
     for wrong in
         ["{}", r#""Kind""#, r#"{"type":"record","name":"R","fields":[{"name":"r","type":"R"}]}"#]
     {
-        assert!(read_schema::read(wrong, &[], false).is_err(), "{wrong}");
+        assert!(read_schema::read(wrong, &[], read_schema::Naming::default()).is_err(), "{wrong}");
     }
 }
 
@@ -103,7 +104,8 @@ fn names_enums_and_defaults_follow_the_settings() {
     let text = r#"{"type":"record","name":"R","namespace":"a","fields":[
         {"name":"kind","type":{"type":"enum","name":"Kind","symbols":["X","Y"]}},
         {"name":"1 ä-b","type":["int","null"],"default":5}]}"#;
-    let node = read_schema::read(text, &[], true).expect("it is a schema");
+    let node = read_schema::read(text, &[], read_schema::Naming { full: true, logical: false })
+        .expect("it is a schema");
     let value = Value::Struct(vec![Value::text("Y"), Value::Null]);
     for (is_on, part, bytes) in [
         (false, r#""name":"1 ä-b""#, &[2, b'Y', 0, 10][..]),
@@ -118,6 +120,11 @@ fn names_enums_and_defaults_follow_the_settings() {
         binary::write(&mut out, &node.schema, &value, options).expect("a value");
         assert_eq!(out, bytes);
     }
-    let union = read_schema::read(&format!(r#"["int",{text}]"#), &[], true).expect("a union");
+    let union = read_schema::read(
+        &format!(r#"["int",{text}]"#),
+        &[],
+        read_schema::Naming { full: true, logical: false },
+    )
+    .expect("a union");
     assert_eq!(&*union.schema.fields()[1].name, "a.R");
 }

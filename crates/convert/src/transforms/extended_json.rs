@@ -128,7 +128,8 @@ fn typed(json: &Json) -> Option<Result<Bson, String>> {
         "$regex" => regex(text, json.get("$options").and_then(Json::as_text)),
         "$regularExpression" => regex(inner("pattern"), inner("options")),
         "$undefined" => Some(Bson::Null),
-        "$minKey" | "$maxKey" => None,
+        "$minKey" => scalar(Some(Value::text("MinKey"))),
+        "$maxKey" => scalar(Some(Value::text("MaxKey"))),
         _ => return None,
     };
     Some(converted.ok_or_else(|| format!("a {name} value has no equivalent in Connect")))
@@ -159,6 +160,9 @@ impl Mapping {
     pub(super) fn schema(self, name: &str, values: &[&Bson]) -> Result<Schema, String> {
         let mut known = values.iter().copied().filter(|value| **value != Bson::Null).peekable();
         let Some(&first) = known.peek() else { return Ok(Schema::new(Kind::String).optional()) };
+        if let Some(kind) = widest_number(known.clone()) {
+            return Ok(Schema::new(kind).optional());
+        }
         let (mut elements, mut fields) = (Vec::new(), IndexMap::<Cow<'_, str>, Vec<&Bson>>::new());
         for value in known {
             match (first, value) {
@@ -221,7 +225,13 @@ impl Mapping {
     pub(super) fn value(self, schema: &Schema, value: Bson) -> Value {
         let fields: Vec<(String, Bson)> = match (value, &schema.kind) {
             (Bson::Null, _) => return Value::Null,
-            (Bson::Scalar(value), _) => return value,
+            (Bson::Scalar(value), kind) => {
+                return match (value.as_integer(), kind) {
+                    (Some(number), Kind::Int64) => Value::Int64(number),
+                    (Some(number), Kind::Float64) => Value::Float64(number as f64),
+                    _ => value,
+                };
+            }
             (Bson::Time(ms), _) => return Value::Int64(ms),
             (Bson::Regex { pattern, options }, _) => {
                 return Value::Struct(vec![Value::text(pattern), Value::text(options)]);
@@ -257,6 +267,26 @@ impl Mapping {
     }
 }
 
+/// Returns the type that holds all values exactly, if they are numbers.
+fn widest_number<'a>(values: impl Iterator<Item = &'a Bson>) -> Option<Kind> {
+    let (mut has_long, mut has_double, mut fits_double) = (false, false, true);
+    for value in values {
+        match value {
+            Bson::Scalar(Value::Int32(_)) => {}
+            Bson::Scalar(Value::Int64(number)) => {
+                has_long = true;
+                fits_double &= number.unsigned_abs() <= 1 << f64::MANTISSA_DIGITS;
+            }
+            Bson::Scalar(Value::Float64(_)) => has_double = true,
+            _ => return None,
+        }
+    }
+    match has_double {
+        true => fits_double.then_some(Kind::Float64),
+        false => Some(if has_long { Kind::Int64 } else { Kind::Int32 }),
+    }
+}
+
 fn kind(scalar: &Value) -> Kind {
     match scalar {
         Value::Boolean(_) => Kind::Boolean,
@@ -281,7 +311,22 @@ mod tests {
         let expected =
             std::iter::once(Bson::Time(1_577_934_245_120)).chain(scalars.map(Bson::Scalar));
         assert_eq!(parse(TEXT), Ok(Bson::Array(expected.collect())));
-        assert!(parse(r#"{"a": {"$minKey": 1}}"#).is_err());
+        assert_eq!(parse(r#"{"$minKey": 1}"#), Ok(Bson::Scalar(Value::text("MinKey"))));
+    }
+
+    #[test]
+    fn numbers_of_an_array_are_widened_unless_digits_would_be_lost() {
+        let mapping = Mapping { arrays_as_structs: false, names: Adjustment::None };
+        let converted = |text| {
+            let array = parse(text)?;
+            Ok::<_, String>(mapping.value(&mapping.schema("a", &[&array])?, array))
+        };
+        assert_eq!(converted("[1, 2.5]"), Ok(Value::Array([1.0, 2.5].map(Value::Float64).into())));
+        assert_eq!(
+            converted("[1, 4294967296]"),
+            Ok(Value::Array([1, 1 << 32].map(Value::Int64).into()))
+        );
+        assert!(converted("[9007199254740993, 2.5]").is_err());
     }
 
     #[test]
