@@ -247,7 +247,7 @@ fn unknown(catalogue: &Catalogue, class: &str) -> ApiError {
     let known: Vec<&str> = known.collect();
     ApiError::bad(format!(
         "Failed to find any class that implements Connector and which name matches {class}, \
-         available connectors are: {}",
+         available connectors are: {}. A new custom connector is found when the worker restarts",
         known.join(", ")
     ))
 }

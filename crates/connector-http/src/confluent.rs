@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use connector::{Compat, Importance, Setting, SettingError, Settings};
+use connector::{Compat, Importance, Setting, SettingError, Settings, reporter};
 use connector_io::{
     Auth, Method, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, read_proxy, tls_settings,
     token_target,
@@ -153,9 +153,6 @@ const PROXY_USER: Setting =
 const PROXY_PASSWORD: Setting =
     Setting::password("http.proxy.password", "Password for the proxy.").or_nothing().group("Proxy");
 
-const NO_REPORTER: &str = "responses are not written to topics; for rejected records, use \
-                           errors.deadletterqueue.topic.name";
-
 pub(super) const COMPAT: &[Compat] = &[
     Compat::family("https.ssl.*"),
     Compat::rejected(
@@ -171,12 +168,11 @@ pub(super) const COMPAT: &[Compat] = &[
     ),
     Compat::rejected("oauth2.client.headers", "token requests have no custom headers"),
     Compat::rejected("oauth2.jwt.enabled", "JWT assertions are not implemented").unless(&["false"]),
-    Compat::rejected("reporter.result.topic.name", NO_REPORTER),
-    Compat::rejected("reporter.error.topic.name", NO_REPORTER),
     // These have an effect only together with one of the settings above.
     Compat::harmless("regex.*"),
     Compat::harmless("oauth2.client.header.separator"),
     Compat::harmless("oauth2.jwt.*"),
+    // The reporter writes to the worker's own cluster.
     Compat::harmless("reporter.*"),
     Compat::harmless("report.errors.as"),
     Compat::harmless("confluent.license"),
@@ -217,6 +213,14 @@ pub(super) const ALL: &[Setting] = &[
     PROXY_PORT,
     PROXY_USER,
     PROXY_PASSWORD,
+    reporter::RESULTS.name,
+    reporter::RESULTS.partitions,
+    reporter::RESULTS.replication_factor,
+    reporter::RESULTS.value_format,
+    reporter::ERRORS.name,
+    reporter::ERRORS.partitions,
+    reporter::ERRORS.replication_factor,
+    reporter::ERRORS.value_format,
 ];
 
 pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {

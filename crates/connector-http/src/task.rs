@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use connector::reporter::Reply;
 use connector::{Error, Errors, Progress, Refused, SinkRecord, SinkTask, TopicPartition, Value};
 use connector_io::{Authenticator, Error as RemoteError, Http, Method, Request, Response, Retries};
 use convert::JsonCodec;
@@ -88,19 +89,17 @@ impl Task {
         Ok(Action::Request { target, value })
     }
 
-    async fn request(
-        &mut self,
-        method: Method,
-        target: String,
-        body: Bytes,
-    ) -> Result<(), RemoteError> {
-        let mut request = Request { method, target, headers: self.config.headers.clone(), body };
-        let mut response = self.send(&mut request).await?;
+    async fn request(&mut self, request: &mut Request) -> Result<Response, RemoteError> {
+        let mut response = self.send(request).await?;
         // A token lasts for a while only.
         if response.status == 401 && self.authenticator.invalidate() {
-            response = self.send(&mut request).await?;
+            response = self.send(request).await?;
         }
-        let Some(error) = RemoteError::from_status(&self.config.address.endpoint.host, &response)
+        Ok(response)
+    }
+
+    fn check(&self, request: &Request, response: &Response) -> Result<(), RemoteError> {
+        let Some(error) = RemoteError::from_status(&self.config.address.endpoint.host, response)
         else {
             return Ok(());
         };
@@ -124,6 +123,37 @@ impl Task {
         Ok(self.http.send(request).await?)
     }
 
+    /// Reports a response, unless the records are sent again.
+    async fn reply(
+        &mut self,
+        records: &[SinkRecord],
+        (request, response): (&Request, &Response),
+        outcome: &Result<(), RemoteError>,
+    ) -> Result<(), Error> {
+        match outcome {
+            Ok(()) => {
+                self.errors
+                    .reply(records, Reply { is_error: false, text: &response.body, headers: &[] })
+                    .await
+            }
+            Err(error @ RemoteError::Rejected(_)) if records.len() == 1 => {
+                let (text, status) = (error.to_string(), response.status.to_string());
+                let headers = [
+                    ("response_content", &response.body[..]),
+                    ("status_code", status.as_bytes()),
+                    ("payload", &request.body[..]),
+                ];
+                self.errors
+                    .reply(
+                        records,
+                        Reply { is_error: true, text: text.as_bytes(), headers: &headers },
+                    )
+                    .await
+            }
+            Err(_) => Ok(()),
+        }
+    }
+
     /// Sends a request for some records, and returns how many of them are done.
     async fn deliver(
         &mut self,
@@ -132,7 +162,16 @@ impl Task {
         body: Bytes,
         records: &[SinkRecord],
     ) -> Result<usize, Error> {
-        let reason = match self.request(method, target, body).await {
+        let mut request = Request { method, target, headers: self.config.headers.clone(), body };
+        let outcome = match self.request(&mut request).await {
+            Ok(response) => {
+                let outcome = self.check(&request, &response);
+                self.reply(records, (&request, &response), &outcome).await?;
+                outcome
+            }
+            Err(error) => Err(error),
+        };
+        let reason = match outcome {
             Ok(()) => {
                 self.retries.reset();
                 return Ok(records.len());

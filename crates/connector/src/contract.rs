@@ -95,6 +95,10 @@ pub struct SourceOffsets {
 }
 
 impl SourceOffsets {
+    /// The key in an offset for a fingerprint of the file or table that it refers to. The REST API leaves
+    /// it out, so an offset that a user sets is trusted.
+    pub const ORIGIN: &'static str = "ottla_origin";
+
     pub fn new(offsets: Vec<(JsonObject, JsonObject)>) -> Self {
         SourceOffsets { offsets }
     }
@@ -169,6 +173,19 @@ pub trait Errors: Send + Sync {
     /// # Errors
     /// The settings tolerate no errors: return this from [`SinkTask::put`].
     async fn report(&self, record: &SinkRecord, reason: Refused) -> Result<(), Error>;
+
+    /// Writes the response to some records to the [reporter's](crate::reporter) topic, if one is set.
+    ///
+    /// # Errors
+    /// The topic cannot be written: return this from [`SinkTask::put`].
+    async fn reply(
+        &self,
+        records: &[SinkRecord],
+        reply: crate::reporter::Reply<'_>,
+    ) -> Result<(), Error> {
+        let _ = (records, reply);
+        Ok(())
+    }
 }
 
 /// Why a record cannot be written.

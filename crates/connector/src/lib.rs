@@ -14,6 +14,7 @@ mod decimal;
 mod error;
 mod progress;
 mod record;
+pub mod reporter;
 mod schema;
 mod setting;
 mod settings;

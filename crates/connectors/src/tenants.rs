@@ -30,7 +30,7 @@ const OPEN_TEXTS: &[&str] = &[
      schema.exclude.list schema.include.list signal.data.collection skipped.operations slot.name \
      snapshot.include.collection.list snapshot.select.statement.overrides table.exclude.list \
      table.include.list topic.delimiter topic.heartbeat.name topic.heartbeat.prefix topic.prefix \
-     topic.transaction unavailable.value.placeholder",
+     snapshot.max.threads topic.transaction unavailable.value.placeholder",
     // JDBC
     "catalog.pattern collection.name.format connection.password connection.url connection.user \
      connection.username database.time_zone db.timezone dialect.postgres.postgis.schema \
@@ -53,7 +53,8 @@ const OPEN_TEXTS: &[&str] = &[
      http.headers.additional http.headers.authorization http.headers.content.type http.proxy.host \
      http.proxy.password http.proxy.user http.url oauth2.access.token.url oauth2.client.id \
      oauth2.client.scope oauth2.client.secret oauth2.response.token.property \
-     oauth2.token.property oauth2.token.url retry.on.status.codes",
+     oauth2.token.property oauth2.token.url reporter.error.topic.name reporter.result.topic.name \
+     reporter.error.topic.value.format reporter.result.topic.value.format retry.on.status.codes",
     // Elasticsearch and OpenSearch
     "data.stream.dataset data.stream.namespace data.stream.timestamp.field data.stream.type \
      external.version.header proxy.host proxy.password proxy.username topic.index.map \

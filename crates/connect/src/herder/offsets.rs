@@ -1,7 +1,7 @@
 //! Offsets of connectors, read and changed by people.
 
 use client::{Admin, Cluster, GroupOffset};
-use connector::{JsonObject, Plugin, Settings};
+use connector::{JsonObject, Plugin, Settings, SourceOffsets};
 use serde_json::{Value, json};
 use wire::{ErrorCode, Str};
 
@@ -33,7 +33,11 @@ impl Herder {
                 let offsets = self.worker().offsets().read(name).await?;
                 let view = |(partition, offset): (&JsonObject, &JsonObject)| OffsetView {
                     partition: partition.clone(),
-                    offset: offset.clone(),
+                    offset: offset
+                        .clone()
+                        .into_iter()
+                        .filter(|(key, _)| key != SourceOffsets::ORIGIN)
+                        .collect(),
                 };
                 offsets.iter().map(view).collect()
             }

@@ -7,14 +7,17 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use client::{Admin, Cluster, NewTopic, Producer, ProducerRecord, StateTopic};
+use client::{Cluster, Producer, ProducerConfig, ProducerRecord};
+use connector::reporter::{RESULTS, Reply};
 use connector::{
-    Error, Errors, JsonObject, Original, Refused, SettingError, Settings, SinkRecord,
+    Error, Errors, JsonObject, Original, Refused, Setting, SettingError, Settings, SinkRecord,
     TopicPartition,
 };
 use env::{Backoff, Instant};
 use wire::Str;
 
+use super::reporter::Reporter;
+use super::topics::create_side_topic;
 use crate::connector_settings::{
     DEAD_LETTERS, DEAD_LETTERS_FACTOR, DEAD_LETTERS_HEADERS, LOG_ERRORS, LOG_MESSAGES,
     RETRY_DELAY_MAX, RETRY_TIMEOUT, TOLERANCE,
@@ -126,6 +129,7 @@ pub(crate) struct ErrorPolicy {
     retry_for: Option<Duration>,
     retry_pause_max: Duration,
     dead_letters: Option<DeadLetterQueue>,
+    reporter: Option<Reporter>,
     pub(crate) counts: Arc<ErrorCounts>,
 }
 
@@ -157,15 +161,32 @@ impl ErrorPolicy {
             retry_for: ms(&RETRY_TIMEOUT)?.filter(|limit| !limit.is_zero()),
             retry_pause_max: ms(&RETRY_DELAY_MAX)?.unwrap_or(Duration::MAX),
             dead_letters: None,
+            reporter: None,
             counts,
         })
     }
 
-    /// Prepares the topic for dead letters, if the settings of a sink name one.
+    /// Prepares the topics for dead letters and responses that the settings of a sink name.
     ///
     /// # Errors
-    /// The topic cannot be created.
-    pub(crate) async fn open_dead_letters(
+    /// A topic cannot be created.
+    pub(crate) async fn for_sink(
+        mut self,
+        defined: &[Setting],
+        settings: &Settings,
+        cluster: &Cluster,
+        config: ProducerConfig,
+    ) -> Result<Self, Error> {
+        let producer = || Producer::new(cluster, config.clone());
+        self.open_dead_letters(settings, cluster, producer()).await?;
+        if defined.iter().any(|it| it.name == RESULTS.name.name) {
+            self.reporter =
+                Some(Reporter::open(&self.id.connector, settings, cluster, producer()).await?);
+        }
+        Ok(self)
+    }
+
+    async fn open_dead_letters(
         &mut self,
         settings: &Settings,
         cluster: &Cluster,
@@ -176,26 +197,8 @@ impl ErrorPolicy {
             return Ok(());
         }
         let topic = Str::copy_from(topic);
-        let factor = i16::try_from(settings.integer(&DEAD_LETTERS_FACTOR)?).unwrap_or(-1);
-        let queue = StateTopic::new(cluster, topic.clone());
-        if !queue.exists().await.unwrap_or(false) {
-            let replication_factor = Some(factor).filter(|factor| *factor > 0);
-            let is_consumed = super::topic_filter(settings)?;
-            // It is encrypted at rest like the topics whose records it gets.
-            let create = async {
-                let admin = Admin::new(cluster);
-                let all = admin.list_topics().await?.into_iter().filter_map(|topic| topic.name);
-                let sources: Vec<Str> = all.filter(|topic| is_consumed(topic)).collect();
-                let configs = Vec::from_iter(admin.encryption_of(&sources).await?);
-                let partitions = Some(1);
-                let new =
-                    NewTopic { partitions, replication_factor, configs, ..Default::default() };
-                queue.create(new).await
-            };
-            create.await.map_err(|error| {
-                Error::Failed(format!("cannot create dead letter queue topic {topic}: {error}"))
-            })?;
-        }
+        let size = (1, settings.integer(&DEAD_LETTERS_FACTOR)?);
+        create_side_topic(cluster, settings, ("dead letter queue", &topic), size).await?;
         let has_headers = settings.boolean(&DEAD_LETTERS_HEADERS)?;
         self.dead_letters = Some(DeadLetterQueue { topic, has_headers, producer });
         Ok(())
@@ -348,5 +351,12 @@ impl Errors for ErrorPolicy {
             original: &record.original,
         };
         self.skip(&failure, Subject::Consumed(letter)).await
+    }
+
+    async fn reply(&self, records: &[SinkRecord], reply: Reply<'_>) -> Result<(), Error> {
+        match &self.reporter {
+            Some(reporter) => reporter.write(records, reply).await,
+            None => Ok(()),
+        }
     }
 }

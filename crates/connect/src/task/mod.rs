@@ -3,7 +3,10 @@
 mod commands;
 mod counts;
 mod errors;
+mod handover;
 mod pipeline;
+mod reporter;
+mod schema_ids;
 mod sent;
 mod sink;
 mod source;
@@ -39,6 +42,7 @@ use crate::tenancy::check_owner;
 use crate::worker::Worker;
 use commands::Commands;
 use errors::ErrorPolicy;
+use handover::Handover;
 use sent::Sent;
 use sink::SinkRun;
 use source::SourceRun;
@@ -273,13 +277,12 @@ async fn run(
                 producer: Producer::new(&cluster, producer.clone()),
                 producer_config: producer,
                 sent: Sent::default(),
+                handover: Handover::default(),
             };
             run.run(source.as_ref(), settings).await
         }
         Plugin::Sink(sink) => {
-            let mut errors = errors;
-            let producer = Producer::new(&cluster, producer);
-            errors.open_dead_letters(&settings, &cluster, producer).await?;
+            let errors = errors.for_sink(sink.settings(), &settings, &cluster, producer).await?;
             let consume = client(Purpose::Consume);
             let config = consume.cluster(&format!("connector-consumer-{}", context.id))?;
             let group = consume.consumer(&format!("connect-{}", context.id.connector))?;

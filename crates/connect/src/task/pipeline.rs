@@ -8,6 +8,7 @@ use convert::{Converter, Error as ConvertError, Part, Predicate, Side, Transform
 use schema_client::Part as SchemaPart;
 
 use super::errors::{Cause, Failure, Stage};
+use super::schema_ids::{SchemaIds, Stale, is_unknown};
 use crate::catalogue::Catalogue;
 use crate::connector_settings::{PREDICATES, TRANSFORMS};
 use crate::registry::Registry;
@@ -77,6 +78,7 @@ struct Conversion {
     stage: Stage,
     converter: Box<dyn Converter>,
     registry: Result<Registry, String>,
+    ids: SchemaIds,
 }
 
 /// A record as a producer takes it.
@@ -265,10 +267,14 @@ impl Conversion {
             stage,
             converter: (plugin.make)(&own, side).map_err(named)?,
             registry: Registry::new(env, (connector, &convert::registry_settings(&own)), worker),
+            ids: SchemaIds::new(env),
         })
     }
 
     async fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Failure> {
+        if let Some(stale) = self.stale_id().await {
+            return Err(self.stale_failure(&stale));
+        }
         for _ in 0..REGISTRY_REQUESTS_MAX {
             match self.converter.write(topic, data) {
                 Err(ConvertError::Missing(request)) => self.ask(*request).await?,
@@ -286,6 +292,10 @@ impl Conversion {
         bytes: Option<&Bytes>,
         schema_id: Option<&[u8]>,
     ) -> Result<Data, Failure> {
+        // The cache still has the right schema for a deleted ID.
+        if let Some(stale @ Stale::Replaced(_)) = self.stale_id().await {
+            return Err(self.stale_failure(&stale));
+        }
         for _ in 0..REGISTRY_REQUESTS_MAX {
             match self.converter.read_with_header(topic, bytes, schema_id) {
                 Err(ConvertError::Missing(request)) => self.ask(*request).await?,
@@ -297,6 +307,23 @@ impl Conversion {
         ))
     }
 
+    async fn stale_id(&mut self) -> Option<Stale> {
+        let registry = self.registry.as_ref().ok().filter(|_| self.ids.is_due())?;
+        Box::pin(self.ids.check_next(registry)).await
+    }
+
+    fn stale_failure(&self, stale: &Stale) -> Failure {
+        let what = match stale {
+            Stale::Deleted(id) => format!("no longer has schema ID {id}"),
+            Stale::Replaced(id) => format!("now has another schema with ID {id}"),
+        };
+        let message = format!(
+            "Schema Registry {what}, so records with that ID cannot be read as they were written. \
+             Restore the schema, or restart the task to use the registry as it is"
+        );
+        Failure { cause: Cause::Other, ..self.failure(message) }
+    }
+
     async fn ask(&mut self, request: convert::SchemaRequest) -> Result<(), Failure> {
         let invalid =
             |error: &String| Failure { cause: Cause::Other, ..self.failure(error.clone()) };
@@ -304,6 +331,7 @@ impl Conversion {
         let is_latest = matches!(request, convert::SchemaRequest::Latest { .. });
         match registry.answer(request).await {
             Ok(answer) => {
+                Box::pin(self.ids.add(registry, &answer)).await;
                 self.converter.learn(answer).map_err(|error| self.failure(error.to_string()))
             }
             Err(error) => {
@@ -311,8 +339,7 @@ impl Conversion {
                 let cause = match error.status() {
                     _ if error.is_retriable() => Cause::Unavailable,
                     Some(408 | 429) => Cause::Unavailable,
-                    // A proxy has responded, or the URL has a wrong path.
-                    Some(404) if message.contains("HTTP ") => Cause::Unavailable,
+                    Some(404) if !is_unknown(&error) => Cause::Unavailable,
                     // A subject in read-only or import mode has the status of an invalid schema.
                     Some(422) if message.contains(" mode") => Cause::Other,
                     // The record's schema is unknown, incompatible or invalid.

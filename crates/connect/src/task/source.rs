@@ -6,6 +6,7 @@ use wire::ErrorCode;
 
 use super::commands::{Command, Commands, stopped};
 use super::errors::{Cause, ErrorPolicy, Failure, Stage, Subject};
+use super::handover::Handover;
 use super::pipeline::{Pipeline, Written};
 use super::sent::{Offsets, Sent};
 use super::topics::KnownTopics;
@@ -35,6 +36,7 @@ pub(super) struct SourceRun<'a> {
     pub(super) producer_config: ProducerConfig,
     pub(super) producer: Producer,
     pub(super) sent: Sent,
+    pub(super) handover: Handover,
 }
 
 impl SourceRun<'_> {
@@ -49,7 +51,11 @@ impl SourceRun<'_> {
         let mut backoff = BACKOFF;
         loop {
             let began = env.now();
-            match self.run_once(source, &settings).await {
+            let ended = match self.run_once(source, &settings).await {
+                Err(error @ Error::Failed(_)) => self.check_handover().await.and(Err(error)),
+                ended => ended,
+            };
+            match ended {
                 Err(Error::Retry(_)) if commands.next() == Command::Stop => return Ok(()),
                 Err(Error::Retry(reason)) => {
                     if env.now().duration_since(began) > RETRY_PAUSE_MAX {
@@ -79,11 +85,21 @@ impl SourceRun<'_> {
             false => self.offsets.read(name).await,
         };
         let offsets = offsets.map_err(|error| Error::Retry(error.message))?;
+        self.handover.start_from(offsets.clone());
         let Some(mut task) = self.start(source, settings, offsets).await? else { return Ok(()) };
         let result = self.work(&mut *task).await;
         let last = self.end(&mut *task, result.is_ok()).await;
         task.stop().await;
         result.and(last)
+    }
+
+    /// Asks for a restart if the source's offsets were outdated when it started.
+    async fn check_handover(&mut self) -> Result<(), Error> {
+        tokio::select! {
+            biased;
+            () = stopped(&mut self.commands) => Ok(()),
+            checked = self.handover.check(&self.offsets, &self.context.id.connector) => checked,
+        }
     }
 
     /// Sees to it that no earlier task can write any more, so that the offsets that are read next
@@ -113,6 +129,7 @@ impl SourceRun<'_> {
                 Ok(task) => return Ok(Some(task)),
                 Err(Error::Retry(reason)) => {
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
+                    self.check_handover().await?;
                 }
                 Err(error) => return Err(error),
             }
@@ -153,6 +170,9 @@ impl SourceRun<'_> {
             match polled {
                 Ok(records) => {
                     backoff.reset();
+                    if !records.is_empty() {
+                        self.handover.end();
+                    }
                     self.context.goes_on().await;
                     self.context
                         .counts
@@ -175,6 +195,7 @@ impl SourceRun<'_> {
                 Err(Error::Retry(reason)) => {
                     let mut commands = self.commands.clone();
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
+                    self.check_handover().await?;
                 }
                 Err(error) => return Err(error),
             }

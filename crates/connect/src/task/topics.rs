@@ -1,9 +1,9 @@
-//! Topics that a source writes to: created as the connector says, and noted as its own.
+//! Topics that a task writes to: created as the connector says, and noted as its own.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use client::{Admin, Cluster, NewTopic};
+use client::{Admin, Cluster, NewTopic, StateTopic};
 use connector::{Error, SettingError, Settings};
 use java_regex::Regex;
 use wire::{ErrorCode, Str};
@@ -176,4 +176,32 @@ impl KnownTopics {
         self.known.insert(Arc::clone(topic), name.clone());
         Ok(name)
     }
+}
+
+/// Creates a topic that a sink writes to, unless it exists. It is encrypted at rest like the topics that
+/// the sink consumes. A size below 1 is the broker's default.
+pub(super) async fn create_side_topic(
+    cluster: &Cluster,
+    settings: &Settings,
+    (purpose, name): (&str, &Str),
+    (partitions, factor): (i64, i64),
+) -> Result<(), Error> {
+    let topic = StateTopic::new(cluster, name.clone());
+    if topic.exists().await.unwrap_or(false) {
+        return Ok(());
+    }
+    let partitions = i32::try_from(partitions).ok().filter(|count| *count > 0);
+    let replication_factor = i16::try_from(factor).ok().filter(|factor| *factor > 0);
+    let is_consumed = super::topic_filter(settings)?;
+    let create = async {
+        let admin = Admin::new(cluster);
+        let all = admin.list_topics().await?.into_iter().filter_map(|topic| topic.name);
+        let sources: Vec<Str> = all.filter(|topic| is_consumed(topic)).collect();
+        let configs = Vec::from_iter(admin.encryption_of(&sources).await?);
+        topic
+            .create(NewTopic { partitions, replication_factor, configs, ..Default::default() })
+            .await
+    };
+    let failed = |error| Error::Failed(format!("cannot create {purpose} topic {name}: {error}"));
+    create.await.map(drop).map_err(failed)
 }

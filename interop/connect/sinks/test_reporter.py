@@ -1,0 +1,45 @@
+"""The HTTP sink writes one report for each record to Confluent's reporter topics."""
+
+import http.server
+import threading
+
+import pytest
+import web
+from topics import Topics
+
+from harness.eventually import eventually
+from harness.servers import output
+from harness.worker import STRING, start_built_in
+
+
+class Picky(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        is_bad = b"bad" in self.rfile.read(int(self.headers["content-length"]))
+        self.send_response(400 if is_bad else 200)
+        self.send_header("content-length", "2")
+        self.end_headers()
+        self.wfile.write(b"no" if is_bad else b"ok")
+
+
+@pytest.mark.requires("kcat")
+def test_reports(stack, directory):
+    server = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Picky))
+    threading.Thread(target=server.serve_forever).start()
+    stack.callback(server.shutdown)
+    connect = start_built_in(stack, directory)
+    Topics(connect.bootstrap).write("t", [("a", "one"), ("b", "bad"), ("c", "two")])
+    connect.create("hook", {
+        "connector.class": web.HTTP, "topics": "t", "key.converter": STRING, "value.converter": STRING,
+        "http.api.url": f"http://127.0.0.1:{server.server_port}/", "batch.max.size": 3, "behavior.on.error": "log",
+        "reporter.bootstrap.servers": connect.bootstrap, "reporter.result.topic.name": "${connector}-success",
+        "reporter.result.topic.replication.factor": 1, "reporter.error.topic.name": "errors",
+    })
+    connect.wait_running("hook")
+
+    def read(topic, layout):
+        return output("kcat", "-C", "-b", connect.bootstrap, "-t", topic, "-e", "-q", "-f", f"{layout}\n").splitlines()
+
+    eventually("the results", lambda: read("hook-success", "%k %s"), ['a "ok"', 'c "ok"'])
+    (headers,) = read("errors", "%h")
+    assert headers.startswith("input_record_offset=1,")
+    assert headers.endswith("input_record_topic=t,response_content=no,status_code=400,payload=bad")
